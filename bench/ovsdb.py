@@ -24,7 +24,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from pyovn.ovsdb.bulk import collector_at_rest
+from pyovn.ovsdb.bulk import gc_paused
 from pyovn.ovsdb.client.copy import EVERYTHING, Copy
 from pyovn.ovsdb.operation import Insert, Update, by_uuid
 from pyovn.ovsdb.protocol.jsonrpc import Framer, Reply
@@ -266,7 +266,7 @@ def copied(reply: bytes) -> Figure:
     copy = Copy(sb.SCHEMA, classes, dict.fromkeys(classes, EVERYTHING))
     cpu, start = time.process_time(), time.perf_counter()
     framer = Framer()
-    with collector_at_rest():
+    with gc_paused():
         pieces = (reply[start : start + PIECE] for start in range(0, len(reply), PIECE))
         (frame,) = (frame for piece in pieces for frame in framer.feed(piece))
         message = decode_long(frame)

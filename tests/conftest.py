@@ -13,7 +13,7 @@ import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
-from pyovn.core.failure import forget_told
+from pyovn.core.failure import forget_logged
 from pyovn.daemons.real.logging import VlogFormatter
 from tests import leftovers, schedule
 from tests.integration.needs import missing
@@ -65,7 +65,7 @@ class Ear(logging.Handler):
 def ear():
     """Nothing may fail over a row or a packet."""
     heard, log = Ear(), logging.getLogger("failure")
-    forget_told()
+    forget_logged()
     log.addHandler(heard)
     yield heard
     log.removeHandler(heard)

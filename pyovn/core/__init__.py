@@ -1,12 +1,11 @@
-"""What every layer uses. Nothing here knows about networks or the operating system.
+"""The interfaces and utilities that every layer uses. Nothing here depends on network protocols or the operating system.
 
-Begin with `machine.py`. A machine takes events and the time, and returns effects; it never blocks, reads no clock and opens no socket.
-`loop.py` and `transport.py` are what it needs around it: a clock with turns, and byte streams to the remotes of `remote.py`. The operating
-system provides both (`runtime/io/`), and so does the lab.
+Begin with `machine.py`. A state machine takes events and the time, and returns effects; it never blocks, reads no clock and opens no
+socket. `loop.py` and `transport.py` define its environment: an event loop with a clock, and byte streams to the remotes of `remote.py`.
+`runtime/io/` implements both on the operating system, and the lab in simulated time.
 
-    value.py        immutable values; `plain_value.py` is the same for commands, which must start quickly
-    json_values.py  JSON for such commands
-    failure.py      an exception costs one row or packet, not the daemon
-    management.py   the commands of `ovs-appctl`; `coverage.py` has their counters, `stopwatch.py` their stopwatches
-    timer_queue.py  the earliest of many deadlines
+- `value.py`: immutable values. `plain_value.py` and `json_values.py` are replacements for commands that must start quickly.
+- `failure.py`: an exception skips one row or packet, instead of ending the daemon.
+- `management.py`: the commands of `ovs-appctl`. `coverage.py` has the event counters, and `stopwatch.py` the stopwatches.
+- `timer_queue.py`, `fair_queue.py`: queues of deadlines, and of items from many senders.
 """

@@ -24,8 +24,8 @@ def place_of(error: BaseException) -> str:
     return f"{frames[-1].filename.rpartition('pyovn/')[2]}:{frames[-1].lineno}" if frames else "?"
 
 
-def tell_left_out(what: str, error: BaseException, place: str = "") -> None:
-    """Log what was skipped and why, unless the same message was logged before."""
+def log_skipped(what: str, error: BaseException, place: str = "") -> None:
+    """Log the skipped item and the exception, unless the same message was logged before."""
     text = f"{what} left out: {type(error).__name__}: {error} ({place or place_of(error)})"
     if text in _told:
         return
@@ -35,7 +35,7 @@ def tell_left_out(what: str, error: BaseException, place: str = "") -> None:
     log.error("%s", text)
 
 
-def forget_told() -> None:
+def forget_logged() -> None:
     """Forget the logged errors, so that they are logged again if they recur."""
     _told.clear()
 
@@ -55,5 +55,5 @@ class LeftOut:
         """Log and suppress any `Exception`; `SystemExit` and `KeyboardInterrupt` propagate."""
         if not isinstance(error, Exception):
             return False
-        tell_left_out(self._what(), error)
+        log_skipped(self._what(), error)
         return True

@@ -1,4 +1,4 @@
-"""What a daemon needs of an event loop: a clock, and a turn for each of its tasks after every event."""
+"""The interface of an event loop: a clock, and a turn for each task after every event."""
 
 from __future__ import annotations
 
@@ -7,10 +7,10 @@ from typing import Protocol
 
 
 class Task(Protocol):
-    """Something that a loop runs."""
+    """A unit of work that the loop runs after every event."""
 
     def turn(self, now: float) -> bool:
-        """Do what can be done at `now` without waiting; returns True if other tasks may have new work."""
+        """Do all work that is possible at `now` without waiting; returns True if other tasks may have new work."""
 
     def due(self) -> float:
         """When a turn is needed even if nothing happens, in seconds of the loop's clock."""

@@ -10,17 +10,17 @@ from dataclasses import dataclass
 from typing import Any, Protocol
 
 NEVER = float("inf")
-"""What `due` returns when no timer is set."""
+"""The result of `due` when no timer is set."""
 
 
 class Machine(Protocol):
     """A state machine without I/O: a session, a connection, a peer, a switch."""
 
     def receive(self, port: Any, data: Any, now: float) -> None:
-        """Take what arrived on `port` at `now` (seconds)."""
+        """Handle an event or data that arrived on `port` at `now` (seconds)."""
 
     def tick(self, now: float) -> None:
-        """Do what is due at `now`; harmless when nothing is."""
+        """Run the timers that are due at `now`; does nothing if there are none."""
 
     def due(self) -> float:
         """The absolute time, in seconds, at which `tick` next has something to do; `NEVER` if nothing is planned."""
@@ -56,7 +56,7 @@ class Open:
 
 @dataclass(frozen=True, slots=True)
 class Close:
-    """An effect: close the stream once what was sent has left; no `Closed` follows."""
+    """An effect: close the stream once its output has been sent; no `Closed` follows."""
 
     reason: str
 

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 MANY = 1000
 
 LEFT_OUT, REMOTE_ERRORS = "debug/left-out", "ovsdb-server/remote-errors"
-"""The commands by which `ovn-ctl status_…` learns what keeps a daemon from its work."""
+"""The commands by which `ovn-ctl status_…` reads a daemon's refused rows and failing remotes."""
 EXPIRING = "list-expiring-certificates"
 """The command that prints a line for each of a daemon's certificates that expires within 30 days."""
 REVOCATION_FILE = "ovsdb-server/get-revocation-file"
@@ -31,7 +31,7 @@ class Later:
     text: str = ""
     problem: str = ""
     is_abandoned: bool = False
-    """Its client has gone."""
+    """The client has disconnected."""
     parts: deque[str] = field(default_factory=deque)
     """In place of `text`: output that may be too long to be sent in one turn."""
 

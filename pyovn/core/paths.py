@@ -10,7 +10,7 @@ if TYPE_CHECKING:
 
 OVS_DBDIR = "/etc/openvswitch"
 OVN_DBDIR = "/etc/ovn"
-"""Where the databases are unless the environment says otherwise. debian/rules changes these lines to Debian's folders."""
+"""The default database directory. debian/rules changes these lines to Debian's directories."""
 
 
 class Paths(Value, frozen=True):

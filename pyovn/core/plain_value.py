@@ -127,12 +127,12 @@ class EnumKind(type):
 
     def __call__(cls, value: Any) -> Any:
         """The member with this value; ValueError if there is none."""
-        found = cls.by_value.get(value)
-        if found is None and issubclass(cls, IntFlag):
+        member = cls.by_value.get(value)
+        if member is None and issubclass(cls, IntFlag):
             return cls.member(None, value)
-        if found is None:
+        if member is None:
             raise ValueError(f"{value!r} is not a valid {cls.__name__}")
-        return found
+        return member
 
     def __getitem__(cls, name: str) -> Any:
         return cls.__members__[name]

@@ -12,7 +12,7 @@ Key = TypeVar("Key", bound=Hashable)
 
 
 class TimerQueue(Generic[Key]):
-    """Keys by their deadlines; equal ones come in the order in which they were planned."""
+    """Keys ordered by deadline; keys with equal deadlines keep the order in which they were added."""
 
     def __init__(self) -> None:
         self._heap: list[tuple[float, int, Key]] = []
@@ -37,11 +37,11 @@ class TimerQueue(Generic[Key]):
             heappop(heap)
         return heap[0][0] if heap else NEVER
 
-    def take_ripe(self, now: float) -> list[Key]:
-        """Stop and return the timers up to `now`."""
-        ripe = []
+    def pop_expired(self, now: float) -> list[Key]:
+        """Remove and return the keys whose deadlines are at or before `now`."""
+        expired = []
         while self.earliest() <= now:
             key = heappop(self._heap)[2]
             del self._planned[key]
-            ripe.append(key)
-        return ripe
+            expired.append(key)
+        return expired

@@ -53,7 +53,7 @@ def settings_from(options: GivenOptions) -> TlsSettings:
 
 
 class Identity:
-    """What a process shows to its peers; `settings` can be replaced at run time."""
+    """The TLS identity of a process; `settings` can be replaced at run time."""
 
     def __init__(self, settings: TlsSettings | None = None) -> None:
         self.settings = settings or TlsSettings()
@@ -73,7 +73,7 @@ class Identity:
         return {}
 
     def expiring(self, wall_s: float) -> tuple[str, ...]:
-        """A sentence for each of those that expires within 30 days, or has expired."""
+        """A message for each certificate that has expired, or expires within 30 days."""
         soon = sorted((file, end) for file, end in self.expiry_times().items() if end < wall_s + EXPIRY_WARNING_S)
         return tuple(f"the certificate {file} {'expired' if end < wall_s else 'expires'} at {format_time(end)}" for file, end in soon)
 

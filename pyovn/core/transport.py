@@ -1,4 +1,4 @@
-"""What a daemon needs of a network: byte streams that it opens or accepts."""
+"""The interface of a network for daemons: byte streams that they open or accept."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class ByteStream(Protocol):
 
 
 class StreamUser(Protocol):
-    """Is notified of a stream's events; never called from within `ByteStream.send`."""
+    """Receives the events of a stream; never called from within `ByteStream.send`."""
 
     def opened(self, stream: ByteStream) -> None:
         """The connection is established."""

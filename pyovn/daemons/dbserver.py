@@ -45,7 +45,7 @@ class Offer:
 
     @property
     def connected(self) -> bool:
-        """Whether it is in step with its source."""
+        """Whether it is synchronized with its source."""
         return self.source is not None and self.source.replica.connected
 
     def leave_source(self) -> None:
@@ -162,13 +162,13 @@ class DatabaseServer:
         if not exists(self.world, path):
             create_file(self.world, path, schema)
         name = self.add_file(path)
-        found = self.databases()[name].schema
-        if name != schema.name or _numbers(found.version) > _numbers(schema.version):
+        stored = self.databases()[name].schema
+        if name != schema.name or _numbers(stored.version) > _numbers(schema.version):
             self.remove(name)
             wanted = f"{schema.name} {schema.version}"
-            raise OvsdbError("ovsdb error", f"{path}: {name} {found.version} is not {wanted} nor an older version of it")
-        if canonical(found) != canonical(schema):
-            log.info("%s: converting from schema version %s to %s", path, found.version, schema.version)
+            raise OvsdbError("ovsdb error", f"{path}: {name} {stored.version} is not {wanted} nor an older version of it")
+        if canonical(stored) != canonical(schema):
+            log.info("%s: converting from schema version %s to %s", path, stored.version, schema.version)
             self._convert(self.databases()[name], schema.to_json())
         return self.databases()[name]
 
@@ -228,16 +228,16 @@ class DatabaseServer:
 
     def _read_identity(self) -> None:
         """Apply the TLS files that rows name (`--private-key=db:DB,TABLE,COLUMN`)."""
-        found = {}
+        files = {}
         for name in self._tls.__dataclass_fields__:
             spec = getattr(self._tls, name)
             if spec.startswith("db:"):
                 try:
-                    found[name] = first_text(spec, self.databases())
+                    files[name] = first_text(spec, self.databases())
                 except RemoteSpecError:
-                    found[name] = ""
-        if found:
-            self._network.tls.settings = with_fields(self._tls, **found)
+                    files[name] = ""
+        if files:
+            self._network.tls.settings = with_fields(self._tls, **files)
 
     # Compaction and conversion
 
@@ -301,7 +301,7 @@ class DatabaseServer:
         if now >= self._next_compaction:
             self._next_compaction = now + COMPACT_INTERVAL_S
             self._compact_large()
-        # Somebody may be waiting for the end of a compaction.
+        # A management command may be waiting for the end of a compaction.
         return has_ended
 
     def due(self) -> float:

@@ -31,7 +31,7 @@ class Endpoint:
 
     remote: str
     options: RemoteOptions
-    life: Reconnect
+    reconnect: Reconnect
     listener: StreamListener | None = None
     error: str = ""
     since: dict[int, float] = field(default_factory=dict)
@@ -75,11 +75,11 @@ class Endpoints:
                 self._change(self.open[remote], options)
 
     def _change(self, endpoint: Endpoint, options: RemoteOptions) -> None:
-        """Sessions take other timers as they are; for other rights, they must connect again."""
+        """Apply changed options. New timers apply to existing sessions; for new permissions, the sessions must reconnect."""
         if with_fields(endpoint.options, probe_interval_ms=options.probe_interval_ms, max_backoff_ms=options.max_backoff_ms) != options:
             self._end_sessions(endpoint, "the remote's rights have changed")
         endpoint.options = options
-        endpoint.life.max_backoff_s = options.max_backoff_s(MAX_BACKOFF_S)
+        endpoint.reconnect.max_backoff_s = options.max_backoff_s(MAX_BACKOFF_S)
         for number in endpoint.since:
             self._apply_options(endpoint, number)
 
@@ -101,7 +101,7 @@ class Endpoints:
         if self._read and self._has_changed():
             self.update()
         for endpoint in self.open.values():
-            if endpoint.listener is None and endpoint.life.due() <= now:
+            if endpoint.listener is None and endpoint.reconnect.due() <= now:
                 self._establish(endpoint, now)
         if self._unreported or now >= self._next_report:
             self._report(now)
@@ -116,7 +116,7 @@ class Endpoints:
         earliest = self._next_report
         for endpoint in self.open.values():
             if endpoint.listener is None:
-                earliest = min(earliest, endpoint.life.due())
+                earliest = min(earliest, endpoint.reconnect.due())
         return earliest
 
     def _report(self, now: float) -> None:
@@ -133,26 +133,26 @@ class Endpoints:
 
     def _open(self, remote: str, options: RemoteOptions) -> Endpoint:
         # Once connected, the session's own probes monitor the connection.
-        life = Reconnect([remote], 0.0, max_backoff_s=options.max_backoff_s(MAX_BACKOFF_S))
-        endpoint = Endpoint(remote, options, life)
+        reconnect = Reconnect([remote], 0.0, max_backoff_s=options.max_backoff_s(MAX_BACKOFF_S))
+        endpoint = Endpoint(remote, options, reconnect)
         self._unreported = True
         self._establish(endpoint, self._network.loop.now())
         return endpoint
 
     def _establish(self, endpoint: Endpoint, now: float) -> None:
         """Listen or connect; an immediate failure is retried later."""
-        if endpoint.life.run(now) is not Action.CONNECT:
+        if endpoint.reconnect.run(now) is not Action.CONNECT:
             return
         try:
             if is_passive(endpoint.remote):
                 endpoint.listener = listen_on(self._network, endpoint.remote, lambda stream: self._accept(endpoint, stream))
             else:
                 self._adopt(endpoint, self.service.connect(endpoint.remote))
-                endpoint.life.opened(now)
+                endpoint.reconnect.opened(now)
         except RemoteError as error:
             endpoint.error = str(error)
             log.error("%s: %s failed: %s", endpoint.remote, "listen" if is_passive(endpoint.remote) else "connection attempt", error)
-            endpoint.life.closed(now)
+            endpoint.reconnect.closed(now)
         else:
             endpoint.error = ""
 
@@ -182,7 +182,7 @@ class Endpoints:
                 endpoint.lost = self._network.loop.now()
                 self._unreported = True
                 if endpoint.listener is None:
-                    endpoint.life.closed(endpoint.lost)
+                    endpoint.reconnect.closed(endpoint.lost)
                 return
 
     def _close(self, endpoint: Endpoint) -> None:
@@ -198,7 +198,7 @@ class Endpoints:
             else:
                 self.service.drop(number)
             if endpoint.listener is None:
-                endpoint.life.closed(self._network.loop.now())
+                endpoint.reconnect.closed(self._network.loop.now())
         endpoint.since.clear()
         self._unreported = True
 
@@ -211,7 +211,7 @@ def _status(endpoint: Endpoint, server: Server, now: float) -> tuple[bool, dict[
     """Whether a remote is connected, and its status for the row (ovs-vswitchd.conf.db(5), Manager:status)."""
     status: dict[str, str] = {}
     if not is_passive(endpoint.remote):
-        status["state"] = "ACTIVE" if endpoint.since else "BACKOFF" if endpoint.life.state is State.BACKOFF else "CONNECTING"
+        status["state"] = "ACTIVE" if endpoint.since else "BACKOFF" if endpoint.reconnect.state is State.BACKOFF else "CONNECTING"
     if endpoint.error:
         status["last_error"] = endpoint.error
     if endpoint.since or endpoint.listener is not None:

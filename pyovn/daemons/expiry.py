@@ -14,7 +14,7 @@ log = logging.getLogger("stream_ssl")
 
 
 class ExpiryWatch:
-    """A task that logs them when TLS is set up and then daily, and answers the management command for them."""
+    """A task that logs expiring certificates when TLS is set up and then daily, and answers the management command for them."""
 
     def __init__(self, process: DaemonProcess) -> None:
         self._process = process
@@ -22,7 +22,7 @@ class ExpiryWatch:
         process.commands.register(EXPIRING, lambda _: "".join(f"{line}\n" for line in self.lines()))
 
     def lines(self) -> tuple[str, ...]:
-        """A sentence for each."""
+        """A message for each expiring certificate."""
         tls = self._process.network.tls
         return tls.expiring(self._process.world.now_ms() / 1000) if tls.settings.certificate else ()
 

@@ -1,7 +1,6 @@
-"""Runs machines on byte streams: carries out `Open`, `Close` and bytes, and reports what happens on the stream.
+"""Runs state machines on byte streams: carries out `Open`, `Close` and bytes, and reports the stream's events.
 
-When too many bytes wait to be sent, nothing more is read from the peer and the machine is told with `Slow`, until the
-peer has caught up.
+When too many bytes wait to be sent, nothing more is read from the peer and the machine receives `Slow`, until the peer has caught up.
 """
 
 from __future__ import annotations
@@ -29,7 +28,7 @@ class Link:
         self._network = network
         self._carry = carry
         self._slow = False
-        self._news = False
+        self._has_input = False
 
     def serve(self, stream: ByteStream) -> None:
         """Use an accepted stream."""
@@ -40,11 +39,11 @@ class Link:
     def close(self) -> None:
         """Close the stream and stop the machine."""
         self._network.loop.remove(self)
-        self._hang_up()
+        self._disconnect()
 
     def turn(self, now: float) -> bool:
         """See `Task`. Input since the last turn needs no further iteration, because other tasks run in this one, too."""
-        self._news = False
+        self._has_input = False
         if self.machine.due() <= now:
             # Tasks before this one may have taken long, and a probe's time runs from when it is sent.
             self.machine.tick(max(now, self._network.loop.now()))
@@ -54,7 +53,7 @@ class Link:
             self._carry_out(effect, now)
         if effects and self.stream is not None:
             self.stream.flush()
-        return self._news
+        return self._has_input
 
     def due(self) -> float:
         """See `Task`."""
@@ -62,24 +61,24 @@ class Link:
 
     def opened(self, stream: ByteStream) -> None:
         """See `StreamUser`."""
-        stream.on_progress = lambda: self._tell(Progress())
+        stream.on_progress = lambda: self._deliver(Progress())
         stream.read_size = self.read_size or stream.read_size
-        self._tell(Opened(stream.name, stream.certified_name))
+        self._deliver(Opened(stream.name, stream.certified_name))
 
     def arrived(self, stream: ByteStream, data: bytes) -> None:
         """See `StreamUser`."""
-        self._tell(data)
+        self._deliver(data)
 
     def closed(self, stream: ByteStream, reason: str) -> None:
         """See `StreamUser`."""
         self.stream = None
         self._slow = False
-        self._tell(Closed(reason))
+        self._deliver(Closed(reason))
         self._end()
 
-    def _tell(self, what: object) -> None:
-        self.machine.receive(None, what, self._network.loop.now())
-        self._news = True
+    def _deliver(self, event: object) -> None:
+        self.machine.receive(None, event, self._network.loop.now())
+        self._has_input = True
 
     def is_slow(self) -> bool:
         """Whether the peer takes bytes slower than they come."""
@@ -96,20 +95,20 @@ class Link:
             if self.stream is not None:
                 self.stream.send(bytes(effect))
         elif isinstance(effect, Open):
-            self._hang_up()
+            self._disconnect()
             try:
                 self.stream = dial(self._network, effect.remote, self)
             except RemoteError as error:
                 self.machine.receive(None, Closed(str(error)), now)
-                self._news = True
+                self._has_input = True
         elif isinstance(effect, Close):
-            self._hang_up()
+            self._disconnect()
             self._end()
         else:
             assert self._carry is not None, f"{effect!r} is for nobody"
             self._carry(effect)
 
-    def _hang_up(self) -> None:
+    def _disconnect(self) -> None:
         if self.stream is not None:
             self.stream.close()
             self.stream = None
@@ -149,7 +148,7 @@ class Service:
         """Sessions from which the machine wants no more input at present."""
         self._watched: set[int] = set()
         self._count = 0
-        self._news = False
+        self._has_input = False
         self.on_closed: Callable[[int], None] | None = None
         """Called with the number of a session that ended because of its peer or an error."""
 
@@ -188,7 +187,7 @@ class Service:
 
     def turn(self, now: float) -> bool:
         """See `Task`, and `Link.turn` for the result."""
-        self._news = False
+        self._has_input = False
         if self.machine.due() <= now:
             # Tasks before this one may have taken long, and a probe's time runs from when it is sent.
             self.machine.tick(max(now, self._network.loop.now()))
@@ -196,7 +195,7 @@ class Service:
         for number, effect in self.machine.take():
             if isinstance(effect, Close):
                 self._close(number)
-                self._tell_closed(number)
+                self._deliver_closed(number)
             elif (stream := self._streams.get(number)) is None:
                 continue
             elif isinstance(effect, Reading):
@@ -211,7 +210,7 @@ class Service:
                 self._watched.add(number)
                 stream.flush()
         self._watch_backlogs(now)
-        news, self._news = self._news, False
+        news, self._has_input = self._has_input, False
         return news
 
     def due(self) -> float:
@@ -220,29 +219,29 @@ class Service:
 
     def opened(self, stream: ByteStream) -> None:
         """See `StreamUser`."""
-        stream.on_progress = lambda: self._tell(stream, Progress())
-        self._tell(stream, Opened(stream.name, stream.certified_name))
+        stream.on_progress = lambda: self._deliver(stream, Progress())
+        self._deliver(stream, Opened(stream.name, stream.certified_name))
 
     def arrived(self, stream: ByteStream, data: bytes) -> None:
         """See `StreamUser`."""
-        self._tell(stream, data)
+        self._deliver(stream, data)
 
     def closed(self, stream: ByteStream, reason: str) -> None:
         """See `StreamUser`."""
         number = self._numbers.pop(stream)
         del self._streams[number]
         self._forget(number)
-        self._news = True
+        self._has_input = True
         self.machine.receive(number, Closed(reason), self._network.loop.now())
-        self._tell_closed(number)
+        self._deliver_closed(number)
 
-    def _tell_closed(self, number: int) -> None:
+    def _deliver_closed(self, number: int) -> None:
         if self.on_closed is not None:
             self.on_closed(number)
 
-    def _tell(self, stream: ByteStream, what: object) -> None:
-        self.machine.receive(self._numbers[stream], what, self._network.loop.now())
-        self._news = True
+    def _deliver(self, stream: ByteStream, event: object) -> None:
+        self.machine.receive(self._numbers[stream], event, self._network.loop.now())
+        self._has_input = True
 
     def _choose_reading(self, number: int, stream: ByteStream) -> None:
         stream.want_reading(number not in self._slow and number not in self._held)
@@ -256,7 +255,7 @@ class Service:
                 (self._slow.add if slow else self._slow.discard)(number)
                 self._choose_reading(number, stream)
                 self.machine.receive(number, Slow(slow), now)
-                self._news = True
+                self._has_input = True
             if not stream.backlog:
                 self._watched.discard(number)
 

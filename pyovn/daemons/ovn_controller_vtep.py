@@ -24,8 +24,8 @@ OPTIONS = (
 log = logging.getLogger("main")
 
 
-class Connecting:
-    """Runs the machine after each wait, logs what has no effect, and ends the program once the machine has removed its rows."""
+class GatewayTask:
+    """Runs the machine after each wait, logs rows without effect, and ends the program once the machine has removed its rows."""
 
     def __init__(self, process: DaemonProcess, machine: Gateway, southbound: Replica) -> None:
         self._process = process
@@ -54,12 +54,12 @@ class Connecting:
 def setup(process: DaemonProcess) -> Gateway:
     """Connect to both databases and start."""
     log.info("OVN internal version is : [%s]", INTERNAL_VERSION)
-    found = {}
+    replicas = {}
     for schema, option, default in ((sb, "ovnsb-db", default_sb_db), (vtep, "vtep-db", default_ovs_db)):
         remotes = process.options.last(option, default(process.env))
-        found[schema] = process.replica(schema, remotes, tables=dict.fromkeys(TABLES[schema.__name__], EVERYTHING))
-    machine = Gateway(found[vtep], found[sb])
-    process.loop.add(Connecting(process, machine, found[sb]))
+        replicas[schema] = process.replica(schema, remotes, tables=dict.fromkeys(TABLES[schema.__name__], EVERYTHING))
+    machine = Gateway(replicas[vtep], replicas[sb])
+    process.loop.add(GatewayTask(process, machine, replicas[sb]))
 
     def leave(_words: Sequence[str]) -> str:
         # Without both databases nothing can be removed.
@@ -72,6 +72,6 @@ def setup(process: DaemonProcess) -> Gateway:
     process.commands.register("exit", leave)
     offer_left_out(process.commands, lambda: machine.left_out)
     for name, schema in (("sb", sb), ("vtep", vtep)):
-        process.commands.register(f"{name}-connection-status", partial(connection, found[schema]))
-    offer_cluster_reset(process.commands, {"sb": found[sb]})
+        process.commands.register(f"{name}-connection-status", partial(connection, replicas[schema]))
+    offer_cluster_reset(process.commands, {"sb": replicas[sb]})
     return machine

@@ -34,7 +34,7 @@ LOOP = "ovn-ic-loop"
 """The name of the stopwatch for one iteration."""
 
 
-class Joining:
+class InterconnectTask:
     """Runs the machine after each wait, logs status changes, and applies connection settings. `replicas`: for each global row with such
     settings, the northbound and the southbound connection that they apply to."""
 
@@ -42,7 +42,7 @@ class Joining:
         self._machine = machine
         self._replicas = replicas
         self._was_active = False
-        self._told: set[str] = set()
+        self._logged: set[str] = set()
 
     def turn(self, now: float) -> bool:
         """See `Task`."""
@@ -50,7 +50,7 @@ class Joining:
         asks = follow_lock(machine, LOCK, self._replicas[nb.NBGlobal][1], (machine.nb, machine.ic_nb, machine.ic_sb))
         self._machine.tick(now)
         self._follow_settings()
-        self._tell()
+        self._log_changes()
         return self._machine.transactions != before or asks
 
     def due(self) -> float:
@@ -62,16 +62,16 @@ class Joining:
             for replica in replicas:
                 replica.reconnect.probe_every(probe_interval(self._machine.db, table))
 
-    def _tell(self) -> None:
+    def _log_changes(self) -> None:
         if self._machine.is_active is not self._was_active:
             self._was_active = self._machine.is_active
             words = ("acquired", "active") if self._was_active else ("lost", "on standby")
             log.info("ovn-ic lock %s. This ovn-ic instance is now %s.", *words)
         complaints = self._machine.complaints if self._was_active else []
         for text in complaints:
-            if text not in self._told:
+            if text not in self._logged:
                 log.warning("%s", text)
-        self._told = set(complaints)
+        self._logged = set(complaints)
 
 
 def setup(process: DaemonProcess) -> Interconnect:
@@ -85,7 +85,7 @@ def setup(process: DaemonProcess) -> Interconnect:
     southbound = replica(sb, "ovnsb-db", default_sb_db, LOCK)
     shared = replica(ic_nb, "ic-nb-db", default_ic_nb_db), replica(ic_sb, "ic-sb-db", default_ic_sb_db)
     machine = Interconnect(northbound, southbound, *shared)
-    process.add_timed(LOOP, Joining(machine, {nb.NBGlobal: (northbound, southbound), ic_nb.ICNBGlobal: shared}))
+    process.add_timed(LOOP, InterconnectTask(machine, {nb.NBGlobal: (northbound, southbound), ic_nb.ICNBGlobal: shared}))
     register(process, machine, southbound.want_lock)
     return machine
 

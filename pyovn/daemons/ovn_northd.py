@@ -34,12 +34,12 @@ LOOP = "ovn-northd-loop"
 """The name of the stopwatch for one iteration."""
 
 MAX_PREVIEWS = 2
-"""So many forks run at a time. Each copies the pages that it touches, which may be most of the compiler's."""
+"""The maximum number of preview forks at a time. Each copies the pages that it touches, which may be most of the daemon's memory."""
 
 log = logging.getLogger("ovn_northd")
 
 
-class Compiling:
+class NorthdTask:
     """Runs the compiler after each wait, logs status changes, and applies the settings of `replicas`: both, or none. `trim` is called
     after work that has left much free memory."""
 
@@ -50,10 +50,10 @@ class Compiling:
         self._was_active = False
         self._told: set[object] = set()
         self._is_checked = True
-        """Whether the problems of the last round have been told."""
+        """Whether the problems of the last round have been logged."""
 
     def turn(self, now: float) -> bool:
-        """See `Task`. Problems are looked for while the servers work, and are known before the next round reports its progress."""
+        """Run the compiler. Problems are computed while the servers work, and are known before the next round reports its progress."""
         machine = self._machine
         asks = bool(self._replicas) and follow_lock(machine, LOCK, self._replicas[1], [machine.nb])
         has_more = machine.is_waiting and not machine.work_ahead()
@@ -80,11 +80,11 @@ class Compiling:
         words = ("acquired", "active") if self._was_active else ("lost", "on standby")
         log.info("ovn-northd lock %s. This ovn-northd instance is now %s.", *words)
         if self._was_active:
-            # Until it has counted, the number of the previous compiler stays.
+            # Keep the previous instance's count until this one has counted.
             machine.count_problems(reported_mistakes(machine.nb.rows(nb.NBGlobal).values()))
 
     def _tidy_up(self) -> None:
-        """What follows a round, and can wait until its transactions are on their way."""
+        """The work after a round that can wait until its transactions are sent."""
         machine = self._machine
         if not self._is_checked and self._was_active:
             self._tell_problems(machine.problems)
@@ -128,7 +128,8 @@ def offer_why(process: DaemonProcess, machine: Northd, remotes: Sequence[str]) -
 
 
 def offer_previews(process: DaemonProcess, machine: Northd, southbound: str) -> None:
-    """Try transactions for `ovn-nbctl --preview` and `--check`, each in a fork. An empty reply leaves that to the asker."""
+    """Preview transactions for `ovn-nbctl --preview` and `--check`, each in a fork. After an empty reply, the client computes the preview
+    itself."""
     forks: list[Later] = []
 
     def tried(request: str) -> str:
@@ -150,7 +151,7 @@ def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: C
     machine = Northd(nb_store, sb_store, process.world.now_ms() / 1000 - process.loop.now())
     machine.paused = "dry-run" in process.options
     replicas = [store for store in (nb_store, sb_store) if isinstance(store, Replica)]
-    process.add_timed(LOOP, Compiling(machine, replicas, process.trim), *stopwatches.ALL)
+    process.add_timed(LOOP, NorthdTask(machine, replicas, process.trim), *stopwatches.ALL)
     # Log this only once the loop runs: console output during start-up is taken for an error.
     process.loop.post(lambda: log.info("OVN internal version is : [%s]", INTERNAL_VERSION))
     register(process, machine, want_lock)

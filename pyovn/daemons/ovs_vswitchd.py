@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from functools import partial
 from itertools import islice
 
-from pyovn.core.failure import tell_left_out
+from pyovn.core.failure import log_skipped
 from pyovn.core.loop import Task
 from pyovn.core.machine import NEVER
 from pyovn.core.management import CommandError, Later
@@ -27,7 +27,7 @@ PATIENCE_S = 30.0
 """How long `--detach` waits for the bridges. The reference waits without a limit if the database is not reachable."""
 
 PARTS_A_TURN = 3
-"""Of the output of a long command."""
+"""The number of parts of a long command's output that are produced in one turn."""
 
 log = logging.getLogger("bridge")
 
@@ -83,7 +83,7 @@ class Answers:
         self._running: deque[tuple[Command, Iterator[str], Later]] = deque()
 
     def begin(self, command: Command, words: list[str]) -> str | Later:
-        """The output of a command, or of one that needs more than a turn, its promise."""
+        """Run a command. Returns its output, or a `Later` if it needs more than one turn."""
         with self._errors_of(command):
             output = command.answer(self._switch, words, self._process.loop.now())
             if isinstance(output, str):
@@ -95,7 +95,7 @@ class Answers:
         return later
 
     def turn(self, now: float) -> bool:
-        """See `Task`. A command whose client has gone is still completed, because it may be a flush."""
+        """Continue the long commands. One whose client has disconnected is still completed, because it may be a flush."""
         if not self._running:
             return False
         command, output, later = self._running.popleft()
@@ -125,5 +125,5 @@ class Answers:
             speaker = f"{self._process.name}: " if command.name.startswith("dpctl/") else ""
             raise CommandError(f"{speaker}{error}") from None
         except Exception as error:
-            tell_left_out(f"the command {command.name}", error)
+            log_skipped(f"the command {command.name}", error)
             raise CommandError(f"{command.name} failed by a bug of the switch; its log has the details") from None

@@ -6,7 +6,7 @@ from pyovn.cli.options import Option
 from pyovn.core.management import REVOCATION_FILE
 from pyovn.daemons.dbserver import DatabaseServer, exists
 from pyovn.daemons.expiry import ExpiryWatch
-from pyovn.daemons.ovsdb_server_commands import Desk, RestartState, register
+from pyovn.daemons.ovsdb_server_commands import RestartState, ServerCommands, register
 from pyovn.daemons.process import DaemonProcess, ProgramError
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.serving.configuration import Configuration, DatabaseConfig, excluded_tables, relay_operand
@@ -28,42 +28,42 @@ def setup(process: DaemonProcess, memory: RestartState | None = None) -> Databas
     databases = DatabaseServer(process.network, process.world, remembers="keep-history" in process.options, trim=process.trim)
     process.at_exit.append(databases.close)
     file = process.options.last("config-file", "")
-    desk = Desk(process, databases, memory, process.absolute(file) if file else "")
-    register(process.commands, desk)
+    server_commands = ServerCommands(process, databases, memory, process.absolute(file) if file else "")
+    register(process.commands, server_commands)
     process.commands.register(REVOCATION_FILE, lambda _: f"{process.network.tls.revocation_file}\n")
     process.loop.add(ExpiryWatch(process))
-    if desk.file:
-        _read_file(process, desk)
-    elif not desk.recall():
-        _read_command_line(process, desk)
-        desk.remember()
+    if server_commands.file:
+        _read_file(process, server_commands)
+    elif not server_commands.recall():
+        _read_command_line(process, server_commands)
+        server_commands.remember()
     return databases
 
 
-def _read_file(process: DaemonProcess, desk: Desk) -> None:
+def _read_file(process: DaemonProcess, server_commands: ServerCommands) -> None:
     operands = (process.options.operands, process.options.all("remote"), process.options.all("sync-from"))
     if any(operands):
         raise ProgramError("--config-file is mutually exclusive with --remote, --sync-from and databases on the command line")
-    if desk.reload():
+    if server_commands.reload():
         raise ProgramError("server configuration failed")
 
 
-def _read_command_line(process: DaemonProcess, desk: Desk) -> None:
+def _read_command_line(process: DaemonProcess, server_commands: ServerCommands) -> None:
     options = process.options
     words = options.operands
     if not words and "no-dbs" not in options:
         words = (f"{process.paths.dbdir}/conf.db",)
         if not exists(process.world, words[0]):
             raise ProgramError(f"{words[0]} does not exist; `ovsdb-tool create` makes it")
-    desk.sync.source = options.last("sync-from", "")
-    desk.sync.excluded = options.last("sync-exclude-tables", "")
-    desk.sync.backup = bool(desk.sync.source) and "active" not in options
+    server_commands.sync.source = options.last("sync-from", "")
+    server_commands.sync.excluded = options.last("sync-exclude-tables", "")
+    server_commands.sync.backup = bool(server_commands.sync.source) and "active" not in options
     try:
-        excluded_tables(desk.sync.excluded)
+        excluded_tables(server_commands.sync.excluded)
         for word in words:
-            desk.databases.add(*(relay_operand(word) or (word, DatabaseConfig())))
-        desk.follow()
-        for problem in desk.databases.configure(_with_remotes(desk.databases.configuration, options.all("remote"))):
+            server_commands.databases.add(*(relay_operand(word) or (word, DatabaseConfig())))
+        server_commands.follow()
+        for problem in server_commands.databases.configure(_with_remotes(server_commands.databases.configuration, options.all("remote"))):
             raise ProgramError(problem)
     except (OvsdbError, RemoteSpecError, ValueError) as error:
         raise ProgramError(str(error)) from None

@@ -66,7 +66,7 @@ class Sync:
 
 
 @dataclass(slots=True)
-class Desk:
+class ServerCommands:
     """A server with the state of its commands; `file` is its configuration file, "" if configured by the command line."""
 
     process: DaemonProcess
@@ -283,7 +283,7 @@ class Desk:
         return ""
 
     def memory_usage(self, words: list[str]) -> str:
-        """Counts of what uses memory; most zero counts are left out."""
+        """Counts of the objects that use memory; most zero counts are left out."""
         server = self.databases.server
         sessions = server.sessions.values()
         tables = [data for database in self.databases.databases().values() for data in database.tables.values()]
@@ -299,8 +299,8 @@ class Desk:
             "triggers": sum(len(session.parked) for session in sessions),
             "txn-history": sum(len(history.commits) for history in histories),
         }
-        said = (f"{name}:{count}" for name, count in counts.items() if count or name in ("monitors", "n-weak-refs"))
-        return " ".join(said) + "\n"
+        parts = (f"{name}:{count}" for name, count in counts.items() if count or name in ("monitors", "n-weak-refs"))
+        return " ".join(parts) + "\n"
 
     # Logs of changes
 
@@ -334,40 +334,40 @@ class Desk:
         return "\n".join(lines) + "\n"
 
 
-def register(commands: Commands, desk: Desk) -> None:
+def register(commands: Commands, server_commands: ServerCommands) -> None:
     """Register the commands. With a configuration file, the commands that it replaces are left out."""
     offer = commands.register
-    if not desk.file:
-        _register_changes(commands, desk)
-    offer("ovsdb-server/list-remotes", desk.list_remotes)
-    offer(REMOTE_ERRORS, desk.remote_errors)
-    offer("ovsdb-server/list-dbs", desk.list_dbs)
-    offer("ovsdb-server/reload", desk.reload_file)
-    offer("ovsdb-server/compact", desk.compact, usage="", max_args=1)
-    offer("ovsdb-server/reconnect", desk.reconnect)
-    offer("ovsdb-server/sync-status", desk.sync_status)
-    offer("ovsdb-server/get-db-storage-status", desk.storage_status, usage="DB", min_args=1, max_args=1)
-    offer("ovsdb-server/disable-monitor-cond", desk.disable_conditions)
-    offer("ovsdb-server/tlog-set", desk.log_table, usage="DB:TABLE on|off", min_args=2, max_args=2)
-    offer("ovsdb-server/tlog-list", desk.list_logged)
+    if not server_commands.file:
+        _register_changes(commands, server_commands)
+    offer("ovsdb-server/list-remotes", server_commands.list_remotes)
+    offer(REMOTE_ERRORS, server_commands.remote_errors)
+    offer("ovsdb-server/list-dbs", server_commands.list_dbs)
+    offer("ovsdb-server/reload", server_commands.reload_file)
+    offer("ovsdb-server/compact", server_commands.compact, usage="", max_args=1)
+    offer("ovsdb-server/reconnect", server_commands.reconnect)
+    offer("ovsdb-server/sync-status", server_commands.sync_status)
+    offer("ovsdb-server/get-db-storage-status", server_commands.storage_status, usage="DB", min_args=1, max_args=1)
+    offer("ovsdb-server/disable-monitor-cond", server_commands.disable_conditions)
+    offer("ovsdb-server/tlog-set", server_commands.log_table, usage="DB:TABLE on|off", min_args=2, max_args=2)
+    offer("ovsdb-server/tlog-list", server_commands.list_logged)
     offer("ovsdb-server/perf-counters-show", lambda words: UNSUPPORTED_COUNTERS)
-    offer("memory/show", desk.memory_usage)
+    offer("memory/show", server_commands.memory_usage)
 
 
-def _register_changes(commands: Commands, desk: Desk) -> None:
+def _register_changes(commands: Commands, server_commands: ServerCommands) -> None:
     offer = commands.register
-    offer("ovsdb-server/add-remote", desk.add_remote, usage="REMOTE", min_args=1, max_args=1)
-    offer("ovsdb-server/remove-remote", desk.remove_remote, usage="REMOTE", min_args=1, max_args=1)
-    offer("ovsdb-server/add-db", desk.add_db, usage="DB", min_args=1, max_args=1)
-    offer("ovsdb-server/remove-db", desk.remove_db, usage="DB", min_args=1, max_args=1)
-    offer("ovsdb-server/set-active-ovsdb-server", desk.set_active, min_args=1, max_args=1)
-    offer("ovsdb-server/get-active-ovsdb-server", desk.get_active)
-    offer("ovsdb-server/connect-active-ovsdb-server", desk.connect_active)
-    offer("ovsdb-server/disconnect-active-ovsdb-server", desk.disconnect_active)
-    offer("ovsdb-server/set-active-ovsdb-server-probe-interval", desk.set_active_probe, min_args=1, max_args=1)
-    offer("ovsdb-server/set-relay-source-probe-interval", desk.set_relay_probe, min_args=1, max_args=1)
-    offer("ovsdb-server/set-sync-exclude-tables", desk.set_excluded, min_args=1, max_args=1)
-    offer("ovsdb-server/get-sync-exclude-tables", desk.get_excluded)
+    offer("ovsdb-server/add-remote", server_commands.add_remote, usage="REMOTE", min_args=1, max_args=1)
+    offer("ovsdb-server/remove-remote", server_commands.remove_remote, usage="REMOTE", min_args=1, max_args=1)
+    offer("ovsdb-server/add-db", server_commands.add_db, usage="DB", min_args=1, max_args=1)
+    offer("ovsdb-server/remove-db", server_commands.remove_db, usage="DB", min_args=1, max_args=1)
+    offer("ovsdb-server/set-active-ovsdb-server", server_commands.set_active, min_args=1, max_args=1)
+    offer("ovsdb-server/get-active-ovsdb-server", server_commands.get_active)
+    offer("ovsdb-server/connect-active-ovsdb-server", server_commands.connect_active)
+    offer("ovsdb-server/disconnect-active-ovsdb-server", server_commands.disconnect_active)
+    offer("ovsdb-server/set-active-ovsdb-server-probe-interval", server_commands.set_active_probe, min_args=1, max_args=1)
+    offer("ovsdb-server/set-relay-source-probe-interval", server_commands.set_relay_probe, min_args=1, max_args=1)
+    offer("ovsdb-server/set-sync-exclude-tables", server_commands.set_excluded, min_args=1, max_args=1)
+    offer("ovsdb-server/get-sync-exclude-tables", server_commands.get_excluded)
 
 
 def _atoms(data: TableData) -> tuple[int, int]:

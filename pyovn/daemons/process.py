@@ -68,7 +68,7 @@ class DaemonProcess(ABC):
 
     def remotes(self, text: str) -> Sequence[str]:
         """The remotes in a comma-separated list, in an order that is random but the same whenever this process asks."""
-        # A uuid, because a replay draws the same ones.
+        # A uuid is the source of randomness, because a replay generates the same ones.
         if "," in text and not self._salt:
             self._salt = self.world.new_uuid()
         return remotes_of(text, self._salt)
@@ -114,7 +114,7 @@ class DaemonProcess(ABC):
 
     @abstractmethod
     def ready(self) -> None:
-        """Tell whoever has started the daemon that it is ready; does nothing if called again."""
+        """Notify the parent process or systemd that the daemon is ready; does nothing if called again."""
 
     @abstractmethod
     def exit(self, status: int = 0) -> None:

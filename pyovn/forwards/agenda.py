@@ -25,4 +25,4 @@ class Agenda:
 
     def take_ripe(self, now: float) -> list[int]:
         """See `TimerQueue`."""
-        return self._queue.take_ripe(now)
+        return self._queue.pop_expired(now)

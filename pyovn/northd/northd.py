@@ -22,7 +22,7 @@ from pyovn.northd.problems.contents import PROBLEMS
 from pyovn.northd.southbound.fail_closed import fail_closed
 from pyovn.northd.writebacks import stamped, write_backs
 from pyovn.northd.writer import Writer
-from pyovn.ovsdb.bulk import BULK, collector_at_rest
+from pyovn.ovsdb.bulk import BULK, gc_paused
 from pyovn.ovsdb.row import tables_of
 from pyovn.ovsdb.store import Store, differences
 from pyovn.query import Engine
@@ -121,7 +121,7 @@ class Northd:
         if term is None or term.is_busy or not (self._has_changes or now >= self.due()):
             return
         before = self._compilation
-        with collector_at_rest(changed_rows >= BULK):
+        with gc_paused(changed_rows >= BULK):
             self._follow(term, now)
         self.rounds += 1
         if self.on_round is not None:

@@ -15,7 +15,7 @@ LARGE = 1024 * 1024
 
 
 @contextmanager
-def collector_at_rest(bulk: bool = True) -> Iterator[None]:
+def gc_paused(bulk: bool = True) -> Iterator[None]:
     """Switch the collector off for the block if the work is bulk work, and restore it afterwards."""
     was_enabled = gc.isenabled()
     if bulk:
@@ -27,3 +27,6 @@ def collector_at_rest(bulk: bool = True) -> Iterator[None]:
             gc.freeze()
         if was_enabled:
             gc.enable()
+
+
+collector_at_rest = gc_paused  # The name in earlier releases.

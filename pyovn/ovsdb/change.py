@@ -1,4 +1,4 @@
-"""What a commit did to one row. Databases, stores, monitors and queries all exchange these."""
+"""The change of one row by a commit. Databases, stores, monitors and queries all exchange these."""
 
 from __future__ import annotations
 

@@ -27,7 +27,7 @@ class Pending:
 
 
 class Store(Hashable, Protocol):
-    """What every user of a database holds."""
+    """The interface of a database for its users."""
 
     @property
     def synced(self) -> bool:

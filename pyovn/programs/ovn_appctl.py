@@ -1,4 +1,4 @@
-"""`ovn-appctl`: `ovs-appctl` with OVN's folders and `ovn-controller` as default target."""
+"""`ovn-appctl`: `ovs-appctl` with OVN's directories, and `ovn-controller` as the default target."""
 
 from __future__ import annotations
 

@@ -38,7 +38,7 @@ REMOTES = (
     "db:OVN_Northbound,NB_Global,connections",
     "db:OVN_Southbound,SB_Global,connections",
 )
-"""Where clients look for the databases; each remote serves both, unless it has a role."""
+"""The sockets at which clients expect the databases. Each remote serves both databases, unless it has a role."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -83,7 +83,7 @@ def setup(process: Process) -> None:
 
     def want_lock(lock: str | None) -> None:
         if lock is None:
-            databases.server.tell_owner(LOCK, locks.release(LOCK, sb_store))
+            databases.server.notify_owner(LOCK, locks.release(LOCK, sb_store))
         elif locks.owner(lock) is not sb_store:
             locks.request(lock, sb_store)
 
@@ -92,7 +92,9 @@ def setup(process: Process) -> None:
     sockets = [remote.format(rundir=rundir).removeprefix("p") for remote in REMOTES[:2]]
     ovn_northd.offer_why(process, machine, sockets)
     ovn_northd.offer_previews(process, machine, sockets[1])
-    ovsdb_server_commands.register(process.commands, ovsdb_server_commands.Desk(process, databases, reserved=(nb.SCHEMA, sb.SCHEMA)))
+    ovsdb_server_commands.register(
+        process.commands, ovsdb_server_commands.ServerCommands(process, databases, reserved=(nb.SCHEMA, sb.SCHEMA))
+    )
 
 
 def _must_listen(databases: DatabaseServer, remote: str) -> None:

@@ -139,7 +139,7 @@ class Control:
         return path.read_text() if path.exists() else ""
 
     def _given(self, names: Container[str]) -> list[str]:
-        """Those of these options that are on the command line."""
+        """The options among `names` that are on the command line."""
         return [f"--{name}={self.settings[name]}" for name in self.settings.given if name in names]
 
     def start(self, what: str) -> int:
@@ -167,7 +167,7 @@ class Control:
         return 0
 
     def _stop_for_restart(self, what: str) -> None:
-        """The agent leaves the host's part of the network in place."""
+        """Stop daemons for a restart: `ovn-controller` leaves its chassis, flows and tunnels in place."""
         self.stop(what, *(["--restart"] if what == "controller" else []))
 
     def restart(self, what: str) -> int:
@@ -193,7 +193,7 @@ class Control:
         return 0
 
     def run(self, what: str) -> int:
-        """Become a server."""
+        """Replace this process by a database server."""
         if what not in SERVERS:
             raise ServiceError(f"run_{what}: there are {', '.join(f'run_{name}' for name in SERVERS)}")
         options = {**self.settings.options, f"db-{SERVERS[what]}-detach": "no"}
@@ -212,7 +212,7 @@ class Control:
             return 0
         if what != "northd":
             return service.report(self.daemons(what), say)
-        # Probes ask about the compiler alone, whose databases may be elsewhere.
+        # Health checks ask about `ovn-northd` alone, whose databases may be on another machine.
         *servers, compiler = self._all(what)
         status = service.report([compiler], say)
         for server in servers:

@@ -30,7 +30,7 @@ OPTIONS = (
 CHECK_S, RETRY_S = 15.0, 2.0
 """How often certificates are read again and the IKE daemon is asked for its connections; and how soon, after a failure."""
 MAX_CERTIFICATES = 10_000
-"""The names in so many are remembered."""
+"""The number of certificates whose names are cached."""
 
 log = logging.getLogger("ovs_monitor_ipsec")
 
@@ -58,7 +58,7 @@ class Monitor:
         return self._check_at if self._store.synced else NEVER
 
     def _follow(self) -> bool:
-        """Apply the database, and log new problems; returns whether strongSwan has followed."""
+        """Apply the database, and log new problems; returns whether strongSwan has accepted the configuration."""
         self._other_config = next((row.other_config for row in self._store.rows(vswitch.OpenvSwitch).values()), {})
         rows, read = sorted(self._store.rows(vswitch.Interface).values(), key=lambda row: row.name), cache(self._read)
         self._tunnels = [tunnel for row in rows if (tunnel := tunnel_of(row, self._other_config, read))]

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class _Outside:
-    """The parts of the world that depend on options. Each imports what it needs when it is first used."""
+    """The resources that depend on options. Each imports its modules when it is first used."""
 
     def __init__(self, options: OfctlOptions) -> None:
         self._options = options

@@ -95,10 +95,10 @@ def _run(arguments: Sequence[str], env: Mapping[str, str], daemon: Daemon) -> No
 def _carry_out(name: str, remote: str, options: Options, daemon: Daemon) -> None:
     client = _connect(remote, options)
 
-    def stay(heard: Heard, asked: Asked) -> None:
+    def stay(notify: Heard, asked: Asked) -> None:
         # The usual end of holding a lock is that the server exits.
         with contextlib.suppress(ConnectError) if name in ("lock", "steal") else contextlib.nullcontext():
-            follow(client, NAME, heard, asked)
+            follow(client, NAME, notify, asked)
 
     try:
         carry_out(options, remote, client, ClientConsole(_write, _read, wall_s, lambda: complete(daemon), stay))

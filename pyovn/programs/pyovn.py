@@ -30,7 +30,7 @@ COMMANDS = {
     "metrics": ("pyovn.programs.subcommands.metrics:main", "print or serve the Prometheus metrics of this host or central node"),
     "graph": ("pyovn.programs.subcommands.graph:main", "draw the logical network and the hosts as text or SVG"),
 }
-"""Each command's function, which takes the words after the command and returns the exit status, and what it does."""
+"""For each command: its function, which takes the arguments and returns the exit status, and its description."""
 
 
 def usage() -> str:

@@ -32,7 +32,7 @@ from operator import attrgetter
 from types import GeneratorType
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, overload
 
-from pyovn.core.failure import place_of, tell_left_out
+from pyovn.core.failure import log_skipped, place_of
 from pyovn.query._column_index import Buckets, changed_keys, join, keys_of, leave
 from pyovn.query.cell import CLEAN, DEAD, DIRTY, FAILED, SUSPECT, Cell, invalidate
 from pyovn.query.declared import DEFERRED, Cross, Declared, Difference, Each, Index, Some
@@ -121,7 +121,7 @@ def _left_out(live: Live, unit: Cell, error: Exception) -> tuple[()]:
     source = next(source for source, of in live.declared.parts if of is function)
     table = source.table if isinstance(source, Some) else source
     name = getattr(table, "__table__", None) or getattr(table, "__name__", "")
-    tell_left_out(f"{function.__name__} of {name} {item}".replace("  ", " "), error, error.__notes__[0])
+    log_skipped(f"{function.__name__} of {name} {item}".replace("  ", " "), error, error.__notes__[0])
     return ()
 
 

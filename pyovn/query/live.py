@@ -8,7 +8,7 @@ from functools import partial
 from heapq import heappush
 from typing import Any
 
-from pyovn.core.failure import tell_left_out
+from pyovn.core.failure import log_skipped
 from pyovn.query.cell import DEAD, DIRTY, Cell
 from pyovn.query.declared import Cross, Declared, Difference, Each, Index
 
@@ -34,7 +34,7 @@ def pair_answers(function: Callable[[Any, Any], Iterable[Any]], one: Any, other:
     try:
         return tuple(function(one, other))
     except Exception as error:
-        tell_left_out(f"{function.__name__} of {one} and {other}", error)
+        log_skipped(f"{function.__name__} of {one} and {other}", error)
         return ()
 
 

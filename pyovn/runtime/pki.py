@@ -71,7 +71,7 @@ basicConstraints = CA:false
 
 
 class PkiError(Exception):
-    """What is wrong, in words."""
+    """An error, with its message for the user."""
 
 
 def openssl(*words: str, text: str = "") -> str:
@@ -200,8 +200,8 @@ def _sign_request(wanted: str, dns: str, authority: Path) -> tuple[str, Certific
     with TemporaryDirectory() as folder:
         extensions = "-extfile", _configuration(folder, "", "", dns), "-extensions", "member"
         text = openssl("x509", "-req", *signer, *extensions, *_fresh(), text=wanted)
-    said = openssl("x509", "-noout", "-serial", "-subject", "-nameopt", "compat", text=text)
-    serial, subject = (line.partition("=")[2] for line in said.splitlines())
+    output = openssl("x509", "-noout", "-serial", "-subject", "-nameopt", "compat", text=text)
+    serial, subject = (line.partition("=")[2] for line in output.splitlines())
     copy = authority / "newcerts" / f"{serial}.pem"
     copy.parent.mkdir(exist_ok=True)
     write(copy, text, is_private=False)
@@ -234,7 +234,7 @@ def renewed(certificate: str, key: str, pki: Path, kind: str) -> str:
 
 
 def renewed_authority(pki: Path, kind: str) -> str:
-    """The same for an authority's own certificate."""
+    """Like `renewed`, for an authority's own certificate."""
     authority = authority_of(pki, kind)
     return openssl("x509", "-in", str(authority / "cacert.pem"), "-signkey", str(authority / "private" / "cakey.pem"), *_fresh())
 
@@ -272,9 +272,9 @@ def verify(name: str, pki: Path, kind: str) -> str:
 
 def name_in(certificate: str) -> str:
     """The host that a certificate is for: of its DNS names, the common name or else the first; empty if it has none."""
-    said = openssl("x509", "-noout", "-subject", "-nameopt", "sep_multiline", "-ext", "subjectAltName", text=certificate)
-    names: list[str] = re.findall(r"DNS:([^,\n]+)", said)
-    return next((name for name in names if f" CN={name}\n" in said), "".join(names[:1]))
+    output = openssl("x509", "-noout", "-subject", "-nameopt", "sep_multiline", "-ext", "subjectAltName", text=certificate)
+    names: list[str] = re.findall(r"DNS:([^,\n]+)", output)
+    return next((name for name in names if f" CN={name}\n" in output), "".join(names[:1]))
 
 
 def fingerprint(file: str) -> str:

@@ -15,7 +15,7 @@ FOLDERS = ("conf.d", "private", "x509", "x509ca")
 
 
 class StrongSwanError(Exception):
-    """What has failed, in words."""
+    """A failure, with its message for the user."""
 
 
 class StrongSwan:
@@ -40,7 +40,7 @@ class StrongSwan:
             raise StrongSwanError(f"{error.filename}: {error.strerror}") from None
 
     def load(self) -> None:
-        """Let the daemon follow the files, and drop the keys of connections that are gone."""
+        """Make the IKE daemon load the files, and drop the keys of deleted connections."""
         self._swanctl("--load-all", "--noprompt")
         for name in sorted(self.active().keys() - self.loaded()):
             self._swanctl("--terminate", "--ike", name, "--force")
@@ -51,10 +51,10 @@ class StrongSwan:
 
     def active(self) -> dict[str, list[str]]:
         """A line for each security association, by connection."""
-        found: dict[str, list[str]] = {}
+        by_connection: dict[str, list[str]] = {}
         for line, name in re.findall(rf"^ *(({self._prefix}\w+)[\w-]*: #.*)", self._swanctl("--list-sas"), re.MULTILINE):
-            found.setdefault(name, []).append(line)
-        return found
+            by_connection.setdefault(name, []).append(line)
+        return by_connection
 
     def selectors(self, what: str) -> list[str]:
         """The selectors of the kernel's `policy` or `state`, without any keys."""

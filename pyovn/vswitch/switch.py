@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
-from pyovn.core.failure import tell_left_out
+from pyovn.core.failure import log_skipped
 from pyovn.core.machine import NEVER
 from pyovn.openflow.channel import Channel, LocalChannel, channel_pair
 from pyovn.openflow.versions import VERSION_NAMES, VERSIONS
@@ -134,7 +134,7 @@ class Switch:
     def _lose_packet(self, port: str | None, error: Exception) -> None:
         """An exception drops only the packet that caused it."""
         self.userspace.trail = None
-        tell_left_out(f"a packet from {port or 'a tunnel'}", error)
+        log_skipped(f"a packet from {port or 'a tunnel'}", error)
         if port in self.ofproto.by_device:
             self.ofproto.by_device[port][1].rx_errors += 1
 

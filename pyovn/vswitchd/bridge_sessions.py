@@ -21,9 +21,10 @@ log = logging.getLogger("bridge")
 SNOOP = "snoop"
 """The suffix of the socket on which `ovs-ofctl snoop` listens to a bridge, and its name among the targets."""
 WINDOW = 8192
-"""While a controller has not read so many bytes, packet-ins wait in the switch, where guests take turns. In a socket they would not."""
+"""While a controller has this many unread bytes, packet-ins wait in the switch, whose queue is fair between guests. A socket's queue is
+not."""
 POLL_S = 0.002
-"""The interval of checks whether it has read them."""
+"""The interval of checks whether the controller has read them."""
 
 
 def _follow_link(session: Session, link: Link) -> None:
@@ -50,7 +51,7 @@ class Sessions:
             listener.close()
 
     def due(self) -> float:
-        """When the switch has to look again whether controllers take the packet-ins that wait."""
+        """When to check again whether controllers can take the waiting packet-ins."""
         return self._process.loop.now() + POLL_S if any(session.packet_ins for session in self._switch.agent.sessions) else NEVER
 
     def offer(self, bridge: str) -> None:

@@ -13,23 +13,23 @@ from pyovn.vswitchd.ebpf.leftovers import UPLINKS, Leftovers
 from pyovn.vswitchd.ebpf.provider import EbpfProvider
 from pyovn.vswitchd.openvswitch.families import Families
 from pyovn.vswitchd.openvswitch.provider import ModuleProvider, delete_datapath, existing_ports
-from pyovn.vswitchd.provider import Provider, Surroundings
+from pyovn.vswitchd.provider import Provider, ProviderContext
 from pyovn.vswitchd.userspace import UserspaceProvider
 
 log = logging.getLogger("bridge")
 
 
-def open_provider(wanted: UseDatapath, around: Surroundings, present: Provider | None, end: Callable[[bool], None]) -> Provider:
-    """The best provider that the settings and the host allow; `present` if that is it. Its description says why.
+def open_provider(wanted: UseDatapath, context: ProviderContext, present: Provider | None, end: Callable[[bool], None]) -> Provider:
+    """The best provider that the settings and the host allow; its description says why it was chosen.
 
-    Otherwise `end` is called to close that one, with whether it is final. The eBPF and the Python datapath take over each other's devices
-    and connections.
+    If that is `present`, it is returned. Otherwise `end` is called to close `present`, with whether that is final. The eBPF and the Python
+    datapath take over each other's devices and connections.
     """
-    module = _module(wanted, around, present)
+    module = _module(wanted, context, present)
     if not isinstance(module, str):
         if module is not present:
             end(True)
-            Leftovers(around.loop.now()).remove()
+            Leftovers(context.loop.now()).remove()
         return module
     if wanted.provider == "module":
         log.error("other_config:datapath-provider=module cannot be used: %s", module)
@@ -38,7 +38,7 @@ def open_provider(wanted: UseDatapath, around: Surroundings, present: Provider |
         refusal = "eBPF is untested on Arm64; other_config:datapath-provider=ebpf selects it"
     if not isinstance(present, UserspaceProvider if refusal else EbpfProvider):
         end(isinstance(present, ModuleProvider))
-        present, refusal = _open_own(around, refusal)
+        present, refusal = _open_own(context, refusal)
     assert isinstance(present, UserspaceProvider | EbpfProvider)
     present.datapath.description = f"Python ({'; '.join(dict.fromkeys((module, refusal)))})" if refusal else f"eBPF ({module})"
     return present
@@ -51,19 +51,19 @@ def has_leftovers(now: float) -> bool:
     return leftovers.are_there
 
 
-def _open_own(around: Surroundings, refusal: str) -> tuple[Provider, str]:
-    """The eBPF datapath; or the Python datapath, with the reason against the other."""
-    leftovers = Leftovers(around.loop.now())
+def _open_own(context: ProviderContext, refusal: str) -> tuple[Provider, str]:
+    """The eBPF datapath; or the Python datapath, with the reason why eBPF cannot be used."""
+    leftovers = Leftovers(context.loop.now())
     if not refusal:
         try:
-            return EbpfProvider(around, leftovers), ""
+            return EbpfProvider(context, leftovers), ""
         except (OSError, NetdevError) as error:
             refusal = f"the kernel does not accept the eBPF programs ({error})"
-    return UserspaceProvider(around, leftovers), refusal
+    return UserspaceProvider(context, leftovers), refusal
 
 
-def _module(wanted: UseDatapath, around: Surroundings, present: Provider | None) -> Provider | str:
-    """The module's provider, or the reason against it."""
+def _module(wanted: UseDatapath, context: ProviderContext, present: Provider | None) -> Provider | str:
+    """The module's provider, or the reason why it cannot be used."""
     if isinstance(present, ModuleProvider):
         return wanted.reason or present
     try:
@@ -73,7 +73,7 @@ def _module(wanted: UseDatapath, around: Surroundings, present: Provider | None)
     try:
         reason = _against(wanted, families)
         if not reason:
-            return ModuleProvider(families, around)
+            return ModuleProvider(families, context)
     except OSError as error:
         reason = f"the openvswitch module cannot create a datapath: {error.strerror}"
     families.channel.close()

@@ -93,7 +93,7 @@ class Tap:
         return [parse_arrival(data[:HEADER_SIZE], data[HEADER_SIZE:]) for data in self.read_raw()]
 
     def read_raw(self, limit: int = BATCH) -> list[bytes]:
-        """The same frames, each behind its virtio-net header."""
+        """Like `read`, but each frame still has its virtio-net header."""
         frames: list[bytes] = []
         try:
             while len(frames) < limit and (data := self._file.read(MAX_FRAME)):
@@ -281,13 +281,13 @@ def _take_long_frames(fd: int) -> None:
         fcntl.ioctl(fd, _TUNSETOFFLOAD, _CHECKSUMS | _TCP_SEGMENTS)
 
 
-def open_packet(name: str, *, is_deaf: bool = False) -> PacketPort:
-    """Open an existing device; a deaf port only sends. Raises `NetdevError` if this fails."""
+def open_packet(name: str, *, send_only: bool = False) -> PacketPort:
+    """Open an existing device; with `send_only`, only for sending. Raises `NetdevError` if this fails."""
     owner = owner_of(name)
     if owner:
         raise NetdevError(f"{os.strerror(errno.EBUSY)}: it is part of {owner}")
     try:
-        sock = _bound_socket(name, 0 if is_deaf else ETH_P_ALL)
+        sock = _bound_socket(name, 0 if send_only else ETH_P_ALL)
         member = struct.pack("iHH8s", socket.if_nametoindex(name), _PACKET_MR_PROMISC, 0, b"")
         sock.setsockopt(_SOL_PACKET, _PACKET_ADD_MEMBERSHIP, member)
     except OSError as error:

@@ -24,7 +24,7 @@ class HostDevice(NamedTuple):
 
 
 class HostDevices:
-    """The open devices by port, and what keeps their frames from the host's own stack."""
+    """The open devices by port, and the barrier that keeps their frames from the host's network stack."""
 
     def __init__(self, loop: Loop, follow: Callable[[str], None]) -> None:
         """`follow` is called with a port's name when VLAN devices or tc filters on its device have changed."""
@@ -33,7 +33,7 @@ class HostDevices:
         self._loop, self._follow, self._internal = loop, follow, InternalPorts()
         loop.watch_read(self.users.fileno(), self._users_changed)
 
-    def add(self, name: str, kind: str, *, is_deaf: bool) -> HostDevice:
+    def add(self, name: str, kind: str, *, send_only: bool) -> HostDevice:
         """Open or create a device; `NetdevError` if that fails. An internal port is a veth pair, unless Open vSwitch's userspace datapath
         has left a TAP device. A deaf socket only keeps its device in promiscuous mode."""
         io: PacketPort | Tap
@@ -43,9 +43,9 @@ class HostDevices:
                 io.persist(True)
             elif kind == "internal":
                 self._internal.make(name)
-                io = open_packet(near_end(name), is_deaf=is_deaf)
+                io = open_packet(near_end(name), send_only=send_only)
             else:
-                io = open_packet(name, is_deaf=is_deaf)
+                io = open_packet(name, send_only=send_only)
         except NetdevError:
             self.barrier.open_at(name)
             raise
@@ -85,14 +85,14 @@ class HostDevices:
             if isinstance(device.io, PacketPort) and (changed is None or device.first.ifindex in changed):
                 self._follow(name)
 
-    def forget_strangers(self, *, has_uplink: bool) -> None:
+    def release_stale_ports(self, *, has_uplink: bool) -> None:
         """See `Provider`. Only one switch of a network namespace can have the barrier or the uplink; the pairs of others stay."""
         if self.barrier.open_others() or has_uplink:
             for name in set(self._internal.names()) - set(self.open):
                 self._internal.remove(name)
 
     def close(self, *, is_final: bool) -> None:
-        """End, after all devices have been removed."""
+        """Close, after all devices have been removed."""
         self._loop.forget(self.users.fileno())
         self.users.close()
         self._internal.close()

@@ -52,7 +52,7 @@ INTERVAL_S, IN_A_ROUND, AT_ONCE = 5.0, 50, 10
 
 
 class Survey:
-    """A task that reports about devices and tunnels to a switch."""
+    """A task that reports the status of devices and tunnels to a switch."""
 
     def __init__(self, switch: Switch) -> None:
         self._switch = switch
@@ -76,13 +76,13 @@ class Survey:
         if not self._left:
             return False
         for name in self._left[-AT_ONCE:]:
-            ingress, found = ofproto.ingress_ports.get(name), None
+            ingress, examined = ofproto.ingress_ports.get(name), None
             if ingress is not None and (config := ingress.port.tunnel) is not None and config.remote:
-                found = self._examiner.tunnel(config.remote, config.family)
+                examined = self._examiner.tunnel(config.remote, config.family)
             elif name in ofproto.by_device:
-                found = self._examiner.device(name, ofproto.by_device[name][1].kind, datapath)
-            if found is not None:
-                self._switch.receive(name, found, now)
+                examined = self._examiner.device(name, ofproto.by_device[name][1].kind, datapath)
+            if examined is not None:
+                self._switch.receive(name, examined, now)
         del self._left[-AT_ONCE:]
         return True
 
@@ -98,7 +98,7 @@ class Survey:
         return 0.0 if self._left else self._round_at
 
     def close(self) -> None:
-        """End."""
+        """Close the sockets."""
         self._examiner.close()
 
 
@@ -111,12 +111,12 @@ class Examiner:
     def device(self, name: str, kind: Kind, datapath: str = "") -> Examined | None:
         """Information about a device; None if it does not exist. `datapath` is the device to which all ports belong, if any."""
         try:
-            said = read_attributes(self._netlink, name)
-            owner = owner_in(said) if kind is Kind.SYSTEM else ""
+            attrs = read_attributes(self._netlink, name)
+            owner = owner_in(attrs) if kind is Kind.SYSTEM else ""
         except OSError:
             return None
         STATISTICS_READ.count += 1
-        counted = said.get(IFLA_STATS64, b"")
+        counted = attrs.get(IFLA_STATS64, b"")
         counters = {key: struct.unpack_from("=Q", counted, 8 * at)[0] for key, at in _COUNTERS.items() if len(counted) >= 8 * at + 8}
         speed, duplex, modes = _link(name)
         error = f"network device {name} is part of {owner}, too" if owner not in ("", datapath) else ""

@@ -1,4 +1,4 @@
-"""What the switch's task asks of a datapath provider, besides the `Datapath` that the switch itself uses."""
+"""The interface of a datapath provider for the switch's task. The switch itself uses only its `Datapath`."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ from pyovn.vswitch.switch import Switch
 from pyovn.vswitchd.rx import Intake
 
 
-class Surroundings(NamedTuple):
-    """What a provider works with."""
+class ProviderContext(NamedTuple):
+    """The daemon's objects and callbacks that a provider uses."""
 
     loop: Loop
     switch: Switch
@@ -24,7 +24,7 @@ class Surroundings(NamedTuple):
     lose: Callable[[str, str], None]
     """To be called with a port's name and the reason when its device turns out to be gone."""
     renew: Callable[[], None]
-    """To be called when somebody has damaged the datapath: the provider is closed, and another takes over what is left."""
+    """To be called when the datapath was damaged from outside: the provider is closed, and a new one takes over the remains."""
 
 
 def tunnel_name(ofproto: Ofproto, remote: int) -> str | None:
@@ -37,7 +37,7 @@ class Provider(Protocol):
 
     @property
     def datapath(self) -> Datapath:
-        """For the switch."""
+        """The datapath that the switch uses."""
 
     def open_device(self, name: str, kind: str) -> str:
         """Attach a port's device, or create it (internal, tap); `NetdevError` if that fails. Returns the device that has its queues."""
@@ -50,16 +50,16 @@ class Provider(Protocol):
         and index now. An internal port or TAP device stays a port in another network namespace."""
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
-        """Send what is waiting, and carry out the effects that are the provider's own; returns the others."""
+        """Send the waiting packets, and carry out the provider's own effects; returns the other effects."""
 
-    def forget_strangers(self) -> None:
-        """All configured ports are there: let go of those that only a previous process had."""
+    def release_stale_ports(self) -> None:
+        """Release the ports that only a previous process had. Called once all configured ports exist."""
 
     def turn(self, now: float) -> None:
-        """Do what is due."""
+        """Run the periodic work that is due."""
 
     def due(self) -> float:
         """When `turn` is needed next."""
 
     def close(self, *, is_final: bool) -> None:
-        """Close all devices, and end. Unless it is final, the kernel goes on forwarding for the next process."""
+        """Close all devices. Unless `is_final`, the kernel keeps forwarding until the next process takes over."""

@@ -38,12 +38,13 @@ MANY = 8
 COUNT_S = 1.0
 """The interval for counting what the kernel has dropped."""
 HOLD_S = 0.25
-"""How long an upcall still counts against its budget if the switch had to drop a packet for it. The kernel drops the next ones cheaper."""
+"""How long an upcall still counts against its budget if the switch had to drop its packet. The kernel then drops the next ones, which is
+cheaper."""
 URGENT = -1
 """In place of a port's number: the queue of BFD, LACP and the spanning trees."""
 
 Serve: TypeAlias = Callable[[Any, float], None]
-"""Takes a packet in the switch's place, with the time."""
+"""Handles a packet instead of the switch; also takes the time."""
 
 
 class Source(Protocol):
@@ -70,10 +71,10 @@ class Queue:
     lose: Callable[[str], None] | None = None
     """Called with the reason if the device has disappeared."""
     dropped: int = 0
-    """What the source said last."""
+    """The source's drop counter when it was last read."""
     packets: deque[Any] | RoundRobin[Any] = field(default_factory=deque)
     served_s: float = 0.0
-    """The time that it has had."""
+    """The processing time that the queue has received."""
     is_urgent: bool = False
 
 
@@ -81,7 +82,7 @@ _SERVED = attrgetter("served_s")
 
 
 class Intake:
-    """All sources of packets; `carry_out` sends what the switch has made of them."""
+    """All sources of packets; `carry_out` sends the switch's resulting output."""
 
     def __init__(self, loop: Loop, switch: Switch, carry_out: Callable[[], object]) -> None:
         self._loop, self._switch, self._carry_out = loop, switch, carry_out
@@ -92,14 +93,14 @@ class Intake:
         """The queues of `put`, with their packets."""
         self._waiting: set[Queue] = set()
         self._min_served_s = 0.0
-        """The least `served_s` of the last round. A queue that was empty goes on from there: it saves up no time."""
+        """The lowest `served_s` of the last round. A queue that was empty continues from this value, so it cannot save up time."""
         self._credit_s = STAY_S
         """How much longer packets may be served before the switch's other work has a turn; negative if they have had more than half."""
         self._is_contested = False
         """Whether the switch had other work when the last turn ended."""
         self._is_readable = False
         self._held: deque[tuple[float, Callable[[], None]]] = deque()
-        self._heard: set[Source] = set()
+        self._read_since_count: set[Source] = set()
         """The sources that were read since their drops were counted."""
         self._left_at = self._count_at = 0.0
         loop.watch_read(self._epoll.fileno(), self._note_readable)
@@ -124,7 +125,7 @@ class Intake:
         count_lost(self._switch.ofproto, queue.name, len(queue.packets))
         queue.packets.clear()
         self._waiting.discard(queue)
-        self._heard.discard(source)
+        self._read_since_count.discard(source)
         self.forget(source.fileno())
 
     def put(self, port: int, destination: Hashable, upcall: Any, serve: Serve) -> None:
@@ -138,8 +139,8 @@ class Intake:
 
     def backlog(self, port: int, destination: Hashable) -> tuple[int, int]:
         """The number of waiting upcalls of a port, and of those with one destination."""
-        found = self._upcalls.get(port)
-        return (0, 0) if found is None else (len(found[1]), found[1].count(destination))
+        entry = self._upcalls.get(port)
+        return (0, 0) if entry is None else (len(entry[1]), entry[1].count(destination))
 
     def hold(self, release: Callable[[], None]) -> None:
         """Call `release` after `HOLD_S`."""
@@ -160,7 +161,7 @@ class Intake:
         self._epoll.register(descriptor, select.EPOLLIN)
 
     def forget(self, descriptor: int) -> None:
-        """Stop that."""
+        """Stop watching a descriptor."""
         del self._readers[descriptor]
         self._epoll.unregister(descriptor)
 
@@ -172,7 +173,7 @@ class Intake:
         """When `turn` is needed next: at once, while packets wait."""
         if self._waiting:
             return 0.0
-        return min(self._count_at if self._heard else NEVER, self._held[0][0] if self._held else NEVER)
+        return min(self._count_at if self._read_since_count else NEVER, self._held[0][0] if self._held else NEVER)
 
     def turn(self, now: float) -> None:
         """Serve packets, and count those that the kernel has dropped."""
@@ -181,19 +182,19 @@ class Intake:
         if self._waiting or self._is_readable:
             self._is_readable = False
             self._take_turn()
-        if self._heard and now >= self._count_at:
+        if self._read_since_count and now >= self._count_at:
             self._count_at = now + COUNT_S
-            for source in self._heard:
+            for source in self._read_since_count:
                 queue = self._queues[source]
                 before, queue.dropped = queue.dropped, source.dropped()
                 count_lost(self._switch.ofproto, queue.name, max(0, queue.dropped - before))
-            self._heard.clear()
+            self._read_since_count.clear()
 
     def _note_readable(self) -> None:
         self._is_readable = True
 
     def _take_turn(self) -> None:
-        """While the switch has other work, packets get as much time as that has had since their last turn."""
+        """Serve packets. While the switch has other work, they get as much time as that work has had since their last turn."""
         began, is_busy = self._loop.now(), self._loop.is_busy or bool(self._waiting)
         was_contested, self._is_contested = self._is_contested, is_busy and self._switch.due() <= began
         earned_s = began - self._left_at + (self._credit_s if was_contested else 0.0)
@@ -221,7 +222,7 @@ class Intake:
             events = self._epoll.poll(0 if self._waiting else SLICE_S)
 
     def _read_source(self, source: Source, queue: Queue) -> None:
-        """Further packets of a queue that is not empty wait in the kernel."""
+        """Read a source into its queue. While the queue is not empty, further packets wait in the kernel."""
         if queue.packets:
             return
         try:
@@ -231,7 +232,7 @@ class Intake:
                 queue.lose(str(error))
             return
         BATCHES.count += bool(queue.packets)
-        self._heard.add(source)
+        self._read_since_count.add(source)
         self._waiting.add(queue)
 
     def _serve_round(self, *, only_urgent: bool) -> float:

@@ -116,9 +116,9 @@ def remove_policer(name: str) -> None:
 
 
 def _is_policer(message: bytes) -> bool:
-    said = dict(attributes(message[_HEADER.size :]))
-    place = _POLICERS.get((said.get(_KIND, b""), _HEADER.unpack_from(message)[4]), -1)
-    actions = dict(attributes(said.get(_OPTIONS, b""))).get(place, b"")
+    attrs = dict(attributes(message[_HEADER.size :]))
+    place = _POLICERS.get((attrs.get(_KIND, b""), _HEADER.unpack_from(message)[4]), -1)
+    actions = dict(attributes(attrs.get(_OPTIONS, b""))).get(place, b"")
     return {dict(attributes(action)).get(_KIND) for _, action in attributes(actions)} == {b"police\0"}
 
 
@@ -184,17 +184,17 @@ def queues_of(name: str) -> tuple[int, dict[int, tuple[Class, Usage]]] | None:
     try:
         if _root_of(kernel, link.ifindex) != ("htb", _HANDLE):
             return None
-        found = {handle - _HANDLE: _read_class(said) for handle, said in _classes(kernel, link.ifindex)}
+        classes = {handle - _HANDLE: _read_class(attrs) for handle, attrs in _classes(kernel, link.ifindex)}
     except OSError:
         return None
     finally:
         kernel.close()
-    top, _ = found.pop(_TOP - _HANDLE, (Class(0, 0, 0), None))
-    return top.max_rate, {minor - 1: each for minor, each in sorted(found.items())}
+    top, _ = classes.pop(_TOP - _HANDLE, (Class(0, 0, 0), None))
+    return top.max_rate, {minor - 1: each for minor, each in sorted(classes.items())}
 
 
-def _read_class(said: dict[int, bytes]) -> tuple[Class, Usage]:
-    options, counters = dict(attributes(said.get(_OPTIONS, b""))), dict(attributes(said.get(_STATISTICS, b"")))
+def _read_class(attrs: dict[int, bytes]) -> tuple[Class, Usage]:
+    options, counters = dict(attributes(attrs.get(_OPTIONS, b""))), dict(attributes(attrs.get(_STATISTICS, b"")))
     low, high, buffer, _, _, _, priority = _CLASS.unpack_from(options[_PARAMETERS])
     min_rate, max_rate = (
         int(_LONG.unpack(options[wide])[0] if wide in options else _RATE.unpack(narrow)[5])

@@ -1,9 +1,9 @@
-"""How long the datapath flows of a previous process stay.
+"""Decides how long the datapath flows of a previous process stay.
 
-They keep packets going while the bridges wait for their controllers. But nothing ties them to the tables, so they must go as soon as
-these have flows again. `flow-restore-wait` says when that is. Without it, the wait ends when the first bridge gets a flow in table 0,
-since some may never get any. Standalone bridges do not count. Then the successors are made (`vswitch/datapath/inheritance.py`), for a
-limited time, during which barriers wait.
+They keep forwarding packets while the bridges wait for their controllers. But they are not revalidated against the OpenFlow tables, so they
+must go as soon as those have flows again. `flow-restore-wait` says when that is. Without it, the wait ends when the first bridge gets a
+flow in table 0, since some bridges may never get any. Standalone bridges do not count. Then replacement megaflows are translated
+(`vswitch/datapath/inheritance.py`), for a limited time, during which barriers wait.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from pyovn.vswitch.tables.transaction import Steps
 
 MAX_WAIT_S = 15.0
 MAX_RENEWAL_S, STEPS = 2.0, 20
-"""How long successors are made, and how many in a turn."""
+"""The time limit for translating replacement megaflows, and how many are translated in one turn."""
 
 
 class Takeover:
@@ -34,7 +34,7 @@ class Takeover:
         self._is_configured = False
 
     def configured(self) -> None:
-        """The bridges are there, with their ports."""
+        """Record that the bridges and their ports exist."""
         self._is_configured = True
 
     def is_renewing(self) -> bool:
@@ -42,7 +42,7 @@ class Takeover:
         return self._flows is not None and (self._steps is not None or self._has_waited(self._now))
 
     def turn(self, now: float) -> bool:
-        """Make some successors if it is time. Returns True once, when the inherited flows have to go."""
+        """Translate some replacement megaflows if the wait is over. Returns True once, when the inherited flows must be deleted."""
         self._now = now
         if self._flows is None or not self.is_renewing():
             return False
@@ -54,7 +54,7 @@ class Takeover:
         return True
 
     def close(self) -> None:
-        """Hold up no barrier any more."""
+        """Stop delaying barriers."""
         self._flows = self._steps = None
 
     def _has_waited(self, now: float) -> bool:

@@ -45,7 +45,7 @@ from pyovn.vswitchd.collectors import Collectors
 from pyovn.vswitchd.dummy.devices import Dummies
 from pyovn.vswitchd.host_claim import RETRY_S, HostClaim
 from pyovn.vswitchd.netdev_status import Survey
-from pyovn.vswitchd.provider import Provider, Surroundings
+from pyovn.vswitchd.provider import Provider, ProviderContext
 from pyovn.vswitchd.rx import Intake
 from pyovn.vswitchd.shaping import remove_policer, shape
 
@@ -74,7 +74,7 @@ class SwitchTask:
         self._dummies = dummies
         self._now = process.loop.now
         self._intake = Intake(process.loop, switch, self._carry_out)
-        self._around = Surroundings(process.loop, switch, self._intake, self._lose, self._renew)
+        self._around = ProviderContext(process.loop, switch, self._intake, self._lose, self._renew)
         self._provider: Provider | None = None
         self._chosen = UseDatapath("")
         self._against_module = "--disable-system" if "disable-system" in process.options else ""
@@ -88,7 +88,7 @@ class SwitchTask:
         if dummies is None:
             process.loop.add(self._survey)
         self._has_begun = False
-        """The setting when the provider was chosen."""
+        """The value of `datapath-provider` when the provider was chosen."""
         self.is_final = False
         """Whether the kernel's datapath must end with this process."""
         self._watch = netlink.Watch(netlink.LINKS)
@@ -110,7 +110,7 @@ class SwitchTask:
             with LeftOut(lambda: "the upkeep of the datapath"):
                 if not self._has_begun and self.switch.is_settled:
                     self._has_begun = True
-                    self._provider.forget_strangers()
+                    self._provider.release_stale_ports()
                 self._provider.turn(now)
         return has_news
 
@@ -189,7 +189,7 @@ class SwitchTask:
             self._end(False)
 
     def _choose(self, devices: dict[str, _Device]) -> None:
-        """A new provider gets the devices that the old one had."""
+        """Choose a provider. A new one gets the devices of the old one."""
         old = self._provider
         new = self._provider = open_provider(self._chosen, self._around, old, self._end)
         if new is not old:
@@ -314,7 +314,7 @@ def _missing(state: LinkState, wanted: OpenDevice) -> SetDevice:
 
 
 def _set(wanted: SetDevice) -> str:
-    """Apply settings to a device; returns what failed."""
+    """Apply settings to a device; returns the errors."""
     name, mac, mtu, up, may_fail = wanted
     steps: list[tuple[str, Callable[[], None]]] = []
     if mac:

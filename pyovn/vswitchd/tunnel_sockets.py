@@ -11,7 +11,7 @@ from ipaddress import IPv4Address, IPv6Address, ip_address
 from itertools import groupby
 from typing import NamedTuple
 
-from pyovn.runtime.linux.udp import UdpError, UdpPort, Way, open_gre, open_udp, path
+from pyovn.runtime.linux.udp import SendOptions, UdpError, UdpPort, open_gre, open_udp, path
 from pyovn.vswitch.effects import Datagram, Udp, Unsent
 from pyovn.vswitch.tunnel.arrivals import PREFIX_SIZE
 from pyovn.vswitch.tunnel.encap import MAX_BYTES, MAX_SEGMENTS
@@ -117,7 +117,7 @@ def joined(datagrams: Sequence[Udp]) -> Iterator[Udp]:
             yield alike[0]._replace(payload=b"".join([each.payload for each in alike[at : at + max_segments]]), size=size)
 
 
-def _too_long(datagram: Udp, to: tuple[str, int], way: Way) -> Unsent:
+def _too_long(datagram: Udp, to: tuple[str, int], way: SendOptions) -> Unsent:
     with suppress(OSError):
         mtu, source = path(datagram.family, to, way.source)
         return Unsent(datagram, mtu, _number(source))
@@ -125,8 +125,8 @@ def _too_long(datagram: Udp, to: tuple[str, int], way: Way) -> Unsent:
 
 
 @lru_cache(maxsize=4096)
-def _way(local: int, family: int, fields: tuple[int, int, bool], queue: int) -> Way:
-    return Way(_text(local, family) if local else "", *fields, priority_of(queue))
+def _way(local: int, family: int, fields: tuple[int, int, bool], queue: int) -> SendOptions:
+    return SendOptions(_text(local, family) if local else "", *fields, priority_of(queue))
 
 
 @lru_cache(maxsize=4096)

@@ -18,7 +18,7 @@ from pyovn.vswitchd.devices import PacketPort, transmit
 from pyovn.vswitchd.ebpf.connections import unpack
 from pyovn.vswitchd.ebpf.leftovers import Leftovers
 from pyovn.vswitchd.host_devices import HostDevices
-from pyovn.vswitchd.provider import Surroundings
+from pyovn.vswitchd.provider import ProviderContext
 from pyovn.vswitchd.steering import link_protocols
 from pyovn.vswitchd.tunnel_sockets import TunnelSockets
 
@@ -35,10 +35,10 @@ CHECK_S = 1.0
 class UserspaceProvider:
     """See `Provider`."""
 
-    def __init__(self, around: Surroundings, leftovers: Leftovers) -> None:
-        self._loop, self._switch, self._intake, self._lose, *_ = around
-        self.datapath = around.switch.userspace
-        self._devices, self._tunnels = HostDevices(around.loop, self._shield), TunnelSockets()
+    def __init__(self, context: ProviderContext, leftovers: Leftovers) -> None:
+        self._loop, self._switch, self._intake, self._lose, *_ = context
+        self.datapath = context.switch.userspace
+        self._devices, self._tunnels = HostDevices(context.loop, self._shield), TunnelSockets()
         self._taken: set[int] = set()
         """The tunnels' ports that could not be opened."""
         self._urgent: dict[str, PacketPort] = {}
@@ -53,7 +53,7 @@ class UserspaceProvider:
 
     def open_device(self, name: str, kind: str) -> str:
         """See `Provider`."""
-        io, link = self._devices.add(name, kind, is_deaf=False)
+        io, link = self._devices.add(name, kind, send_only=False)
         self._intake.add(io, name, partial(self._lose, name))
         self._shield(name)
         if self._leftovers.are_there:
@@ -61,7 +61,7 @@ class UserspaceProvider:
         return io.name
 
     def _shield(self, name: str) -> None:
-        """Give the host the frames of its VLAN devices, and no others."""
+        """Keep the port's frames from the host, except those of its VLAN devices."""
         io, link = self._devices.open[name]
         if isinstance(io, PacketPort):
             io.ignored_tags = self._urgent.get(name, io).ignored_tags = self._devices.users.tags(link.ifindex)
@@ -115,9 +115,9 @@ class UserspaceProvider:
             self._taken.add(port)
             self._retry_at = self._loop.now() + RETRY_S
 
-    def forget_strangers(self) -> None:
+    def release_stale_ports(self) -> None:
         """See `Provider`."""
-        self._devices.forget_strangers(has_uplink=self._leftovers.are_there)
+        self._devices.release_stale_ports(has_uplink=self._leftovers.are_there)
         self._leftovers.remove()
 
     def turn(self, now: float) -> None:

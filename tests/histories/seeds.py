@@ -17,7 +17,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from random import Random
 
-from pyovn.core.failure import forget_told
+from pyovn.core.failure import forget_logged
 
 VARIABLE = "PYOVN_HISTORIES"
 
@@ -159,7 +159,7 @@ def _no_logged_exceptions():
     """Raise the first exception that was logged; the handler that ends a test at once is taken off, so that the failure can shrink."""
     ear, left_out = _Ear(), logging.getLogger("failure")
     handlers, left_out.handlers = left_out.handlers, []
-    forget_told()
+    forget_logged()
     logging.root.addHandler(ear)
     try:
         yield

@@ -55,7 +55,7 @@ def test_frames_of_ports(veths, fast, ports, frames):
         for number in range(ports):
             silent_port(veths, f"p{number}", "--no-wait")
             with inside(f"{veths.name}-a"):
-                ends.append(stack.enter_context(closing(open_packet(f"p{number}-peer", is_deaf=True))))
+                ends.append(stack.enter_context(closing(open_packet(f"p{number}-peer", send_only=True))))
         veths.vsctl("a", "set", "bridge", "br0", "external_ids:ports=added")
         with stalled(veths):
             sent = sum(end.write(FRAME) for end in ends for _ in range(frames))

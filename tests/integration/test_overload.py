@@ -27,7 +27,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 def wire(hosts):  # noqa: F811
     """The far end of port p1."""
     silent_port(hosts, "p1")
-    with inside(f"{hosts.name}-a"), closing(open_packet("p1-peer", is_deaf=True)) as end:
+    with inside(f"{hosts.name}-a"), closing(open_packet("p1-peer", send_only=True)) as end:
         yield end
 
 

@@ -71,7 +71,7 @@ def test_frames_that_arrive_during_a_start_are_not_taken_for_another_ports(veths
     names = ["p3", "p1", "p4", "p2"]
     for name in names:
         silent_port(veths, name)
-    with traffic.inside(f"{veths.name}-a"), closing(open_packet("p3-peer", is_deaf=True)) as peer:
+    with traffic.inside(f"{veths.name}-a"), closing(open_packet("p3-peer", send_only=True)) as peer:
 
         def send(going):
             while going():
@@ -111,7 +111,7 @@ def test_a_new_port_does_not_get_the_inherited_megaflows_of_a_deleted_port(veths
             return json.loads(veths.run("ip", "-json", "-s", "link", "show", target, host="a"))[0]["stats64"]["tx"]["packets"]
 
         before = sent()
-        with traffic.inside(f"{veths.name}-a"), closing(open_packet(f"{source}-peer", is_deaf=True)) as peer:
+        with traffic.inside(f"{veths.name}-a"), closing(open_packet(f"{source}-peer", send_only=True)) as peer:
             peer.write(FRAME)
         return sent() > before
 

@@ -27,7 +27,7 @@ def send(veths, provider):
     veths.vsctl("a", "set", "open_vswitch", ".", f"other_config:datapath-provider={provider}")
     silent_port(veths, "p1")
     with inside(f"{veths.name}-a"):
-        peer = open_packet("p1-peer", is_deaf=True)
+        peer = open_packet("p1-peer", send_only=True)
     with closing(peer):
         yield lambda: peer.write(UDP)
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.interconnect.addresses import Home, Prefix, is_next_hop, parse_port_addresses, parse_prefix, parse_prefixes, parse_vip
+from pyovn.interconnect.addresses import PortAddresses, Prefix, is_next_hop, parse_port_addresses, parse_prefix, parse_prefixes, parse_vip
 
 
 @pytest.mark.parametrize(
@@ -59,15 +59,15 @@ def test_of_a_list_what_is_a_prefix_counts() -> None:
 @pytest.mark.parametrize(
     ("text", "home"),
     [
-        ("aa:aa:aa:aa:aa:01 10.0.0.1/24 10.0.1.1/24 fd00::1/64", Home("10.0.0.1", "fd00::1")),
-        ("aa:aa:aa:aa:aa:01 10.0.0.1/24", Home("10.0.0.1", "fe80::a8aa:aaff:feaa:aa01")),
-        ("aa:aa:aa:aa:aa:01", Home("", "fe80::a8aa:aaff:feaa:aa01")),
+        ("aa:aa:aa:aa:aa:01 10.0.0.1/24 10.0.1.1/24 fd00::1/64", PortAddresses("10.0.0.1", "fd00::1")),
+        ("aa:aa:aa:aa:aa:01 10.0.0.1/24", PortAddresses("10.0.0.1", "fe80::a8aa:aaff:feaa:aa01")),
+        ("aa:aa:aa:aa:aa:01", PortAddresses("", "fe80::a8aa:aaff:feaa:aa01")),
         ("unknown", None),
         ("10.0.0.1/24", None),
         ("", None),
     ],
 )
-def test_who_is_at_a_port(text: str, home: Home | None) -> None:
+def test_who_is_at_a_port(text: str, home: PortAddresses | None) -> None:
     assert parse_port_addresses(text) == home
 
 

@@ -6,19 +6,19 @@ import gc
 
 import pytest
 
-from pyovn.ovsdb.bulk import collector_at_rest
+from pyovn.ovsdb.bulk import gc_paused
 
 
 def test_the_collector_goes_on_afterwards_whatever_happens() -> None:
     assert gc.isenabled()
-    with pytest.raises(ValueError), collector_at_rest():
+    with pytest.raises(ValueError), gc_paused():
         assert not gc.isenabled()
         raise ValueError
     assert gc.isenabled()
 
 
 def test_a_collector_that_was_off_stays_off() -> None:
-    with collector_at_rest():
-        with collector_at_rest():
+    with gc_paused():
+        with gc_paused():
             pass
         assert not gc.isenabled()

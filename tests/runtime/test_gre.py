@@ -6,7 +6,7 @@ import os
 
 import pytest
 
-from pyovn.runtime.linux.udp import Datagram, Way, open_gre
+from pyovn.runtime.linux.udp import Datagram, SendOptions, open_gre
 from tests.waiting import eventually
 
 
@@ -15,6 +15,6 @@ from tests.waiting import eventually
 def test_a_packet_comes_without_its_ip_header(version: int, address: str) -> None:
     gre = open_gre(version=version)
     sent = b"\0\0\x65\x58hello"
-    gre.send(sent, (address, 0), Way(address, ttl=9))
+    gre.send(sent, (address, 0), SendOptions(address, ttl=9))
     eventually(lambda: Datagram(sent, address, 0, address, 0, 9) in [one._replace(source_port=0, device=0) for one in gre.read()])
     gre.close()

@@ -27,7 +27,7 @@ def test_link_protocols_get_their_own_packet_socket(own_namespace):
     )
     with (
         closing(open_packet("p1")) as port,
-        closing(open_packet("p2", is_deaf=True)) as peer,
+        closing(open_packet("p2", send_only=True)) as peer,
         closing(port.split(link_protocols(are_wanted=False), link_protocols(are_wanted=True))) as urgent,
     ):
         assert all(map(peer.write, (lacp, bpdu, BFD, lldp, DATA)))

@@ -6,7 +6,7 @@ import socket
 
 import pytest
 
-from pyovn.runtime.linux.udp import SENDERS, UdpError, Way, open_udp
+from pyovn.runtime.linux.udp import SENDERS, SendOptions, UdpError, open_udp
 from tests.waiting import eventually
 
 LOOPBACK = {4: "127.0.0.1", 6: "::1"}
@@ -29,7 +29,7 @@ def arrived(port):
 def test_both_ends_and_the_ip_header_are_known(ends):
     one, two, address = ends
     assert two.read() == []
-    one.send(b"hello", (address, two.port), Way(tos=0x2A, ttl=7))
+    one.send(b"hello", (address, two.port), SendOptions(tos=0x2A, ttl=7))
     (datagram,) = arrived(two)
     assert (datagram.payload, datagram.source, datagram.destination, datagram.tos, datagram.ttl) == (b"hello", address, address, 0x2A, 7)
 
@@ -63,10 +63,10 @@ def test_datagrams_over_ipv6_need_no_checksum():
 
 def test_the_source_can_be_chosen():
     one, two = open_udp(0), open_udp(0)
-    one.send(b"x", ("127.0.0.1", two.port), Way("127.0.0.2"))
+    one.send(b"x", ("127.0.0.1", two.port), SendOptions("127.0.0.2"))
     assert [datagram.source for datagram in arrived(two)] == ["127.0.0.2"]
     with pytest.raises(OSError):
-        one.send(b"x", ("127.0.0.1", two.port), Way("192.0.2.77"))
+        one.send(b"x", ("127.0.0.1", two.port), SendOptions("192.0.2.77"))
     one.close()
     two.close()
 

@@ -18,7 +18,7 @@ from pyovn.controller.ofctrl.survey import Survey
 from pyovn.controller.rule import Rule, RuleKey
 from pyovn.controller.tables import GENEVE_CLASS, GENEVE_TYPE
 from pyovn.core.coverage import counter
-from pyovn.core.failure import tell_left_out
+from pyovn.core.failure import log_skipped
 from pyovn.core.machine import NEVER
 from pyovn.core.value import replace
 from pyovn.openflow.action import DELETE_LEARNED, Actions, Clone, Controller, Ct, Group, Learn, Meter, WriteActions
@@ -227,7 +227,7 @@ class Switch:
         try:
             return self.channel.send(message)
         except Exception as error:
-            tell_left_out(_name_of(message), error)
+            log_skipped(_name_of(message), error)
             return 0
 
     def send(self, message: Message) -> None:

@@ -29,7 +29,7 @@ class Timers(Generic[Key]):
         for new in gained:
             self._times[new] = 0
             self._queue.plan(new, now)
-        for key in self._queue.take_ripe(now):
+        for key in self._queue.pop_expired(now):
             self._times[key] += 1
             yield key, self._times[key]
 

@@ -42,7 +42,7 @@ EMER = logging.CRITICAL
 
 
 class VlogError(Exception):
-    """An invalid logging option; the text says what is wrong."""
+    """An invalid logging option, with its message for the user."""
 
 
 class VlogFormatter(logging.Formatter):
@@ -68,9 +68,9 @@ class VlogFormatter(logging.Formatter):
         return text
 
     def _by_pattern(self, record: logging.LogRecord, pattern: str) -> str:
-        said = (_module(record.name), WORD_OF_LEVEL.get(record.levelno, record.levelname), record.getMessage())
+        parts = (_module(record.name), WORD_OF_LEVEL.get(record.levelno, record.levelname), record.getMessage())
         return written(
-            pattern, self._program, said, self._count, datetime.fromtimestamp(record.created, UTC), facility=self.facility
+            pattern, self._program, parts, self._count, datetime.fromtimestamp(record.created, UTC), facility=self.facility
         )  # fmt: skip
 
     def _usual(self, record: logging.LogRecord) -> str:

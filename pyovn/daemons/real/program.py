@@ -81,7 +81,7 @@ class Program:
     forwards_packets: bool = False
     """Whether pauses of the garbage collector must be especially short."""
     capabilities: tuple[int, ...] = (CAP_NET_BIND_SERVICE,)
-    """What it keeps with `--user`."""
+    """The capabilities that the daemon keeps with `--user`."""
     versions: str = ""
     """Further lines for `--version`."""
 
@@ -139,7 +139,7 @@ class Process(DaemonProcess):
         return True
 
     def fork(self, title: str, work: Callable[[], str]) -> Later | None:
-        """See `DaemonProcess`. A replay makes none, as nobody reads its replies."""
+        """Run work in a fork. A replay makes no fork, because it has no clients."""
         from pyovn.runtime.process.forked import Forked
 
         with suppress(OSError):
@@ -164,7 +164,7 @@ class Process(DaemonProcess):
         return listener
 
     def ready(self) -> None:
-        """Tell whoever has started the daemon that it is ready; does nothing if called again."""
+        """Notify the parent process or systemd that the daemon is ready; does nothing if called again."""
         if not self.is_ready and not self.daemon.detach:
             notify(self.env, "READY=1")
         if not self.is_ready:
@@ -227,7 +227,7 @@ def shared_options(program: Program) -> dict[str, tuple[Option, ...]]:
 
 
 def help_text(program: Program, env: Mapping[str, str]) -> str:
-    """What `--help` prints."""
+    """The text of `--help`."""
     lines = [f"{program.name}: {program.summary}", f"usage: {program.name} [OPTIONS] {program.operands}".rstrip(), ""]
     for title, group in {"Options": program.options, **shared_options(program)}.items():
         if group:
@@ -252,7 +252,7 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
     process = Process(program.name, options, env, network, log)
     process.daemon = daemon
     # Console output of a daemon that has not detached yet is taken for an error.
-    process.after_start = lambda: _tell_without_effect(program, options)
+    process.after_start = lambda: _warn_of_ignored_options(program, options)
     try:
         _serve_commands(process)
         program.setup(process)
@@ -350,14 +350,14 @@ def _serve_commands(process: Process) -> None:
         process.at_exit.append(listener.close)
 
 
-def _tell_without_effect(program: Program, options: Options) -> None:
+def _warn_of_ignored_options(program: Program, options: Options) -> None:
     for option in shared_options(program)[WITHOUT_EFFECT]:
         if option.name in options:
             logging.getLogger("main").info("--%s %s", option.name, option.help)
 
 
 def _memory() -> str:
-    """The output of `memory/show`, unless the daemon has its own: what this process has in memory, now and at most."""
+    """The output of `memory/show`, unless the daemon has its own: the current and the peak resident memory."""
     with open("/proc/self/status", encoding="utf-8", errors="replace") as file:
         status = dict(line.partition(":")[::2] for line in file)
     return f"resident-KB:{status['VmRSS'].split()[0]} peak-resident-KB:{status['VmHWM'].split()[0]}"

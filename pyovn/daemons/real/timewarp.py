@@ -9,8 +9,8 @@ from pyovn.runtime.io.loop import Loop
 
 
 class Timewarp:
-    """A loop's clock: real time until it is stopped, plus what it was advanced by. It is also a task, because long advances take several
-    steps."""
+    """A loop's clock: real time until it is stopped, plus the time that it was advanced by. It is also a task, because long advances take
+    several steps."""
 
     def __init__(self, loop: Loop) -> None:
         self._real = loop.clock

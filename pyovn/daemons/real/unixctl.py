@@ -22,7 +22,7 @@ log = logging.getLogger("unixctl")
 RECEIVED, REPLIED = counter("unixctl_received"), counter("unixctl_replied")
 
 PARTS_A_TURN = 32
-"""So many parts of a long reply are encoded in one turn."""
+"""The number of parts of a long reply that are encoded in one turn."""
 
 
 class ControlServer:
@@ -89,7 +89,7 @@ class ControlServer:
         try:
             if not all(isinstance(argument, str) for argument in message.params):
                 raise CommandError(f'"{message.method}" command has non-string argument')
-            said = self._run(port, message.method, message.params)
+            output = self._run(port, message.method, message.params)
         except CommandError as error:
             self._reply(port, message.id, "", str(error) or "error")
             return
@@ -97,10 +97,10 @@ class ControlServer:
             log.exception("%s: internal error", message.method)
             self._reply(port, message.id, "", f"internal error: {error!r}")
             return
-        if isinstance(said, Later):
-            self._awaited.append((port, message.id, said))
+        if isinstance(output, Later):
+            self._awaited.append((port, message.id, output))
         else:
-            self._reply(port, message.id, said, "")
+            self._reply(port, message.id, output, "")
 
     def _reply(self, port: int, ident: object, text: str, problem: str) -> None:
         data = self._encode(port, ident, text, problem)

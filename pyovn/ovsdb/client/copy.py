@@ -29,7 +29,7 @@ from pyovn.ovsdb.row import Table, columns_of, make, replaced, table_schema
 
 @dataclass(frozen=True, slots=True)
 class Interest:
-    """What to monitor of a table: columns (None: all) and conditions, of which a row must meet one (None: all rows)."""
+    """The columns (None: all) and the conditions (None: all rows) to monitor in a table. A row must meet one of the conditions."""
 
     columns: tuple[str, ...] | None = None
     where: tuple[Condition, ...] | None = None
@@ -139,22 +139,22 @@ class Copy:
 
     def _replacing(self, tables: Mapping[str, Any], form: str) -> Iterator[Change]:
         for name, data in self.tables.items():
-            told, rows = self._told(name, tables.get(name, {}), "new" if form == "update" else "initial")
-            for uuid in [uuid for uuid in data.rows if uuid not in told]:
+            encoded, rows = self._read_table(name, tables.get(name, {}), "new" if form == "update" else "initial")
+            for uuid in [uuid for uuid in data.rows if uuid not in encoded]:
                 yield _put(data, uuid, None)
             for uuid, row in rows:
                 known = data.rows.get(uuid)
                 if known is None or columns_of(known) != columns_of(row):
                     yield _put(data, uuid, row)
 
-    def _told(self, name: str, told: Any, event: str) -> tuple[Mapping[str, Any], Iterable[tuple[str, Table]]]:
+    def _read_table(self, name: str, encoded: Any, event: str) -> tuple[Mapping[str, Any], Iterable[tuple[str, Table]]]:
         """A table's updates by uuid and the rows they make. The fast reader is used where the JSON has the usual form."""
-        if isinstance(told, msgspec.Raw) and event == "initial":
+        if isinstance(encoded, msgspec.Raw) and event == "initial":
             with contextlib.suppress(msgspec.DecodeError):
                 initial = self._initial_rows(name)
-                decoded = initial.decode(told)
+                decoded = initial.decode(encoded)
                 return decoded, initial.rows(decoded)
-        updates: Mapping[str, Any] = msgspec.json.decode(told) if isinstance(told, msgspec.Raw) else told
+        updates: Mapping[str, Any] = msgspec.json.decode(encoded) if isinstance(encoded, msgspec.Raw) else encoded
         read_row = self._read_row[name]
         return updates, ((uuid, read_row(uuid, update[event])) for uuid, update in updates.items())
 
@@ -169,13 +169,13 @@ class Copy:
         return self._all_or_none(self._applying(updates, form))
 
     def apply_encoded(self, updates: msgspec.Raw, inserting: Sequence[InsertRows]) -> list[Change]:
-        """The same for a long `update2`. It may omit the rows that this client is `inserting` (see `own_rows`)."""
+        """Like `apply`, for a long `update2`. It may omit the rows that this client is `inserting` (see `own_rows`)."""
         return self._all_or_none(self._applying_encoded(_of_tables(updates), inserting))
 
     def _applying_encoded(self, tables: Mapping[str, msgspec.Raw], inserting: Sequence[InsertRows]) -> Iterator[Change]:
         for name in [name for name in tables if name in self.tables]:
-            data, told = self.tables[name], _decode_updates(tables[name])
-            new = {uuid: update.insert for uuid, update in told.items() if update.insert and uuid not in data.rows}
+            data, encoded = self.tables[name], _decode_updates(tables[name])
+            new = {uuid: update.insert for uuid, update in encoded.items() if update.insert and uuid not in data.rows}
             made: dict[str, Table] = {}
             for operation in inserting:
                 made.update(omitted_rows(operation, new) if operation.table is data.table else ())
@@ -183,8 +183,8 @@ class Copy:
                 made |= self._initial_rows(name).inserted({uuid: text for uuid, text in new.items() if uuid not in made})
             data.add(made)
             yield from [Change(data.table, uuid, None, row) for uuid, row in made.items()]
-            for uuid in [uuid for uuid in told if uuid not in made]:
-                yield from self._new_form(name, uuid, told[uuid].decoded())
+            for uuid in [uuid for uuid in encoded if uuid not in made]:
+                yield from self._new_form(name, uuid, encoded[uuid].decoded())
 
     def _applying(self, updates: Updates, form: str) -> Iterator[Change]:
         one = self._old_form if form == "update" else self._new_form
@@ -217,14 +217,14 @@ class Copy:
         row = update["insert"] if "insert" in update else update["initial"]
         return (_put(data, uuid, self._read_row[name](uuid, row)),)
 
-    def _modified(self, name: str, known: Table, told: Mapping[str, Any]) -> Table:
+    def _modified(self, name: str, known: Table, encoded: Mapping[str, Any]) -> Table:
         columns = self._columns[name]
         values = {}
-        for column, difference in told.items():
+        for column, difference in encoded.items():
             if column in columns:
                 how = columns[column]
                 values[column] = patched(how.type, getattr(known, column), how.read_difference(difference, None))
-        return replaced(known, values, _version(told) or known.version)
+        return replaced(known, values, _version(encoded) or known.version)
 
 
 class _Update(msgspec.Struct, gc=False):
@@ -276,13 +276,13 @@ def _row_reader(data: TableData, columns: Mapping[str, CopiedColumn]) -> ReadRow
             plans[names] = made
         return made
 
-    def read(uuid: str, told: Mapping[str, Any]) -> Table:
-        names = tuple(told)
+    def read(uuid: str, encoded: Mapping[str, Any]) -> Table:
+        names = tuple(encoded)
         values = [*defaults, None]
-        for (place, plain, read_value), value in zip(plans.get(names) or plan(names), told.values()):
+        for (place, plain, read_value), value in zip(plans.get(names) or plan(names), encoded.values()):
             values[place] = value if type(value) is plain else read_value(value, None)
         del values[-1]
-        return make(table, uuid, values, _version(told))
+        return make(table, uuid, values, _version(encoded))
 
     return read
 
@@ -291,5 +291,5 @@ def _put(data: TableData, uuid: str, row: Table | None) -> Change:
     return Change(data.table, uuid, data.put(uuid, row), row)
 
 
-def _version(told: Mapping[str, Any]) -> str:
-    return str(from_json(VERSION_COLUMN.type, told["_version"])) if "_version" in told else ""
+def _version(encoded: Mapping[str, Any]) -> str:
+    return str(from_json(VERSION_COLUMN.type, encoded["_version"])) if "_version" in encoded else ""

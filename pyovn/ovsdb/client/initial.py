@@ -30,7 +30,7 @@ class InitialRows:
             yield from self._made(uuids, self._reader.values([told[uuid].initial for uuid in uuids]))
 
     def inserted(self, told: Mapping[str, msgspec.Raw]) -> dict[str, Table]:
-        """The same for the rows of later insertions, still encoded."""
+        """Like `rows`, for the still encoded rows of later insertions."""
         return dict(self._made(list(told), iter(self._reader.read(list(told.values())))))
 
     def _made(self, uuids: Sequence[str], values: Iterator[tuple[Any, ...]]) -> list[tuple[str, Table]]:

@@ -17,7 +17,7 @@ import msgspec
 
 from pyovn.core.coverage import counter
 from pyovn.core.machine import Close, Closed, Open, Opened, Progress
-from pyovn.ovsdb.bulk import LARGE, collector_at_rest
+from pyovn.ovsdb.bulk import LARGE, gc_paused
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import EVERYTHING, Copy, Copying, Interest
 from pyovn.ovsdb.data.schema import DatabaseSchema, canonical
@@ -48,7 +48,7 @@ SERVER_COLUMNS = ["name", "model", "leader", "connected", "index"]
 SERVER_MONITOR = ["monid", "_Server"]
 """The id of the monitor on `_Server`. Any id works; this one is familiar to readers of JSON-RPC logs."""
 NOT_CONNECTED = {"standalone": "a backup server that has no copy of its active server yet", "relay": "a relay without its source"}
-"""By service model, what it means that a server which is no member of a cluster is not `connected`."""
+"""The reason, by service model, why a server that is not in a cluster reports that it is not `connected`."""
 
 METHODS = ("monitor_cond_since", "monitor_cond", "monitor")
 FORM = {"monitor_cond_since": "update3", "monitor_cond": "update2", "monitor": "update"}
@@ -88,14 +88,14 @@ class Replica:
         self._schema: DatabaseSchema | None = None
         self._method = 0
         self._last_transaction = NO_TRANSACTION
-        """From where to resume: the copy has exactly the rows that met the server's present conditions after this transaction."""
+        """The transaction to resume from: after it, the copy has exactly the rows that meet the server's current conditions."""
         self._watching = False
         self._known_index = 0
         self._offers: dict[str, dict[str, Any]] = {}
         self._unapplied_conditions: set[str] = set()
-        self._conditions_under_way = False
+        self._conditions_in_flight = False
         self._replies: dict[int, Then] = {}
-        self._under_way: dict[int, tuple[Pending, list[Operation], int]] = {}
+        self._in_flight: dict[int, tuple[Pending, list[Operation], int]] = {}
         """By request id: the transaction, and the number of operations that were added before the user's."""
         self._omitting = -1
         """The id of the latest transaction whose update may omit rows."""
@@ -107,7 +107,7 @@ class Replica:
 
     @property
     def connected(self) -> bool:
-        """Whether the copy is in step with a server: its rows have come, and every update since has been applied."""
+        """Whether the copy is synchronized with a server: its initial rows have arrived, and every later update has been applied."""
         return self._watching
 
     @property
@@ -118,7 +118,7 @@ class Replica:
     @property
     def conditions_applied(self) -> bool:
         """Whether the copy reflects the latest conditions."""
-        waiting = self._unapplied_conditions or self._conditions_under_way
+        waiting = self._unapplied_conditions or self._conditions_in_flight
         # A server without conditional monitors has sent every row.
         return self._watching and (METHODS[self._method] == "monitor" or not waiting)
 
@@ -151,7 +151,7 @@ class Replica:
         guarded = list(operations) if self.lock is None else [Assert(self.lock), *operations]
         self._ask_to_omit(operations)
         TXN_INCOMPLETE.count += 1
-        self._under_way[self._next_id] = (pending, guarded, len(guarded) - len(operations))
+        self._in_flight[self._next_id] = (pending, guarded, len(guarded) - len(operations))
         self._request("transact", [self.name, *encodable_operations(guarded)])
         return pending
 
@@ -187,15 +187,15 @@ class Replica:
         """Request this lock from now on (None: none), and release any other."""
         self.lock = lock
         if self.reconnect.connected:
-            self._agree_on_lock()
+            self._sync_lock()
 
     def force_reconnect(self) -> None:
         """Disconnect and connect again, to the next remote if there are several."""
         if self.reconnect.connected:
-            self._hang_up("reconnect was asked for", skip=True)
+            self._disconnect("reconnect was asked for", skip=True)
 
     def reset_cluster_state(self) -> None:
-        """Accept servers with older data than this copy has seen, as those of a cluster that was made anew."""
+        """Accept servers with older data than this copy has seen, such as those of a recreated cluster."""
         self._known_index = 0
 
     def set_remotes(self, remotes: Sequence[str]) -> None:
@@ -229,13 +229,13 @@ class Replica:
                 self._fail(error)
 
     def _fail(self, error: Exception) -> None:
-        """A message could not be handled. The copy is as it was before, but may be what the update did not fit: ask for all rows."""
+        """A message could not be handled. The copy is unchanged, but may be the cause, so reconnect and request all rows."""
         is_foreseen = isinstance(error, (ProtocolError, OvsdbError))
         log.warning("%s: cannot follow %s: %s", self.reconnect.remote, self.name, error, exc_info=not is_foreseen)
         is_disk = isinstance(error, OvsdbError) and error.tag == "I/O error"
         if not is_disk:
             self._last_transaction = NO_TRANSACTION
-        self._hang_up(str(error) if is_disk else f"protocol error: {error!r}")
+        self._disconnect(str(error) if is_disk else f"protocol error: {error!r}")
 
     def tick(self, now: float) -> None:
         """See `Machine`."""
@@ -260,7 +260,7 @@ class Replica:
         effects, self._effects = self._effects, []
         return effects
 
-    # A connection's beginning and end
+    # Connecting and disconnecting
 
     def _begin(self) -> None:
         self.epoch += 1
@@ -275,27 +275,27 @@ class Replica:
     def _on_server_id(self, reply: Reply) -> None:
         if reply.result == self._not_server:
             self.refusal = "Self replicating is not allowed"
-            self._hang_up(self.refusal)
+            self._disconnect(self.refusal)
 
     def _on_server(self, reply: Reply) -> None:
         """Follow `_Server`; older servers have none, and no clusters either."""
         if reply.error is None:
-            self._hear_of_servers(reply.result)
+            self._apply_server_updates(reply.result)
         if self.reconnect.connected:
             self._ask("get_schema", [self.name], self._on_schema)
 
-    def _hear_of_servers(self, updates: Mapping[str, Mapping[str, Any]]) -> None:
+    def _apply_server_updates(self, updates: Mapping[str, Mapping[str, Any]]) -> None:
         """Go on to the next remote if this server is not suitable, or no longer is."""
         for uuid, update in updates.get("Database", {}).items():
             if "delete" in update:
                 self._offers.pop(uuid, None)
             else:
-                ((_, told),) = update.items()
-                self._offers[uuid] = {**self._offers.get(uuid, {}), **told}
+                ((_, columns),) = update.items()
+                self._offers[uuid] = {**self._offers.get(uuid, {}), **columns}
         ours = [row for row in self._offers.values() if row.get("name") == self.name]
         problem = "" if not ours else self._problem_of(ours[0])
         if problem:
-            self._hang_up(problem, skip=True)
+            self._disconnect(problem, skip=True)
 
     def _problem_of(self, server: Mapping[str, Any]) -> str:
         """Why a cluster's server is not suitable: not the leader, cut off, or with older data than this copy."""
@@ -312,7 +312,7 @@ class Replica:
 
     def _on_schema(self, reply: Reply) -> None:
         if reply.error is not None:
-            self._hang_up(f"no {self.name} database there: {error_of(reply.error)}", skip=True)
+            self._disconnect(f"no {self.name} database there: {error_of(reply.error)}", skip=True)
             return
         schema = schema_from_json(reply.result)
         if self._schema is not None and canonical(schema) != canonical(self._schema):
@@ -320,7 +320,7 @@ class Replica:
         self._schema = schema
         self._method = 0
         # Request the lock before monitoring, so that a client that sees rows already knows whether it holds the lock.
-        self._agree_on_lock()
+        self._sync_lock()
         self._ask_monitor()
         # Not earlier: a conversion between the schema and the monitor must end the connection, or the schema would be out of date.
         if self.reconnect.connected:
@@ -333,7 +333,7 @@ class Replica:
             requests = self._copy.requests(self._schema, conditional=method != "monitor")
         except OvsdbError as error:
             self.refusal = str(error)
-            self._hang_up(self.refusal)
+            self._disconnect(self.refusal)
             return
         params: list[Any] = [self.name, self._monitor, requests]
         if self._unapplied_conditions:
@@ -350,7 +350,7 @@ class Replica:
             self._ask_monitor()
             return
         if reply.error is not None:
-            self._hang_up(f"monitor refused: {error_of(reply.error)}")
+            self._disconnect(f"monitor refused: {error_of(reply.error)}")
             return
         form = FORM[METHODS[self._method]]
         self._take_first(reply.result, form)
@@ -366,13 +366,13 @@ class Replica:
         self._apply(updates, form, transaction_id, is_complete=not found)
 
     def _apply(self, updates: Any, form: str, transaction_id: str, *, is_complete: bool = False) -> None:
-        """Change the copy, wholly or not at all, and only then note how far it has come."""
+        """Apply an update atomically, and only then record its transaction id."""
         apply = self._copy.replace_all if is_complete else self._copy.apply
         self._changes += apply(updates, form=form, transaction_id=transaction_id)
         self._last_transaction = transaction_id
 
-    def _agree_on_lock(self) -> None:
-        """Request or release locks if the server's state differs from what is wanted."""
+    def _sync_lock(self) -> None:
+        """Request or release the lock if the server's state differs from the wanted one."""
         if self._asked_lock == self.lock:
             return
         if self._asked_lock is not None:
@@ -390,12 +390,12 @@ class Replica:
         if reason:
             what = "dropped" if self.reconnect.connected else "attempt failed"
             connection_log.info("%s: connection %s (%s)", self.reconnect.remote, what, reason)
-        if self._conditions_under_way:
+        if self._conditions_in_flight:
             self._last_transaction = NO_TRANSACTION
-        self._watching = self._owns_lock = self._conditions_under_way = False
+        self._watching = self._owns_lock = self._conditions_in_flight = False
         self._asked_lock = None
         self._replies.clear()
-        under_way, self._under_way = self._under_way, {}
+        under_way, self._in_flight = self._in_flight, {}
         for pending, _, _ in under_way.values():
             pending.done, pending.error = True, OvsdbError("disconnected", reason or "connection closed")
             TXN_TRY_AGAIN.count += 1
@@ -403,7 +403,7 @@ class Replica:
         for ident, then in forwarded.items():
             then(Reply(ident, None, "canceled"))
 
-    def _hang_up(self, reason: str, *, skip: bool = False) -> None:
+    def _disconnect(self, reason: str, *, skip: bool = False) -> None:
         self._lose(reason)
         self._effects.append(Close(reason))
         if skip:
@@ -429,7 +429,7 @@ class Replica:
             if not self.reconnect.connected:
                 return
             is_long = len(frame) > LARGE
-            with collector_at_rest(is_long):
+            with gc_paused(is_long):
                 self._take(decode_long(frame) if is_long else decode(frame))
 
     def _take(self, message: Message) -> None:
@@ -451,17 +451,17 @@ class Replica:
         elif reply.id in self._forwarded:
             self._forwarded[reply.id](reply)
             del self._forwarded[reply.id]
-        elif reply.id in self._under_way:
-            pending, operations, skipped = self._under_way[reply.id]
+        elif reply.id in self._in_flight:
+            pending, operations, skipped = self._in_flight[reply.id]
             _settle(pending, operations, reply, skipped=skipped)
             (TXN_SUCCESS if pending.error is None else TXN_BY_ERROR.get(pending.error.tag, TXN_ERROR)).count += 1
-            del self._under_way[reply.id]
+            del self._in_flight[reply.id]
 
     def _hear(self, message: Notify) -> None:
         params = message.params
         if message.method in ("update", "update2", "update3"):
             if params[0] == SERVER_MONITOR:
-                self._hear_of_servers(params[-1])
+                self._apply_server_updates(params[-1])
             elif self._is_our_monitor(params[0]):
                 if params[0] == self._monitor:
                     self._former_monitor = None
@@ -469,13 +469,13 @@ class Replica:
         elif message.method in ("locked", "stolen") and params == [self.lock]:
             self._owns_lock = message.method == "locked"
         elif message.method == "monitor_canceled" and any(map(self._is_our_monitor, params)):
-            self._hang_up("the server has canceled the monitor")
+            self._disconnect("the server has canceled the monitor")
 
     def _is_our_monitor(self, ident: Any) -> bool:
         return ident is not None and ident in (self._monitor, self._former_monitor)
 
     def _update(self, form: str, params: Sequence[Any], transaction_id: str) -> None:
-        if isinstance(self._copy, Copy) and form != "update" and (isinstance(params, Undecoded) or self._omitting in self._under_way):
+        if isinstance(self._copy, Copy) and form != "update" and (isinstance(params, Undecoded) or self._omitting in self._in_flight):
             encoded = params.part(-1) if isinstance(params, Undecoded) else msgspec.Raw(encode_json(params[-1]))
             self._changes += self._copy.apply_encoded(encoded, self._inserting())
             self._last_transaction = transaction_id
@@ -483,29 +483,29 @@ class Replica:
             self._apply(params[-1], form, transaction_id)
 
     def _inserting(self) -> list[InsertRows]:
-        return [each for _, operations, _ in self._under_way.values() for each in operations if isinstance(each, InsertRows)]
+        return [each for _, operations, _ in self._in_flight.values() for each in operations if isinstance(each, InsertRows)]
 
     def _send_conditions(self) -> None:
-        if not self._watching or self._conditions_under_way or not self._unapplied_conditions or METHODS[self._method] == "monitor":
+        if not self._watching or self._conditions_in_flight or not self._unapplied_conditions or METHODS[self._method] == "monitor":
             return
         assert self._schema is not None
         theirs, names, self._unapplied_conditions = self._schema.tables, sorted(self._unapplied_conditions), set()
         wanted = {name: self._copy.interests[name].where_for(theirs[name]) for name in names if name in theirs}
         if wanted:
             changed = {name: [{"where": [True] if where is None else self._copy.conditions(name, where)}] for name, where in wanted.items()}
-            self._conditions_under_way = True
+            self._conditions_in_flight = True
             self._former_monitor, self._monitor = self._monitor, ["monid", self.name, self._next_id]
             self._ask("monitor_cond_change", [self._former_monitor, self._monitor, changed], self._on_conditions)
 
     def _on_conditions(self, reply: Reply) -> None:
         if reply.error is None:
             if self._former_monitor is not None:
-                # No update says from which transaction on the new conditions hold. Before, they may have matched other rows.
+                # No update says since which transaction the new conditions hold, so the last id cannot be resumed from.
                 self._last_transaction, self._former_monitor = NO_TRANSACTION, None
-            self._conditions_under_way = False
+            self._conditions_in_flight = False
         else:
             # Rows would be missing. The next connection asks for them at its start, or for all rows if that is refused too.
-            self._hang_up(f"conditions refused: {error_of(reply.error)}")
+            self._disconnect(f"conditions refused: {error_of(reply.error)}")
 
 
 def _copy_of(schema: ModuleType, tables: Mapping[type[Table], Interest] | None) -> Copy:

@@ -25,13 +25,13 @@ MIN_ROWS = 8
 """Fewer rows are quicker one by one."""
 
 MAX_ROWS = 2000
-"""So many are converted at a time, which bounds the memory for their intermediate forms."""
+"""The number of rows converted at a time, which bounds the memory for their intermediate forms."""
 
 REMEMBERED = 4096
 """How many decoded values of a column are cached."""
 
 UNUSUAL = (msgspec.DecodeError, UnicodeDecodeError, RecursionError, OvsdbError)
-"""What reading raises for rows that are invalid, or that name other rows. Reading them one by one tells which."""
+"""The exceptions of the batch reader for rows that are invalid or use named uuids. The caller then reads the rows one by one."""
 
 ColumnWriter = Callable[[Iterable[Any]], Iterable[Any]]
 
@@ -143,7 +143,7 @@ class RowsReader:
             for column in columns
         ]
         self.struct = _struct([column.name for column in columns], kinds, forbid_unknown_fields=strict, kw_only=True)
-        """What a row is decoded to, for `values`."""
+        """The struct that a row is decoded to, for `values`."""
         self._decode = msgspec.json.Decoder(self.struct).decode
         self._known = [None if column.plain else _Known(column) for column in columns]
 
@@ -152,7 +152,7 @@ class RowsReader:
         return [values for some in in_batches(texts) for values in self.values([*map(self._decode, some)])]
 
     def values(self, structs: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
-        """The same from decoded rows. Equal values of a column become one object."""
+        """Like `read`, for decoded rows. Equal values of a column become one object."""
         columns = zip(*map(msgspec.structs.astuple, structs))
         return zip(*[
             map({}.setdefault, column, column) if known is None else known.values_of(column)

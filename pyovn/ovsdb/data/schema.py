@@ -28,14 +28,14 @@ class TableSchema:
 
     def to_json(self, *, all_roots: bool = False) -> dict[str, Any]:
         """A <table-schema>; `isRoot` is left out if every table is a root."""
-        said: dict[str, Any] = {"columns": {name: column.to_json() for name, column in self.columns.items()}}
+        result: dict[str, Any] = {"columns": {name: column.to_json() for name, column in self.columns.items()}}
         if self.indexes:
-            said["indexes"] = [list(index) for index in self.indexes]
+            result["indexes"] = [list(index) for index in self.indexes]
         if self.max_rows is not UNLIMITED:
-            said["maxRows"] = self.max_rows
+            result["maxRows"] = self.max_rows
         if self.is_root and not all_roots:
-            said["isRoot"] = True
-        return said
+            result["isRoot"] = True
+        return result
 
 
 @dataclass(frozen=True)
@@ -50,13 +50,13 @@ class DatabaseSchema:
     def to_json(self) -> dict[str, Any]:
         """A <database-schema>."""
         all_roots = all(table.is_root for table in self.tables.values())
-        said: dict[str, Any] = {"name": self.name}
+        result: dict[str, Any] = {"name": self.name}
         if self.version:
-            said["version"] = self.version
+            result["version"] = self.version
         if self.cksum:
-            said["cksum"] = self.cksum
-        said["tables"] = {name: table.to_json(all_roots=all_roots) for name, table in self.tables.items()}
-        return said
+            result["cksum"] = self.cksum
+        result["tables"] = {name: table.to_json(all_roots=all_roots) for name, table in self.tables.items()}
+        return result
 
     @cached_property
     def text(self) -> str:

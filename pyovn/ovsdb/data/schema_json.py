@@ -84,9 +84,9 @@ def _table(name: str, given: Any) -> TableSchema:
     if not given["columns"]:
         raise syntax_error(given, "table must have at least one column")
     columns = {}
-    for column, said in given["columns"].items():
+    for column, column_json in given["columns"].items():
         _check_name(column, given, "column")
-        columns[column] = _column(column, said)
+        columns[column] = _column(column, column_json)
     indexes = tuple(_index(index, columns, given) for index in given.get("indexes", []))
     return TableSchema(name, columns, indexes, given.get("maxRows"), given.get("isRoot", False))
 

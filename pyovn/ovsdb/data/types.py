@@ -43,20 +43,20 @@ class BaseType(Value, frozen=True):
 
     def to_json(self) -> Any:
         """A <base-type>: only the kind if there are no constraints."""
-        said: dict[str, Any] = {"type": self.kind}
+        result: dict[str, Any] = {"type": self.kind}
         if self.enum is not None:
             atoms = [_json_of(self.kind, atom) for atom in self.enum]
-            said["enum"] = atoms[0] if len(atoms) == 1 else ["set", atoms]
+            result["enum"] = atoms[0] if len(atoms) == 1 else ["set", atoms]
         name = LIMITS.get(self.kind)
         if self.low is not None:
-            said[f"min{name}"] = _json_of(self.kind, self.low)
+            result[f"min{name}"] = _json_of(self.kind, self.low)
         if self.high is not None:
-            said[f"max{name}"] = _json_of(self.kind, self.high)
+            result[f"max{name}"] = _json_of(self.kind, self.high)
         if self.ref_table is not None:
-            said["refTable"] = self.ref_table
+            result["refTable"] = self.ref_table
             if self.weak:
-                said["refType"] = "weak"
-        return self.kind if len(said) == 1 else said
+                result["refType"] = "weak"
+        return self.kind if len(result) == 1 else result
 
     @property
     def is_strong(self) -> bool:
@@ -96,21 +96,21 @@ class Type(Value, frozen=True):
 
     @property
     def is_set(self) -> bool:
-        """True for what a row stores as a tuple."""
+        """True for a set, which a row stores as a tuple."""
         return self.value is None and self.max != 1
 
     def to_json(self) -> Any:
         """A <type>."""
         if self.is_scalar and isinstance(self.key.to_json(), str):
             return self.key.kind
-        said: dict[str, Any] = {"key": self.key.to_json()}
+        result: dict[str, Any] = {"key": self.key.to_json()}
         if self.value is not None:
-            said["value"] = self.value.to_json()
+            result["value"] = self.value.to_json()
         if self.min != 1:
-            said["min"] = self.min
+            result["min"] = self.min
         if self.max != 1:
-            said["max"] = "unlimited" if self.max is UNLIMITED else self.max
-        return said
+            result["max"] = "unlimited" if self.max is UNLIMITED else self.max
+        return result
 
 
 def describe(type_: Type) -> str:
@@ -139,12 +139,12 @@ class Column(Value, frozen=True):
 
     def to_json(self) -> dict[str, Any]:
         """A <column-schema>."""
-        said: dict[str, Any] = {"type": self.type.to_json()}
+        result: dict[str, Any] = {"type": self.type.to_json()}
         if not self.mutable:
-            said["mutable"] = False
+            result["mutable"] = False
         if self.ephemeral:
-            said["ephemeral"] = True
-        return said
+            result["ephemeral"] = True
+        return result
 
 
 def column_of_json(name: str, given: Any) -> Column:

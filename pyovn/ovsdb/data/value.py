@@ -102,18 +102,18 @@ def _read_strings(given: Any, resolve: Resolve) -> dict[str, str]:
 
 
 def _read_odd_strings(members: list[Any]) -> dict[str, str]:
-    """The same with every check, to report what is wrong."""
-    found: dict[str, str] = {}
+    """Like `_read_strings`, with every check, to report the error."""
+    pairs: dict[str, str] = {}
     for member in members:
         if type(member) is not list or len(member) != 2:
             raise syntax_error(member, "expected 2-element array")
         key, value = member
         if not (type(key) is str is type(value)):
             raise syntax_error(value if type(key) is str else key, "expected string")
-        found[_intern(key)] = value
-    if len(found) != len(members):
+        pairs[_intern(key)] = value
+    if len(pairs) != len(members):
         raise OvsdbError("ovsdb error", "map contains duplicate key")
-    return dict(sorted(found.items()))
+    return dict(sorted(pairs.items()))
 
 
 _intern = sys.intern

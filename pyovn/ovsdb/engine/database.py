@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from pyovn.ovsdb.bulk import BULK, collector_at_rest
+from pyovn.ovsdb.bulk import BULK, gc_paused
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.engine.integrity import settle
@@ -69,7 +69,7 @@ class Database:
         )
         if len(operations) < BULK:
             return self._run(transaction, operations, parse)
-        with collector_at_rest():
+        with gc_paused():
             return self._run(transaction, operations, parse)
 
     def _run(self, transaction: Transaction, operations: Sequence[Any], parse: Parse | None) -> Outcome | None:
@@ -121,9 +121,9 @@ class Database:
         transaction.before.clear()
         if changes:
             self.last_transaction_id = committed.transaction_id
-            self._tell(committed)
+            self._notify_listeners(committed)
 
-    def _tell(self, committed: Committed) -> None:
+    def _notify_listeners(self, committed: Committed) -> None:
         """Report commits to every listener, in order, even if a listener commits from its callback."""
         self.untold.append(committed)
         if self.telling:
@@ -131,8 +131,8 @@ class Database:
         self.telling = True
         try:
             while self.untold:
-                said = self.untold.pop(0)
+                next_commit = self.untold.pop(0)
                 for listener in tuple(self.listeners):
-                    listener(said)
+                    listener(next_commit)
         finally:
             self.telling = False

@@ -69,7 +69,7 @@ class History:
         return self.positions.get(transaction_id) if self.kept else None
 
     def told(self, transaction_id: str) -> str:
-        """The transaction id that clients are told: one to resume from, or `NO_TRANSACTION`."""
+        """The transaction id to send to clients: one to resume from, or `NO_TRANSACTION`."""
         return transaction_id if self.kept and transaction_id else NO_TRANSACTION
 
     def since(self, position: int) -> list[Committed]:
@@ -92,7 +92,7 @@ def merge(net: NetChanges, commits: Iterable[Committed]) -> None:
 
 
 def add_to(net: NetChanges, changes: Iterable[Change]) -> None:
-    """The same for changes."""
+    """Like `merge`, for single changes."""
     for change in changes:
         key = (change.table.__table__, change.uuid)
         first = net.get(key)

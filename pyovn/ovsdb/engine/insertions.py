@@ -1,4 +1,5 @@
-"""The insertions of a long transaction in batches. A compiler's first transaction is hundreds of thousands of them, each with its uuid."""
+"""Runs the insertions of a long transaction in batches. The first transaction of `ovn-northd` has hundreds of thousands, each with its
+uuid."""
 
 from __future__ import annotations
 
@@ -42,7 +43,8 @@ def checking_reader(data: TableData) -> RowsReader:
 
 
 def transact_in_batches(database: Database, operations: Undecoded, **session: Any) -> list[Any] | None:
-    """Like `wire.transact_json`, but None unless it has batches and commits: run one by one, its operations tell which is at fault."""
+    """Like `wire.transact_json`, but returns None unless the transaction has batches and commits. The caller then runs the operations one
+    by one, which identifies the bad one."""
     steps = list(_steps(database, operations))
     if len(steps) == len(operations):
         return None

@@ -214,7 +214,7 @@ def _kept(data: TableData, name: str, type_: Type) -> KeptColumn:
 
 @lru_cache(maxsize=512)
 def _prototype(table: type[Table]) -> TableData:
-    """What follows from a table's columns alone, which all its databases and copies in this process share."""
+    """The data that depends only on a table's columns, shared by all its databases and copies in this process."""
     data = TableData(table, table_schema(table))
     for name, column in data.schema.columns.items():
         data.readers[name] = sharing(column.type)

@@ -59,7 +59,7 @@ USUAL_DEPTH = 6
 
 WORTH_A_GUESS = 65536
 MAX_GUESSES = 6
-"""So many times a long message is examined as a whole, at places where it may end. After that it is scanned."""
+"""How often the end of a long message is guessed, by decoding up to a possible end. After that, the message is scanned."""
 _MAY_END = re.compile(rb"\}(?=[ \t\r\n]*(?:\{|\Z))")
 
 FIRST_CHECK = 65536
@@ -97,7 +97,7 @@ class Framer:
         self._check_at = FIRST_CHECK
         self._guesses = MAX_GUESSES
         self._guessed = 0
-        """How many bytes of the message have no end that could be guessed."""
+        """The number of bytes of the message in which no end could be guessed."""
 
     @property
     def pending(self) -> int:
@@ -106,7 +106,7 @@ class Framer:
 
     def take(self, data: bytes) -> list[bytes | Any]:
         """Like `feed`, but returns decoded messages if exactly whole messages arrived, the usual case, which is much faster."""
-        if not self._buffer and len(data) <= USUALLY_WHOLE and (values := _at_a_glance(data)) is not None:
+        if not self._buffer and len(data) <= USUALLY_WHOLE and (values := _decode_whole_messages(data)) is not None:
             return values
         return [*self.feed(data)]
 
@@ -142,7 +142,7 @@ class Framer:
             if self._guesses and self._scanned - start >= WORTH_A_GUESS and ((end := self._guess(start)) or self._guesses):
                 return end
             is_long = self._scanned - start >= WORTH_A_GLANCE <= size - self._scanned
-            if is_long and self._glance():
+            if is_long and self._skip_piece():
                 continue
             if self._step_to(min(size, self._scanned + (GLANCE if is_long else WORTH_A_GLANCE))):
                 return self._scanned
@@ -151,8 +151,11 @@ class Framer:
         return None
 
     def _guess(self, start: int) -> int | None:
-        """The end of a long object, if it has arrived. It is before the next object or the end of the bytes, which few braces are; the
-        decoder tells at a tenth of the cost of scanning."""
+        """The end of a long object, if it has arrived.
+
+        An object ends only before another object or at the end of the bytes. Few braces are in such a place, and the decoder checks one at
+        a tenth of the cost of scanning.
+        """
         buffer = self._buffer
         position, self._guessed = max(self._scanned, start + self._guessed), len(buffer) - start
         while self._guesses and (found := _MAY_END.search(buffer, position)):
@@ -203,7 +206,7 @@ class Framer:
         self._scanned = stop
         return False
 
-    def _glance(self) -> bool:
+    def _skip_piece(self) -> bool:
         """Skip the next piece if the object cannot end in it, as for most of a long message; several times as fast as scanning.
         Text outside strings is reduced to braces, and these to the unmatched ones: some `}`, then some `{`."""
         text = bytes(memoryview(self._buffer)[self._scanned : self._scanned + GLANCE])
@@ -265,7 +268,7 @@ _ZERO = rb"\u0000"
 _ESCAPED_ZERO = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
 
 
-def _at_a_glance(data: bytes) -> list[Any] | None:
+def _decode_whole_messages(data: bytes) -> list[Any] | None:
     """The objects in the bytes if these are nothing but objects one after the other; None if in doubt, as for `}{` within a string."""
     if _ZERO in data:
         return None

@@ -20,7 +20,7 @@ MAX_BACKOFF_S = 8.0
 PROBE_INTERVAL_S = 5.0
 MIN_PROBE_S = 1.0
 LATE_S = 1.0
-"""A process that comes to a probe's deadline later than this has stood still itself, and may not have read the answer: it probes again."""
+"""If a probe's deadline is noticed later than this, the process itself was stalled and may not have read the answer, so it probes again."""
 
 ATTEMPTS = counter("reconnect_attempt")
 
@@ -40,7 +40,7 @@ class State(Enum):
 
 
 class Action(Enum):
-    """What the caller must do now."""
+    """The action that the caller must take now."""
 
     CONNECT = "connect"
     PROBE = "probe"

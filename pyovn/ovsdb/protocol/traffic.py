@@ -11,16 +11,16 @@ log = logging.getLogger("jsonrpc")
 
 def sent(peer: str, message: Message) -> bytes:
     """Log a message that is sent."""
-    _tell(peer, "send", message)
+    _log(peer, "send", message)
     return encode(message)
 
 
 def received(peer: str, message: Message) -> None:
     """Log a message that was received."""
-    _tell(peer, "received", message)
+    _log(peer, "received", message)
 
 
-def _tell(peer: str, verb: str, message: Message) -> None:
+def _log(peer: str, verb: str, message: Message) -> None:
     # Messages may be large, so format them only if they are logged.
     if log.isEnabledFor(logging.DEBUG):
         log.debug("%s: %s %s", peer, verb, described(message))
@@ -29,8 +29,8 @@ def _tell(peer: str, verb: str, message: Message) -> None:
 def described(message: Message) -> str:
     """A message as the log shows it."""
     if isinstance(message, (Request, Notify)):
-        said = f'method="{message.method}", params={_json(message.params)}'
-        return f"notification, {said}" if isinstance(message, Notify) else f"request, {said}, id={_json(message.id)}"
+        text = f'method="{message.method}", params={_json(message.params)}'
+        return f"notification, {text}" if isinstance(message, Notify) else f"request, {text}, id={_json(message.id)}"
     if message.error is not None:
         return f"error, error={_json(message.error)}, id={_json(message.id)}"
     return f"reply, result={_json(message.result)}, id={_json(message.id)}"

@@ -99,14 +99,14 @@ def _rows_to_json(data: TableData, rows: Sequence[Mapping[str, Any]]) -> list[di
     """Rows that have the same columns. Most values are their own JSON, so many rows are converted by column."""
     if len(rows) < MIN_ROWS:
         return [row_to_json(data, row) for row in rows]
-    found = [*map(dict, rows)]
+    converted = [*map(dict, rows)]
     for name in rows[0]:
         column = data.schema.columns.get(name)
         if column is None or not (column.type.is_scalar and column.type.key.kind in AS_IS):
             write = data.writers.get(name, _uuid_to_json)
-            for row in found:
+            for row in converted:
                 row[name] = write(row[name])
-    return found
+    return converted
 
 
 def _uuid_to_json(uuid: str) -> list[str]:
@@ -159,17 +159,17 @@ def _checked_operation(tables: Mapping[str, TableData], given: Any, resolve: Res
 
 def columns_from_json(data: TableData, given: Mapping[str, Any], resolve: Resolve) -> dict[str, Any]:
     """A <row> as typed values; `_uuid` and `_version` are parsed and ignored."""
-    found: dict[str, Any] = {}
+    columns: dict[str, Any] = {}
     readers = data.readers
     for name, value in given.items():
         if name in readers:
-            found[name] = readers[name](value, resolve)
+            columns[name] = readers[name](value, resolve)
         else:
             column = column_of(data.schema, name)
             if column is None:
                 raise syntax_error(dict(given), f"No column {name} in table {data.schema.name}.", "unknown column")
             from_json(column.type, value, resolve)
-    return found
+    return columns
 
 
 def column_names(data: TableData, given: list[Any]) -> tuple[str, ...]:
@@ -265,17 +265,17 @@ def operations_to_json(operations: Iterable[Operation]) -> list[dict[str, Any]]:
 
 
 def encodable_operations(operations: Iterable[Operation]) -> list[Any]:
-    """The same for an encoder: the rows of an `InsertRows` are JSON already, many in one element."""
-    found: list[Any] = []
+    """Like `operations_to_json`, for an encoder: the rows of an `InsertRows` are already JSON, many in one element."""
+    parts: list[Any] = []
     for operation in operations:
         if not isinstance(operation, InsertRows):
-            found.append(operation_to_json(operation))
+            parts.append(operation_to_json(operation))
             continue
         insertion = b'{"op":"insert","table":"%b","uuid":"%%b","row":%%b}' % operation.table.__table__.encode()
         for rows in in_batches(operation.rows):
             texts = encoded_values(operation.table, [values for _, values in rows])
-            found.append(msgspec.Raw(b",".join([insertion % (uuid.encode(), text) for (uuid, _), text in zip(rows, texts)])))
-    return found
+            parts.append(msgspec.Raw(b",".join([insertion % (uuid.encode(), text) for (uuid, _), text in zip(rows, texts)])))
+    return parts
 
 
 def operation_to_json(operation: Operation) -> dict[str, Any]:
@@ -371,25 +371,27 @@ def outcome_from_json(operations: Sequence[Operation], answer: Sequence[Any]) ->
     results: list[Result] = []
     for operation in operations:
         count = len(operation.rows) if isinstance(operation, InsertRows) else 1
-        told = answer[len(results) : len(results) + count]
-        if isinstance(operation, InsertRows) and 0 < count == len(told) and "uuid" in (told[-1] or ()):
+        answers = answer[len(results) : len(results) + count]
+        if isinstance(operation, InsertRows) and 0 < count == len(answers) and "uuid" in (answers[-1] or ()):
             # The last row was inserted, so all were: their results need not be decoded.
             results += [Result(uuid) for uuid, _ in operation.rows]
             continue
-        for said in told:
-            if said is None or "error" in said:
-                return Outcome(results, None if said is None else error_from_json(said))
-            results.append(_result_from_json(operation, said))
+        for result_json in answers:
+            if result_json is None or "error" in result_json:
+                return Outcome(results, None if result_json is None else error_from_json(result_json))
+            results.append(_result_from_json(operation, result_json))
     at_commit = answer[len(results)] if len(answer) > len(results) else None
     return Outcome(results, error_from_json(at_commit) if at_commit and "error" in at_commit else None)
 
 
-def _result_from_json(operation: Operation, said: Mapping[str, Any]) -> Result:
-    if "uuid" in said:
-        return Result(uuid=said["uuid"][1])
-    if "count" in said:
-        return Result(count=said["count"])
-    if "rows" in said and isinstance(operation, Select):
+def _result_from_json(operation: Operation, result_json: Mapping[str, Any]) -> Result:
+    if "uuid" in result_json:
+        return Result(uuid=result_json["uuid"][1])
+    if "count" in result_json:
+        return Result(count=result_json["count"])
+    if "rows" in result_json and isinstance(operation, Select):
         schema = table_schema(operation.table)
-        return Result(rows=tuple({name: from_json(_type_of(schema, name), value) for name, value in row.items()} for row in said["rows"]))
+        return Result(
+            rows=tuple({name: from_json(_type_of(schema, name), value) for name, value in row.items()} for row in result_json["rows"])
+        )
     return Result()

@@ -37,7 +37,7 @@ EVERY_ROW: Clauses = {Probe("", "true", lambda row: (True,)): {True}}
 
 def clauses_of(data: TableData, conditions: Iterable[Condition]) -> Clauses:
     """The clauses of some conditions; without any condition, every row is wanted."""
-    found: dict[tuple[str, Any], tuple[Probe, set[Any]]] = {}
+    by_probe: dict[tuple[str, Any], tuple[Probe, set[Any]]] = {}
     is_empty = True
     for condition in conditions:
         is_empty = False
@@ -45,10 +45,10 @@ def clauses_of(data: TableData, conditions: Iterable[Condition]) -> Clauses:
             return EVERY_ROW
         if condition != NEVER:
             how, key = _kind_of(condition)
-            if (condition.column, how) not in found:
-                found[condition.column, how] = Probe(condition.column, how, _keys_of(data, condition, how)), set()
-            found[condition.column, how][1].add(key)
-    return EVERY_ROW if is_empty else dict(found.values())
+            if (condition.column, how) not in by_probe:
+                by_probe[condition.column, how] = Probe(condition.column, how, _keys_of(data, condition, how)), set()
+            by_probe[condition.column, how][1].add(key)
+    return EVERY_ROW if is_empty else dict(by_probe.values())
 
 
 def _kind_of(condition: Condition) -> tuple[Any, Any]:

@@ -62,14 +62,16 @@ def parse_configuration(text: str, warn: Warn) -> Configuration:
     if type(given) is not dict:
         warn("config: a JSON object was expected")
         raise ConfigurationError
-    remotes = _part(given, "remotes", warn, lambda name, said: _options(said, REMOTE_MEMBERS, warn))
-    return Configuration(_part(given, "databases", warn, lambda name, said: _database(name, said, warn)), remotes)
+    remotes = _part(given, "remotes", warn, lambda name, entry: _options(entry, REMOTE_MEMBERS, warn))
+    return Configuration(_part(given, "databases", warn, lambda name, entry: _database(name, entry, warn)), remotes)
 
 
 def configuration_to_json(configuration: Configuration) -> str:
     """The text that `parse_configuration` parses to this configuration."""
     databases = {name: _database_to_json(config) for name, config in configuration.databases.items()}
-    return json.dumps({"remotes": {name: _said(options) for name, options in configuration.remotes.items()}, "databases": databases})
+    return json.dumps(
+        {"remotes": {name: _options_to_json(options) for name, options in configuration.remotes.items()}, "databases": databases}
+    )
 
 
 def relay_operand(word: str) -> tuple[str, DatabaseConfig] | None:
@@ -81,13 +83,13 @@ def relay_operand(word: str) -> tuple[str, DatabaseConfig] | None:
 
 def excluded_tables(text: str) -> Mapping[str, frozenset[str]]:
     """The tables in `DB:TABLE,DB:TABLE…` by database; `ValueError` for anything else."""
-    found: dict[str, set[str]] = {}
+    by_database: dict[str, set[str]] = {}
     for word in filter(None, text.split(",")):
         name, colon, table = word.partition(":")
         if not colon or not table:
             raise ValueError(f'"{text}": expected a list of DB:TABLE')
-        found.setdefault(name, set()).add(table)
-    return {name: frozenset(tables) for name, tables in found.items()}
+        by_database.setdefault(name, set()).add(table)
+    return {name: frozenset(tables) for name, tables in by_database.items()}
 
 
 def _part(given: Mapping[str, Any], name: str, warn: Warn, read: Callable[[str, Any], Any]) -> dict[str, Any]:
@@ -95,30 +97,30 @@ def _part(given: Mapping[str, Any], name: str, warn: Warn, read: Callable[[str, 
     try:
         if type(entries) is not dict:
             raise OvsdbError("syntax error", f"config: '{name}' must be a JSON object")
-        return {key: read(key, {} if said is None else said) for key, said in entries.items()}
+        return {key: read(key, {} if entry is None else entry) for key, entry in entries.items()}
     except OvsdbError as error:
         warn(str(error))
         warn(f"config: failed to parse '{name}'")
         raise ConfigurationError from None
 
 
-def _database(name: str, said: Any, warn: Warn) -> DatabaseConfig:
+def _database(name: str, entry: Any, warn: Warn) -> DatabaseConfig:
     what = f"database {name}"
-    model = said.get("service-model", "") if type(said) is dict else ""
+    model = entry.get("service-model", "") if type(entry) is dict else ""
     if model not in DATABASE_MEMBERS:
         warn(f"Unrecognized database service model: '{model}'")
-        raise refused(said, what, f"'{model}' is not a valid service model")
+        raise refused(entry, what, f"'{model}' is not a valid service model")
     required, optional = DATABASE_MEMBERS[model]
-    if model == ACTIVE_BACKUP and said.get("backup") is True:
+    if model == ACTIVE_BACKUP and entry.get("backup") is True:
         required, optional = {**required, "source": "object"}, {"exclude-tables": "array"}
-    check_members(said, what, required, {"service-model": "string", **optional})
-    sources = said.get("source") or {"": None}
+    check_members(entry, what, required, {"service-model": "string", **optional})
+    sources = entry.get("source") or {"": None}
     if len(sources) != 1:
-        raise refused(said, what, "'source' should be an object with exactly one element")
+        raise refused(entry, what, "'source' should be an object with exactly one element")
     ((source, options),) = sources.items()
     return DatabaseConfig(
-        model, source, _options({} if options is None else options, SESSION_MEMBERS, warn), said.get("backup", False),
-        frozenset(_strings(said.get("exclude-tables", []))),
+        model, source, _options({} if options is None else options, SESSION_MEMBERS, warn), entry.get("backup", False),
+        frozenset(_strings(entry.get("exclude-tables", []))),
     )  # fmt: skip
 
 
@@ -127,21 +129,21 @@ def _strings(value: Any) -> list[str]:
     return [word for each in value for word in _strings(each)] if isinstance(value, list) else [str(value)]
 
 
-def _options(said: Any, members: Mapping[str, str], warn: Warn) -> RemoteOptions:
+def _options(entry: Any, members: Mapping[str, str], warn: Warn) -> RemoteOptions:
     """The valid options; mistakes go to `warn`."""
     try:
-        check_members(said, "JSON-RPC options", {}, members)
+        check_members(entry, "JSON-RPC options", {}, members)
     except OvsdbError as error:
         warn(str(error))
-    if type(said) is not dict:
+    if type(entry) is not dict:
         return PLAIN
-    probe, backoff = integer_or_none(said.get("inactivity-probe")), integer_or_none(said.get("max-backoff"))
-    return RemoteOptions(probe, backoff, said.get("read-only") is True, str(said.get("role", "")))
+    probe, backoff = integer_or_none(entry.get("inactivity-probe")), integer_or_none(entry.get("max-backoff"))
+    return RemoteOptions(probe, backoff, entry.get("read-only") is True, str(entry.get("role", "")))
 
 
-def _said(options: RemoteOptions) -> dict[str, Any]:
-    said = {"inactivity-probe": options.probe_interval_ms, "max-backoff": options.max_backoff_ms}
-    known: dict[str, Any] = {name: value for name, value in said.items() if value is not None}
+def _options_to_json(options: RemoteOptions) -> dict[str, Any]:
+    entry = {"inactivity-probe": options.probe_interval_ms, "max-backoff": options.max_backoff_ms}
+    known: dict[str, Any] = {name: value for name, value in entry.items() if value is not None}
     if options.read_only:
         known["read-only"] = True
     if options.role:
@@ -150,14 +152,14 @@ def _said(options: RemoteOptions) -> dict[str, Any]:
 
 
 def _database_to_json(config: DatabaseConfig) -> dict[str, Any]:
-    said: dict[str, Any] = {"service-model": config.model} if config.model else {}
+    entry: dict[str, Any] = {"service-model": config.model} if config.model else {}
     if config.model == ACTIVE_BACKUP:
-        said["backup"] = config.backup
+        entry["backup"] = config.backup
     if config.source:
-        said["source"] = {config.source: _said(config.source_options)}
+        entry["source"] = {config.source: _options_to_json(config.source_options)}
     if config.exclude:
-        said["exclude-tables"] = sorted(config.exclude)
-    return said
+        entry["exclude-tables"] = sorted(config.exclude)
+    return entry
 
 
 def _place(error: ValueError) -> str:

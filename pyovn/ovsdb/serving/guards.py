@@ -1,7 +1,7 @@
-"""Makes a role's transaction safe for a relay to forward.
+"""Adds checks to a role's transaction, so that a relay can forward it safely.
 
-The source runs it with the relay's rights, later, and on rows that the relay may not have seen. So each change is preceded by `wait`
-operations that fail unless the role has its permission, and the client owns the rows, there and then.
+The source runs the transaction later, with the relay's permissions, and on rows that the relay may not have seen. So each change is
+preceded by `wait` operations that fail unless, at that moment, the role has the permission and the client owns the rows.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ class Guarded:
     def __init__(self, tables: Mapping[str, TableData], operations: Sequence[Any], actor: Actor) -> None:
         self.operations: list[Any] = []
         self._denials: list[OvsdbError | None] = []
-        """For each operation: what its failure means if it is a guard."""
+        """For each operation: the error to report if it is a guard and fails."""
         for given in operations:
             for guard in _guards(tables, given, actor):
                 self.operations.append({"op": "wait", "timeout": 0, **guard})
@@ -61,7 +61,7 @@ def _guards(tables: Mapping[str, TableData], given: Any, actor: Actor) -> Iterat
 
 
 def _not_owned(data: TableData, word: str, name: str) -> Iterator[list[Any]]:
-    """The condition that a row is not the client's by this word of `authorization`; none if the word makes no row anybody's."""
+    """The condition that the client does not own a row, for one entry of `authorization`; none if that entry gives no row an owner."""
     column, _, key = word.partition(":")
     if column in data.schema.columns:
         type_ = data.schema.columns[column].type

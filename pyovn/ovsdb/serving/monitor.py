@@ -1,6 +1,7 @@
-"""Monitors: what a client watches and how it is told of changes, by `update` (RFC 7047 4.1.6), `update2` or `update3` (ovsdb-server(7)).
+"""Monitors: the rows that a client watches, and the notifications of their changes: `update` (RFC 7047 4.1.6), `update2` or `update3`
+(ovsdb-server(7)).
 
-A view is what is watched, without the client. Clients with equal requests share a view, and each update is encoded once for all of them.
+A view is a monitor without its client. Clients with equal requests share a view, and each update is encoded once for all of them.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ from typing import Any, Literal
 
 import msgspec
 
-from pyovn.ovsdb.bulk import BULK, collector_at_rest
+from pyovn.ovsdb.bulk import BULK, gc_paused
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.data.atom import syntax_error
 from pyovn.ovsdb.data.batch import MIN_ROWS, encoded_rows
@@ -81,13 +82,16 @@ class View:
 
     def initial(self) -> bytes:
         """The initial rows as JSON."""
-        found = [(table, _rows_of(table, table.clauses)) for table in self.tables.values() if "initial" in table.events]
-        with collector_at_rest(sum(len(rows) for _, rows in found) > BULK):
-            return encode_json({table.data.schema.name: _new_rows(self.form, table, "initial", rows) for table, rows in found if rows})
+        selected = [(table, _rows_of(table, table.clauses)) for table in self.tables.values() if "initial" in table.events]
+        with gc_paused(sum(len(rows) for _, rows in selected) > BULK):
+            return encode_json({table.data.schema.name: _new_rows(self.form, table, "initial", rows) for table, rows in selected if rows})
 
     def update(self, transaction_id: str, changes: Iterable[Change], position: int = 0) -> bytes:
-        """A commit's changes as JSON, b"" if none is visible; cached for all clients that share the view. Its `position` in the history
-        tells it from another with the same id, which a copy has after it has changed to a source that lags."""
+        """A commit's changes as JSON, or b"" if none is visible; cached for all clients that share the view.
+
+        The commit's `position` in the history is part of the cache key, because a relay that switches to a lagging source sees the same
+        transaction id twice.
+        """
         known = self.updates.get((transaction_id, position))
         if known is None:
             if len(self.updates) >= CACHED_UPDATES:
@@ -97,35 +101,37 @@ class View:
 
     def compose(self, changes: Iterable[Change], omitted: Container[str] = ()) -> bytes:
         """Changes as JSON, b"" if none is visible. The client knows the new rows of the `omitted` tables (see `own_rows`)."""
-        told: dict[str, dict[str, Any]] = {}
+        by_table: dict[str, dict[str, Any]] = {}
         for kind, run in groupby(changes, itemgetter(0)):
             table = self.tables.get(kind.__table__)
             if table is not None and (rows := self._compose(table, run, is_omitted=kind.__table__ in omitted)):
-                told.setdefault(kind.__table__, {}).update(rows)
-        return encode_json(told) if told else b""
+                by_table.setdefault(kind.__table__, {}).update(rows)
+        return encode_json(by_table) if by_table else b""
 
     def _compose(self, table: WatchedTable, changes: Iterable[Change], *, is_omitted: bool) -> dict[str, Any]:
-        tell = _tell if self.form == "update" else _tell2
-        told: dict[str, Any] = {}
+        encode_update = _row_update if self.form == "update" else _row_update2
+        updates: dict[str, Any] = {}
         inserted = []
         for _, uuid, old, new in changes:
             if table.matches is not None:
                 old, new = _seen(table, old), _seen(table, new)
             if old is None:
                 inserted.append(new)
-            elif (event := "delete" if new is None else "modify") in table.events and (said := tell(table, event, old, new)) is not None:
-                told[uuid] = said
+            elif (event := "delete" if new is None else "modify") in table.events and (
+                update := encode_update(table, event, old, new)
+            ) is not None:
+                updates[uuid] = update
         rows = [*filter(None, inserted)] if "insert" in table.events else []
         if is_omitted and self.form != "update":
-            return {row.uuid: OMITTED for row in rows} | told
-        return _new_rows(self.form, table, "insert", rows) | told if rows else told
+            return {row.uuid: OMITTED for row in rows} | updates
+        return _new_rows(self.form, table, "insert", rows) | updates if rows else updates
 
 
 def _new_rows(form: Form, table: WatchedTable, event: str, rows: Sequence[Table]) -> dict[str, Any]:
     """The updates for rows that the client does not have."""
     if form == "update" or len(rows) < MIN_ROWS:
-        tell = _tell if form == "update" else _tell2
-        return {row.uuid: tell(table, event, None, row) for row in rows}
+        encode_row = _row_update if form == "update" else _row_update2
+        return {row.uuid: encode_row(table, event, None, row) for row in rows}
     texts = encoded_rows(rows, tuple(column.name for column in table.columns if event in column.events))
     update = b'{"%b":%%b}' % event.encode()
     return {row.uuid: msgspec.Raw(update % text) for row, text in zip(rows, texts)}
@@ -168,7 +174,7 @@ def view_with_conditions(view: View, requests: Any) -> View:
 
 def changes_between(old: View, new: View) -> bytes:
     """The update that takes a client from one view's rows to another's, as JSON; b"" if there is no difference."""
-    told: dict[str, dict[str, Any]] = {}
+    by_table: dict[str, dict[str, Any]] = {}
     for name, table in new.tables.items():
         before = old.tables[name]
         if before is table:
@@ -176,8 +182,8 @@ def changes_between(old: View, new: View) -> bytes:
         gone = [row for row in _rows_of(before, without(before.clauses, table.clauses)) if not meets(table.clauses, row)]
         come = [row for row in _rows_of(table, without(table.clauses, before.clauses)) if not meets(before.clauses, row)]
         if gone or come:
-            told[name] = {row.uuid: {"delete": None} for row in gone} | _new_rows(new.form, table, "insert", come)
-    return encode_json(told) if told else b""
+            by_table[name] = {row.uuid: {"delete": None} for row in gone} | _new_rows(new.form, table, "insert", come)
+    return encode_json(by_table) if by_table else b""
 
 
 def any_of(data: TableData, conditions: list[Condition]) -> Match | None:
@@ -196,22 +202,22 @@ def _watched(data: TableData, requests: list[Any], *, conditional: bool) -> Watc
     conditions: list[Condition] = []
     where = f"table {data.schema.name}"
     allowed = ("columns", "where", "select") if conditional else ("columns", "select")
-    told: frozenset[str] = frozenset()
+    all_events: frozenset[str] = frozenset()
     for request in requests:
         events = _events(_member(request, "select", dict, where, allowed), where)
-        told = told | events if told else events
+        all_events = all_events | events if all_events else events
         names = _member(request, "columns", list, where, allowed)
         for name in _all_columns(data) if names is None else _checked(data, names):
             if name in columns:
                 raise syntax_error(names, "column name mentioned more than once")
             columns[name] = _column(data.table, name, events)
         conditions += [condition_from_json(data.table, given) for given in _member(request, "where", list, where, allowed) or []]
-    watched, rows = _telling(tuple(columns.values()))
-    return _with_conditions(WatchedTable(data, watched, told, None, rows), conditions)
+    watched, rows = _shared_columns(tuple(columns.values()))
+    return _with_conditions(WatchedTable(data, watched, all_events, None, rows), conditions)
 
 
 @lru_cache(maxsize=1024)
-def _telling(columns: tuple[WatchedColumn, ...]) -> tuple[tuple[WatchedColumn, ...], Mapping[str, Row2]]:
+def _shared_columns(columns: tuple[WatchedColumn, ...]) -> tuple[tuple[WatchedColumn, ...], Mapping[str, Row2]]:
     """The columns and how new rows are sent, shared by all hosts, whose requests differ only in conditions."""
     return columns, {event: _row2(columns, event) for event in ("initial", "insert")}
 
@@ -264,21 +270,21 @@ def _seen(table: WatchedTable, row: Table | None) -> Table | None:
     return row if row is None or table.matches is None or table.matches(row) else None
 
 
-def _tell(table: WatchedTable, event: str, old: Table | None, new: Table | None) -> dict[str, Any] | None:
+def _row_update(table: WatchedTable, event: str, old: Table | None, new: Table | None) -> dict[str, Any] | None:
     """A <row-update> (RFC 7047 4.1.6): the new row, and the old values of changed columns."""
     columns = [column for column in table.columns if event in column.events]
-    said: dict[str, Any] = {}
+    update: dict[str, Any] = {}
     if old is not None:
         differing = columns if new is None else [each for each in columns if getattr(old, each.attribute) != getattr(new, each.attribute)]
         if new is not None and not differing:
             return None
-        said["old"] = {column.name: column.write(getattr(old, column.attribute)) for column in differing}
+        update["old"] = {column.name: column.write(getattr(old, column.attribute)) for column in differing}
     if new is not None:
-        said["new"] = {column.name: column.write(getattr(new, column.attribute)) for column in columns}
-    return said
+        update["new"] = {column.name: column.write(getattr(new, column.attribute)) for column in columns}
+    return update
 
 
-def _tell2(table: WatchedTable, event: str, old: Table | None, new: Table | None) -> dict[str, Any] | None:
+def _row_update2(table: WatchedTable, event: str, old: Table | None, new: Table | None) -> dict[str, Any] | None:
     """A <row-update2> (ovsdb-server(7) 4.1.14): of a new row the columns without default values, of a modified one the differences."""
     if event == "delete":
         return {"delete": None}
@@ -290,18 +296,18 @@ def _tell2(table: WatchedTable, event: str, old: Table | None, new: Table | None
 
 
 def _row2(columns: Iterable[WatchedColumn], event: str) -> Row2:
-    """A function from a new row to what `update2` sends of it: the columns without default values."""
+    """A function that returns the columns of a new row that `update2` sends: those without default values."""
     how = [(column.name, attrgetter(column.attribute), column.default, column.write) for column in columns if event in column.events]
 
-    def tell(row: Table) -> dict[str, Any]:
-        said = {}
+    def encode_row(row: Table) -> dict[str, Any]:
+        update = {}
         for name, get, default, write in how:
             value = get(row)
             if value != default:
-                said[name] = write(value)
-        return said
+                update[name] = write(value)
+        return update
 
-    return tell
+    return encode_row
 
 
 def _modification(table: WatchedTable, old: Table, new: Table) -> dict[str, Any] | None:

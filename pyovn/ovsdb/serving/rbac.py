@@ -94,7 +94,7 @@ def _owns_all(permission: Any, data: TableData, operation: Insert | Delete | Upd
 
 
 def _owns(word: str, row: Mapping[str, Any], name: str) -> bool:
-    """Whether the client owns the row; an empty name in `authorization` makes every row everybody's."""
+    """Whether the client owns the row. An empty entry in `authorization` makes every client an owner."""
     if not word:
         return True
     column, _, key = word.partition(":")

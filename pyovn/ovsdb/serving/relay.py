@@ -30,7 +30,8 @@ Put = tuple[TableData, str, Table | None]
 
 
 class Followed:
-    """See `Copying`. `accept` returns the database for a schema, or raises `OvsdbError`; excluded tables are not touched."""
+    """A `Copying` that fills a served database. `accept` returns the database for a schema, or raises `OvsdbError`; excluded tables are not
+    touched."""
 
     def __init__(self, name: str, accept: Accept, exclude: frozenset[str] = frozenset()) -> None:
         self.name = name
@@ -133,9 +134,9 @@ def check_replicable(database: str, ours: DatabaseSchema, theirs: DatabaseSchema
     is_different = canonical(ours) != canonical(theirs)
     if is_different:
         log.info("Schema version mismatch, checking if %s can still be replicated or not.", database)
-    for table, said in theirs.tables.items():
+    for table, their_table in theirs.tables.items():
         known = {} if table not in ours.tables else ours.tables[table].columns
-        if not known or any(name not in known or known[name].type != column.type for name, column in said.columns.items()):
+        if not known or any(name not in known or known[name].type != column.type for name, column in their_table.columns.items()):
             log.warning("%s cannot be replicated", database)
             raise OvsdbError("ovsdb error", f"table {table} of the active server does not fit")
     if is_different:

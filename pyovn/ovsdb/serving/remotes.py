@@ -81,10 +81,10 @@ def status_updates(
             continue
         for row in target.rows.values():
             is_connected, status = connected.get(getattr(row, "target", ""), (False, {}))
-            said = {"is_connected": is_connected, "status": dict(sorted(status.items()))}
-            said = {name: said[name] for name in said_of}
-            if any(getattr(row, name) != value for name, value in said.items()):
-                yield databases[_database_of(spec)], Update(target.table, by_uuid(row.uuid), said)
+            columns = {"is_connected": is_connected, "status": dict(sorted(status.items()))}
+            columns = {name: columns[name] for name in said_of}
+            if any(getattr(row, name) != value for name, value in columns.items()):
+                yield databases[_database_of(spec)], Update(target.table, by_uuid(row.uuid), columns)
 
 
 def first_text(spec: str, databases: Mapping[str, Database]) -> str:

@@ -155,7 +155,7 @@ def _transact(server: ServerState, session: Session, request: Request) -> Any:
     position = served.history.end
     result = run_transaction(server, session, Parked(request.id, served.name, request.params[1:], server.now(), NEVER))
     if result is not None:
-        # If nothing was committed, the position is that of somebody else's commit.
+        # If nothing was committed, the last position belongs to another client's commit.
         for watch in session.watches.values() if own_tables and served.history.end > position else ():
             if watch.database == served.name:
                 watch.omitted[position] = own_tables
@@ -280,10 +280,10 @@ def _monitor_cond_change(server: ServerState, session: Session, request: Request
     watch.ident, watch.key = encode_json(new_ident), _digest(watch.key + sorted_json(requests))
     served, known = server.databases[watch.database], server.views.setdefault(watch.key, view)
     view = known if known.database is served.database else view
-    told = changes_between(watch.view, view)
+    update = changes_between(watch.view, view)
     served.audience.change(watch, view)
-    if told:
-        session.out.append(notification(watch, served.history.told(view.database.last_transaction_id), told))
+    if update:
+        session.out.append(notification(watch, served.history.told(view.database.last_transaction_id), update))
     return {}
 
 
@@ -314,7 +314,7 @@ def _request_lock(server: ServerState, session: Session, request: Request, *, st
         raise syntax_error(request.params, f'must issue "unlock" before new "{LOCK_WORD[steal]}"')
     session.locks.add(name)
     robbed = server.locks.request(name, session, steal=steal)
-    server.tell_robbed(name, robbed)
+    server.notify_stolen(name, robbed)
     return {"locked": server.locks.owner(name) is session}
 
 
@@ -323,7 +323,7 @@ def _unlock(server: ServerState, session: Session, request: Request) -> Any:
     if name not in session.locks:
         raise syntax_error(request.params, 'unlock: "unlock" without "lock" or "steal"')
     session.locks.remove(name)
-    server.tell_owner(name, server.locks.release(name, session))
+    server.notify_owner(name, server.locks.release(name, session))
     return {}
 
 

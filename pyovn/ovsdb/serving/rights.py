@@ -1,4 +1,4 @@
-"""What a session may do on a server: which databases it sees, what it may change in them, and whether it may take locks.
+"""A session's permissions: which databases it sees, which changes it may make, and whether it may take locks.
 
 A session is restricted by its remote, which may be read-only or have a role, and by the database, which may be a read-only copy.
 """

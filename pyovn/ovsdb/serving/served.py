@@ -1,4 +1,4 @@
-"""What requests see of a server: its databases, sessions and locks. `server.py` adds the connections and the order of work."""
+"""The server state that requests use: databases, sessions and locks. `server.py` adds the connections and the scheduling."""
 
 from __future__ import annotations
 
@@ -46,8 +46,8 @@ class ServerState:
         self.convert: Callable[[Database, Any], None] | None = None
         self._busy: dict[Session, None] = {}
         """Sessions that may have output, in a deterministic order."""
-        self._stirred = False
-        """Whether there is output, or a commit, that no input has caused, so that the caller does not know of it."""
+        self._has_output = False
+        """Whether there is output or a commit that no input has caused, so that the caller must run another iteration."""
         self._timers: TimerQueue[int] = TimerQueue()
         self._now = 0.0
 
@@ -57,10 +57,10 @@ class ServerState:
         self._busy[session] = None
 
     def send_after_updates(self, session: Session, reply: Reply) -> None:
-        """Queue a reply that comes from elsewhere; the session is first told of the commits so far."""
+        """Queue a reply that arrives from a relay's source, after the updates for all commits so far."""
         session.replies.append(reply)
         self._busy[session] = None
-        self._stirred = True
+        self._has_output = True
 
     def flush(self, session: Session) -> None:
         """Queue all updates that the session has not been sent."""
@@ -87,12 +87,16 @@ class ServerState:
         held = [name for name in names if self.locks.owner(name) is session]
         return held, [name for name in names if name not in held]
 
-    def tell_owner(self, name: str, owner: object) -> None:
+    def notify_owner(self, name: str, owner: object) -> None:
         """Notify a session that it now owns a lock."""
         if isinstance(owner, Session):
             self.send(owner, Notify("locked", [name]))
 
-    def tell_robbed(self, name: str, robbed: object) -> None:
+    tell_owner = notify_owner  # The name in earlier releases.
+
+    def notify_stolen(self, name: str, robbed: object) -> None:
         """Notify a session that its lock was stolen."""
         if isinstance(robbed, Session):
             self.send(robbed, Notify("stolen", [name]))
+
+    tell_robbed = notify_stolen  # The name in earlier releases.

@@ -2,7 +2,7 @@
 
 A port is a session's number. `receive` takes `Opened`, bytes, `Slow`, `Progress` and `Closed`; `take` returns `(port, effect)` with
 bytes, `Close` or `Reading`. A client is sent the updates of its monitors before the reply to its own transaction. Slow or busy clients do
-not delay others. All work for a client goes through `_attend`, so an exception ends that session only.
+not delay others. All work for a client goes through `_run_for`, so an exception ends that session only.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from typing import Any
 
 from pyovn.core.coverage import counter
 from pyovn.core.machine import Close, Closed, Opened, Progress, Reading, Slow
-from pyovn.ovsdb.bulk import LARGE, collector_at_rest
+from pyovn.ovsdb.bulk import LARGE, gc_paused
 from pyovn.ovsdb.engine.database import Committed, Database
 from pyovn.ovsdb.engine.history import History
 from pyovn.ovsdb.engine.lock import Locks
@@ -60,11 +60,11 @@ class Server(ServerState):
         self._remembers = remembers
         self.admit: Callable[[Session], None] | None = None
         self.on_commit: Callable[[str, Committed], None] | None = None
-        """Is told of each commit with its database's name, also after a conversion."""
+        """Called for each commit with its database's name, also after a conversion."""
         self.had_bulk = False
         """Whether the last work left much free memory; the program that returns it to the system resets this."""
-        self._news: set[str] = set()
-        self._told: set[str] = set()
+        self._new_commits: set[str] = set()
+        self._untrimmed: set[str] = set()
         """Databases whose history has grown since it was trimmed."""
         self._parking: dict[Session, None] = {}
         """Sessions with waiting transactions, which are retried after a commit."""
@@ -112,16 +112,16 @@ class Server(ServerState):
         return served
 
     def disconnect(self, session: Session, reason: str) -> None:
-        """End a session without an error. What it has been answered is still sent, and nothing more is done for it."""
+        """End a session without an error. Its queued replies are still sent, but no further request is answered."""
         if session.closing is None:
             session.closing, session.orderly = reason, True
         self._busy[session] = None
-        self._stirred = True
+        self._has_output = True
 
     # The `Machine` interface
 
     def receive(self, port: int, data: object, now: float) -> None:
-        """See the module."""
+        """Take an event of a session; the module's docstring lists the events."""
         self._now = max(self._now, now)
         if isinstance(data, Opened):
             probe = default_probe_interval_s(data.peer)
@@ -141,31 +141,31 @@ class Server(ServerState):
             self._slow |= {session: None} if data.slow else {}
             self._busy[session] = None
         elif isinstance(data, Progress):
-            session.hear(now)
+            session.note_activity(now)
         else:
-            self._attend(session, self._arrived, data)
+            self._run_for(session, self._arrived, data)
 
     def tick(self, now: float) -> None:
         """Answer waiting requests, expire waits, probe silent clients, and disconnect those that do not answer."""
         self._now = max(self._now, now)
         held = [session for session in self._held if not session.slow]
         for session in held:
-            self._attend(session, self._arrived, b"")
-        self._stirred = bool(held and self._news)
-        for port in self._timers.take_ripe(now):
+            self._run_for(session, self._arrived, b"")
+        self._has_output = bool(held and self._new_commits)
+        for port in self._timers.pop_expired(now):
             session = self.sessions[port]
             if session.due() <= now:
-                self._attend(session, self._expire, now)
+                self._run_for(session, self._expire, now)
             self.plan(session)
 
     def due(self) -> float:
-        """The earliest deadline of a session; now if requests wait, or if something has happened that others have yet to see."""
-        if self._stirred or (self._held and any(not session.slow for session in self._held)):
+        """The earliest deadline of a session; now, if requests or unsent updates are waiting."""
+        if self._has_output or (self._held and any(not session.slow for session in self._held)):
             return self._now
         return self._timers.earliest()
 
     def take(self) -> list[tuple[int, bytes | Close | Reading]]:
-        """Retry transactions that a commit may have unblocked, then return what is to be sent."""
+        """Retry transactions that a commit may have unblocked, then return the output."""
         self._settle()
         effects: list[tuple[int, bytes | Close | Reading]] = [*self._reading]
         self._reading.clear()
@@ -175,13 +175,13 @@ class Server(ServerState):
             for session in busy:
                 if session.port in self.sessions:
                     self._output(session, effects)
-        if self._told:
+        if self._untrimmed:
             self._trim_histories()
         return effects
 
     def _output(self, session: Session, effects: list[tuple[int, bytes | Close | Reading]]) -> None:
         if session.replies or (session.watches and not session.slow):
-            self._attend(session, self._catch_up, None)
+            self._run_for(session, self._catch_up, None)
             self._busy.pop(session, None)
         for data in session.out:
             effects.append((session.port, data))
@@ -210,11 +210,11 @@ class Server(ServerState):
             watch.shares[served.history.end] = share
             self._busy[served.audience.sessions[watch]] = None
         served.history.append(committed, trim=False)
-        self._news.add(served.name)
+        self._new_commits.add(served.name)
         if self.on_commit is not None:
             self.on_commit(served.name, committed)
 
-    def _attend(self, session: Session, work: Callable[[Session, Any], None], argument: Any) -> None:
+    def _run_for(self, session: Session, work: Callable[[Session, Any], None], argument: Any) -> None:
         """Do some work for a session, unless it is being closed. If that fails, the session ends and nothing else does."""
         if session.closing is not None:
             return
@@ -231,11 +231,11 @@ class Server(ServerState):
 
     def _settle(self) -> None:
         """Retry waiting transactions until nothing new is committed."""
-        while self._news:
-            news, self._news = self._news, set()
-            self._told |= news
+        while self._new_commits:
+            news, self._new_commits = self._new_commits, set()
+            self._untrimmed |= news
             for session in tuple(self._parking):
-                self._attend(session, self._retry, news)
+                self._run_for(session, self._retry, news)
                 if not session.parked:
                     del self._parking[session]
 
@@ -246,9 +246,10 @@ class Server(ServerState):
         session.replies.clear()
 
     def _trim_histories(self) -> None:
-        """Once all others are up to date, only slow sessions need commits; each keeps the sum of those that the history drops."""
+        """Trim the histories. Only slow sessions still need old commits, so each of them keeps the merged changes of those that are
+        dropped."""
         slow = [watch for session in self._slow for watch in session.watches.values()]
-        for name in self._told & self.databases.keys():
+        for name in self._untrimmed & self.databases.keys():
             history = self.databases[name].history
             if not slow and not history.kept:
                 history.forget()
@@ -257,11 +258,11 @@ class Server(ServerState):
             for watch in slow:
                 if watch.database == name:
                     watch.sum_up(history.start)
-        self._told.clear()
+        self._untrimmed.clear()
 
     def _arrived(self, session: Session, data: bytes) -> None:
-        """Answer one turn's requests. While more wait, nothing is read from the connection, so the client cannot be expected to speak."""
-        session.hear(self._now)
+        """Answer one turn's requests. While more are queued, the connection is not read, so it is not probed either."""
+        session.note_activity(self._now)
         self._busy[session] = None
         if data:
             session.frames.extend(session.framer.take(data))
@@ -287,7 +288,7 @@ class Server(ServerState):
             self._reading.append((session.port, Reading(not hold)))
 
     def _handle_large(self, session: Session, frame: bytes) -> None:
-        with collector_at_rest():
+        with gc_paused():
             self._handle(session, decode_long(frame))
         self.had_bulk = True
 
@@ -306,7 +307,7 @@ class Server(ServerState):
             if session.closing is None and (news is None or each.database in news):
                 result = run_transaction(self, session, each)
                 if result is not None:
-                    self._stirred = True
+                    self._has_output = True
                     self.flush(session)
                     self.send(session, Reply(each.ident, result))
             else:
@@ -338,7 +339,7 @@ class Server(ServerState):
         self._busy[session] = None
 
     def _end(self, session: Session) -> None:
-        """Remove a session; its locks go to the next in their queues, and what waits at a relay's source is canceled."""
+        """Remove a session. Its locks go to the next waiters, and its forwarded transactions are canceled."""
         abandoned, session.forwarded = session.forwarded, []
         for forwarded in abandoned:
             if forwarded.cancel is not None:
@@ -350,8 +351,8 @@ class Server(ServerState):
         self._parking.pop(session, None)
         self._slow.pop(session, None)
         self._held.pop(session, None)
-        for name, heir in self.locks.forget(session):
-            self.tell_owner(name, heir)
+        for name, new_owner in self.locks.forget(session):
+            self.notify_owner(name, new_owner)
 
 
 @dataclass(frozen=True, slots=True)

@@ -32,14 +32,14 @@ class Watch:
     view: View
     position: int
     missed: NetChanges = field(default_factory=dict)
-    """The sum of its shares of commits that the history has dropped while the client was slow."""
+    """The merged changes for this monitor from commits that the history has dropped while the client was slow."""
     shares: dict[int, list[list[Change]]] = field(default_factory=dict)
     """The changes that concern it and that it has not been sent, by their commit's position."""
     omitted: dict[int, Sequence[str]] = field(default_factory=dict)
     """The tables whose new rows the client knows, by the position of its own commit."""
 
     def sum_up(self, end: int) -> None:
-        """Add its shares of the commits before a position to what it has missed."""
+        """Merge its changes from the commits before a position into `missed`."""
         while self.shares and (position := next(iter(self.shares))) < end:
             add_to(self.missed, _each_once(self.shares.pop(position)))
 
@@ -98,11 +98,13 @@ class Session:
     replies: list[Reply] = field(default_factory=list)
     """The source's replies to forwarded transactions, which follow the updates that came before them."""
     own_tables: Sequence[str] = ()
-    """What `omit_own_rows` has named for the next transaction."""
+    """The tables that `omit_own_rows` has named for the next transaction."""
 
-    def hear(self, now: float) -> None:
-        """Note a sign of life."""
+    def note_activity(self, now: float) -> None:
+        """Record that the client is alive."""
         self.heard, self.probed = now, False
+
+    hear = note_activity  # The name in earlier releases.
 
     def probe_due(self) -> float:
         """When a probe is to be sent, or its answer must have come."""

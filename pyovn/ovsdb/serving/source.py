@@ -1,7 +1,7 @@
-"""A served database's connection to the server that it is copied from, as a machine on a byte stream (ovsdb(7), service models).
+"""A served database's connection to the server that it is copied from, as a state machine on a byte stream (ovsdb(7), service models).
 
-What is served is a state that the source had. Until there is one, a relay's database is not available, and a backup's is not `connected`
-in `_Server`.
+The served rows are always a state that the source had. Until the first one arrives, a relay's database is not available, and a backup's is
+not `connected` in `_Server`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ CANCELED = Reply(None, None, "canceled")
 
 
 class Source:
-    """What relays and backups share: a `Replica` that feeds a `Followed`, after whose events `_update_server` runs."""
+    """The base of relays and backups: a `Replica` that feeds a `Followed`. `_update_server` runs after each of its events."""
 
     def __init__(self, server: Server, followed: Followed, remotes: Sequence[str], not_server: str = "") -> None:
         self.replica = Replica(followed, remotes, probe_interval_s=PROBE_INTERVAL_S, not_server=not_server)

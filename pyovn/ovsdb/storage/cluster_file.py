@@ -46,7 +46,7 @@ def without_ephemeral(schema: dict[str, Any]) -> dict[str, Any]:
 
 
 def _persistent(column: dict[str, Any]) -> dict[str, Any]:
-    return {name: said for name, said in column.items() if name != "ephemeral"}
+    return {name: value for name, value in column.items() if name != "ephemeral"}
 
 
 def check_address(address: str) -> None:

@@ -42,8 +42,8 @@ class ClusterLog:
 
     def __init__(self, data: bytes, name: str) -> None:
         self.name = name
-        found = cluster_records(data, name)
-        self.header = header = next(found, {})
+        all_records = cluster_records(data, name)
+        self.header = header = next(all_records, {})
         if not {"server_id", "name"} <= header.keys():
             raise OvsdbError("ovsdb error", f"{name}: the file holds no header")
         self.entries: dict[int, Record] = {}
@@ -52,13 +52,13 @@ class ClusterLog:
         self._votes: dict[int, str] = {}
         if "prev_data" in header:
             self.entries[self.commit_index] = {"term": header.get("prev_term", 0), "data": header["prev_data"]}
-        for number, record in enumerate(found, 1):
+        for number, record in enumerate(all_records, 1):
             problem = self._add(record)
             if problem:
                 raise OvsdbError("ovsdb error", f"{name}: record {number} {problem}")
 
     def _add(self, record: Record) -> str:
-        """Take a record; returns what is wrong with it, or ""."""
+        """Add a record; returns the error in it, or ""."""
         term, last = record.get("term", 0), next(reversed(self.entries), 0)
         if "index" in record:
             return self._add_entry(record, term, last)
@@ -87,7 +87,7 @@ class ClusterLog:
 
 
 def contradictions(logs: Sequence[ClusterLog]) -> Iterator[str]:
-    """What the logs of one cluster's servers cannot say together."""
+    """The contradictions between the logs of one cluster's servers."""
     for one, other in combinations(logs, 2):
         for problem in _between(one, other):
             yield f"{one.name} and {other.name} {problem}"

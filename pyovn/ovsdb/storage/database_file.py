@@ -10,7 +10,7 @@ from typing import Any
 
 import msgspec
 
-from pyovn.ovsdb.bulk import collector_at_rest
+from pyovn.ovsdb.bulk import gc_paused
 from pyovn.ovsdb.data.atom import UUID
 from pyovn.ovsdb.data.batch import UNUSUAL
 from pyovn.ovsdb.data.schema import DatabaseSchema
@@ -32,12 +32,12 @@ LATE_RECORDS = 100
 """How many records that were committed during a compaction are copied in one step."""
 
 BATCH = 100
-"""More rows of a table in one record are worth a reader of batches."""
+"""A record with more rows of a table than this is read in batches."""
 
 
 @dataclass(frozen=True, slots=True)
 class World:
-    """What a stored database needs from outside: files, uuids, the time in milliseconds, and row classes."""
+    """The outside resources of a stored database: files, uuids, the time in milliseconds, and row classes."""
 
     storage: Storage
     new_uuid: Callable[[], str]
@@ -77,7 +77,7 @@ class DatabaseFile:
             if self._compaction is not None:
                 self._late.append(written)
         elif committed.durable:
-            # It found what it wanted to write, and relies on that.
+            # A durable transaction that changes nothing still relies on the rows that it found.
             self.log.sync()
 
     def compact(self, comment: str) -> None:
@@ -170,7 +170,7 @@ def create_file(world: World, path: str, schema: DatabaseSchema) -> None:
 
 def load(world: World, path: str) -> tuple[Database, Contents]:
     """The database in a file, for reading only: no lock, no writes."""
-    with collector_at_rest():
+    with gc_paused():
         contents = read_file(world.storage, path, members=msgspec.Raw)
         database = _empty(contents, path, world.classes, world.new_uuid)
         contents = _possible(contents, database, path)

@@ -1,8 +1,8 @@
 """The file format of a standalone database: records of `OVSDB JSON <length> <sha1>` and a line of JSON (ovsdb(5)).
 
-The first record is the schema, each further one a transaction. What a crash leaves of an unfinished write, a beginning with or without
-zeros or stale blocks for what did not reach the disk, is dropped with a warning. Any other damage is an error that names the offset, and
-the file is left as it is.
+The first record is the schema, and each further one is a transaction. A crash can leave the beginning of a record, possibly followed by
+zeros or stale blocks. Such a torn end is dropped with a warning. Any other damage is an error that names the offset, and the file is left
+unchanged.
 """
 
 from __future__ import annotations
@@ -33,7 +33,8 @@ SECTOR = 512
 RECORD_END = re.compile(rb"[ -~]{3}\}\n")
 
 SNAPSHOT = re.compile(HEADER.pattern + rb'\{"_date":[0-9]+,"_comment":"(?:compacting |compacted |converted|created from |produced by )')
-"""How a record with all rows begins. It is never appended to a file in use, so no crash cuts it short, and without it nothing is left."""
+"""The beginning of a snapshot record. Snapshots are never appended to a file in use, so a truncated one is damage, not the result of a
+crash."""
 
 
 class File(Protocol):
@@ -119,24 +120,24 @@ class Total:
 def decode(data: bytes, name: str, *, members: type = object) -> Contents:
     """The records in a file's bytes; `OvsdbError` for damage, naming the file and the offset. With `members=msgspec.Raw` the members of
     each record stay encoded, which needs a fraction of the memory."""
-    found = []
+    parsed = []
     last = offset = 0
     refusal = warning = None
     try:
         for record, end in records(data, name, members):
-            found.append(record)
+            parsed.append(record)
             last, offset = offset, end
     except OvsdbError as error:
         # A tail shorter than the shortest record was never acknowledged, whatever it is.
         if offset == 0 or (len(data) - offset >= SMALLEST_RECORD and not _is_stale(data[offset:])):
             raise
         refusal = error
-    if len(found) == 1 and SNAPSHOT.match(data, offset):
+    if len(parsed) == 1 and SNAPSHOT.match(data, offset):
         raise OvsdbError("ovsdb error", f"{name}: the file is cut off: the record with all rows, at offset {offset}, is not whole")
     if offset < len(data):
         what = str(refusal or f"{name}: the last record, at offset {offset}, was cut short")
         warning = f"{what}; dropping its {len(data) - offset} bytes"
-    return Contents(found, offset, last, warning)
+    return Contents(parsed, offset, last, warning)
 
 
 def records(data: bytes, name: str, members: type = object, magic: bytes = MAGIC) -> Iterator[tuple[dict[str, Any], int]]:
@@ -180,8 +181,8 @@ def _body_at(data: bytes, offset: int, name: str) -> tuple[bytes, int]:
 
 
 def _is_torn(data: bytes, offset: int) -> bool:
-    """Whether a crash can have left what is from here on: the beginning of a record; then perhaps zeros up to the end of the file or of a
-    sector; and no whole record after them."""
+    """Whether the bytes from `offset` on can be a torn write: the beginning of a record, perhaps zeros up to the end of the file or of a
+    sector, and no whole record after them."""
     hole = ZEROS.search(data, offset)
     if hole is None:
         return _is_cut(data[offset:])
@@ -192,8 +193,11 @@ def _is_torn(data: bytes, offset: int) -> bool:
 
 
 def _is_stale(tail: bytes) -> bool:
-    """Whether the file has grown by blocks that still hold something else, as a file system without ordered data leaves them. Nothing in
-    them may look like the end or the header of a record, so a record that was written whole and damaged later never passes for this."""
+    """Whether the tail consists of stale blocks, which a file system without ordered data can leave after a crash.
+
+    Nothing in them may look like the end or the header of a record. So a record that was written completely and damaged later is never
+    mistaken for stale blocks.
+    """
     if RECORD_END.search(tail) or HEADER.search(tail, 1):
         return False
     header = HEADER.match(tail)
@@ -285,7 +289,7 @@ class Log:
             raise _io_error(f"{self.name}: an earlier write may be lost; restart the server", self._broken)
 
     def _clear_tail(self) -> None:
-        """Remove what a failed write left at the end."""
+        """Remove the remains of a failed write from the end of the file."""
         if self._cut_first:
             self._file.truncate(self.end)
             self._cut_first = False

@@ -59,8 +59,8 @@ def _written(data: TableData, old: Table | None, new: Table) -> dict[str, Any]:
     written = {}
     for (name, _, _, type_, write), before, after in zip(data.kept, data.fetch_kept(old), data.fetch_kept(new)):
         if before is not after and before != after:
-            told = difference(type_, before, after)
-            written[name] = told if write is None else write(told)
+            diff = difference(type_, before, after)
+            written[name] = diff if write is None else write(diff)
     return written
 
 

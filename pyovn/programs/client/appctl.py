@@ -1,4 +1,4 @@
-"""What `ovs-appctl` and `ovn-appctl` share: their options, and how they reach a daemon."""
+"""The options of `ovs-appctl` and `ovn-appctl`, and their connection to a daemon."""
 
 from __future__ import annotations
 

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from typing import Protocol
 
     class SocketLike(Protocol):
-        """What a client uses of a socket; a recording has it, too."""
+        """The part of a socket's interface that a client uses; a recording has it, too."""
 
         def recv(self, size: int, /) -> bytes: ...
         def sendall(self, data: bytes, /) -> None: ...
@@ -126,9 +126,9 @@ class BlockingClient:
             self._sock.settimeout(None)
             self._sock.sendall(text_of(message).encode(errors="surrogateescape"))
         except OSError as error:
-            raise self._last_words() or _lost(error) from None
+            raise self._tls_alert() or _lost(error) from None
 
-    def _last_words(self) -> ConnectError | None:
+    def _tls_alert(self) -> ConnectError | None:
         """The TLS alert with which the peer has closed the connection, if there is one."""
         try:
             self._sock.settimeout(QUIET_S)
@@ -157,7 +157,7 @@ class BlockingClient:
         try:
             self._text += self._recv()
         except (TimeoutError, ConnectError):
-            # What came before the end may be a whole message.
+            # The data before the end may be a whole message.
             return True
         finally:
             self._sock.settimeout(timeout)
@@ -189,7 +189,7 @@ class BlockingClient:
 
 
 def _lost(error: OSError) -> ConnectError:
-    """Why a connection has ended. A TLS error has a `reason`, such as that a certificate has expired, and no number of the system's."""
+    """The reason why a connection has ended. A TLS error has a `reason`, such as an expired certificate, and no errno."""
     reason = getattr(error, "reason", None)
     return ConnectError(f"Protocol error: {reason.lower().replace('_', ' ')}" if reason else posix.strerror(error.errno or 0))
 

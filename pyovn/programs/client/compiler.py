@@ -1,4 +1,4 @@
-"""Asks this machine's ovn-northd, which has both databases and their compilation in memory, or another of its OVN daemons."""
+"""Sends management commands to this machine's `ovn-northd`, which has both databases compiled in memory, or to another OVN daemon."""
 
 from __future__ import annotations
 

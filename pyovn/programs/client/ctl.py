@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 MAX_COMPLETION_S = 3
 MAX_FILE_BYTES = 4 << 20
-"""Of a file of expectations: some 100,000 lines."""
+"""The size limit for a file of expectations: about 100,000 lines."""
 _S_IFMT, _S_IFREG = 0o170000, 0o100000
 
 

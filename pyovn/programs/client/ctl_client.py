@@ -50,7 +50,7 @@ class CtlClient:
         self._connection.close()
 
 
-class Hurried:
+class DeadlineClient:
     """A client that waits for its server and for changes until the command's time limit, for a process that runs several commands."""
 
     def __init__(self, target: Target, timeout_s: int) -> None:

@@ -65,7 +65,7 @@ def stays_here(session: Session) -> str:
 
 
 def ask(program: Program, socket: str, words: list[str], timeout_s: int) -> str:
-    """What the daemon at `socket` prints for a command line."""
+    """The output of a command line that the daemon at `socket` runs."""
     from pyovn.programs.client.blocking import CallError, ConnectError, connect
     from pyovn.programs.client.ctl_client import limit
 

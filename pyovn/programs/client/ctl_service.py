@@ -18,7 +18,7 @@ from pyovn.core.management import MANY, Later
 from pyovn.daemons.real.program import Process, run_program
 from pyovn.daemons.real.program import Program as Service
 from pyovn.daemons.real.unixctl import socket_file
-from pyovn.programs.client.ctl_client import Hurried
+from pyovn.programs.client.ctl_client import DeadlineClient
 
 if TYPE_CHECKING:
     from typing import Any
@@ -50,14 +50,14 @@ def begin(process: Process, program: Program, target: Target, words: list[str]) 
     later = Later()
 
     def connect(wanted: Target) -> Client:
-        return Hurried(target, wanted.timeout_s)
+        return DeadlineClient(target, wanted.timeout_s)
 
     def work() -> None:
         out, err = StringIO(), StringIO()
         status = run(program, words, {}, out=out, err=err, connect=connect)
         later.text = out.getvalue()
-        said = err.getvalue().rpartition(f"{program.name}: ")[2]
-        process.loop.post(lambda: later.finish("" if status == 0 else said or "error"))
+        message = err.getvalue().rpartition(f"{program.name}: ")[2]
+        process.loop.post(lambda: later.finish("" if status == 0 else message or "error"))
 
     threading.Thread(target=work, daemon=True).start()
     return later

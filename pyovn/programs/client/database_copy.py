@@ -39,7 +39,7 @@ OTHER_FORMATS = {
     rb"\s*\{": "JSON, such as a schema, and no database",
     rb"\Z": "empty",
 }
-"""What files are that begin so."""
+"""Descriptions of other kinds of files, by their first bytes."""
 
 
 class CopyError(Exception):
@@ -104,7 +104,7 @@ def _contents(world: World, data: bytes, path: str) -> Contents:
 
 
 def _unpacked(data: bytes, path: str) -> tuple[bytes, str | None]:
-    """What can be unpacked of gzip's members, and a warning if the last is not whole."""
+    """The decompressed gzip members, and a warning if the last one is truncated."""
     parts: list[bytes] = []
     while data.startswith(GZIP_MAGIC):
         unpacker, room = zlib.decompressobj(GZIP_WINDOW), MAX_UNPACKED - sum(map(len, parts))

@@ -35,24 +35,26 @@ def pause(seconds: float) -> None:
     time.sleep(seconds)
 
 
-def follow(client: BlockingClient, program: str, heard: Heard, asked: Mapping[str, tuple[Ask, int]]) -> None:
-    """Call `heard` for every notification until the server disconnects (`ConnectError`) or a signal or `exit` ends it. `asked` are further
-    commands with their numbers of arguments; notifications that a command causes are handled at once."""
+def follow(client: BlockingClient, program: str, notify: Heard, asked: Mapping[str, tuple[Ask, int]]) -> None:
+    """Call `notify` for every notification, until the server disconnects (`ConnectError`) or a signal or `exit` ends the program.
+
+    `asked` are further commands with their numbers of arguments. Notifications that a command causes are handled at once.
+    """
     loop, commands, ends = Loop(), Commands(), list[ConnectError]()
 
     def listen() -> None:
         try:
             for method, params in client.take():
-                heard(method, params)
+                notify(method, params)
         except ConnectError as error:
             ends.append(error)
             loop.stop()
 
     def carry_out(ask: Ask) -> Ask:
         def run(words: list[str]) -> str:
-            said = ask(words)
+            output = ask(words)
             listen()
-            return said
+            return output
 
         return run
 

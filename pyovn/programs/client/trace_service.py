@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 TAKES: Mapping[bool | None, Literal["no", "required", "optional"]] = {True: "required", False: "no", None: "optional"}
 PRINTED = {"detailed", "summary", "minimal", "all"}
-"""The options that a trace has of its own."""
+"""The options that a single trace may set."""
 
 
 def serve(line: Line, argv: list[str], env: Mapping[str, str]) -> int:

@@ -58,7 +58,7 @@ class Authorities:
         return revocation_file(self.ca_cert(HOSTS))
 
     def revocations(self) -> dict[str, Revocation]:
-        """The lines of that list."""
+        """The entries of the revocation list."""
         try:
             return read_revocations(self.revocation_file)
         except ValueError as error:

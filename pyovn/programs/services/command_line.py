@@ -1,4 +1,4 @@
-"""What ovn-ctl and ovs-ctl share: folders, output, and how a command line runs."""
+"""The parts that `ovn-ctl` and `ovs-ctl` share: directories, output, and running a command line."""
 
 from __future__ import annotations
 

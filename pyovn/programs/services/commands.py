@@ -13,7 +13,7 @@ TERMINAL_SIGNALS = (signal.SIGHUP, signal.SIGINT)
 
 
 class ServiceError(Exception):
-    """A step that failed, in words."""
+    """A failed step, with its message for the user."""
 
 
 def say(text: str) -> None:

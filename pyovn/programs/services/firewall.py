@@ -12,7 +12,7 @@ MAX_PORT = 65535
 
 
 def enable_protocol(protocol: str, source_port: str, destination_port: str) -> str:
-    """Accept such packets, unless a rule says what becomes of them; returns what was done. A host without iptables needs no rule."""
+    """Accept such packets, unless a rule already covers them; returns a message. A host without iptables needs no rule."""
     number = _number(protocol)
     if number is None:
         raise ServiceError(f"unknown protocol {protocol}")

@@ -33,13 +33,13 @@ T = TypeVar("T", bound=tuple[object, ...])
 
 
 class Token(NamedTuple):
-    """What a host needs to join."""
+    """The information that a host needs to join."""
 
     host: str
     address: str
     port: int
     fingerprint: str
-    """Of the central node's certificate."""
+    """The fingerprint of the central node's certificate."""
     secret: str
 
 

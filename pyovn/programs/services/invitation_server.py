@@ -185,8 +185,8 @@ def _attend(invitations: Invitations, record: Record, connection: socket.socket,
     try:
         with connection, _context(invitations, record).wrap_socket(connection, server_side=True) as stream:
             answer = _answer(invitations, stream)
-            said = answer.reason if isinstance(answer, Refusal) else f"{pki.name_in(answer.certificate)} has received its certificate"
-            log.info("%s: %s", peer[0], said)
+            message = answer.reason if isinstance(answer, Refusal) else f"{pki.name_in(answer.certificate)} has received its certificate"
+            log.info("%s: %s", peer[0], message)
             send(stream, answer)
     except OSError as error:
         log.info("%s: %s", peer[0], error)

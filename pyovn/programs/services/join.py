@@ -18,7 +18,7 @@ from pyovn.runtime.io.folders import make_folders
 
 
 class Membership(NamedTuple):
-    """What a host has got for its token."""
+    """The result of redeeming a token."""
 
     remote: str
     tls_files: tuple[str, ...]

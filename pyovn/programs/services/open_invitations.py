@@ -45,7 +45,7 @@ class Invitations:
 
     @property
     def folder(self) -> Path:
-        """Their directory."""
+        """The directory of the invitations."""
         return self.authorities.folder / "invitations"
 
     @property
@@ -86,7 +86,8 @@ class Invitations:
         return files != expired
 
     def answer(self, application: Application, shown: Certificate | None = None) -> Welcome | Refusal:
-        """Sign a request that has a secret, or else comes from a host that has `shown` a certificate. A refusal changes nothing."""
+        """Sign a request that has a valid secret, or that comes from a host that has `shown` a valid certificate. A refusal changes
+        nothing."""
         try:
             return self._admit(application) if application.secret else self._renew(application.request, shown)
         except (pki.PkiError, ServiceError) as error:

@@ -31,7 +31,7 @@ from pyovn.programs.client.blocking import ConnectError, dial
 from pyovn.programs.services.commands import ServiceError
 
 PATIENCE_S = 60.0
-"""How long a switch may be silent."""
+"""The time-out for each reply of the switch."""
 BATCH = 100
 _ADD_OR_MODIFY = "add_or_mod "
 _FLOWS, _FLOWS_10 = "flows", "flows10"
@@ -201,7 +201,7 @@ def _clear(client: OpenFlowClient) -> None:
 
 
 def _send(client: OpenFlowClient, lines: list[str], parse: Callable[[str], Message]) -> Iterator[str]:
-    """Send each line by itself, so that a refused one costs no others; yields these with the reasons."""
+    """Send each line separately, so that a refused one does not affect the others; yields the refused lines with the reasons."""
     for start in range(0, len(lines), BATCH):
         sent, messages = {}, []
         for line in lines[start : start + BATCH]:

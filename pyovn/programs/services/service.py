@@ -28,7 +28,7 @@ EXIT_S, TERM_S, KILL_S = 5.0, 8.0, 10.0
 """How long a daemon may take to end after its exit command, SIGTERM and SIGKILL."""
 LISTEN_S = 30.0
 CONNECT_S = 10.0
-"""How long daemons that have just started may take to reach their databases, before that is told as a trouble."""
+"""How long daemons that have just started may take to reach their databases before `status` reports it."""
 TAIL = 1 << 16
 
 
@@ -66,7 +66,7 @@ def check_start(daemon: Daemon) -> None:
 
 def start_supervised(daemon: Daemon, say: Callable[[str], object]) -> None:
     """Start a daemon for its unit, and tell systemd its process."""
-    # The watchdog is for the daemon and not for this process; a reload is not told its time.
+    # The watchdog is for the daemon, not for this process; and systemd does not pass the watchdog's interval to a reload.
     os.environ.pop("WATCHDOG_PID", None)
     os.environ.setdefault("WATCHDOG_USEC", str(WATCHDOG_S * 1_000_000))
     if daemon.file and daemon.file.cluster:
@@ -100,7 +100,7 @@ def _umask(text: str) -> int:
 
 
 def _complete(daemon: Daemon, say: Callable[[str], object]) -> None:
-    """What is left to do once a daemon runs."""
+    """The steps that need a running daemon: upgrading a cluster's schema, and initializing the database."""
     if daemon.file and daemon.file.upgrade_at:
         upgrade_cluster(daemon.file, say)
     if daemon.init:
@@ -186,7 +186,7 @@ def stop(daemon: Daemon, say: Callable[[str], object], *words: str, is_hung: boo
 
 
 def has_ended(pid: int, patience_s: float) -> bool:
-    """Wait for a process to end. It need not be reaped: in a container, nobody may do that."""
+    """Wait for a process to end. A zombie counts as ended, because a container may have no process that reaps it."""
     try:
         process = pidfd_open(pid)
     except ProcessLookupError:
@@ -198,7 +198,7 @@ def has_ended(pid: int, patience_s: float) -> bool:
 
 
 def status(daemon: Daemon) -> tuple[bool, str]:
-    """Whether a daemon runs, and lines about it: what keeps it from its work, or the last error of its log if it does not run."""
+    """Whether a daemon runs, and lines about it: its current problems or, if it does not run, the last error in its log."""
     if pid := pid_of(daemon):
         return True, "\n  ".join((f"{daemon.name} is running with pid {pid}", *_troubles(daemon)))
     stale = f"; its pid file {daemon.pidfile} is left over" if os.path.exists(daemon.pidfile) else ""
@@ -207,7 +207,7 @@ def status(daemon: Daemon) -> tuple[bool, str]:
 
 
 def report(daemons: Iterable[Daemon], say: Callable[[str], object]) -> int:
-    """Say how some daemons are; returns the exit status, which is 0 if all run."""
+    """Print the status of some daemons; returns the exit status, which is 0 if all run."""
     found = [status(daemon) for daemon in daemons]
     for _, text in found:
         say(text)
@@ -239,7 +239,7 @@ def _unreached(daemon: Daemon, known: Container[str]) -> list[str]:
 
 
 def await_connections(daemons: Iterable[Daemon]) -> None:
-    """Give daemons time to reach their databases. `status` tells of those that have not, or that do not answer."""
+    """Give daemons time to connect to their databases. `status` reports those that have not connected, or do not answer."""
     ends = time.monotonic() + CONNECT_S
     for daemon in daemons:
         with contextlib.suppress(ServiceError):
@@ -251,7 +251,7 @@ def await_connections(daemons: Iterable[Daemon]) -> None:
 def await_chassis(controller: Daemon, timeout_s: float) -> None:
     """Wait until ovn-controller has made this host a usable chassis; `ServiceError` says why it has not."""
     ends = time.monotonic() + timeout_s
-    # OVN's own ovn-controller cannot tell.
+    # The original `ovn-controller` lacks this command.
     if CHASSIS_STATUS not in ask(controller, "list-commands", patience_s=timeout_s).split():
         return
     while (answer := ask(controller, CHASSIS_STATUS, patience_s=timeout_s).strip()) != CHASSIS_READY:

@@ -15,8 +15,8 @@ from pyovn.programs.services.commands import ServiceError, say, warn
 
 UNIT_FOLDER, PACKAGED_UNITS = "/etc/systemd/system", "/lib/systemd/system"
 ALONE = "--job-mode=ignore-dependencies"
-"""The units that another wants would take over daemons that the command does not name. And if the command runs in somebody else's unit,
-an order between the two would make each wait for the other."""
+"""Without this option, systemd would start the units that a unit wants, and so take over daemons that the command does not name. And if the
+command itself runs in another unit, an ordering between the two units would deadlock."""
 NOT_FOR_DAEMONS = frozenset((
     "ovn-manage-ovsdb", "ovsdb-server", "ovs-vswitchd", "monitor", "enable", "encap-ip", "encap-type", "timeout", "system-id",
     "system-type", "system-version", "external-id", "record-hostname", "full-hostname", "delete-bridges", "delete-transient-ports",

@@ -1,4 +1,5 @@
-"""What the lab's commands show on a terminal besides their results: progress, color, errors, and the question before a real network."""
+"""The terminal output of the lab's commands besides their results: progress, color, errors, and the confirmation before using a real
+network."""
 
 from __future__ import annotations
 

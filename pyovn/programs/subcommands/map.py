@@ -78,7 +78,7 @@ class Questions:
         self._loop = loop
         self._view = view
         self._remotes = remotes
-        """Where the northbound and the southbound database are; nothing if the view's stores are all there is."""
+        """The remotes of the northbound and the southbound database; empty if there are only the view's stores."""
         self._tls = tls
         self._threads = ThreadPoolExecutor(1)
         self._waiting = 0
@@ -96,21 +96,21 @@ class Questions:
 
     def _work(self, words: Sequence[str], rows: list[Change], then: Then) -> None:
         try:
-            found = self._view.answer(self._answer(words, cache(lambda: Preview(scratch(nb, rows), scratch(sb)))))
+            answer = self._view.answer(self._answer(words, cache(lambda: Preview(scratch(nb, rows), scratch(sb)))))
         except (CommandError, CopyError, Unclear) as error:
-            found = refusal(str(error))
+            answer = refusal(str(error))
         except Unreachable as error:
-            found = refusal(f"{error.remote}: database connection failed ({error})")
+            answer = refusal(f"{error.remote}: database connection failed ({error})")
         except ServerError as error:
-            found = refusal(str(error.error))
+            answer = refusal(str(error.error))
         except Exception as error:
-            found = refusal(f"This question triggered a bug in pyovn: {error!r}")
+            answer = refusal(f"This question triggered a bug in pyovn: {error!r}")
             raise
         finally:
-            self._loop.post(partial(self._finish, then, found))
+            self._loop.post(partial(self._finish, then, answer))
 
     def _answer(self, words: Sequence[str], compiled: Callable[[], Preview]) -> Answer:
-        """As `pyovn why` does. Servers are read by connections of their own: the map's copies have no logical flows."""
+        """Answer as `pyovn why` does. It opens its own connections to the servers, because the map's replicas have no logical flows."""
         with ExitStack() as clients:
             has_hosts, fetches = self._view.southbound is not None, list[Fetch]()
             for where, store, module in zip(self._remotes or ("", ""), self._view.stores, (nb, sb)):

@@ -52,7 +52,7 @@ def look_up(loop: Loop, host: str, found: Callable[[Sequence[str], str], None]) 
     threading.Thread(target=resolve, daemon=True).start()
 
 
-def note_silence(address: str) -> None:
+def record_timeout(address: str) -> None:
     """Record that an address did not answer within the time-out."""
     _silent[address] = next(_silences)
 

@@ -1,6 +1,6 @@
 """The event loop of a process: waits for file descriptors, timers and signals in one thread.
 
-After each wait, every task gets a turn, in which it does what it can without waiting. So a change that one task makes reaches the others
+After each wait, every task gets a turn, in which it does all work that needs no waiting. So a change that one task makes reaches the others
 before the process sleeps again.
 """
 
@@ -40,7 +40,7 @@ class Loop:
         self.is_busy = False
         """Whether a task has work left from its last turn."""
         self.buffer = memoryview(bytearray(READ_SIZE))
-        """Where its streams read to. A new one for each read would be mapped and unmapped, which costs five times the read."""
+        """The buffer that all streams read into. A new one for each read would be mapped and unmapped, which costs five times the read."""
         self._running = True
         self._woke_at = 0.0
         self._epoll = select.epoll()

@@ -22,13 +22,13 @@ class TapeError(Exception):
     """A recording cannot be written or read, or belongs to a program that behaved differently; the text is the message for the user."""
 
 
-class Heard(Protocol):
+class Replayed(Protocol):
     """A stream during a replay."""
 
     def now_open(self, certified_name: str) -> None:
         """The connection was established."""
 
-    def hear(self, data: bytes) -> None:
+    def deliver(self, data: bytes) -> None:
         """Data arrived."""
 
     def progress(self) -> None:
@@ -109,10 +109,10 @@ class Player:
             raise TapeError(f"{folder}/{FILE}: not a recording of this release")
         self.seed, self.now = begin[2:]
         self._next = self._read()
-        self._streams: dict[int, Heard] = {}
+        self._streams: dict[int, Replayed] = {}
         self._listeners: list[Callable[[str], object]] = []
 
-    def add(self, stream: Heard) -> int:
+    def add(self, stream: Replayed) -> int:
         """Register a new stream for its entries; returns its number."""
         number = len(self._streams) + 1
         self._streams[number] = stream
@@ -160,7 +160,7 @@ class Player:
         elif kind == "opened":
             self._streams[number].now_open(words[1])
         elif kind == "data":
-            self._streams[number].hear(data)
+            self._streams[number].deliver(data)
         elif kind == "progress":
             self._streams[number].progress()
         elif kind == "closed":

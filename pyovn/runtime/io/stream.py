@@ -21,7 +21,7 @@ from pyovn.core.machine import NEVER
 from pyovn.core.remote import Remote, RemoteError, format_address
 from pyovn.core.transport import StreamUser
 from pyovn.runtime.certificates import certificate_of
-from pyovn.runtime.io.dial import closed_on_failure, dial, is_numeric, look_up, new_socket, note_silence, reason_of
+from pyovn.runtime.io.dial import closed_on_failure, dial, is_numeric, look_up, new_socket, reason_of, record_timeout
 from pyovn.runtime.io.loop import READ_SIZE, Loop
 from pyovn.runtime.io.replay import Player
 from pyovn.runtime.io.tls import Tls
@@ -37,7 +37,7 @@ BACKLOG_LIMIT = 1024 * 1024
 
 WRITE_PARTS = 64
 ACCEPT_BATCH = 8
-"""So many connections are accepted in one turn: few, because each may ask for a copy of a database, while older sessions wait."""
+"""The number of connections accepted in one turn. It is small, because each may request a copy of a database while older sessions wait."""
 LISTEN_BACKLOG = 1024
 ACCEPT_AGAIN_S = 1.0
 """Seconds to wait after the system refused to accept a connection because of too many open files."""
@@ -72,7 +72,7 @@ class Stream:
         self.certified_name = ""
         """The common name on the peer's verified certificate, "" without one."""
         self._refusal: Callable[[], str] | None = None
-        """Says why a client must no longer be served. It is asked before each read and write, so a revocation takes effect at once."""
+        """Returns why a client must no longer be served. It is called before each read and write, so a revocation takes effect at once."""
         self._recorder = loop.recorder
         self._number = loop.recorder.number() if loop.recorder is not None else loop.player.add(self) if loop.player is not None else 0
 
@@ -159,7 +159,7 @@ class Stream:
         """Send what the kernel accepts immediately and close, without notifying the user."""
         self.user = None
         if self._dialed:
-            note_silence(self._dialed)
+            record_timeout(self._dialed)
         self.flush()
         self._drop()
 
@@ -199,7 +199,7 @@ class Stream:
         if self.user is not None:
             self.user.opened(self)
 
-    def hear(self, data: bytes) -> None:
+    def deliver(self, data: bytes) -> None:
         """Data arrived: notify the user."""
         if self.user is not None:
             if self._recorder is not None:
@@ -290,13 +290,13 @@ class Stream:
         if not size:
             self.fail("")
         else:
-            self.hear(bytes(self._loop.buffer[:size]))
+            self.deliver(bytes(self._loop.buffer[:size]))
             self._read_decrypted()
 
     def _read_decrypted(self) -> None:
         """TLS may have decrypted data buffered that the kernel does not report."""
         while isinstance(self._sock, ssl.SSLSocket) and self._sock.pending() and self.user is not None:
-            self.hear(self._sock.recv(READ_SIZE))
+            self.deliver(self._sock.recv(READ_SIZE))
 
     def _write_some(self, sock: socket.socket) -> int:
         if len(self._queue) == 1 or isinstance(sock, ssl.SSLSocket):

@@ -108,8 +108,8 @@ class Tls(Identity):
         chain = shown._sslobj.get_unverified_chain()  # # Public as SSLSocket.get_unverified_chain from Python 3.13 on.
         if not chain:
             return "the server shows no certificate"
-        said = chain[-1].get_info()
-        if said["subject"] != said["issuer"]:
+        fields = chain[-1].get_info()
+        if fields["subject"] != fields["issuer"]:
             return "could not bootstrap CA cert: no self-signed certificate sent by peer"
         Path(self.settings.bootstrap_ca_cert).write_text(ssl.DER_cert_to_PEM_cert(chain[-1].public_bytes(DER)))
         log.info("successfully bootstrapped CA cert to %s", self.settings.bootstrap_ca_cert)

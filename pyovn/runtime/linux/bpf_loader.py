@@ -1,4 +1,4 @@
-"""Loads what `pyovn.ebpf` has compiled, and gives access to its maps."""
+"""Loads the programs that `pyovn.ebpf` has compiled, and gives access to their maps."""
 
 from __future__ import annotations
 
@@ -17,9 +17,11 @@ _LOCK = threading.Lock()
 
 
 def fence() -> None:
-    """Programs see what was written to shared arrays before this call no later than what is written after it. Python has no barrier, but
-    the release of a lock and the next acquisition are one: Arm keeps earlier accesses before the first, later ones behind the second, and
-    these two in order."""
+    """A memory barrier: eBPF programs see earlier writes to shared arrays no later than the following ones.
+
+    Python has no barrier, but releasing a lock and acquiring it again is one. Arm keeps earlier accesses before the release, later ones
+    after the acquisition, and these two in order.
+    """
     for _ in range(2):
         with _LOCK:
             pass
@@ -33,7 +35,7 @@ class SharedArray(Generic[Value]):
         self.stride = sizeof(value) + 7 & ~7
         self.memory = mmap.mmap(kernel.descriptor, self.length * self.stride)
         self.words = memoryview(self.memory).cast("q")
-        """A program sees all of a word that is written here, or nothing of it."""
+        """A word that is written here is updated atomically for eBPF programs."""
 
     def __getitem__(self, index: int) -> Value:
         return self.value.from_buffer(self.memory, index * self.stride)
@@ -102,6 +104,6 @@ class Maps:
             raise bpf.BpfError(error.errno, f"{image.places[int(visited[-1])]}: {error.strerror}") if visited else error from None
 
     def close(self) -> None:
-        """Maps stay while a program uses them."""
+        """Close the descriptors. The maps exist as long as a program uses them."""
         while self._open:
             os.close(self._open.popitem()[1].descriptor)

@@ -1,4 +1,4 @@
-"""Tells which VLAN devices the host has on top of other devices, and where these or tc filters have changed."""
+"""Finds the host's VLAN devices on top of other devices, and reports changes of these and of tc filters."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ class DeviceUsers:
         return self._watch.fileno()
 
     def tags(self, ifindex: int) -> frozenset[int]:
-        """Those of the VLAN devices on a device."""
+        """The tags of the VLAN devices on a device."""
         return frozenset(tag for parent, tag in self._vlans.values() if parent == ifindex)
 
     def changed(self) -> set[int] | None:
@@ -51,7 +51,7 @@ class DeviceUsers:
         link = links.parse(reply.body)
         if reply.kind in (_DELETE_QDISC, _NEW_FILTER, _DELETE_FILTER):
             return [link.ifindex]
-        # A Linux bridge tells of its ports with a family of its own.
+        # A Linux bridge reports its ports with an address family of its own.
         if reply.kind not in (links.RTM_NEWLINK, links.RTM_DELLINK) or link.family:
             return []
         old, new = self._vlans.pop(link.ifindex, None), _vlan_in(link) if reply.kind == links.RTM_NEWLINK else None

@@ -135,11 +135,11 @@ def _exchange(sock: socket.socket, request: bytes) -> bytes:
 
 def _parts(data: bytes) -> tuple[list[bytes], bool]:
     """The replies in a datagram of a dump, and whether they are the last."""
-    found: list[bytes] = []
+    replies: list[bytes] = []
     for _, (kind, body) in messages_in(data):
         if kind in (ERROR, DONE):
             if (error := error_in(body)) is not None:
                 raise error
-            return found, True
-        found.append(body)
-    return found, False
+            return replies, True
+        replies.append(body)
+    return replies, False

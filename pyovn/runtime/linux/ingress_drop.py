@@ -54,7 +54,7 @@ class Barrier:
             self._is_refused = True
 
     def forward(self, name: str, tags: Iterable[int], ifindex: int) -> bool:
-        """The same, but send the packets by another device; False if that would not go on after the end of the process."""
+        """Like `close_at`, but forward the packets to another device. Returns False if the rule would not outlast the process."""
         register = _number(1, _REGISTER)
         rule = _expression(b"immediate", register, _value(2, struct.pack("=I", ifindex))) + _expression(b"fwd", register)
         with suppress(OSError):
@@ -79,8 +79,8 @@ class Barrier:
             self._remove(name)
 
     def open_others(self) -> bool:
-        """Stop dropping packets of devices that were ports of a previous process only. False if the table cannot be had, as when another
-        switch runs in this network namespace."""
+        """Stop dropping the packets of devices that only a previous process had as ports. Returns False if the table is not available, for
+        example because another switch runs in this network namespace."""
         try:
             for name in _stopped(self._session()) - self._closed:
                 self._remove(name)
@@ -89,7 +89,7 @@ class Barrier:
         return True
 
     def end(self, *, is_final: bool) -> None:
-        """End. Unless `final`, packets are still dropped until the next process takes over."""
+        """Close the barrier. Unless `is_final`, packets are still dropped until the next process takes over."""
         if self._netlink is not None:
             if is_final:
                 with suppress(OSError):

@@ -16,7 +16,7 @@ from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attrib
 FAMILY = "ov_"
 """The names of the switch's programs and maps begin with this."""
 _OURS = FAMILY, "ovs_ports", "ovs_flows"
-"""With the programs of pyovn 26.3.0."""
+"""The name prefixes of our programs, including those of pyovn 26.3.0."""
 
 _NEW_QDISC, _NEW_FILTER, _DELETE_FILTER, _GET_FILTER = 36, 44, 45, 46
 _MESSAGE, _NUMBER = struct.Struct("=B3xiIII"), struct.Struct("=I")
@@ -88,7 +88,7 @@ def _programs(ifindex: int, hook: int = bpf.INGRESS) -> Iterator[tuple[list[int]
     ours, every = [], [*bpf.attached(ifindex, hook), *filters]
     with ExitStack() as opened:
         for number in filter(None, every):
-            # It may be gone by now.
+            # The program may have been unloaded meanwhile.
             with suppress(FileNotFoundError, bpf.BpfError):
                 opened.callback(os.close, program := bpf.open_program(number))
                 ours += [program] * bpf.name_of(program).startswith(_OURS)
@@ -97,13 +97,13 @@ def _programs(ifindex: int, hook: int = bpf.INGRESS) -> Iterator[tuple[list[int]
 
 def _filters(ifindex: int, hook: int) -> list[int]:
     """The id of the program for the switch's filter, 0 for each other."""
-    found = []
+    ids = []
     with suppress(OSError), closing(Netlink()) as netlink:
         for reply in netlink.request(_GET_FILTER, _MESSAGE.pack(0, ifindex, 0, _PARENTS[hook], 0), DUMP):
             options = dict(attributes(dict(attributes(reply.body[_MESSAGE.size :])).get(_OPTIONS, b"")))
             if handle := _MESSAGE.unpack_from(reply.body)[2]:
-                found.append(_NUMBER.unpack(options[_ID])[0] if handle == _HANDLE and _ID in options else 0)
-    return found
+                ids.append(_NUMBER.unpack(options[_ID])[0] if handle == _HANDLE and _ID in options else 0)
+    return ids
 
 
 def _filter(ifindex: int, hook: int) -> bytes:

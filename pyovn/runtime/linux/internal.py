@@ -51,8 +51,10 @@ class InternalPorts:
         set_up(near)
 
     def state(self, name: str) -> LinkState | None:
-        """The far end's state, in whatever namespace it is; None if the port has no pair. Its link is up while both ends are, so a near
-        end that somebody has set down is set up again."""
+        """The state of the far end, in whatever namespace it is; None if the port has no pair.
+
+        The link is up only while both ends are, so a near end that was set down is set up again.
+        """
         near = self._ask(by_name(near_end(name)))
         if near is None:
             return None

@@ -45,7 +45,7 @@ class Selector(NamedTuple):
 
 
 class Policies:
-    """Tells which flows the host may have to encrypt or block, and caches that until the kernel reports a change."""
+    """Finds the flows that the host may have to encrypt or block, and caches the result until the kernel reports a change."""
 
     def __init__(self) -> None:
         self._watch: Watch | None = None
@@ -85,7 +85,7 @@ class Policies:
 
 
 def _read_selectors() -> list[Selector]:
-    """The selectors of all policies that do not let UDP pass as it is; everything, if the kernel does not tell."""
+    """The selectors of all policies that encrypt or block UDP. If the kernel does not report its policies, one selector for everything."""
     try:
         with closing(Netlink(socket.NETLINK_XFRM)) as netlink:
             policies = netlink.request(_GET_POLICY, b"", DUMP)
@@ -102,9 +102,9 @@ def _blocked_by_default(netlink: Netlink) -> Iterator[Selector]:
 
 def _selector(policy: bytes) -> Selector | None:
     target, source, port, port_mask, family, target_bits, source_bits, protocol, *_, direction, action = _POLICY.unpack_from(policy)
-    said = dict(attributes(policy[_POLICY.size :]))
+    attrs = dict(attributes(policy[_POLICY.size :]))
     # The policies of an XFRM interface apply within that device, to whatever is sent by it.
-    if protocol not in (0, socket.IPPROTO_UDP) or _INTERFACE_ID in said or (action != _BLOCK and _TEMPLATES not in said):
+    if protocol not in (0, socket.IPPROTO_UDP) or _INTERFACE_ID in attrs or (action != _BLOCK and _TEMPLATES not in attrs):
         return None
     size = 4 if family == socket.AF_INET else 16
     masks = (((1 << bits) - 1 << 8 * size - bits).to_bytes(size) for bits in (source_bits, target_bits))

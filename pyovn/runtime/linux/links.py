@@ -17,7 +17,7 @@ _IFINFOMSG = struct.Struct("=BxHiII")
 
 
 class Link(NamedTuple):
-    """What a message says about a device."""
+    """A network device as a netlink message describes it."""
 
     family: int
     ifindex: int
@@ -46,7 +46,7 @@ def by_index(ifindex: int = 0, flags: int = 0) -> bytes:
 
 
 def by_name(name: str, flags: int = 0) -> bytes:
-    """The same for a name."""
+    """Like `by_index`, for a device name."""
     return by_index(0, flags) + attribute(IFLA_IFNAME, os.fsencode(name) + b"\0")
 
 

@@ -57,7 +57,7 @@ def read_link(name: str) -> LinkState | None:
 
 
 def must_read_link(name: str) -> LinkState:
-    """The same; `NetdevError` if it does not exist."""
+    """Like `read_link`, but raises `NetdevError` if the device does not exist."""
     if (state := read_link(name)) is None:
         raise NetdevError(os.strerror(errno.ENODEV))
     return state
@@ -74,13 +74,13 @@ def index_and_name(message: bytes) -> tuple[int, str]:
     return link.ifindex, os.fsdecode(link.attributes.get(links.IFLA_IFNAME, b"").rstrip(b"\0"))
 
 
-def owner_in(said: dict[int, bytes]) -> str:
+def owner_in(attrs: dict[int, bytes]) -> str:
     """The device that this one belongs to, such as a Linux bridge or bond; empty if none."""
-    return socket.if_indextoname(struct.unpack("=I", said[links.IFLA_MASTER])[0]) if links.IFLA_MASTER in said else ""
+    return socket.if_indextoname(struct.unpack("=I", attrs[links.IFLA_MASTER])[0]) if links.IFLA_MASTER in attrs else ""
 
 
 def owner_of(name: str) -> str:
-    """The same for a device by name; `NetdevError` if it does not exist."""
+    """Like `owner_in`, for a device by name; `NetdevError` if it does not exist."""
     try:
         with closing(Netlink()) as netlink:
             return owner_in(read_attributes(netlink, name))

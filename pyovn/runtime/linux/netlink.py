@@ -121,7 +121,7 @@ class Netlink:
 
 
 class Watch:
-    """Tells when something in these multicast groups has changed in this network namespace."""
+    """Receives the notifications of some multicast groups in this network namespace."""
 
     def __init__(self, groups: int, family: int = socket.NETLINK_ROUTE) -> None:
         self._sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC, family)

@@ -23,7 +23,7 @@ MAX_ERRORS = 64
 
 
 class PathMtuWatch:
-    """Makes the kernel learn path MTUs from errors about UDP, and tells for which hosts."""
+    """Makes the kernel learn path MTUs from ICMP errors about UDP, and reports the affected hosts."""
 
     def __init__(self) -> None:
         self._sockets: list[socket.socket] = []

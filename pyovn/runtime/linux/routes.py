@@ -83,13 +83,13 @@ class Routes:
         question = _ROUTE.pack(_IPV4 if len(remote) == 4 else _IPV6, 8 * len(remote), 8 * len(local), 0, 0, 0, 0, 0, 0)
         try:
             (reply,) = self._netlink.request(_GET_ROUTE, question + ends)
-            said = dict(attributes(reply.body[_ROUTE.size :]))
-            if reply.body[7] != _UNICAST or _DEVICE not in said:
+            attrs = dict(attributes(reply.body[_ROUTE.size :]))
+            if reply.body[7] != _UNICAST or _DEVICE not in attrs:
                 return None
-            (device,) = _NUMBER.unpack(said[_DEVICE])
+            (device,) = _NUMBER.unpack(attrs[_DEVICE])
             widest = links.get(self._netlink, links.by_index(device)).number(links.IFLA_MTU)
-            metrics = dict(attributes(said.get(_METRICS, b"")))
+            metrics = dict(attributes(attrs.get(_METRICS, b"")))
             (mtu,) = _NUMBER.unpack(metrics[_ROUTE_MTU]) if _ROUTE_MTU in metrics else (widest,)
-            return Route(device, min(mtu, widest), local or said.get(_PREFERRED_SOURCE, b""), mtu < widest)
+            return Route(device, min(mtu, widest), local or attrs.get(_PREFERRED_SOURCE, b""), mtu < widest)
         except (OSError, ValueError, struct.error):
             return None

@@ -56,7 +56,7 @@ class Datagram(NamedTuple):
     """The index of the device by which it came."""
 
 
-class Way(NamedTuple):
+class SendOptions(NamedTuple):
     """How to send datagrams: the source address (empty: chosen by routing) and IP header fields."""
 
     source: str = ""
@@ -67,7 +67,7 @@ class Way(NamedTuple):
     """The priority, which selects the device's queue (see `shaping`)."""
 
 
-ANY_WAY = Way()
+DEFAULT_OPTIONS = SendOptions()
 
 
 class UdpPort:
@@ -103,8 +103,8 @@ class UdpPort:
         receive = self._sock.recvmsg
         try:
             for _ in range(BATCH):
-                payload, beside, _, address = receive(MAX_DATAGRAM, 256)
-                destination, tos, ttl, size, device = _heard(tuple(beside))
+                payload, ancillary, _, address = receive(MAX_DATAGRAM, 256)
+                destination, tos, ttl, size, device = _parse_control_messages(tuple(ancillary))
                 datagrams.append(Datagram(payload, address[0], address[1], destination, tos, ttl, size * (size < len(payload)), device))
                 if not self._poll.poll(0):
                     break
@@ -130,23 +130,26 @@ class UdpPort:
         """How many datagrams the kernel has dropped so far instead of queueing them for `read`."""
         return socket_drops(self._sock)
 
-    def send(self, payload: bytes, to: tuple[str, int], way: Way = ANY_WAY, *, flow: int = 0, size: int = 0) -> None:
+    def send(self, payload: bytes, to: tuple[str, int], options: SendOptions = DEFAULT_OPTIONS, *, flow: int = 0, size: int = 0) -> None:
         """Send a datagram, or with `size` segments of that length; `OSError` if the kernel does not accept all of it. Datagrams of one
         `flow` have the same source port, which keeps their order."""
-        if way.priority:
-            sender, beside = self._queue(way), _told(self._version, way.source, None, way.ttl)
+        if options.priority:
+            sender, ancillary = self._queue(options), _control_messages(self._version, options.source, None, options.ttl)
         else:
-            sender, beside = self._sender(flow % SENDERS, way.may_fragment), _told(self._version, way.source, way.tos, way.ttl)
+            sender, ancillary = (
+                self._sender(flow % SENDERS, options.may_fragment),
+                _control_messages(self._version, options.source, options.tos, options.ttl),
+            )
         try:
             if size and size < len(payload):
-                sender.sendmsg((payload,), (*beside, (_UDP, _SEGMENT, struct.pack("H", size))), 0, to)
+                sender.sendmsg((payload,), (*ancillary, (_UDP, _SEGMENT, struct.pack("H", size))), 0, to)
             else:
-                sender.sendmsg((payload,), beside, 0, to)
+                sender.sendmsg((payload,), ancillary, 0, to)
         except OSError as error:
             if not size or size >= len(payload) or error.errno not in _CANNOT_CUT:
                 raise
             for at in range(0, len(payload), size):
-                self.send(payload[at : at + size], to, way, flow=flow)
+                self.send(payload[at : at + size], to, options, flow=flow)
 
     def close(self) -> None:
         """Close the sockets."""
@@ -160,18 +163,18 @@ class UdpPort:
             sender.setsockopt(*_FRAGMENTS[self._version], _MAY_FRAGMENT if may_fragment else _MAY_NOT)
         return sender
 
-    def _queue(self, way: Way) -> socket.socket:
+    def _queue(self, options: SendOptions) -> socket.socket:
         """The socket for a priority. The type of service is set on the socket, because as a control message it would change the
         priority."""
-        sender = self._queues.pop(way.priority, None)
+        sender = self._queues.pop(options.priority, None)
         if sender is None:
             if len(self._queues) >= MAX_QUEUES:
                 self._queues.pop(next(iter(self._queues))).close()
             sender = self._new_sender()
-        self._queues[way.priority] = sender
-        sender.setsockopt(*_FRAGMENTS[self._version], _MAY_FRAGMENT if way.may_fragment else _MAY_NOT)
-        sender.setsockopt(*_SERVICE[self._version], way.tos)
-        sender.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, way.priority)
+        self._queues[options.priority] = sender
+        sender.setsockopt(*_FRAGMENTS[self._version], _MAY_FRAGMENT if options.may_fragment else _MAY_NOT)
+        sender.setsockopt(*_SERVICE[self._version], options.tos)
+        sender.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, options.priority)
         return sender
 
     def _new_sender(self) -> socket.socket:
@@ -241,7 +244,7 @@ _HEARS = {
 
 
 @lru_cache(maxsize=4096)
-def _told(version: int, source: str, tos: int | None, ttl: int) -> Ancillary:
+def _control_messages(version: int, source: str, tos: int | None, ttl: int) -> Ancillary:
     """Control messages for sending."""
     service = () if tos is None else ((*_SERVICE[version], struct.pack("i", tos)),)
     if version == 6:
@@ -252,10 +255,10 @@ def _told(version: int, source: str, tos: int | None, ttl: int) -> Ancillary:
 
 
 @lru_cache(maxsize=4096)
-def _heard(beside: Ancillary) -> tuple[str, int, int, int, int]:
+def _parse_control_messages(ancillary: Ancillary) -> tuple[str, int, int, int, int]:
     """Parse control messages: destination address, type of service, TTL, segment size, and device."""
     destination, tos, ttl, size, device = "", 0, 0, 0, 0
-    for level, kind, data in beside:
+    for level, kind, data in ancillary:
         match level, kind:
             case (0, 8):
                 destination, (device,) = socket.inet_ntoa(data[8:12]), struct.unpack_from("i", data)
@@ -277,8 +280,8 @@ class GreSocket(UdpPort):
 
     def read(self) -> list[Datagram]:
         """The received packets; for IPv4, the kernel includes the IP header."""
-        heard = super().read()
-        return heard if self._version == 6 else [one._replace(payload=one.payload[4 * (one.payload[0] & 0xF) :]) for one in heard]
+        packets = super().read()
+        return packets if self._version == 6 else [one._replace(payload=one.payload[4 * (one.payload[0] & 0xF) :]) for one in packets]
 
 
 def open_gre(*, version: int = 4) -> GreSocket:

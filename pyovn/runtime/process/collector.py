@@ -1,9 +1,11 @@
 """Keeps the pauses of Python's cyclic garbage collector short.
 
-By default it would scan millions of rows or flows again and again, for a second each time. They contain no cycles, so reference counts
-free them, and they can be frozen: no collection looks at them again. A cycle that becomes garbage after it was frozen is not freed.
-Every daemon freezes what has piled up (`limit_collections`).
-The agent, which makes no lasting cycles, scans each object only once (`Collector`).
+By default it would scan millions of rows or flows again and again, for a second each time. They contain no cycles, so reference counts free
+them, and they can be frozen: no collection looks at them again. The price is that a cycle which becomes garbage after it was frozen is
+never freed.
+
+Every daemon freezes its objects whenever many have accumulated (`limit_collections`). `ovn-controller` and `ovn-northd`, which make no
+lasting cycles, scan each object only once (`Collector`).
 """
 
 from __future__ import annotations
@@ -18,14 +20,14 @@ YOUNG = 700
 BULK = 100_000
 """This many new objects at once are a database's rows or compiled flows, and are not worth scanning."""
 MAX_TURNS = 16
-"""Python's count of new objects does not grow while as many old ones are freed, so after so many turns they are scanned in any case."""
+"""Python's count of new objects does not grow while as many old ones are freed, so they are scanned after this many turns in any case."""
 MAX_SCANNED = 50_000
 """If a full collection leaves more objects than this, they are frozen."""
 
 
 def limit_collections(*, is_urgent: bool = False) -> None:
-    """Freeze what exists, and from now on whatever makes full collections long. `is_urgent` makes them a third as long, for a daemon
-    that packets wait for."""
+    """Freeze all existing objects, and later those that make full collections long. `is_urgent` makes collections a third as long, for a
+    daemon that forwards packets."""
     gc.freeze()
     gc.callbacks.append(partial(_freeze_survivors, MAX_SCANNED // 3 if is_urgent else MAX_SCANNED))
     if is_urgent:

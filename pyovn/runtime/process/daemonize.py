@@ -29,7 +29,7 @@ trace_log = logging.getLogger("backtrace(monitor)")
 
 @dataclass(slots=True)
 class Daemon:
-    """How to daemonize, and the state of it."""
+    """The settings for daemonizing, and its state."""
 
     detach: bool = False
     chdir: bool = True
@@ -38,7 +38,7 @@ class Daemon:
     overwrite_pidfile: bool = False
     user: str = ""
     capabilities: tuple[int, ...] = ()
-    """What it keeps as that user."""
+    """The capabilities that the daemon keeps as that user."""
     keeps_streams: bool = False
     startup_fd: int = -1
     pidfile_fd: int = -1
@@ -119,14 +119,14 @@ def _fork_monitored(daemon: Daemon) -> None:
             log.info("%s, exiting", died)
             os._exit(1 if number else os.WEXITSTATUS(status))
         crashes += 1
-        _tell_trace(trace, number)
+        _log_trace(trace, number)
         log.error("%d crashes: %s, restarting", crashes, died)
         # A program that always crashes must not use up the machine.
         time.sleep(max(0.0, started + MIN_LIFE_S - time.monotonic()))
         started = time.monotonic()
 
 
-def _tell_trace(trace: int, number: int) -> None:
+def _log_trace(trace: int, number: int) -> None:
     """Log the stack trace that the program wrote when it crashed, if any, and delete it."""
     text = os.pread(trace, os.fstat(trace).st_size, 0).decode(errors="replace").strip()
     os.ftruncate(trace, 0)

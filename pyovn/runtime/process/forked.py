@@ -1,4 +1,4 @@
-"""Work in a fork of this process: it has all that the daemon has in memory and may change it, while the daemon goes on."""
+"""Runs work in a fork of this process, which has a copy of the daemon's memory and may change it while the daemon continues."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ class Forked:
 
 
 def _work(title: str, work: Callable[[], str], output: int) -> NoReturn:
-    """The fork's life. It first closes the daemon's sockets and files, whose peers and locks must not depend on it."""
+    """The main function of the fork. It first closes the daemon's sockets and files, so that peers and locks do not depend on it."""
     status = 1
     try:
         logging.disable()

@@ -1,4 +1,4 @@
-"""Tells systemd that a daemon is ready, and that its loop still turns (sd_notify(3), sd_watchdog_enabled(3))."""
+"""Notifies systemd that a daemon is ready, and that its loop is still running (sd_notify(3), sd_watchdog_enabled(3))."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def watchdog_s(env: Mapping[str, str]) -> float:
 
 
 class Watchdog:
-    """A task that shows that the loop turns."""
+    """A task that sends the watchdog's keep-alive messages."""
 
     def __init__(self, env: Mapping[str, str]) -> None:
         self._env = env

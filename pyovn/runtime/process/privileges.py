@@ -1,4 +1,4 @@
-"""What a daemon may do: its user, the capabilities that it keeps (capabilities(7)), and how many files it may open."""
+"""A daemon's privileges: its user, its capabilities (capabilities(7)), and its limit of open files."""
 
 from __future__ import annotations
 

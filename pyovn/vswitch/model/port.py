@@ -180,7 +180,7 @@ class BridgePort:
     """None if it is in no spanning tree."""
 
     @property
-    def is_deaf(self) -> bool:
+    def send_only(self) -> bool:
         """Whether a controller has set its `no-receive` flag."""
         return bool(self.config & _DEAF)
 

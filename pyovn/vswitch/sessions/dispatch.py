@@ -7,7 +7,7 @@ from functools import partial
 from itertools import islice
 
 from pyovn.core.coverage import counter
-from pyovn.core.failure import tell_left_out
+from pyovn.core.failure import log_skipped
 from pyovn.openflow import message as of
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import Message
@@ -139,7 +139,7 @@ def _handle(call: Call, message: Message) -> Steps:
         log.debug("%s: refused %s (%s)", call.bridge.name, type(message).__name__, problem)
         call.reply(of.Error.of(problem.fault))
     except Exception as error:
-        tell_left_out(f"a {type(message).__name__} for {call.bridge.name}", error)
+        log_skipped(f"a {type(message).__name__} for {call.bridge.name}", error)
         call.reply(of.Error.of(Fault.OFPBRC_EPERM))
     if changes.version != before:
         call.session.changed = changes.version

@@ -63,7 +63,7 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
     if ingress is None:
         return
     port = ingress.port
-    if port.is_deaf:
+    if port.send_only:
         port.rx_dropped += 1
         return
     if len(frame) < MIN_FRAME or (offload is not None and offload.kind and is_cut_fine(frame, offload)):
@@ -95,7 +95,7 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
 def receive_alike(dp: DatapathState, interface: str, frames: Sequence[bytes | OffloadedFrame], now: float) -> int:
     """Frames were received by a network device: forward the first ones together if that is possible, and return their number."""
     ingress = dp.ports.get(interface)
-    if ingress is None or ingress.port.is_deaf or ingress.port.policers:
+    if ingress is None or ingress.port.send_only or ingress.port.policers:
         return 0
     return dp.cache.forward_alike(dp.conntrack, ingress.entries, frames, b"", now)
 
@@ -103,7 +103,7 @@ def receive_alike(dp: DatapathState, interface: str, frames: Sequence[bytes | Of
 def receive_outgoing(dp: DatapathState, interface: str, frame: bytes, now: float) -> None:
     """The host's own network sends a frame by a bridge's device."""
     found = dp.ofproto.by_device.get(interface)
-    if found is None or found[1].is_deaf:
+    if found is None or found[1].send_only:
         return
     bridge, port = found
     port.rx_packets += 1

@@ -181,7 +181,7 @@ def _through_patch(xlate: Xlate, port: BridgePort) -> None:
         return
     bridge, peer = found
     depth = xlate.frames[-1].depth + 1 if xlate.frames else 0
-    if peer.is_deaf:
+    if peer.send_only:
         caution(xlate, f"{peer.name} does not receive, dropping")
         return
     xlate.patches.append((port, peer))

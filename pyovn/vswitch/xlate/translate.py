@@ -39,7 +39,7 @@ def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool
     port = None if point.recirc_id else point.origin
     if port is not None:
         depend(xlate, received_by(port))
-    is_admitted = port is None or not (port.is_deaf or to_protocol(xlate, port) or is_discarded(xlate, port))
+    is_admitted = port is None or not (port.send_only or to_protocol(xlate, port) or is_discarded(xlate, port))
     if is_admitted:
         if point.state.todo is FROM_THE_START:
             arrive(xlate)

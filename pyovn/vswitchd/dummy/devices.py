@@ -191,16 +191,16 @@ class Dummies:
         if device is None or len(frame) > device.mtu + HEADER + TAG * (frame[12:14] == b"\x81\x00"):
             return
         now = self._process.loop.now()
-        heard = underlays.receive_frame(self.underlay, name, frame, now)
-        if isinstance(heard, Datagram):
-            self._switch.receive(None, heard, now)
+        outgoing = underlays.receive_frame(self.underlay, name, frame, now)
+        if isinstance(outgoing, Datagram):
+            self._switch.receive(None, outgoing, now)
             return
         if device.wire is not None:
             device.wire.send(frame)
         if device.sent is not None:
             device.sent.write(frame)
-        if heard is not None:
-            self._send_outgoing(name, heard)
+        if outgoing is not None:
+            self._send_outgoing(name, outgoing)
 
     def _send_outgoing(self, name: str, frame: bytes) -> None:
         self._switch.receive(name, Outgoing(frame), self._process.loop.now())

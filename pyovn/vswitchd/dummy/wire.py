@@ -153,7 +153,7 @@ class CaptureFile:
 
     @property
     def is_deleted(self) -> bool:
-        """Whether somebody has deleted the file."""
+        """Whether the file has been deleted."""
         return not os.fstat(self._fd).st_nlink
 
     def write(self, frame: bytes) -> None:

@@ -1,4 +1,4 @@
-"""From datapath actions to the kernel's."""
+"""Encodes datapath actions for the eBPF program."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ class Step(NamedTuple):
     other: Steps | int
     arguments: bytes
     subject: _Subject | None
-    """For the daemon, if it has to send the packet; or the meter that decides."""
+    """The object that the daemon needs if it has to send the packet itself, or the meter of a meter action."""
 
 
 Steps: TypeAlias = tuple[Step, ...]

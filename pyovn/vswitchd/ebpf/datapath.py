@@ -65,7 +65,7 @@ class _Installed:
     packets: int = 0
     octets: int = 0
     used: float = 0.0
-    """What the switch has not been told yet."""
+    """The usage that has not been reported to the switch yet."""
 
 
 class EbpfDatapath:
@@ -73,7 +73,7 @@ class EbpfDatapath:
 
     follows_tracker = chooses_buckets = True
     first_id = 0
-    """A previous process's flows are told apart by their generation."""
+    """The flows of a previous process are distinguished by their generation, not by their recirculation ids."""
 
     def __init__(self, kernel: Kernel, ports: Ports, tunnels: Tunnels) -> None:
         settings = kernel.settings
@@ -83,19 +83,19 @@ class EbpfDatapath:
         self._flows, self._actions = FlowTable(kernel.maps, settings.secret), ActionTable(kernel.maps)
         self._installed: dict[Megaflow, _Installed] = {}
         self._narrowed: OrderedDict[KernelFlow, tuple[_Installed, tuple[int, int]]] = OrderedDict()
-        """The oldest first, each with its place in `_Installed.flows`."""
+        """The narrowed flows, oldest first, each with its key in `_Installed.flows`."""
         self.inherited = list(self._flows.inherit())
         """The flows of a previous process."""
         for flow in self.inherited:
             self._actions.inherit(self._flows.array[flow.number].first_action)
         kernel.inherited_ports = self._flows.inherited_ports | self._actions.inherited_ports
-        # A process that never had OpenFlow flows has only inherited ones that are worth keeping.
+        # If the previous process never had OpenFlow flows, only the flows that it had inherited itself are worth keeping.
         settings.inherited_generation = (settings.inherited_generation or settings.generation) if self.inherited else 0
         settings.generation = settings.generation % 0xFFFF + 1
         self._generation = settings.generation << keys.GENERATION.shift
 
     def inherited_flows(self) -> Iterator[InheritedFlow]:
-        """Those that packets still follow."""
+        """The inherited flows that packets can still match."""
         for flow in self.inherited:
             key, first_action = self._flows.read(flow)
             if keys.GENERATION.of(key) == self._kernel.settings.inherited_generation:
@@ -111,7 +111,7 @@ class EbpfDatapath:
         return DpPacket(b"", flow, self._kernel.names.get(keys.IN_PORT.of(key), ""), 0, 0, tunnel, _Handle(key, 0))
 
     def delete_inherited(self) -> Iterator[None]:
-        """From now on, only this process's flows count. The steps that are returned free the others."""
+        """Deactivate the inherited flows at once. The returned iterator frees their slots in steps."""
         self._kernel.settings.inherited_generation = 0
         return self._free_inherited()
 
@@ -139,7 +139,7 @@ class EbpfDatapath:
             self._collect(installed)
 
     def count_too_long(self, ports: Iterable[BridgePort]) -> None:
-        """Take the frames that exceeded the ports' MTUs out of what these have sent."""
+        """Subtract the frames that exceeded the ports' MTUs from their transmit counters."""
         self.count_ports()
         for port in ports:
             counted = self._kernel.ports[self._kernel.numbers.get(port.name, 0)]
@@ -298,7 +298,7 @@ class EbpfDatapath:
                 self._send_back(packet, upcall)
 
     def _parse(self, frame: bytes, key: int) -> Packet:
-        """The kernel cannot write the ports of SCTP."""
+        """Parse the frame of an upcall, and apply the changes of SCTP ports, which the eBPF program cannot make."""
         packet = Packet(frame, vlan_limit=2 if _TAG.of(key) else self._kernel.settings.vlan_limit)
         flow = packet.flow
         if flow[slot.NW_PROTO] == SCTP and packet.layers.l4 >= 0:
@@ -307,18 +307,18 @@ class EbpfDatapath:
         return packet
 
     def _send_back(self, packet: Packet, upcall: Upcall) -> None:
-        """To its output; a reassembled packet in fragments."""
+        """Send a packet to its output port; a reassembled packet is fragmented again."""
         for frame in fragment(packet, upcall.mru, secrets.randbits(32)) if upcall.mru and packet.layers.l4 >= 0 else (packet.frame,):
             self._kernel.execute(frame, upcall.key, upcall.action, is_single=True)
 
     def tidy(self) -> None:
-        """Free what is not needed any more, and let packets find their masks sooner."""
+        """Free unused actions, and sort the masks by their hits."""
         self._actions.tidy()
         self._flows.sort_masks()
 
 
 def _masks_for(wanted: int, key: int) -> Iterator[tuple[int, int]]:
-    """Ever narrower masks, each with the number of places that it must leave free in its list."""
+    """Successively narrower masks, each with the number of places that it must leave free in its list."""
     yield wanted, RESERVED_MASKS
     yield keys.whole_fields(wanted, key), 1
     yield keys.EXACT, 0

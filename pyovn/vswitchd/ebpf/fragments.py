@@ -13,7 +13,7 @@ _HEADER_AT, _PAYLOAD_AT = offsetof(Contents, "header"), offsetof(Contents, "payl
 
 
 class KernelFragments:
-    """The slots of datagrams."""
+    """The kernel's reassembly slots."""
 
     def __init__(self, maps: Maps) -> None:
         self._datagrams, self._contents, self._fates = maps.array(DATAGRAMS), maps.array(CONTENTS), maps.array(FATES)
@@ -33,10 +33,10 @@ class KernelFragments:
         datagram.returned += 1
         return frame
 
-    def count(self, told: Fragments) -> None:
+    def count(self, counters: Fragments) -> None:
         """Bring the counters of `dpctl/ipf-get-status` up to date."""
-        news = {(family, fate): self._fates[tally_of(family, fate)].take() for family in (4, 6) for fate in Fate}
-        told.seen.update({(family, fate.name.lower().replace("_", " ")): count for (family, fate), count in news.items()})
-        if told.in_kernel or any(news.values()):
+        increases = {(family, fate): self._fates[tally_of(family, fate)].take() for family in (4, 6) for fate in Fate}
+        counters.seen.update({(family, fate.name.lower().replace("_", " ")): count for (family, fate), count in increases.items()})
+        if counters.in_kernel or any(increases.values()):
             datagrams, now_ns = (self._datagrams[number] for number in range(self._datagrams.length)), time.monotonic_ns()
-            told.in_kernel = sum(each.waiting for each in datagrams if each.until > now_ns)
+            counters.in_kernel = sum(each.waiting for each in datagrams if each.until > now_ns)

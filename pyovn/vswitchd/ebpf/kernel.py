@@ -39,15 +39,16 @@ LAYOUT = 7
 """Part of the names of programs and maps. It changes with the layout or the meaning of any map, unless zeros are right for a new map or
 field. A change of `Connection` also needs a conversion in `leftovers`."""
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
-"""Linux's."""
+"""The version of the running kernel."""
 _TAG, _TAG_TYPE = Struct(">HH"), 0x88A8
 _TICKET = Struct(f"=qqIIqII{keys.SIZE}s")
 """A `Ticket` up to the end of its key."""
 _KEPT_TICKETS = 512
-"""Tickets stay taken for so many further ones, because the kernel may send a long frame up as several with one ticket."""
+"""A ticket stays taken until this many further ones are used, because the kernel may split a long frame into several upcalls with one
+ticket."""
 _LOST_AFTER_NS = 10_000_000_000
 _READ_AT_ONCE = 512
-"""The uplink is first in, first out, so it is emptied into the scheduler's queues. The budgets bound what it holds."""
+"""The uplink is first in, first out, so it is emptied into the scheduler's queues. The budgets limit how many upcalls it holds."""
 
 
 class Upcall(NamedTuple):
@@ -64,18 +65,18 @@ class Upcall(NamedTuple):
     destination: int
     sent_ns: int
     cost: int
-    """What it has taken of the budgets. Of several frames with one ticket, the first has taken all."""
+    """The amount charged to the budgets. Of several frames with one ticket, the first is charged for all."""
 
 
 class Kernel:
     """`OSError` or `NetdevError` if the kernel does not take the programs."""
 
     def __init__(self, connection_slots: int, flow_slots: int) -> None:
-        """The maps that are there already stay, unless their table of connections or of flows is smaller."""
+        """Load the programs. Existing maps are reused, unless their table of connections or of flows is too small."""
         if platform.machine() not in ("x86_64", "aarch64"):
             raise NetdevError(f"the memory ordering of {platform.machine()} is not supported")
         if "PREEMPT_RT" in platform.version() and RELEASE >= [6, 12]:
-            # A processor's memory for the packet at hand would be shared (CONFIG_PREEMPT_RT_NEEDS_BH_LOCK).
+            # The per-CPU memory for the current packet would be shared between packets (CONFIG_PREEMPT_RT_NEEDS_BH_LOCK).
             raise NetdevError("a real-time kernel may interrupt one packet for another")
         with ExitStack() as opened:
             self.uplink = open_tap(UPLINK_NAME)
@@ -96,7 +97,7 @@ class Kernel:
         first_bytes = self.ports.memory[offsetof(Port, "name") :: self.ports.stride]
         stored = ((bytes(self.ports[number].name).rstrip(b"\0"), number) for number in compress(count(), first_bytes))
         self.numbers = {os.fsdecode(name): number for name, number in stored}
-        """Of ports by name, also those of a previous process. 0 is for the switch's own packets."""
+        """Port numbers by name, including those of a previous process. 0 is for the switch's own packets."""
         self.names = {0: "", **{number: name for name, number in self.numbers.items()}}
         self._last_number = max(self.names)
         self.inherited_ports: set[int] = set()
@@ -107,16 +108,16 @@ class Kernel:
         self._destinations.words[1::2] = self._destinations.words[::2]
 
     def _inherit(self, slots: int, flow_slots: int) -> Maps:
-        prefix, found = f"{ingress_programs.FAMILY}{LAYOUT}", ingress_programs.maps_at(netdev.must_read_link(UPLINK_NAME).ifindex)
+        prefix, inherited = f"{ingress_programs.FAMILY}{LAYOUT}", ingress_programs.maps_at(netdev.must_read_link(UPLINK_NAME).ifindex)
         lengths: dict[Map[Any], int] = {CONNECTIONS: slots, FLOWS: flow_slots}
-        existing = {each: found[name].entries if (name := prefix + each.name) in found else 0 for each in lengths}
+        existing = {each: inherited[name].entries if (name := prefix + each.name) in inherited else 0 for each in lengths}
         lengths = {each: max(length, existing[each]) for each, length in lengths.items()}
         self.has_new_table, slots, flow_slots = lengths != existing, lengths[CONNECTIONS], lengths[FLOWS]
-        for name in list(found):
+        for name in list(inherited):
             if not name.startswith(prefix) or self.has_new_table:
-                os.close(found.pop(name).descriptor)
+                os.close(inherited.pop(name).descriptor)
         lengths |= {CONNECTION_INDEX: buckets_for(slots), FLOW_INDEX: flow_slots // ENTRIES_IN_USE, STATISTICS: SHARDS * flow_slots}
-        return Maps(prefix, found, lengths | {SOURCE_INDEX: source_buckets_for(slots), ACTIONS: max(ACTIONS.length, flow_slots)})
+        return Maps(prefix, inherited, lengths | {SOURCE_INDEX: source_buckets_for(slots), ACTIONS: max(ACTIONS.length, flow_slots)})
 
     def _load(self, main: Callable[[Skb], int], opened: ExitStack) -> int:
         program = self.maps.load(compile_program(main, SHOT))
@@ -141,14 +142,14 @@ class Kernel:
         self.uplink.persist(True)
 
     def renew_uplink(self) -> None:
-        """Make the uplink again, after somebody has deleted it."""
+        """Recreate the uplink after it has been deleted."""
         self.devices.remove(Device(self.settings.uplink))
         self.uplink.close()
         self.uplink = open_tap(UPLINK_NAME)
         self._use_uplink()
 
     def attach(self, ifindex: int, role: Role) -> None:
-        """Let the program take what comes in at a device."""
+        """Attach the program to a device's ingress."""
         self.devices.put(Device(ifindex), role)
         ingress_programs.attach(self.program, ifindex)
 
@@ -162,7 +163,7 @@ class Kernel:
                     self.devices.remove(device)
 
     def detach(self, ifindex: int) -> None:
-        """Leave a device to the host."""
+        """Detach the program, so that the host receives the device's packets again."""
         ingress_programs.detach(ifindex)
         self.devices.remove(Device(ifindex))
 
@@ -178,7 +179,7 @@ class Kernel:
         return self.numbers[name]
 
     def remove_port(self, name: str) -> None:
-        """Nothing is sent by the port any more."""
+        """Free a port's number; packets for it are dropped from now on."""
         number = self.numbers.pop(name)
         del self.names[number]
         port = self.ports[number]
@@ -232,14 +233,15 @@ class Kernel:
     def execute(
         self, frame: bytes, key: int, action: int, mru: int = 0, *, is_single: bool = False, offload: Offload | None = None
     ) -> bool:
-        """Let a frame with the metadata of a key go on at an action, or without one find its flow. False if the kernel refuses it."""
+        """Inject a frame with the metadata of a key, starting at an action or, without one, at the flow lookup. Returns False if the kernel
+        refuses it."""
         number = next(self._sent) % self._executions.length
         self._executions[number] = _TICKET.pack(0, is_single, 0, 0, 0, action, mru, key.to_bytes(keys.SIZE))
         tagged = frame[:12] + _TAG.pack(_TAG_TYPE, number) + frame[12:]
         return self.uplink.write(tagged, offload and offload._replace(start=offload.start + _TAG.size))
 
     def close(self, *, is_final: bool) -> None:
-        """Unless it is final, the kernel goes on forwarding by the flows that it has."""
+        """Close the descriptors. Unless `is_final`, the kernel keeps forwarding by its flows."""
         if is_final:
             for device, _ in list(self.devices.items()):
                 self.detach(device.ifindex)

@@ -21,18 +21,18 @@ _WORDS = Struct(f"={WORDS}q")
 
 
 class Field(NamedTuple):
-    """A place in the key."""
+    """The position of a field in the key."""
 
     shift: int
     ones: int
 
     @property
     def bits(self) -> int:
-        """The mask that has all of it."""
+        """The mask of the whole field."""
         return self.ones << self.shift
 
     def of(self, key: int) -> int:
-        """Its value."""
+        """The field's value in a key."""
         return key >> self.shift & self.ones
 
 
@@ -84,13 +84,15 @@ def fields_for(eth_type: int) -> dict[int, Field]:
 
 
 def words_of(key: int) -> tuple[int, ...]:
-    """As the kernel reads them."""
+    """The key as the words that the eBPF program reads."""
     return _WORDS.unpack(key.to_bytes(SIZE))
 
 
 def mask_of(terms: Iterable[tuple[int, int]], key: int) -> int:
-    """The mask for the packets like one with this key that agree in some slots' bits. Slots that the key lacks are the same for all
-    packets of one port and recirculation id; the tunnel decides the port."""
+    """The kernel's mask for a megaflow's masks of slots.
+
+    Slots that the key lacks are the same for all packets of one port and recirculation id, and the tunnel determines the port.
+    """
     fields, mask = fields_for(ETH_TYPE.of(key)), _ALWAYS
     has_tunnel = not RECIRC_ID.of(key)
     for at, bits in terms:
@@ -107,7 +109,7 @@ def whole_fields(mask: int, key: int) -> int:
 
 
 def read_metadata(key: int, flow: Flow) -> TunnelKey | None:
-    """Add to a packet's flow what its frame does not say; returns its tunnel."""
+    """Copy the key's metadata into a packet's flow; returns its tunnel."""
     fields = fields_for(flow[slot.ETH_TYPE])
     for at in _METADATA:
         if at in fields:

@@ -1,6 +1,6 @@
-"""What an eBPF datapath has left in the kernel: that of the last process, of an earlier release, or of this process before a change.
+"""The remains of an eBPF datapath in the kernel: that of the last process, of an earlier release, or of this process before a change.
 
-Its program at the uplink leads to its maps. Whatever their layout, its connections are taken over, and their limits.
+They are found through the program at the uplink. Connections and their limits are taken over, whatever the layout of the maps.
 """
 
 from __future__ import annotations
@@ -26,31 +26,31 @@ from pyovn.vswitchd.ebpf.kernel import UPLINK_NAME
 from pyovn.vswitchd.openvswitch.vports import delete_device
 
 UPLINKS = UPLINK_NAME, "ovs-ebpf"
-"""With its name in layout 1."""
+"""The uplink's names: the current one, and that of layout 1."""
 _TUNNEL_DEVICE = re.compile(r"(genev|vxlan)_sys_\d+")
 
 
 class Leftovers:
-    """There are none while another switch of the network namespace has the uplink open."""
+    """The remains in this network namespace. There are none while another switch has the uplink open."""
 
     def __init__(self, now: float) -> None:
         self._uplinks = [name for name in UPLINKS if _is_abandoned(name)]
         self._now = now
         self._tables: dict[str, bpf.Map] = {}
         self.limits: dict[int | None, int] = {}
-        """Of conntrack zones, and for None the default."""
+        """The limits by conntrack zone; None is the key of the default."""
         for name in self._uplinks:
             with suppress(OSError, NetdevError):
                 self._keep_tables(ingress_programs.maps_at(netdev.must_read_link(name).ifindex))
 
     def _keep_tables(self, maps: dict[str, bpf.Map]) -> None:
-        for name, found in maps.items():
-            is_table = (name, found.value_size) == (record.MAP_NAME, record.RECORD.size)
-            if is_table or (name.endswith(CONNECTIONS.name) and found.value_size in (sizeof(Connection), old_slots.OLD_SIZE)):
-                self._tables[name] = found
+        for name, kernel_map in maps.items():
+            is_table = (name, kernel_map.value_size) == (record.MAP_NAME, record.RECORD.size)
+            if is_table or (name.endswith(CONNECTIONS.name) and kernel_map.value_size in (sizeof(Connection), old_slots.OLD_SIZE)):
+                self._tables[name] = kernel_map
             else:
-                self._note_limits(name, found)
-                os.close(found.descriptor)
+                self._note_limits(name, kernel_map)
+                os.close(kernel_map.descriptor)
 
     def _note_limits(self, name: str, found: bpf.Map) -> None:
         """Since layout 5, `Zone` is the same and `Settings` has only grown at its end."""
@@ -81,7 +81,7 @@ class Leftovers:
             return old_slots.converted(memory[:]) if table.value_size == old_slots.OLD_SIZE else memory[:]
 
     def remove_tunnel_devices(self, but: int = -1) -> None:
-        """Delete those that have one of the switch's programs, except `but`."""
+        """Delete the tunnel devices that have one of the switch's programs, except `but`."""
         for ifindex, name in socket.if_nameindex() if self._uplinks else ():
             if _TUNNEL_DEVICE.fullmatch(name) and ingress_programs.detach(ifindex, but):
                 delete_device(name)

@@ -22,7 +22,7 @@ from pyovn.vswitchd.ebpf import keys
 from pyovn.vswitchd.ebpf.kernel import Kernel
 from pyovn.vswitchd.host_devices import HostDevices
 from pyovn.vswitchd.openvswitch.vports import delete_device
-from pyovn.vswitchd.provider import Surroundings
+from pyovn.vswitchd.provider import ProviderContext
 
 log = logging.getLogger("bridge")
 
@@ -30,21 +30,21 @@ CHECKED_AT_ONCE = 10
 
 
 class Ports:
-    """See `Provider` for the methods that it has too."""
+    """The devices of ports. Methods that `Provider` also has do the same here."""
 
-    def __init__(self, kernel: Kernel, around: Surroundings) -> None:
-        self._kernel, self._intake, self._lose = kernel, around.intake, around.lose
-        self._devices = HostDevices(around.loop, self._follow)
+    def __init__(self, kernel: Kernel, context: ProviderContext) -> None:
+        self._kernel, self._intake, self._lose = kernel, context.intake, context.lose
+        self._devices = HostDevices(context.loop, self._follow)
         self._users: dict[str, tuple[frozenset[int], bool]] = {}
         """The tags of a port's VLAN devices, and whether it has filters; the port that was checked longest ago comes first."""
         self._attached: set[int] = set()
         """The indexes of devices that have been ports."""
-        self._loop, self._watch = around.loop, Watch(LINKS)
+        self._loop, self._watch = context.loop, Watch(LINKS)
         self._loop.watch_read(self._watch.fileno(), self._links_changed)
 
     def open_device(self, name: str, kind: str) -> str:
-        """The daemon reads and writes TAP devices."""
-        io, link = self._devices.add(name, kind, is_deaf=True)
+        """Open a port's device. The daemon itself reads and writes TAP devices."""
+        io, link = self._devices.add(name, kind, send_only=True)
         try:
             number = self._kernel.add_port(name, BY_DAEMON if isinstance(io, Tap) else link.ifindex, link.mtu)
             if isinstance(io, Tap):
@@ -79,7 +79,7 @@ class Ports:
                 self._attach(name)
 
     def _detach(self, name: str, ifindex: int, tags: frozenset[int]) -> None:
-        """The index of a lost device may belong to another port by now."""
+        """Detach the program from a port's device, unless the device is lost and its index now belongs to another port."""
         kernel = self._kernel
         number, role = kernel.add_port(name), kernel.devices.get(Device(ifindex))
         if role is not None and role.kind in (PORT, FILTERED_PORT) and role.port == number:
@@ -88,7 +88,7 @@ class Ports:
                 kernel.devices.remove(Device(ifindex, tag))
 
     def _links_changed(self) -> None:
-        """A device takes the program along to another namespace, where it may get the index of a port."""
+        """Detach the program from devices that have moved to another namespace, where they may get the index of a port."""
         news = self._watch.news()
         gone = [link for reply in news or () if reply.kind == links.RTM_DELLINK and not (link := links.parse(reply.body)).family]
         if news is None or any(link.ifindex in self._attached and links.IFLA_NEW_IFINDEX in link.attributes for link in gone):
@@ -98,7 +98,7 @@ class Ports:
             self._attached -= unused - {link.ifindex for io, link in devices if isinstance(io, PacketPort) and io.is_bound}
 
     def check_some(self) -> None:
-        """The kernel does not tell when programs are attached or detached by tcx."""
+        """Check some ports for other tools' programs. The kernel sends no notification when tcx attaches or detaches one."""
         for name in list(islice(self._users, CHECKED_AT_ONCE)):
             if self._users[name][1] == ingress_programs.has_others(self._devices.open[name].first.ifindex):
                 self._users[name] = self._users.pop(name)
@@ -106,7 +106,7 @@ class Ports:
                 self._follow(name)
 
     def follow_uplink(self) -> None:
-        """The uplink is another device."""
+        """Update the nftables rules after the uplink was recreated."""
         for name in [name for name, (_, has_filters) in self._users.items() if has_filters]:
             self._follow(name)
 
@@ -132,14 +132,14 @@ class Ports:
             self._kernel.remove_port(name)
 
     def link(self, name: str) -> LinkState | None:
-        """It is asked after each change, so the program learns the MTU here."""
+        """The state of a port's device. It is read after each change, so the program's copy of the MTU is updated here."""
         link = self._devices.link(name)
         if link is not None:
             self._kernel.ports[self._kernel.numbers[name]].mtu = link.mtu
         return link
 
-    def forget_strangers(self, tunnels: set[str]) -> None:
-        """`tunnels` are the datapath's other ports."""
+    def release_stale_ports(self, tunnels: set[str]) -> None:
+        """Release the ports that only a previous process had. `tunnels` are the datapath's other ports."""
         kernel = self._kernel
         wanted = {(self._devices.open[name].first.ifindex, tag) for name, (tags, _) in self._users.items() for tag in (0, *tags)}
         ingress_programs.detach_elsewhere(kernel.program)
@@ -153,7 +153,7 @@ class Ports:
                 kernel.detach(device.ifindex)
         for name in {*kernel.numbers} - {*self._devices.open, *tunnels}:
             kernel.remove_port(name)
-        self._devices.forget_strangers(has_uplink=True)
+        self._devices.release_stale_ports(has_uplink=True)
 
     def close(self, *, is_final: bool) -> None:
         """Close all devices."""

@@ -25,7 +25,7 @@ from pyovn.vswitchd.ebpf.kernel import UPLINK_NAME, Kernel, Upcall
 from pyovn.vswitchd.ebpf.leftovers import Leftovers
 from pyovn.vswitchd.ebpf.ports import Ports
 from pyovn.vswitchd.ebpf.tunnels import Tunnels
-from pyovn.vswitchd.provider import Surroundings, tunnel_name
+from pyovn.vswitchd.provider import ProviderContext, tunnel_name
 from pyovn.vswitchd.rx import URGENT
 from pyovn.vswitchd.takeover import Takeover
 
@@ -56,19 +56,19 @@ _FIRST_WARNINGS = {
 class EbpfProvider:
     """See `Provider`. `OSError` or `NetdevError` if the kernel does not take the programs."""
 
-    def __init__(self, around: Surroundings, leftovers: Leftovers) -> None:
-        self._loop, self._switch, self._intake, *_ = around
-        self._leftovers, self._renew = leftovers, around.renew
-        tracker = self._tracker = around.switch.userspace.conntrack
+    def __init__(self, context: ProviderContext, leftovers: Leftovers) -> None:
+        self._loop, self._switch, self._intake, *_ = context
+        self._leftovers, self._renew = leftovers, context.renew
+        tracker = self._tracker = context.switch.userspace.conntrack
         self._chosen_max = tracker.chosen_max
         kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS), self._flow_slots())
-        self._ports, self._tunnels = Ports(kernel, around), Tunnels(kernel, around)
+        self._ports, self._tunnels = Ports(kernel, context), Tunnels(kernel, context)
         self.datapath = EbpfDatapath(kernel, self._ports, self._tunnels)
         slots = leftovers.take_connections(is_wanted=kernel.has_new_table)
         if kernel.has_new_table:
             self.datapath.connections.adopt((pack(entry.connections(tracker)) + slots)[: kernel.slots * SLOT_SIZE])
         entry.flush(tracker, lambda connection: True)
-        _copy_limits(around.switch.userspace.connections, self.datapath.connections)
+        _copy_limits(context.switch.userspace.connections, self.datapath.connections)
         for zone, limit in leftovers.limits.items() if kernel.has_new_table else ():
             self.datapath.connections.set_limit(zone, limit)
         tracker.default_max = kernel.slots
@@ -76,14 +76,14 @@ class EbpfProvider:
         self._counted = {reason: self._counters[reason].value for reason in Reason}
         self._turn_at = self._paths_at = self._loop.now()
         self._chores: deque[Iterator[object]] = deque()
-        """The rest of work that takes many turns."""
+        """Long-running jobs, each continued a little in every turn."""
         self._takeover = Takeover(
             self._switch.ofproto, self._loop.now(), self.datapath.inherited_flows if self.datapath.inherited else None
         )
         self._intake.watch(kernel.uplink.fileno(), self._read)
 
     def _flow_slots(self) -> int:
-        """A quarter more than `flow-limit`, because the slot of a deleted flow rests for some seconds."""
+        """A quarter more than `flow-limit`, because the slot of a deleted flow cannot be reused for some seconds."""
         return max(MIN_FLOW_SLOTS, min(self._switch.ofproto.rounds.flow_limit * 5 // 4, MAX_FLOW_SLOTS))
 
     def _read(self) -> None:
@@ -124,10 +124,10 @@ class EbpfProvider:
         """See `Provider`."""
         return effects
 
-    def forget_strangers(self) -> None:
+    def release_stale_ports(self) -> None:
         """See `Provider`."""
         self._takeover.configured()
-        self._ports.forget_strangers(set(self._tunnels.users))
+        self._ports.release_stale_ports(set(self._tunnels.users))
         self._kernel.attach_underlay()
         self._leftovers.remove(but=self._kernel.program)
 

@@ -1,7 +1,7 @@
 """The kernel's flows, masks, actions and meters, which the daemon writes in shared memory.
 
-What a program can reach is complete before it becomes reachable, and is not used again until `REST_S` after it ceased to be. A `fence`
-comes before each store that makes something reachable, and programs follow it by its address, so they need none.
+There are no locks. An entry is complete before it becomes reachable, and its slot is not reused until `REST_S` after it became unreachable.
+A `fence` precedes each store that makes an entry reachable. Programs reach entries by their addresses, so they need no barrier.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from pyovn.vswitchd.ebpf.actions import Step, Steps
 from pyovn.vswitchd.ebpf.keys import EXACT, IN_PORT, SIZE, words_of
 
 REST_S = 5.0
-"""Also how long an upcall may wait that needs its action."""
+"""The grace period before a slot is reused. It also limits how long an upcall that needs its action may wait."""
 _ACTION, _STATISTICS = Struct("=4I"), Struct("=3q")
 _DROP_BAND = 1
 _FEW_PACKETS = 100
@@ -47,10 +47,10 @@ class Numbers:
         self._fresh, self._length = 1, length
         self._resting: deque[tuple[float, int]] = deque()
         self.inherited: set[int] = set()
-        """Those that a previous process had in use. They come into use again only by `give_back`."""
+        """The numbers that a previous process had in use. Only `give_back` makes them available again."""
 
     def take(self) -> int:
-        """`FullError` if none is free."""
+        """A free number; `FullError` if there is none."""
         if self._resting and self._resting[0][0] <= time.monotonic():
             return self._resting.popleft()[1]
         while self._fresh in self.inherited:
@@ -61,7 +61,7 @@ class Numbers:
         return self._fresh - 1
 
     def give_back(self, number: int) -> None:
-        """It is free after `REST_S`."""
+        """Free a number; it can be taken again after `REST_S`."""
         self._resting.append((time.monotonic() + REST_S, number))
 
 
@@ -82,7 +82,7 @@ class ActionTable:
         self.array, self._meters = maps.array(ACTIONS), maps.array(METERS)
         self._numbers, self._meter_numbers = Numbers(self.array.length), Numbers(METERS.length)
         self.steps: dict[int, Step] = {}
-        """By slot, until that is used again."""
+        """The actions by slot, until the slot is reused."""
         self._known: dict[Steps, Actions] = {}
         self._meter_slots: dict[MeterState, int] = {}
         self._meter_users: Counter[MeterState] = Counter()
@@ -90,7 +90,7 @@ class ActionTable:
         """The output ports of a previous process's flows."""
 
     def place(self, steps: Steps) -> Actions:
-        """These actions in the kernel. Without a user, they last until `REST_S` after the next `tidy`."""
+        """Write these actions to the kernel, unless they are there. Without a user, they last until `REST_S` after the next `tidy`."""
         placed = self._known.get(steps)
         if placed is None:
             placed = Actions(0, [], [])
@@ -134,7 +134,7 @@ class ActionTable:
         kernel.step_ns = int(meter.step_s * 1e9)
 
     def count_meters(self) -> None:
-        """Bring their counters up to date."""
+        """Update the meters' counters from the kernel."""
         for meter in self._meter_slots:
             self._exchange(meter)
 
@@ -195,12 +195,12 @@ class KernelFlow:
 
     number: int
     entry_at: int
-    """Its word in the index."""
+    """The position of its entry in the hash index."""
     listed: tuple[int, int]
-    """Its list of masks, and its mask."""
+    """The numbers of its mask list and of its mask."""
     packets: int = 0
     octets: int = 0
-    """What it had counted when it was last asked."""
+    """The counters when they were last read."""
 
 
 class FlowTable:
@@ -271,7 +271,7 @@ class FlowTable:
         return int.from_bytes(pack(f"={WORDS}q", *words)), stored.first_action
 
     def set_actions(self, flow: KernelFlow, first_action: int) -> None:
-        """Each packet has either the old ones or these."""
+        """Replace a flow's actions atomically."""
         fence()
         self.array[flow.number].first_action = first_action
 
@@ -286,7 +286,7 @@ class FlowTable:
         return number, parts
 
     def delete(self, flow: KernelFlow) -> None:
-        """No packet finds the flow afterwards."""
+        """Remove a flow from the index, so that no packet matches it."""
         self._index[flow.entry_at] = DELETED
         start = flow.entry_at - flow.entry_at % ENTRIES
         for at in takewhile(lambda at: self._index[at] in (0, DELETED), reversed(range(start, start + ENTRIES))):

@@ -32,7 +32,7 @@ from pyovn.vswitchd.ebpf.actions import path_key
 from pyovn.vswitchd.ebpf.kernel import Kernel
 from pyovn.vswitchd.ebpf.underlay import Underlay
 from pyovn.vswitchd.openvswitch.vports import delete_device, make_tunnel_device
-from pyovn.vswitchd.provider import Surroundings
+from pyovn.vswitchd.provider import ProviderContext
 from pyovn.vswitchd.tunnel_sockets import TunnelSockets
 
 log = logging.getLogger("bridge")
@@ -43,15 +43,15 @@ INVALID = counter("ebpf_drop_invalid_datagram", "datapath_drop_tunnel_pop_error"
 class Tunnels:
     """The datapath's ports for tunnels: one for each kind and UDP port."""
 
-    def __init__(self, kernel: Kernel, around: Surroundings) -> None:
-        self._kernel, self._intake = kernel, around.intake
-        self.underlay, self._sockets = Underlay(kernel, around.loop), TunnelSockets(joins_datagrams=False)
+    def __init__(self, kernel: Kernel, context: ProviderContext) -> None:
+        self._kernel, self._intake = kernel, context.intake
+        self.underlay, self._sockets = Underlay(kernel, context.loop), TunnelSockets(joins_datagrams=False)
         self.users: Counter[str] = Counter()
         """The number of tunnels by the datapath's port."""
         self._names: dict[int, dict[Kind, str]] = {}
-        """These ports by UDP port and kind."""
+        """The datapath's tunnel ports by UDP port and kind."""
         self._devices: dict[str, int] = {}
-        """The indexes of those that have a device."""
+        """The ifindexes of the tunnel ports that have a device."""
         self._encrypted: set[BridgePort] = set()
 
     def add(self, port: BridgePort, udp_port: int) -> None:
@@ -80,9 +80,9 @@ class Tunnels:
         self._names.setdefault(udp_port, {})[kind] = name
 
     def _make_device(self, name: str, kind: Kind, udp_port: int) -> bool:
-        """False if the kernel has no such devices."""
+        """Create a tunnel device; returns False if the kernel does not support its kind."""
         if netdev.read_link(name) is None:
-            # A device that comes and goes because its port is taken would be a reason to try again.
+            # Check the UDP port first: creating and deleting a device would trigger another attempt.
             open_udp(udp_port).close()
         elif owner := netdev.owner_of(name):
             raise NetdevError(f"{os.strerror(errno.EBUSY)}: {name} is part of {owner}")
@@ -124,7 +124,7 @@ class Tunnels:
             self._kernel.detach(self._devices.pop(name))
 
     def repair(self) -> None:
-        """Make the devices again that somebody has deleted or set down."""
+        """Recreate the devices that were deleted or set down."""
         for udp_port, kind, name in ((port, *each) for port, names in self._names.items() for each in names.items()):
             link = netdev.read_link(name)
             if name in self._devices and (link is None or not link.up or link.ifindex != self._devices[name]):
@@ -138,7 +138,7 @@ class Tunnels:
             self.underlay.enter_peer(datagram, peer)
 
     def _receive(self, datagram: Datagram) -> Peer | None:
-        """Pass a datagram's frame to the kernel; returns what the program has to know for others like it."""
+        """Pass a datagram's frame to the kernel; returns the `Peer` entry with which the program can handle similar datagrams itself."""
         for kind, name in self._names.get(datagram.port, {}).items():
             with suppress(encap.TunnelError):
                 got, number = encap.decode(kind, datagram.payload), self._kernel.numbers[name]

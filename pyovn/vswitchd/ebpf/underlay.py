@@ -1,4 +1,4 @@
-"""What the program knows about the ends of tunnels, in step with the host's routes, path MTUs and IPsec policies."""
+"""The program's data about tunnel endpoints, kept equal to the host's routes, path MTUs and IPsec policies."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class Underlay:
         self._paths, self._peers = kernel.maps.hash(PATHS), kernel.maps.hash(PEERS)
         self._routes, self._policies = Routes(), Policies()
         self._considered: set[tuple[bytes, int]] = set()
-        """Ends, for peers with their device, that need no second look until the host changes."""
+        """The endpoints, and for peers their devices, that need no further check until the host's configuration changes."""
         self._has_encrypted = False
         for descriptor in (*self._routes.filenos(), *self._policies.filenos()):
             loop.watch_read(descriptor, self._follow_host)
@@ -79,7 +79,7 @@ class Underlay:
             self._check()
 
     def look_at_paths(self) -> None:
-        """A path MTU expires without notice, and IPsec's headers are known only once it has keys."""
+        """Check the paths again. A path MTU expires without a notification, and IPsec's overhead is known only once it has keys."""
         if self._routes.widened() or self._has_encrypted:
             self._check()
 
@@ -96,7 +96,7 @@ class Underlay:
                 self._peers.remove(ends)
 
     def forget_peers(self) -> None:
-        """The next datagram from any host passes the daemon's sockets."""
+        """Remove all peers, so that the next datagram from each host passes the daemon's sockets."""
         self._considered.clear()
         for ends, _ in list(self._peers.items()):
             self._peers.remove(ends)

@@ -39,12 +39,12 @@ class Unsupported(Exception):
 
 @dataclass(slots=True)
 class Kernel:
-    """What actions refer to."""
+    """The kernel objects that actions refer to."""
 
     port_number: Callable[[BridgePort], int]
     meter_id: Callable[[MeterState], int]
     timeout_policy: Callable[[int, Flow], bytes | None]
-    """See `KernelConnections.timeout_policy`."""
+    """Returns the name of a packet's time-out policy (`KernelConnections.timeout_policy`)."""
     hash_algorithm: int
     bfd_pid: int = 0
     sample_pid: int = 0
@@ -57,7 +57,7 @@ class Encoder:
     kernel: Kernel
     flow: Flow
     pid: int
-    """The socket for upcalls."""
+    """The netlink port id of the socket for upcalls."""
     needs: dict[int, int] = field(default_factory=dict)
     """The bits that a flow with these actions must match, besides those that were read."""
     priority: int = 0
@@ -116,7 +116,7 @@ class Encoder:
             raise Unsupported
 
     def _reshape(self, action: dp.Reshape) -> bytes:
-        """Further tags than one, and labels, are pushed and popped by the daemon, except for these."""
+        """Encode a push or pop of a header. Other pushes and pops of VLAN tags and MPLS labels are left to the daemon."""
         for at, value in reshaped(self.flow, action).items():
             self.flow[at] = value
         if action.shape is dp.Shape.POP_VLAN:

@@ -75,17 +75,17 @@ def _tuple(key: Key) -> bytes:
     return attribute(_TUPLE_IP | _NESTED, addresses) + attribute(_TUPLE_PROTO | _NESTED, proto)
 
 
-def _connection(found: Mapping[int, bytes]) -> Connection:
-    zone, tcp = _be(found.get(_ZONE, b"")), dict(attributes(dict(attributes(found.get(_PROTOINFO, b""))).get(_PROTOINFO_TCP, b"")))
+def _connection(attrs: Mapping[int, bytes]) -> Connection:
+    zone, tcp = _be(attrs.get(_ZONE, b"")), dict(attributes(dict(attributes(attrs.get(_PROTOINFO, b""))).get(_PROTOINFO_TCP, b"")))
     return Connection(
-        _key(zone, found[_TUPLE_ORIG]),
-        _key(zone, found[_TUPLE_REPLY]),
-        _be(found.get(_MARK, b"")),
-        int.from_bytes(found.get(_LABELS, b""), "little"),
-        _be(found.get(_TIMEOUT, b"")),
-        Status(_be(found.get(_STATUS, b""))),
+        _key(zone, attrs[_TUPLE_ORIG]),
+        _key(zone, attrs[_TUPLE_REPLY]),
+        _be(attrs.get(_MARK, b"")),
+        int.from_bytes(attrs.get(_LABELS, b""), "little"),
+        _be(attrs.get(_TIMEOUT, b"")),
+        Status(_be(attrs.get(_STATUS, b""))),
         (_TCP_STATES[tcp[_TCP_STATE][0]],) * 3 if tcp else (),
-        dict(attributes(found.get(_HELP, b""))).get(_HELP_NAME, b"").rstrip(b"\0").decode(errors="replace"),
+        dict(attributes(attrs.get(_HELP, b""))).get(_HELP_NAME, b"").rstrip(b"\0").decode(errors="replace"),
     )
 
 

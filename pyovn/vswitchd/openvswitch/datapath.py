@@ -1,4 +1,4 @@
-"""The module behind the datapath interface."""
+"""The `Datapath` on Linux's openvswitch module."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ from pyovn.vswitchd.openvswitch.meters import Meters
 from pyovn.vswitchd.openvswitch.uapi import Action, Key, PacketAttr, Vport
 from pyovn.vswitchd.openvswitch.upcalls import UpcallSocket, classify
 from pyovn.vswitchd.openvswitch.vports import Port
-from pyovn.vswitchd.provider import Surroundings, tunnel_name
+from pyovn.vswitchd.provider import ProviderContext, tunnel_name
 from pyovn.vswitchd.rx import URGENT
 
 _VPORT_STATS = struct.Struct("=8Q")
@@ -60,9 +60,9 @@ class ModuleDatapath:
     description = "Linux's openvswitch module"
     follows_tracker = chooses_buckets = False
 
-    def __init__(self, families: Families, around: Surroundings, hash_algorithm: int) -> None:
-        self._families, self._intake, self._ofproto = families, around.intake, around.switch.ofproto
-        self._receive = around.switch.receive
+    def __init__(self, families: Families, context: ProviderContext, hash_algorithm: int) -> None:
+        self._families, self._intake, self._ofproto = families, context.intake, context.switch.ofproto
+        self._receive = context.switch.receive
         self.table, self.meters, self.connections = FlowTable(families), Meters(families), KernelConnections(families)
         self.meters.taken |= self.table.inherited_meters
         self.first_id = self.table.generation << 24
@@ -71,11 +71,12 @@ class ModuleDatapath:
         self._inherited = self.table.inherited_ports | {number_in(found[Vport.PORT_NO]) for found in families.dump(families.vport)}
         self._numbers = cycle(range(1, MAX_PORTS))
         self._packets: dict[int, tuple[DpPacket, Sequence[DpAction], float]] = {}
-        """Those that wait, by their place among the requests."""
+        """The packets that wait to be sent, by their position among the requests."""
         self._own, self._bfd, self._samples = (UpcallSocket() for _ in range(3))
-        """For packets that the switch has made; for BFD, which no flood may delay; for samples, which must delay nothing."""
+        """Separate sockets for packets that the switch has made, for BFD, which no flood may delay, and for samples, which must delay
+        nothing."""
         self._shared = [UpcallSocket() for _ in range(SHARED_SOCKETS)]
-        """For the controller's packets after a recirculation, whose flows do not match on the port."""
+        """Sockets for the controller's packets after a recirculation, whose flows do not match on the port."""
         self._held: dict[Hashable, int] = {}
         """The upcalls of `Intake.hold`, by port, and by port and destination."""
         self.spare_pid = self._own.pid
@@ -91,8 +92,8 @@ class ModuleDatapath:
 
     def attach(self, name: str, *, is_internal: bool, is_shared: bool = False) -> Port:
         """Make a device a vport, or take that over; raises `OSError`."""
-        found = vports.find(self._families, name)
-        if found is not None and number_in(found[Vport.PORT_NO]) in self._names:
+        existing = vports.find(self._families, name)
+        if existing is not None and number_in(existing[Vport.PORT_NO]) in self._names:
             # Another port's device was renamed.
             raise OSError(errno.EBUSY, os.strerror(errno.EBUSY))
         upcalls = UpcallSocket()
@@ -125,7 +126,7 @@ class ModuleDatapath:
             vports.detach(self._families, port.number)
 
     def add_port(self, port: BridgePort) -> None:
-        """Tunnels of one type and UDP port share a device."""
+        """Add a tunnel port. Tunnels of one type and UDP port share a device."""
         if port.tunnel is None:
             return
         name = datapath_name(port)
@@ -139,7 +140,7 @@ class ModuleDatapath:
         self.ports[name].users += 1
 
     def remove_port(self, port: BridgePort) -> None:
-        """The provider deletes a tunnel's device that stays without users."""
+        """Remove a tunnel port. The provider later deletes a tunnel device that has no users."""
         if port.tunnel is not None and (shared := self.ports.get(datapath_name(port))) is not None:
             shared.users -= 1
 
@@ -148,7 +149,7 @@ class ModuleDatapath:
         return 0 if found is None else found.number
 
     def count_ports(self) -> None:
-        """An internal device counts as the host sees it. Tunnel ports are counted by their megaflows."""
+        """Update the ports' counters. An internal device counts from the host's side; tunnel ports are counted by their megaflows."""
         with suppress(OSError):
             for found in self._families.dump(self._families.vport):
                 name = self._names.get(number_in(found[Vport.PORT_NO]), "")
@@ -192,14 +193,14 @@ class ModuleDatapath:
                 self._held[key] = total
 
     def _upcall(self, message: bytes) -> DpPacket:
-        found = parsed(message)
-        key, frame = found[PacketAttr.KEY], found[PacketAttr.PACKET]
+        attrs = parsed(message)
+        key, frame = attrs[PacketAttr.KEY], attrs[PacketAttr.PACKET]
         flow, in_port, recirc_id, tunnel = parse_key(key, self._ofproto.vlan_limit)
         if flow[slot.ND_TARGET]:
-            # The kernel's key lacks these.
+            # The kernel's key lacks these fields.
             flow[slot.ND_RESERVED : slot.REG0] = parse_flow(frame, 0, self._ofproto.vlan_limit)[slot.ND_RESERVED : slot.REG0]
-        userdata = number_in(found[PacketAttr.USERDATA][:4].ljust(4)) if PacketAttr.USERDATA in found else 0
-        rest = b"".join(attribute(kind, found[kind]) for kind in (PacketAttr.MRU, PacketAttr.HASH) if kind in found)
+        userdata = number_in(attrs[PacketAttr.USERDATA][:4].ljust(4)) if PacketAttr.USERDATA in attrs else 0
+        rest = b"".join(attribute(kind, attrs[kind]) for kind in (PacketAttr.MRU, PacketAttr.HASH) if kind in attrs)
         return DpPacket(frame, flow, self._names.get(in_port, ""), recirc_id, userdata, tunnel, Received(key, flow[slot.PKT_MARK], rest))
 
     # Flows
@@ -212,7 +213,8 @@ class ModuleDatapath:
         """The mask and actions of a flow; None if the kernel cannot have it."""
         encoder, key = self._encoder(packet), packet.handle.key
         if megaflow.point.recirc_id and any(isinstance(action, Controller) for action in flattened(megaflow.actions)):
-            # The packets of all ports share this flow, and the port of the first one may go. The state tells most guests apart.
+            # The packets of all ports share this flow, and the port of the first one may be deleted. Hashing the state separates most
+            # guests.
             encoder.pid = self._shared[hash(megaflow.point.state.head) % SHARED_SOCKETS].pid
         try:
             actions = encoder.encode((*map(Meter, megaflow.policers), *megaflow.actions))
@@ -223,7 +225,8 @@ class ModuleDatapath:
         return None if mask is None else (mask, actions)
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
-        """While the tables are still empty, none is put beside the flows of a previous process, because it might hide them."""
+        """Install a megaflow. While the OpenFlow tables are still empty, nothing is installed beside inherited flows, because it might hide
+        them."""
         if (self.table.inherited and not self._ofproto.is_taking_over()) or len(self.table.flows) >= self._ofproto.rounds.flow_limit:
             return
         if packet.recirc_id != megaflow.point.recirc_id:
@@ -267,7 +270,7 @@ class ModuleDatapath:
         return filter(None, self._count_tunnels(self.table.change((), [ufid for each in megaflows for ufid in each.handle or ()])))
 
     def dump(self, now: float) -> Iterator[Usage | None]:
-        """Also deletes the idle flows of a megaflow that has others."""
+        """Yield the flows' usage. Also deletes the idle kernel flows of a megaflow that has several."""
         with suppress(OSError):
             yield from self._count_tunnels(self.table.dump())
         oldest, ufids, used = now - self._ofproto.rounds.max_idle_s, list(self.table.flows), set[MeterState]()

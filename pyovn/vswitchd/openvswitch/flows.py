@@ -55,14 +55,14 @@ class FlowTable:
         self.waiting: list[Request] = []
         """Requests that `flush` sends."""
         self._puts: dict[int, bytes] = {}
-        """The flows among them, by their place."""
+        """The identifiers of the flows in `waiting`, by their position."""
         self._logged: set[int | None] = set()
         self.inherited: dict[bytes, None] = {}
         """The attributes that name the flows of a previous process."""
         self.inherited_meters: set[int] = set()
         self.inherited_ports: set[int] = set()
         self._undeleted: list[bytes] = []
-        """What names each flow that the kernel has failed to delete."""
+        """The attributes that identify each flow that the kernel has failed to delete."""
         generations = {0}
         for found in families.dump(families.flow):
             ufid = found.get(FlowAttr.UFID)
@@ -90,7 +90,8 @@ class FlowTable:
         return self._families.message(self._families.flow, command, attribute(FlowAttr.UFID, ufid) + _ONLY_STATS + rest, flags)
 
     def flush(self) -> dict[int, bool]:
-        """Send what waits. Returns the places of the packets that the kernel refused, each with whether it refused its flow, too."""
+        """Send the waiting requests. Returns the positions of the packets that the kernel refused, each with whether it also refused their
+        flow."""
         requests, puts, self.waiting, self._puts = self.waiting, self._puts, [], {}
         replies = self._families.channel.send(requests).items()
         errors = {at: error for at, error in replies if isinstance(error, OSError) and not isinstance(error, FileExistsError)}
@@ -120,8 +121,8 @@ class FlowTable:
 
     def dump(self) -> Iterator[Usage | None]:
         """See `Datapath.dump`."""
-        for count, found in enumerate(self._families.dump(self._families.flow, _ONLY_STATS), 1):
-            yield from self._usage((found,))
+        for count, attrs in enumerate(self._families.dump(self._families.flow, _ONLY_STATS), 1):
+            yield from self._usage((attrs,))
             if not count % IN_A_TURN:
                 yield None
 
@@ -130,7 +131,7 @@ class FlowTable:
             flow = self.flows.get(found.get(FlowAttr.UFID, b""))
             if flow is not None and FlowAttr.STATS in found and FlowAttr.USED in found:
                 (packets, length), used = _STATS.unpack(found[FlowAttr.STATS]), _USED.unpack(found[FlowAttr.USED])[0] / 1000
-                # Fewer than before: the flow was made anew, or a dump is older than a later reply.
+                # Lower counts mean that the flow was recreated, or that the dump is older than a later reply.
                 if packets > flow.packets or used > flow.used:
                     old = (flow.packets, flow.bytes) if packets >= flow.packets else (0, 0)
                     flow.packets, flow.bytes, flow.used = packets, length, max(used, flow.used)

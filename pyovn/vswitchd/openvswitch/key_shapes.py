@@ -101,17 +101,17 @@ def _structure(key: bytes, first: int, last: int) -> Iterator[tuple[int, bytes]]
 
 
 def _fields(key: bytes, first: int, last: int, tags: tuple[int, ...]) -> Iterator[tuple[int, slice, Literal["big", "little"]]]:
-    found = {kind: (start, end) for kind, start, end in attribute_spans(key, first, last)}
-    for kind, (start, end) in found.items():
+    spans = {kind: (start, end) for kind, start, end in attribute_spans(key, first, last)}
+    for kind, (start, end) in spans.items():
         if (layout := LAYOUTS.get(kind)) is not None:
             yield from ((at, slice(start + low, start + high), NATIVE if layout.is_native else "big") for at, low, high in layout.fields)
         elif kind == Key.MPLS:
             yield from ((at, slice(label, label + 4), "big") for at, label in zip(LABELS, range(start, end, 4)))
-    if tags and Key.VLAN in found and key[found[Key.VLAN][0]] & _TAG_PRESENT:
-        yield tags[0], slice(*found[Key.VLAN]), "big"
-        yield from _fields(key, *found[Key.ENCAP], tags[1:])
-    elif Key.ETHERTYPE in found:
-        yield slot.ETH_TYPE, slice(*found[Key.ETHERTYPE]), "big"
+    if tags and Key.VLAN in spans and key[spans[Key.VLAN][0]] & _TAG_PRESENT:
+        yield tags[0], slice(*spans[Key.VLAN]), "big"
+        yield from _fields(key, *spans[Key.ENCAP], tags[1:])
+    elif Key.ETHERTYPE in spans:
+        yield slot.ETH_TYPE, slice(*spans[Key.ETHERTYPE]), "big"
 
 
 @lru_cache(maxsize=4096)

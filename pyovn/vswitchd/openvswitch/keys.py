@@ -67,10 +67,10 @@ _ORIGINAL_TUPLE = frozenset(range(slot.CT_NW_PROTO, slot.CT_TP_DST + 1))
 @lru_cache(maxsize=4096)
 def parse_tunnel(data: bytes) -> TunnelKey:
     """Read the tunnel attribute of a key."""
-    found = dict(attributes(data))
-    family, ends = (6, (Tunnel.IPV6_SRC, Tunnel.IPV6_DST)) if Tunnel.IPV6_DST in found else (4, (Tunnel.IPV4_SRC, Tunnel.IPV4_DST))
-    remote, local, key, tos, ttl = (int.from_bytes(found.get(kind, b""), "big") for kind in (*ends, Tunnel.ID, Tunnel.TOS, Tunnel.TTL))
-    return TunnelKey(family, remote, local, key, tos, ttl, Tunnel.OAM in found, tuple(_options(found.get(Tunnel.GENEVE_OPTS, b""))))
+    attrs = dict(attributes(data))
+    family, ends = (6, (Tunnel.IPV6_SRC, Tunnel.IPV6_DST)) if Tunnel.IPV6_DST in attrs else (4, (Tunnel.IPV4_SRC, Tunnel.IPV4_DST))
+    remote, local, key, tos, ttl = (int.from_bytes(attrs.get(kind, b""), "big") for kind in (*ends, Tunnel.ID, Tunnel.TOS, Tunnel.TTL))
+    return TunnelKey(family, remote, local, key, tos, ttl, Tunnel.OAM in attrs, tuple(_options(attrs.get(Tunnel.GENEVE_OPTS, b""))))
 
 
 def _options(data: bytes) -> Iterator[tuple[int, int, bytes]]:

@@ -22,7 +22,7 @@ _STATS = struct.Struct("=QQ")
 @dataclass(slots=True)
 class _Meter:
     number: int
-    told: list[tuple[int, int]]
+    last_counts: list[tuple[int, int]]
     """The packets and bytes of the meter and of each band when they were last read."""
     is_fresh: bool = True
     """Whether an action has named it since the last round."""
@@ -61,9 +61,9 @@ class Meters:
             with suppress(OSError):
                 found = parsed(self._request(uapi.METER_CMD_GET, ours.number))
                 bands = (dict(attributes(band))[BandAttr.STATS] for _, band in attributes(found[MeterAttr.BANDS]))
-                before, ours.told = ours.told, [_STATS.unpack(stats) for stats in (found[MeterAttr.STATS], *bands)]
+                before, ours.last_counts = ours.last_counts, [_STATS.unpack(stats) for stats in (found[MeterAttr.STATS], *bands)]
                 counters: list[MeterState | Bucket] = [meter, *meter.buckets]
-                for counted, old, new in zip(counters, before, ours.told):
+                for counted, old, new in zip(counters, before, ours.last_counts):
                     counted.packets += new[0] - old[0]
                     counted.bytes += new[1] - old[1]
             if not ours.is_fresh and meter not in used:

@@ -17,14 +17,14 @@ from pyovn.vswitchd.openvswitch.datapath import ModuleDatapath
 from pyovn.vswitchd.openvswitch.families import Families, datapath_of, number_in, parsed, u32
 from pyovn.vswitchd.openvswitch.features import best_hash_algorithm, check_actions
 from pyovn.vswitchd.openvswitch.uapi import Cmd, Dp, Vport
-from pyovn.vswitchd.provider import Surroundings
+from pyovn.vswitchd.provider import ProviderContext
 from pyovn.vswitchd.takeover import Takeover
 
 log = logging.getLogger("dpif_netlink")
 
 NAME = "ovs-system"
 CHECK_S = 1.0
-"""The interval of checks that the datapath is whole."""
+"""The interval of checks that the datapath and its tunnel devices still exist."""
 _NAMED = attribute(Dp.NAME, NAME.encode() + b"\0")
 _BY_PORT = u32(Dp.USER_FEATURES, uapi.DP_F_UNALIGNED | uapi.DP_F_VPORT_PIDS)
 _BY_CPU = u32(Dp.USER_FEATURES, uapi.DP_F_UNALIGNED | uapi.DP_F_DISPATCH_UPCALL_PER_CPU)
@@ -56,8 +56,8 @@ def delete_datapath(families: Families) -> None:
 class ModuleProvider:
     """See `Provider`; raises `OSError`."""
 
-    def __init__(self, families: Families, around: Surroundings) -> None:
-        self._families, self._switch = families, around.switch
+    def __init__(self, families: Families, context: ProviderContext) -> None:
+        self._families, self._switch = families, context.switch
         body = _NAMED + u32(Dp.UPCALL_PID, 0) + _BY_PORT
         families.ifindex = 0
         try:
@@ -71,7 +71,7 @@ class ModuleProvider:
             if not existing_ports(families):
                 delete_datapath(families)
             raise
-        self.datapath = ModuleDatapath(families, around, best_hash_algorithm(families))
+        self.datapath = ModuleDatapath(families, context, best_hash_algorithm(families))
         # Packets that the switch has made belong to the datapath's own port, also when they miss after a recirculation.
         families.request(families.vport, Cmd.SET, u32(Vport.PORT_NO, 0) + u32(Vport.UPCALL_PID, self.datapath.spare_pid))
         # Open vSwitch's ovs-dpctl changes to upcalls by CPU whenever it runs. They must arrive until `_check` has changed that back.
@@ -80,9 +80,9 @@ class ModuleProvider:
         self._taps: set[str] = set()
         self._links: dict[str, LinkState] = {}
         inherited = self.datapath.inherited_flows if self.datapath.table.inherited else None
-        self._takeover = Takeover(around.switch.ofproto, around.loop.now(), inherited)
+        self._takeover = Takeover(context.switch.ofproto, context.loop.now(), inherited)
         self._check_at = 0.0
-        self._renew = around.renew
+        self._renew = context.renew
 
     def _dispatch(self, how: bytes) -> None:
         with suppress(OSError):
@@ -102,7 +102,7 @@ class ModuleProvider:
         return name
 
     def close_device(self, name: str, *, delete: bool) -> None:
-        """A device that was lost, such as a renamed one, goes back to the host."""
+        """Stop using a device. One that was lost, for example by a rename, is returned to the host."""
         port = self.datapath.ports.get(name)
         self.datapath.release(name, delete=delete or (port is not None and not port.is_internal))
         self._links.pop(name, None)
@@ -111,18 +111,18 @@ class ModuleProvider:
             vports.delete_device(name)
 
     def link(self, name: str) -> LinkState | None:
-        """An internal port in another namespace keeps the state that was last seen, as up."""
+        """The state of a port's device. An internal port in another namespace keeps its last known state, and counts as up."""
         if (port := self.datapath.ports.get(name)) is None:
             return None
         try:
-            found = parsed(self._families.request(self._families.vport, Cmd.GET, u32(Vport.PORT_NO, port.number)))
+            attrs = parsed(self._families.request(self._families.vport, Cmd.GET, u32(Vport.PORT_NO, port.number)))
         except OSError:
             return None
         if not port.is_internal:
-            state = netdev.read_link(name) if _name_in(found) == name and vports.is_attached(self._families, name) else None
+            state = netdev.read_link(name) if _name_in(attrs) == name and vports.is_attached(self._families, name) else None
             return state if state is not None and state.ifindex == port.ifindex else None
-        index = number_in(found[Vport.IFINDEX])
-        if Vport.NETNSID not in found and (state := netdev.read_link(_name_in(found))) is not None:
+        index = number_in(attrs[Vport.IFINDEX])
+        if Vport.NETNSID not in attrs and (state := netdev.read_link(_name_in(attrs))) is not None:
             self._links[name] = state
             return state
         old = self._links.get(name)
@@ -133,7 +133,7 @@ class ModuleProvider:
         self.datapath.flush()
         return effects
 
-    def forget_strangers(self) -> None:
+    def release_stale_ports(self) -> None:
         """See `Provider`."""
         self._takeover.configured()
         for found in list(self._families.dump(self._families.vport)):
@@ -159,7 +159,7 @@ class ModuleProvider:
             self._check([port for port in self.datapath.ports.values() if port.name not in self._switch.ofproto.by_device])
 
     def _check(self, others: Sequence[vports.Port]) -> None:
-        """Delete tunnel devices without users, and start anew if somebody has deleted one, or the datapath."""
+        """Delete tunnel devices without users, and recreate the datapath if it or one of its tunnel devices was deleted."""
         self._dispatch(_BY_PORT)
         tunnels = [port for port in others if port.name.startswith(_TUNNEL_DEVICES)]
         for port in tunnels:

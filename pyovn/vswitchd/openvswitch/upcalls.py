@@ -21,7 +21,7 @@ MAX_READ = 4 * batch.NUMBER
 _NO_ENOBUFS, _NLMSG_HEADER, _FAMILY_HEADER = 5, 16, 8
 _ATTRIBUTE, _KIND, _NUMBER = Struct("=HH"), 0x3FFF, Struct("=I")
 _HEADERS = 46
-"""So many bytes of a frame contain its destination."""
+"""The number of bytes of a frame that contain its destination."""
 
 
 class UpcallSocket:
@@ -52,7 +52,7 @@ class UpcallSocket:
         return netdev.socket_drops(self._sock)
 
     def close(self) -> None:
-        """Close it."""
+        """Close the socket."""
         self._sock.close()
 
 

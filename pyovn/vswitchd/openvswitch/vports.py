@@ -50,14 +50,14 @@ def find(families: Families, name: str) -> dict[int, bytes] | None:
 def attach(families: Families, name: str, pid: int, number: int, *, is_internal: bool) -> tuple[int, int]:
     """Take over a port, or make it with this number. Returns its number and the index of its device; raises `OSError`."""
     kind = uapi.VPORT_TYPE_INTERNAL if is_internal else uapi.VPORT_TYPE_NETDEV
-    found = find(families, name)
-    if found is not None and (number_in(found[Vport.TYPE]) != kind or not (is_internal or is_attached(families, name))):
-        detach(families, number_in(found[Vport.PORT_NO]))
-        found = None
+    attrs = find(families, name)
+    if attrs is not None and (number_in(attrs[Vport.TYPE]) != kind or not (is_internal or is_attached(families, name))):
+        detach(families, number_in(attrs[Vport.PORT_NO]))
+        attrs = None
     body = _named(name) + u32(Vport.TYPE, kind) + u32(Vport.UPCALL_PID, pid)
-    command, body = (Cmd.NEW, body + u32(Vport.PORT_NO, number)) if found is None else (Cmd.SET, body)
-    found = parsed(families.request(families.vport, command, body, ECHO))
-    return number_in(found[Vport.PORT_NO]), number_in(found[Vport.IFINDEX])
+    command, body = (Cmd.NEW, body + u32(Vport.PORT_NO, number)) if attrs is None else (Cmd.SET, body)
+    attrs = parsed(families.request(families.vport, command, body, ECHO))
+    return number_in(attrs[Vport.PORT_NO]), number_in(attrs[Vport.IFINDEX])
 
 
 def is_attached(families: Families, name: str) -> bool:

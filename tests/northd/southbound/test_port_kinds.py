@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.northd.southbound.port_kinds import changes_hands, port_kind
+from pyovn.northd.southbound.port_kinds import needs_release, port_kind
 from pyovn.ovsdb.operation import Mutate, Mutation, Update, by_uuid
 from pyovn.schemas import nb, sb
 from tests.northd.compiled import port, switch
@@ -21,7 +21,7 @@ MACHINE, CONTAINER, VIRTUAL, OTHER = port_kind("", None), port_kind("", "vm"), p
     ],
 )  # fmt: skip
 def test_who_has_a_port_has_to_give_it_up(before: str, after: str, expected: bool) -> None:
-    assert changes_hands(before, after) is expected
+    assert needs_release(before, after) is expected
 
 
 def claimed() -> Pair:
