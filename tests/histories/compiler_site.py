@@ -10,7 +10,7 @@ from random import Random
 
 from pyovn import schemas
 from pyovn.daemons.dbserver import DatabaseServer
-from pyovn.daemons.ovn_northd import Compiling
+from pyovn.daemons.ovn_northd import NorthdTask
 from pyovn.lab.disk import Disk
 from pyovn.northd.faults import by_subject
 from pyovn.northd.northd import LOCK, Northd
@@ -96,7 +96,7 @@ class Compiler:
         self.nb = site.wires.link(self.process, Connection(_empty_copy(host, nb, seed), ["tcp:nb:6641"]))
         self.sb = site.wires.link(self.process, Connection(_empty_copy(host, sb, seed), ["tcp:sb:6641"], lock=LOCK))
         self.machine = Northd(self.nb, self.sb)
-        self.process.add(Compiling(self.machine, (self.nb, self.sb)))
+        self.process.add(NorthdTask(self.machine, (self.nb, self.sb)))
 
     def pause(self, paused):
         self.machine.paused = paused

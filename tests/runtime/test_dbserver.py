@@ -45,8 +45,8 @@ def test_a_socket_that_cannot_be_had_is_tried_again(server: DatabaseServer, tmp_
     endpoint = server.endpoints.open["punix:folder/sock"]
     assert endpoint.error == "No such file or directory" and endpoint.listener is None
     (tmp_path / "folder").mkdir()
-    assert server.endpoints.due() == endpoint.life.due()
-    server.endpoints.turn(endpoint.life.due())
+    assert server.endpoints.due() == endpoint.reconnect.due()
+    server.endpoints.turn(endpoint.reconnect.due())
     assert endpoint.listener is not None and (tmp_path / "folder" / "sock").exists()
 
 
