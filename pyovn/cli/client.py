@@ -97,7 +97,7 @@ class Unreachable(Exception):
         super().__init__(text)
         self.remote = remote
         self.log = log
-        """Log entries about it: module, level, text."""
+        """Log entries about the failure: module, level, text."""
 
 
 class TimedOut(Exception):

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from pyovn.ovsdb.store import Store
 
 NUMBERED = (Stage.LR_IN_IP_ROUTING_PRE, Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP, Stage.LR_IN_POLICY, Stage.LR_IN_POLICY_ECMP)
-"""The stages from whose flows a compiler learns the numbers of route tables, ECMP groups and policy chains."""
+"""The stages from whose flows `ovn-northd` reads the numbers of route tables, ECMP groups and policy chains."""
 
 
 class ReadOnlyClient:

@@ -1,4 +1,4 @@
-"""`ovn-detrace`: says which logical flow, port or northbound row each cookie of an `ofproto/trace` stands for (ovn-detrace(1))."""
+"""`ovn-detrace`: prints the logical flow, port or northbound row behind each cookie of an `ofproto/trace` (ovn-detrace(1))."""
 
 from __future__ import annotations
 
@@ -118,7 +118,7 @@ class Store:
 
 
 class Explainer:
-    """Finds what cookies and port numbers stand for; a database that is missing is left out."""
+    """Finds the rows behind cookies and port numbers; a database that is missing is left out."""
 
     def __init__(self, northbound: Store | None, southbound: Store | None, host: Store | None, *, all_rows: bool = False) -> None:
         self.northbound = northbound

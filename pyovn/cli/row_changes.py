@@ -1,4 +1,4 @@
-"""Changes of rows as people read them: `+` for a new row, `-` for a deleted one, `~` for what differs in a changed one."""
+"""Formats changes of rows for people: `+` for a new row, `-` for a deleted one, `~` for the differences in a changed one."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def row_values(row: Table) -> str:
 
 
 def change_title(change: Change) -> str:
-    """What happened to which row."""
+    """The kind of a change, and its row."""
     row = change.new or change.old
     assert row is not None
     return f"{'+' if change.old is None else '-' if change.new is None else '~'} {row_title(row)}"

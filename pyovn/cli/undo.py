@@ -132,7 +132,7 @@ def plan(copy: Database, commits: Sequence[PastCommit], chosen: Sequence[PastCom
 
 
 def _identifiers(row: Table | None) -> set[str]:
-    """What no two rows of a table should share, though the schema lets them; for a port, on its switch."""
+    """The names and addresses that should be unique in a table, though the schema does not enforce it; for a port, unique on its switch."""
     if row is None or row.__table__ not in (*NAMED, "Logical_Switch_Port"):
         return set()
     if row.__table__ in NAMED:
@@ -142,7 +142,7 @@ def _identifiers(row: Table | None) -> set[str]:
 
 
 def _given_away(copy: Database, changes: Sequence[Change], chosen: Sequence[PastCommit]) -> Iterator[str]:
-    """Names and addresses that come back, and that another row has got meanwhile."""
+    """The restored names and addresses that another row has taken meanwhile."""
     restored = {change.uuid for commit in chosen for change in commit.changes}
     for change in changes:
         back, rows = _identifiers(change.new) - _identifiers(change.old), copy.tables[change.table.__table__].rows

@@ -1,12 +1,12 @@
-"""What programs are written with. A function that uses neither maps nor helpers gives the same result under CPython.
+"""The language of eBPF programs. A function that uses neither maps nor helpers gives the same result under CPython.
 
-* Numbers have 64 bits and a sign. `wrap` marks where they may overflow. `//` and `%` are for numbers that are not negative.
-* A `Struct` is passed by reference, and copied when it is assigned to a field. Calling its class makes one on the stack; in a loop it is
+- Numbers have 64 bits and a sign. `wrap` marks where they may overflow. `//` and `%` are for numbers that are not negative.
+- A `Struct` is passed by reference, and copied when it is assigned to a field. Calling its class makes one on the stack; in a loop it is
   the same memory each time.
-* Any other object is a constant, with its attributes: maps, modules, enumerations.
-* There are assignments, `if`, `for … in range(constant)`, `break`, `continue`, `return`, calls, `min` and `max`.
-* A call is expanded in place, unless the function is `@separate`.
-* Where CPython raises IndexError, the enclosing separate function returns 0, and a program the result that it was compiled with.
+- Any other object is a constant, with its attributes: maps, modules, enumerations.
+- There are assignments, `if`, `for … in range(constant)`, `break`, `continue`, `return`, calls, `min` and `max`.
+- A call is expanded in place, unless the function is `@separate`.
+- Where CPython raises IndexError, the enclosing separate function returns 0, and a program returns the result that it was compiled with.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ else:
 
 
 class Context(Struct):
-    """What the kernel passes to a program."""
+    """The argument that the kernel passes to a program."""
 
     kernel_name: ClassVar[str]
     """The name of the kernel's structure."""
@@ -171,7 +171,7 @@ class Atomic(Struct):
         self.value += amount
 
     def fetch_add(self, amount: int) -> int:
-        """The same; returns what it was."""
+        """Add to the number; returns its previous value."""
         self.value += amount
         return self.value - amount
 
@@ -180,26 +180,26 @@ class Atomic(Struct):
         return self.value if KEEPS_ORDER else self.fetch_add(0)
 
     def release(self) -> None:
-        """Change the number from 1 to 0. Whoever changes it next sees all that was stored before."""
+        """Change the number from 1 to 0. The processor that changes it next sees all earlier stores."""
         if KEEPS_ORDER:
             self.value = 0
         else:
             self.change(1, 0)
 
     def compare_exchange(self, old: int, new: int) -> int:
-        """Store `new` if the number is `old`; returns what it was."""
+        """Store `new` if the number is `old`; returns its previous value."""
         found = self.value
         if found == old:
             self.value = new
         return found
 
     def change(self, old: int, new: int) -> bool:
-        """The same; False if somebody else was faster."""
+        """Like `compare_exchange`, but returns whether it has stored."""
         return self.compare_exchange(old, new) == old
 
 
 class Map(Generic[Value]):
-    """The declaration of memory that outlasts a run of a program. Whoever loads the program creates the map."""
+    """The declaration of memory that outlasts a run of a program. The loader creates the map."""
 
     def __init__(self, name: str, value: type[Value], length: int) -> None:
         self.name, self.value, self.length = name, value, length

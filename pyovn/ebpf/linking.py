@@ -1,4 +1,4 @@
-"""From functions to what the kernel loads."""
+"""Links functions into a program that the kernel can load."""
 
 from __future__ import annotations
 

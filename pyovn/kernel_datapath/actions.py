@@ -28,11 +28,11 @@ from pyovn.packet.slot import VLAN_PRESENT
 MAX_ACTIONS, CHANGES = 1 << 17, 4
 FIRST_SOURCE_PORT, SOURCE_PORTS = 32768, 28233
 _MIN_MTU = 576
-"""A datagram of this size needs no look at its path."""
+"""A datagram of up to this size fits any path, so its path MTU is not checked."""
 
 
 class Kind(IntEnum):
-    """With the meaning of `Action.number`."""
+    """The kinds of actions. The text below each says what its `Action.number` is."""
 
     SET = 1
     """How many changes there are."""
@@ -53,20 +53,20 @@ class Kind(IntEnum):
     METER = auto()
     """The meter. A packet that exceeds it is dropped, or with `other` skips the next action."""
     USERSPACE = auto()
-    """The userdata. Of 2**32 packets, `other` are left out at random."""
+    """The userdata. Of 2**32 packets, `other` are skipped at random."""
     PUSH_VLAN = auto()
     """The tag's 32 bits."""
     POP_VLAN = auto()
     PROTOCOL = auto()
     """The userdata of an urgent upcall."""
     HASH_FIELDS = auto()
-    """How many fields there are; see `choice`."""
+    """The number of fields; see `choice`."""
     DRAW = auto()
-    """How many buckets there are."""
+    """The number of buckets."""
 
 
 class Change(Struct):
-    """Of one word of the key."""
+    """A change of one word of the key."""
 
     word: i64
     keep: i64
@@ -87,7 +87,7 @@ class Action(Struct):
     other: u32
     number: u32
     arguments: Changes
-    """Or a `Ct`, an `Encap`, or those of `choice`."""
+    """The arguments of SET. Other kinds read this memory as a `Ct`, an `Encap`, or the arguments of `choice`."""
 
 
 ACTIONS = Array("actions", Action, MAX_ACTIONS)
@@ -205,7 +205,7 @@ def _longest(skb: Skb, packet: Packet) -> int:
 
 
 def _finish_frame(skb: Skb, packet: Packet) -> bool:
-    """Make the frame what the key says."""
+    """Rewrite the frame so that it agrees with the key."""
     old = packet.wire
     new = packet.current.key.headers
     if (packet.layers.l2 and not encap.decapsulate(skb, packet)) or not rewrite(skb, packet):
@@ -229,7 +229,7 @@ def _reassemble(skb: Skb, packet: Packet, zone: int, index: int) -> int:
     outcome = fragments.gather(skb, packet, zone)
     if outcome != GO_ON:
         return outcome
-    # Waiting copies need the frame as it is. And the transport header has to be well within the head.
+    # Pending copies need the frame unchanged, and the transport header must be well within the head.
     if not packet.forks and fragments.become_head(skb, packet) and parse_again(skb, packet) and 0 < packet.layers.l4 <= fragments.HEAD // 2:
         return AGAIN
     packet.layers.rest = fragments.size_of(packet)
@@ -241,7 +241,8 @@ def _reassemble(skb: Skb, packet: Packet, zone: int, index: int) -> int:
 
 @separate
 def _output_fragment(skb: Skb, packet: Packet, action: Action, index: int) -> int:
-    """The output of a reassembled packet is repeated for each of its fragments. The daemon cuts what has no slot, or needs a new CRC."""
+    """Output a reassembled packet, one fragment in each call. Makes an upcall to refragment if there is no reassembly slot, or the SCTP CRC
+    changes."""
     if not packet.cut_at:
         if packet.datagram == NOWHERE or lacks_sctp_ports(packet):
             return _upcall(skb, packet, Reason.UPCALL_REFRAGMENT, index)

@@ -39,7 +39,7 @@ class Fields(Struct):
     """The arguments of HASH_FIELDS."""
 
     crc: u32
-    """Of the text before the first value."""
+    """The CRC of the text before the first value."""
     at: Annotated[list[Place], MAX_FIELDS]
 
 
@@ -58,7 +58,7 @@ class _Block(Struct):
 
 
 class Scratch(Struct):
-    """The memory for one choice."""
+    """The per-CPU memory for one choice."""
 
     crc: i64
     best: i64
@@ -144,7 +144,7 @@ def _add_to_crc(scratch: Scratch, byte: int) -> None:
 
 @separate
 def draw(scratch: Scratch, key: Key, buckets: Buckets, count: int) -> None:
-    """Let some buckets draw. `dp_hash` becomes one more than the id of the best so far."""
+    """Compute the rendezvous hash of some buckets. `dp_hash` becomes one more than the id of the best bucket so far."""
     for position in range(BUCKETS_A_STEP):
         if position >= count:
             break

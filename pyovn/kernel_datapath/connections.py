@@ -1,18 +1,16 @@
 """The table of connections: slots of an array, and an index from the tuple of each direction to the slot.
 
-The index has no lock. Each slot has one, which a processor holds while it reads or changes the connection for a packet. A processor that
-changes a slot's `state` to BUSY, under that lock, *owns* the slot. Only the owner adds or removes the slot's tuples and fills it, and the
-exchange by which it gives the slot up publishes all that it has written. A processor that meets a busy slot, or waits too long for a lock,
-tries its action again. No processor holds two locks. A processor that meets an expired connection, or wants its slot or tuple, ends it.
+Locking. The index has no lock. Each slot has one, which a processor holds while it reads or changes the connection for a packet. No
+processor holds two locks. A processor that changes a slot's `state` to BUSY, under that lock, *owns* the slot. Only the owner adds or
+removes the slot's tuples and fills it, and the exchange by which it gives up the slot publishes all its writes. A processor that meets a
+busy slot, or waits too long for a lock, retries its action. A processor that meets an expired connection, or needs its slot or tuple, ends
+it. The index is read without a lock, so a slot may have another connection by the time it is locked; its tuple is therefore compared again
+under the lock.
 
-The index is read without a lock, so a slot that it leads to may have another connection by then. Its tuple is compared again under the
-lock.
-
-A *client* is a source address in a zone. Its *load* counts the zone's connections, and its own `CLIENT_WEIGHT` times more. It takes free
-slots only while its load is within its *share* (`has_share`). So some slots stay free for other zones, whatever one zone does, and for the
-zone's other clients, whatever one client does. Beyond its share, a client's new connection replaces one that is not assured, in the same
-zone or in one that is `LARGER`. It ends a second one if it is still beyond its share, so a flood shrinks when others grow. An assured
-connection is never evicted.
+Fairness. A *client* is a source address in a zone. Its *load* counts the zone's connections, and its own `CLIENT_WEIGHT` times more. It
+takes free slots only while its load is within its *share* (`has_share`). So some slots always stay free for other zones, and for the zone's
+other clients. Beyond its share, a client's new connection replaces one that is not assured, in the same zone or in one that is `LARGER`. It
+ends a second one if it is still beyond its share, so a flood shrinks when others grow. An assured connection is never evicted.
 
 VMs share the zones of their routers. So a connection that has a share in one zone takes a free slot in the next ones too. If it is beyond
 its share in such a zone, it is *spared* there for `SPARED_S`. Otherwise another VM's flood would evict it during its handshake.
@@ -40,12 +38,12 @@ MAX_STAGES, MAX_POLICIES = 32, 1024
 SHARE, CLIENT_WEIGHT = 16, 4
 """A client's load may be `SHARE` times the number of free slots."""
 LARGER = 2
-"""A zone evicts from another only if that holds so many times as many slots. A router's zone is always a little larger than that of its
-busiest VM, which must not grow at its expense. And no client evicts from one whose load is so many times smaller."""
+"""A zone evicts from another only if that holds LARGER times as many slots. A router's zone is always a little larger than that of its
+busiest VM, which must not grow at its expense. Likewise, no client evicts from one whose load is LARGER times smaller."""
 SPARED_S = 10
 _SLOT_TRIES, _LOCK_TRIES = 128, 256
 _VICTIM_TRIES, _VICTIMS = 64, 8
-"""An eviction looks at so many random slots at most, and chooses among so many connections."""
+"""The maximum number of random slots that an eviction examines, and the number of candidates among which it chooses."""
 _SLOTS_FOR_A_SOURCE_BUCKET, _LISTED_FOR_A_SOURCE = 16, 4
 
 
@@ -54,7 +52,7 @@ class Connection(Struct):
 
     state: Atomic
     tuples: Annotated[list[Tuple], 2]
-    """Of the first packet and of replies, as they arrive."""
+    """The tuples of the first packet and of replies, as they arrive."""
     label: Label
     mark: be32
     began_s: u32
@@ -176,7 +174,7 @@ def _replace_entry(ends: Tuple, place: int, is_wanted: int) -> bool:
 
 
 def withdraw(ends: Tuple, place: int) -> None:
-    """Remove a tuple of a slot that one owns."""
+    """Remove a tuple of a slot that the caller owns."""
     _replace_entry(ends, place, False)
 
 
@@ -185,7 +183,7 @@ NO_ROOM, CLAIMED, TAKEN = range(3)
 
 @separate
 def claim(ends: Tuple, place: int, now: int) -> int:
-    """Add a tuple of a slot that one owns, unless another connection has it. Of two processors that do so at once, at least the second
+    """Add a tuple of a slot that the caller owns, unless another connection has it. If two processors do so at once, at least the second
     sees the other's entry, and gives way."""
     rival = find(ends, place >> 1)
     if rival != NOWHERE and not expire(rival >> 1, now):
@@ -232,7 +230,8 @@ def _has_source(original: Tuple, slot: int, now: int) -> bool:
 
 @separate
 def list_source(slot: int) -> None:
-    """Let `find_source` find a slot that one owns. Only a few connections of one source are listed, so that it cannot fill a bucket."""
+    """Let `find_source` find a slot that the caller owns. Only a few connections of one source are listed, so that it cannot fill a
+    bucket."""
     connection = CONNECTIONS[slot]
     digest = _source_digest(connection.tuples[ORIGINAL])
     entries = _source_bucket(digest).entries

@@ -1,4 +1,4 @@
-"""The action `ct`: find a packet's connection, tell the key about it, and commit new ones.
+"""The action `ct`: finds a packet's connection, sets the key's conntrack fields, and commits new connections.
 
 A packet may pass `ct` several times in one zone. Only the first pass advances its connection; the key shows that it has happened. If
 actions have changed its addresses or ports since, the key names another connection or direction, and the packet is tracked anew.

@@ -17,10 +17,10 @@ class Reason(IntEnum):
     UPCALL_FRAGMENT = auto()
     """A datagram is complete, but the frame of its last fragment cannot become its head."""
     UPCALL_REFRAGMENT = auto()
-    """A reassembled packet that came from the daemon has to be cut."""
+    """A reassembled packet that came from the daemon must be fragmented again."""
     UPCALL_SCTP_CHECKSUM = auto()
     UPCALL_TUNNEL = auto()
-    """The daemon's sockets have to send it."""
+    """The daemon's sockets must send the datagram."""
     UPCALL_TAP = auto()
     LOST_OVER_BUDGET = auto()
     LOST_QUEUE_FULL = auto()
@@ -30,7 +30,7 @@ class Reason(IntEnum):
     DROP_NO_PORT = auto()
     DROP_TOO_LONG = auto()
     DROP_TUNNEL_OPTIONS = auto()
-    """There are more than the key has room for."""
+    """The packet has more Geneve options than the key has room for."""
     DROP_REWRITE_FAILED = auto()
     DROP_TOO_MANY_TAGS = auto()
     DROP_TOO_MANY_COPIES = auto()
@@ -40,10 +40,10 @@ class Reason(IntEnum):
     DROP_ZONE_FULL = auto()
     DROP_NAT_EXHAUSTED = auto()
     DROP_FRAGMENT_INVALID = auto()
-    """Also a duplicate, and all that an overlap spoils."""
+    """Also counts duplicates, and all fragments of a datagram with an overlap."""
     DROP_FRAGMENT_NO_ROOM = auto()
     DROP_FRAGMENT_EXPIRED = auto()
-    """Counted when its slot is used again."""
+    """Counted when the fragment's slot is reused."""
     CONNTRACK_EVICTED = auto()
     CONNTRACK_BAD_CHECKSUM = auto()
 
@@ -51,8 +51,8 @@ class Reason(IntEnum):
 COUNTERS = Array("counters", Atomic, 64)
 
 STOP, GO_ON, AGAIN, REDIRECT, REDIRECT_NEIGHBOR = range(5)
-"""The outcomes of an action: this copy of the packet ends; it goes on; another processor was in the way; the frame itself leaves by
-`Packet.device`, as it is or to the host's next hop."""
+"""The outcomes of an action: this copy of the packet ends; it continues; the action must be retried; the frame itself leaves by
+`Packet.device`, unchanged or to the host's next hop."""
 
 
 def count(reason: int) -> None:

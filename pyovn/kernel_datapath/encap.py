@@ -22,16 +22,16 @@ GENEVE_OAM, _TRANSPARENT_ETHERNET, _VXLAN_HAS_VNI = 0x80, 0x6558, 0x0800
 _AFTER_MAC, _KEEP_GSO_SIZE = 1, 1
 _OUTER_IPV4, _OUTER_IPV6, _INNER_IPV4, _INNER_IPV6 = 1 << 1, 1 << 2, 1 << 7, 1 << 8
 _UDP_AND_ETHERNET = 1 << 4 | 1 << 6 | sizeof(Ethernet) << 56
-"""For `adjust_room`."""
+"""The flags for `adjust_room`."""
 
 
 class Header(Struct):
-    """What follows UDP: Geneve's header, or VXLAN's."""
+    """The header after UDP: Geneve's or VXLAN's."""
 
     flags: be16
     protocol: be16
     vni: be32
-    """In the high 24 bits."""
+    """The VNI is in the high 24 bits."""
     options: Options
 
 
@@ -47,7 +47,7 @@ class Encap(Struct):
     option_bytes: u8
     tos: u8
     ttl: u8
-    """0 is the packet's."""
+    """0 copies the packet's TTL."""
     may_fragment: u8
     inherits_tos: u8
     has_checksum: u8
@@ -60,7 +60,7 @@ class Path(Struct):
 
     src: Address
     ifindex: u32
-    """0 if IPsec may apply."""
+    """The output device; 0 if IPsec may apply."""
     mtu: u32
 
 
@@ -81,12 +81,12 @@ def overhead(encap: Encap) -> int:
 
 
 def outer_tos(packet: Packet, encap: Encap) -> int:
-    """Without ECN."""
+    """The outer type of service, without ECN."""
     return (packet.wire.tos if encap.inherits_tos else encap.tos) & ~_ECN
 
 
 def outer_ttl(packet: Packet, encap: Encap) -> int:
-    """Never 0."""
+    """The outer TTL, which is never 0."""
     return encap.ttl if encap.ttl else packet.wire.ttl if packet.wire.ttl else _DEFAULT_TTL
 
 
@@ -176,7 +176,7 @@ def parse_tunnel(skb: Skb, packet: Packet, link: int) -> bool:
 
 
 def _parse_outer(skb: Skb, ends: Tuple, tunnel: Tunnel, link: int) -> int:
-    """The offset of what follows UDP; 0 if this is not a whole datagram for the device's host."""
+    """The offset of the UDP payload; 0 if this is not a whole datagram for the device's host."""
     if skb.vlan_present or skb.pkt_type:
         return 0
     clear(ends)

@@ -18,7 +18,7 @@ MAX_MASKS, MAX_LISTED_MASKS = 1 << 12, 255
 DELETED = 1
 """In the index, an entry that matches nothing. The first 0 ends a bucket."""
 SHARDS = 4
-"""Processors share the counters of a flow with few others."""
+"""The number of copies of a flow's counters, so that few processors share one."""
 
 
 class MaskedWord(Struct):
@@ -52,7 +52,7 @@ class Flow(Struct):
 
 
 class Statistics(Struct):
-    """What a flow has matched."""
+    """The counters of a flow."""
 
     packets: Atomic
     octets: Atomic
@@ -64,7 +64,7 @@ MASK_LISTS = Array("mask_lists", MaskList, 1 << 13)
 FLOWS = Array("flows", Flow, 1 << 16)
 FLOW_INDEX = Array("flow_index", Bucket, FLOWS.length // ENTRIES_IN_USE)
 STATISTICS = Array("statistics", Statistics, SHARDS * FLOWS.length)
-"""The daemon chooses the lengths of these three; see `Settings`."""
+"""The daemon chooses the lengths of these three maps; see `Settings`."""
 
 
 def list_of(first_word: int) -> int:

@@ -27,18 +27,18 @@ SHELVES, SHELF = 8, 16
 LIFE_NS, LOAN_NS = 30 * SECOND, 10 * SECOND
 """How long fragments wait, and how long a slot waits for the daemon."""
 HEAD = 1280
-"""So much of the payload is in the frame."""
+"""The number of payload bytes that stay in the frame."""
 _LONGEST, _LONGEST_FRAGMENT, _LONGEST_HEADER = 0xFFFF, 15000, 1536
 _UNIT, _CHUNK = 8, 2048
 """Offsets count in units. Bytes are copied in chunks, because the verifier adds the largest size to the largest offset."""
 _UNITS = (_LONGEST + 1) // _UNIT
 _MORE, _OFFSET = 0x2000, 0x1FFF
-"""IPv4's bits, by which a fragment's *place* is told for both families. A whole packet's is 0."""
+"""IPv4's fragment bits. They describe a fragment's *place* in both families; a whole packet's place is 0."""
 _FRESH, _SEEN = 1, 2
 
 
 class Fate(IntEnum):
-    """Of a fragment, as `dpctl/ipf-get-status` counts them."""
+    """The outcomes of fragments, as `dpctl/ipf-get-status` counts them."""
 
     ACCEPTED = 0
     COMPLETED = auto()
@@ -49,14 +49,14 @@ class Fate(IntEnum):
 
 
 class Name(Struct):
-    """What the fragments of a datagram have in common."""
+    """The identity that the fragments of a datagram share."""
 
     ends: Tuple
     identification: u32
 
 
 class Datagram(Struct):
-    """What is known about a slot's contents."""
+    """The state of a slot's datagram."""
 
     until: i64
     users: Atomic
@@ -64,20 +64,20 @@ class Datagram(Struct):
     """A complete datagram's slot is free when the daemon has returned it as often as it has users."""
     name: Name
     in_port: u32
-    """Of the fragment that came first. The others may come by other ports, such as the members of a bond."""
+    """The port of the fragment that came first. The others may come by other ports, such as the members of a bond."""
     waiting: u32
     """The number of its fragments, until it is complete."""
     received: u32
     reach: u32
     size: u32
-    """Of the payload: the bytes so far, the end of the furthest fragment, and that of the last one."""
+    """Payload sizes: the bytes so far, the end of the furthest fragment, and the end of the last one."""
     mru: u32
     link_size: u32
     header_size: u32
     """The first fragment's IP header; for IPv6, all that is before the fragment header."""
     named_at: u32
     protocol: u32
-    """For IPv6: which byte of that names the next header, and what this is in the whole packet."""
+    """For IPv6: the offset of the byte that names the next header, and its value in the whole packet."""
 
 
 class _Seen(Struct):
@@ -227,7 +227,7 @@ def _consider(part: _Part, number: int, now: int) -> bool:
     """Whether a slot has the fragment's datagram."""
     datagram = DATAGRAMS[number]
     if datagram.until <= now or (not datagram.waiting and datagram.users.acquire() == datagram.returned):
-        # The lowest are still in the processor's cache.
+        # Prefer the lowest free slot, which is probably still in the processor's cache.
         if part.free == NOWHERE:
             part.free = number
     elif datagram.waiting:
@@ -291,7 +291,7 @@ def _add(skb: Skb, packet: Packet, part: _Part, number: int) -> int:
 
 @separate
 def _mark(seen: _Seen, first: int, last: int) -> int:
-    """Set the bits of some units; tells whether fresh ones were among them, and whether seen ones."""
+    """Set the bits of some units; returns whether any were new, and whether any were already set."""
     bits = -1 << (first & 63)
     fresh = 0
     old = 0
@@ -326,13 +326,13 @@ def _complete(skb: Skb, packet: Packet, number: int) -> int:
 
 
 def release(packet: Packet) -> None:
-    """The packet needs its slot no more."""
+    """Release the packet's slot."""
     DATAGRAMS[packet.datagram].users.fetch_add(-1)
     packet.datagram = NOWHERE
 
 
 def size_of(packet: Packet) -> int:
-    """Of its whole payload."""
+    """The size of the packet's whole payload."""
     return DATAGRAMS[packet.datagram].size
 
 
@@ -418,7 +418,7 @@ def _load(skb: Skb, at: int, number: int, start: int, end: int) -> bool:
 
 @separate
 def _store(skb: Skb, at: int, number: int, start: int, end: int) -> bool:
-    """The other way."""
+    """Copy a range of the payload to the frame at `at`."""
     for chunk in range(_LONGEST_FRAGMENT // _CHUNK + 1):
         offset = start + chunk * _CHUNK
         if offset >= end:

@@ -15,7 +15,7 @@ class Ethernet(Struct):
 
 
 class Vlan(Struct):
-    """What follows the Ethernet type of a tag (IEEE 802.1Q)."""
+    """The part of a VLAN tag after its Ethernet type (IEEE 802.1Q)."""
 
     tci: be16
     type: be16
@@ -108,7 +108,7 @@ class Tcp(Struct):
     sequence: be32
     acknowledgment: be32
     flags: be16
-    """With the header's length."""
+    """The flags, together with the header's length."""
     window: be16
 
 

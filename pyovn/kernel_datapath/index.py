@@ -1,4 +1,4 @@
-"""Hash tables from digests to the numbers of slots, without locks. Whoever finds a number compares the slot's key."""
+"""Hash tables from digests to the numbers of slots, without locks. A caller that finds a number must compare the slot's key."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pyovn.ebpf.language import Atomic, Struct, wrap
 
 ENTRIES = 16
 ENTRIES_IN_USE = 4
-"""The mean in a bucket of a full table. Then five of a million buckets are full."""
+"""The mean number of entries in a bucket of a full table. At that load, five of a million buckets are full."""
 NUMBER = 0xFFFFFFFF
 
 
@@ -31,5 +31,5 @@ def scaled(digest: int, length: int) -> int:
 
 
 def entry_of(digest: int, number: int) -> int:
-    """Never 0."""
+    """The index entry for a digest and a slot; never 0."""
     return digest & ~NUMBER | NUMBER + 1 | number

@@ -1,7 +1,7 @@
-"""The flow key, and what else the programs know about the packet at hand.
+"""The flow key, and the other state of the current packet.
 
-Actions change only the key; the frame is rewritten when it leaves. So a copy of a packet is a copy of its `Branch`. All fields of the
-key are in network byte order.
+Actions change only the key; the frame is rewritten when it leaves. So a copy of a packet is a copy of its `Branch`. All fields of the key
+are in network byte order.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import Annotated
 from pyovn.ebpf.language import Struct, be16, be32, i64, sizeof, u8, u16, u32
 
 MAX_OPTION_BYTES = 32
-"""Of Geneve's options."""
+"""The maximum size of Geneve's options."""
 MAX_FORKS = 16
 """How deep copies of a packet may nest."""
 
@@ -64,7 +64,7 @@ class Headers(Struct):
     tos: u8
     ttl: u8
     identifier: be16
-    """Of an ICMP request or reply."""
+    """The identifier of an ICMP request or reply."""
     ends: Tuple
 
 
@@ -76,7 +76,7 @@ class Label(Struct):
 
 
 class Tracked(Struct):
-    """What connection tracking has found."""
+    """The results of connection tracking."""
 
     state: be32
     mark: be32
@@ -114,7 +114,7 @@ class Tunnel(Struct):
 
 
 class Key(Struct):
-    """All that flows can match."""
+    """All fields that flows can match."""
 
     in_port: be32
     recirc_id: be32
@@ -144,7 +144,7 @@ class Branch(Struct):
     """One copy of a packet."""
 
     action: u32
-    """The next one; 0 for none."""
+    """The next action; 0 for none."""
     mru: u32
     """For a reassembled packet, the length of its longest fragment."""
     key: Key
@@ -156,7 +156,7 @@ class Segment(Struct):
     """The fields of a TCP segment that connection tracking needs."""
 
     kind: u8
-    """See `stages.kind_of`."""
+    """The result of `stages.kind_of`."""
     flags: u8
     window: u16
     sequence: u32
@@ -166,7 +166,7 @@ class Segment(Struct):
     highest: u32
     """The highest number that it acknowledges, also selectively."""
     options: u8
-    """See `tcp`."""
+    """The bits for a SYN's options, as `tcp` defines them."""
 
 
 class Layers(Struct):
@@ -190,16 +190,16 @@ class Packet(Struct):
 
     now: i64
     length: i64
-    """Of the frame as it arrived, without a tunnel's headers."""
+    """The length of the frame as it arrived, without a tunnel's headers."""
     layers: Layers
     validity: i64
-    """What `validation` has found; 0 until `ct` needs it."""
+    """The result of `validation`; 0 until `ct` needs it."""
     segment: Segment
     has_share: i64
     """Whether a zone has had room for the packet's connection; see `connections.has_share`."""
     wire: Headers
     wire_quote: Tuple
-    """What the frame's bytes say at the moment."""
+    """The headers that are currently in the frame's bytes."""
     wanted: Tuple
     """The tuple that connection tracking looks for."""
     is_single: i64
@@ -207,7 +207,7 @@ class Packet(Struct):
     is_going_up: i64
     """Whether a copy is on its way to the daemon, past the program at the uplink's egress."""
     device: i64
-    """Where the frame itself goes in the end."""
+    """The device by which the frame itself finally leaves."""
     datagram: i64
     cut_at: i64
     """The slot of a reassembled packet, and where its next fragment begins; see `fragments`."""

@@ -11,7 +11,7 @@ _TRIES = 16
 
 
 class Band(Struct):
-    """A rate, and what has exceeded it."""
+    """A rate, with the counters of the packets that have exceeded it."""
 
     paid_until: Atomic
     rate: i64
@@ -21,7 +21,7 @@ class Band(Struct):
     octets: Atomic
     settled_packets: i64
     told_octets: i64
-    """What the daemon has read of these."""
+    """The counters when the daemon last read them."""
 
 
 class Meter(Struct):
@@ -35,7 +35,7 @@ class Meter(Struct):
     octets: Atomic
     settled_packets: i64
     told_octets: i64
-    """What the daemon has read of these."""
+    """The counters when the daemon last read them."""
     bands: Annotated[list[Band], MAX_BANDS]
 
 

@@ -14,8 +14,8 @@ SNAT, DNAT = 0x40, 0x80
 AS_COMMITTED = 1
 
 _ROWS = _COLUMNS = 256
-"""A search tries so many tuples: all ports of a range. After one has failed, those of the next second try one row, so that a flood does
-not take the processor."""
+"""A search tries ROWS × COLUMNS tuples: all ports of a range. For a second after a search has failed, searches try only one row, so that a
+flood does not occupy the processor."""
 _STEP = 1_000_003
 """A prime: steps of this size visit every number of a smaller range."""
 
@@ -25,10 +25,10 @@ class Nat(Struct):
 
     address: Address
     addresses: u32
-    """How many there are from `address` on; 0 keeps the packet's."""
+    """The number of addresses from `address` on; 0 keeps the packet's."""
     port: u16
     last_port: u16
-    """0 keeps the packet's, if that is free."""
+    """The end of the port range; 0 keeps the packet's port, if that is free."""
     kind: u8
     """0, AS_COMMITTED, SNAT or DNAT."""
     is_random: u8
@@ -43,7 +43,7 @@ class _Search(Struct):
 
 
 def choose_reply(slot: int, nat: Nat, now: int) -> bool:
-    """Claim the reply tuple of a new connection, whose slot one owns; False if none is free."""
+    """Claim the reply tuple of a new connection, whose slot the caller owns; False if none is free."""
     connection = CONNECTIONS[slot]
     invert(connection.tuples[REPLY], connection.tuples[ORIGINAL])
     if not nat.kind & (SNAT | DNAT):
@@ -101,7 +101,7 @@ def _source_port(reply: Tuple) -> int:
 
 
 def has_new_source_port(connection: Connection) -> bool:
-    """For a ping, a new identifier."""
+    """Whether NAT has changed the source port or, for a ping, the identifier."""
     return _source_port(connection.tuples[REPLY]) != connection.tuples[ORIGINAL].sport
 
 
@@ -117,7 +117,8 @@ def _search_row(search: _Search, nat: Nat) -> bool:
 
 @separate
 def _propose(connection: Connection, nat: Nat, search: _Search) -> None:
-    """The next reply tuple to try. The first keeps what it can; as in Linux, DNAT changes the source port if nothing else helps."""
+    """Set the next reply tuple to try. The first keeps as many fields as possible. As in Linux, DNAT changes the source port if nothing
+    else helps."""
     original = connection.tuples[ORIGINAL]
     reply = connection.tuples[REPLY]
     tried = search.tried
@@ -146,12 +147,12 @@ def _propose(connection: Connection, nat: Nat, search: _Search) -> None:
 
 
 def _choose_address(original: Tuple, nat: Nat, attempt: int) -> int:
-    """The first choice is the same for the same two hosts."""
+    """The address for an attempt. The first choice is the same for the same two hosts."""
     return ((mix(original.src.low, original.dst.low) & NUMBER) + attempt) % nat.addresses
 
 
 def _change_source_port(original: Tuple, reply: Tuple, scattered: int) -> None:
-    """Privileged ports stay privileged."""
+    """Choose another source port. Privileged ports stay privileged."""
     port = original.sport
     if is_icmp(original.protocol):
         _set_source_port(reply, scattered)
@@ -160,7 +161,7 @@ def _change_source_port(original: Tuple, reply: Tuple, scattered: int) -> None:
 
 
 def _set_source_port(reply: Tuple, port: int) -> None:
-    """For a ping, the identifier."""
+    """Set the translated source port or, for a ping, the identifier."""
     if is_icmp(reply.protocol):
         reply.sport = port
     else:
@@ -168,7 +169,7 @@ def _set_source_port(reply: Tuple, port: int) -> None:
 
 
 def nat_bits(connection: Connection) -> int:
-    """For `Connection.nat`."""
+    """The value of `Connection.nat`."""
     original = connection.tuples[ORIGINAL]
     reply = connection.tuples[REPLY]
     if is_icmp(original.protocol):

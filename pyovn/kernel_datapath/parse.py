@@ -17,7 +17,8 @@ from pyovn.packet.slot import FRAG_ANY, FRAG_LATER, VLAN_PRESENT
 
 _HOP_BY_HOP, _ROUTING, FRAGMENT, _AUTHENTICATION, _DESTINATION_OPTIONS = 0, 43, 44, 51, 60
 _MAX_EXTENSIONS, _MAX_ND_OPTIONS = 192, 192
-"""More do not fit into 1,500 bytes. A packet with more extension headers has no valid IP header."""
+"""The limits for extension headers and ND options; more do not fit into 1,500 bytes. A packet with more extension headers counts as having
+no valid IP header."""
 _MIN_ETH_TYPE, _BOTTOM_OF_STACK, _NEXT_HEADER_AT, _SOLICITATION, _ADVERTISEMENT = 0x600, 0x100, 6, 135, 136
 
 
@@ -56,7 +57,7 @@ def parse(skb: Skb, packet: Packet) -> bool:
 
 
 def parse_again(skb: Skb, packet: Packet) -> bool:
-    """The same for a fragment's frame that has become the head of a whole packet."""
+    """Like `parse`, for a fragment's frame that has become the head of a whole packet."""
     key = packet.current.key
     rest = packet.layers.rest
     key.frag = 0
@@ -179,7 +180,7 @@ _INVALID, _DONE, _MORE = range(3)
 
 @separate
 def _skip_extensions(skb: Skb, cursor: Cursor) -> bool:
-    """False if they are truncated."""
+    """Skip the extension headers; False if they are truncated."""
     for _ in range(_MAX_EXTENSIONS):
         outcome = _skip_extension(skb, cursor)
         if outcome != _MORE:

@@ -16,19 +16,19 @@ from pyovn.kernel_datapath.skb import NEXT_PROGRAM, SHOT, Skb, redirect, redirec
 from pyovn.kernel_datapath.upcall import EXECUTIONS
 
 _ROUNDS, _STEPS = 128, 64
-"""A packet gets so many actions. The verifier walks every round of a loop; for loops in two functions, its work adds up while the rounds
-multiply."""
+"""A packet gets at most ROUNDS × STEPS actions. The verifier walks every round of a loop; for loops in two functions, its work adds up
+while the rounds multiply."""
 _VLAN_ID = 0xFFF
 _PACKET = PerCpu("packet", Packet, 1)
 
 
 def receive(skb: Skb) -> int:
-    """Nothing that comes in by a port reaches the host's own stack, but for the frames of its VLAN devices."""
+    """The entry point. No frame that arrives at a port reaches the host's own stack, except those of its VLAN devices."""
     packet = _PACKET[0]
     if packet.is_going_up:
         return NEXT_PROGRAM
     role = DEVICES.get(Device(skb.ingress_ifindex))
-    # These differ at the uplink's egress.
+    # The two indexes differ at the uplink's egress.
     is_late = skb.ifindex != skb.ingress_ifindex
     if role is None or (role.kind == FILTERED_PORT) != is_late:
         return SHOT if is_late else NEXT_PROGRAM

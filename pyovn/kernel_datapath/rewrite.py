@@ -32,13 +32,13 @@ def fold(total: int) -> int:
 
 
 def sum_of_header(ip: Ipv4) -> int:
-    """Not folded."""
+    """The sum of an IPv4 header, not folded."""
     at = view(ip, _Parts).at
     return at[0] + at[1] + at[2] + at[3] + at[4]
 
 
 def sum_of_address(address: Address) -> int:
-    """Not folded."""
+    """The sum of an address, not folded."""
     at = view(address, _Parts).at
     return at[0] + at[1] + at[2] + at[3]
 
@@ -136,7 +136,8 @@ def _transport(skb: Skb, packet: Packet) -> bool:
         failed = 0 if own == _NO_CHANGE and old.ends == new.ends else skb.store_bytes(at, Ports(new.ends.sport, new.ends.dport), 4, 0)
     old.ends = new.ends
     old.identifier = new.identifier
-    # Where the checksum is left to a network card, it covers only the pseudo header so far: the kernel has to know what is what.
+    # If the checksum is left to a network card, it covers only the pseudo-header so far, so the kernel must be told which changes belong to
+    # that.
     at += checksum_at(protocol)
     flags = ZERO_IS_NONE if protocol == UDP else 0
     return not (failed or _mend(skb, at, addresses, flags | PSEUDO_HEADER) or _mend(skb, at, swap16(own), flags))
@@ -189,7 +190,7 @@ def _quote(skb: Skb, packet: Packet) -> bool:
 
 
 def size_of_tags(headers: Headers) -> int:
-    """In bytes."""
+    """The size of the VLAN tags in bytes."""
     return sizeof(Vlan) * ((headers.outer_tag.tci & VLAN_PRESENT != 0) + (headers.inner_tag.tci & VLAN_PRESENT != 0))
 
 

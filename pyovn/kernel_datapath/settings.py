@@ -1,4 +1,4 @@
-"""What the daemon tells the programs about the datapath and its ports."""
+"""The settings of the datapath and its ports, which the daemon writes and the programs read."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ BY_DAEMON = -1
 
 
 class Settings(Struct):
-    """Of the whole datapath."""
+    """The settings of the whole datapath."""
 
     secret: i64
-    """Seeds all digests, so that nobody can aim at a bucket."""
+    """Seeds all digests, so that an attacker cannot aim at a bucket."""
     uplink: i64
     """The index of the TAP device by which frames reach the daemon."""
     generation: i64
-    """See `Key`."""
+    """The generation of this daemon's flows (`Key.generation`)."""
     inherited_generation: i64
     """That of a previous daemon's flows, which go first until they are deleted; 0 if there are none."""
     can_change_family: i64
@@ -26,16 +26,16 @@ class Settings(Struct):
     vlan_limit: i64
     connection_buckets: i64
     usable_slots: i64
-    """New connections get one of so many first slots of the table."""
+    """The number of slots, from the start of the table, that new connections may use."""
     gathered_families: i64
     """A bit for each IP version whose fragments are reassembled for connection tracking."""
     shortest_fragments: Annotated[list[i64], 2]
-    """Of IPv4 and of IPv6, unless they are the last."""
+    """The minimum fragment sizes for IPv4 and IPv6; the last fragment may be shorter."""
     max_fragments: i64
-    """That wait for one datagram."""
+    """The maximum number of fragments that wait for one datagram."""
     default_zone_limit: i64
     short_search_until: i64
-    """See `nat`."""
+    """Until this time, NAT tries fewer ports, because a search has failed; see `nat`."""
     flow_slots: i64
     flow_buckets: i64
     """The lengths of the flow table and of its index."""
@@ -50,7 +50,7 @@ class Tally(Struct):
     told: i64
 
     def take(self) -> int:
-        """What has been added since the last call; not for programs."""
+        """The increase since the last call; not for programs."""
         before, self.told = self.told, self.total.value
         return self.told - before
 
@@ -60,7 +60,7 @@ class Backlog(Struct):
 
     sent: Atomic
     served: i64
-    """How many of these the daemon has dealt with."""
+    """How many of them the daemon has processed."""
 
 
 class Port(Struct):
@@ -75,7 +75,7 @@ class Port(Struct):
     too_long_octets: Tally
     """The frames that it was to send, but that exceeded its MTU."""
     name: Annotated[list[u8], 32]
-    """By which the next daemon finds the number that this one's flows have."""
+    """The port's name, by which the next daemon finds the number that the inherited flows use."""
 
 
 class Device(Struct):
@@ -92,7 +92,7 @@ without Ethernet headers, datagrams arrive for `encap`. A host's VLAN has a VLAN
 
 
 class Role(Struct):
-    """What a device is to the datapath."""
+    """The role of a device in the datapath."""
 
     kind: u32
     port: u32

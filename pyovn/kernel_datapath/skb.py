@@ -9,9 +9,9 @@ from pyovn.ebpf.language import Context, Struct, be16, helper, u8, u32
 NEXT_PROGRAM, SHOT = -1, 2
 """Results of a program: leave the frame to other programs and the host; drop it."""
 RECOMPUTE_CSUM = 1
-"""For `store_bytes`: update a network card's sum over the whole packet."""
+"""A flag of `store_bytes`: update a network card's sum over the whole packet."""
 PSEUDO_HEADER, ZERO_IS_NONE = 0x10, 0x20
-"""For `l4_csum_replace`."""
+"""The flags of `l4_csum_replace`."""
 QUERY_LEVEL = 0
 """For `csum_level`, which then returns one less than the number of checksums that a network card has verified."""
 
@@ -124,5 +124,5 @@ def redirect(ifindex: int, flags: int) -> int:
 
 @helper(152)
 def redirect_neigh(ifindex: int, next_hop: int, size: int, flags: int) -> int:
-    """The same, with the Ethernet header that the host's routes and neighbors give."""
+    """Like `redirect`, with the Ethernet header that the host's routes and neighbors give."""
     raise NotImplementedError

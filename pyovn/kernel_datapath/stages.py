@@ -42,7 +42,7 @@ class Stage(IntEnum):
 _TIMEOUTS_S = dict(zip(Stage, (120, 60, 432000, 120, 60, 30, 120, 10, 300, 30, 120, 30, 30, 10, 210, 600, 120, 300), strict=True))
 STREAM_S = 2
 INVALID = 0
-"""In place of a stage."""
+"""The result for a packet that has no valid stage."""
 
 
 def timeouts_of(policy: Mapping[str, int]) -> dict[int, int]:

@@ -39,7 +39,7 @@ RENEWS, ASSURES, ENDS, REJECTS, REOPENS = (1 << bit for bit in range(16, 21))
 """Further bits of an outcome: the time-out starts again; the connection is now assured; it ends with this segment; the segment is
 invalid; the segment begins a new connection with the same tuple, and has not changed this one."""
 _IGNORES, _TRUSTS = 1 << 21, 1 << 22
-"""Of `_next_stage`: the segment passes and changes nothing; its numbers need no check."""
+"""Results of `_next_stage`: the segment passes and changes nothing; its numbers need no check."""
 _UNCHANGED = REJECTS | REOPENS | _IGNORES
 _RENEWS_UNACK, _RENEWS_RETRANSMIT = (RENEWS | limit << LIMIT_SHIFT for limit in (_UNACK, _RETRANSMIT))
 
@@ -59,19 +59,19 @@ _END_OF_OPTIONS, _NO_OPERATION, _WINDOW_SCALE, _SACK_PERMITTED, _SACK = 0, 1, 3,
 
 
 class Side(Struct):
-    """What is known about one end."""
+    """The state of one end of a connection."""
 
     end: u32
     """The sequence number behind all that it has sent."""
     limit: u32
     """The highest sequence number that the other end has allowed it."""
     window: u32
-    """The largest that it has announced; 0 until it has sent a segment."""
+    """The largest window that it has announced; 0 until it has sent a segment."""
     acknowledged: u32
     """The highest number that it has acknowledged, if `has_acknowledged`."""
     has_acknowledged: u8
     is_waiting: u8
-    """For the acknowledgment of `end`."""
+    """Whether it is waiting for the acknowledgment of `end`."""
     options: u8
     is_liberal: u8
     """Whether its segments may be outside the windows."""
@@ -85,12 +85,12 @@ class Conversation(Struct):
     last_end: u32
     last_acknowledgment: u32
     last_window: u16
-    """Of the last plain or ignored segment."""
+    """The numbers and window of the last plain or ignored segment."""
     last_kind: u8
     last_direction: u8
-    """Of the last segment of any kind."""
+    """The kind and direction of the last segment."""
     last_options: u8
-    """Of the last ignored SYN."""
+    """The options of the last ignored SYN."""
     repeats: u8
     is_closing: u8
     """A FIN has been accepted."""

@@ -11,7 +11,7 @@ from pyovn.kernel_datapath.key import MAX_OPTION_BYTES, Packet
 from pyovn.kernel_datapath.skb import Quad, Skb, TunnelKey
 
 _IPV6, _ZERO_CHECKSUM, _DONT_FRAGMENT, _WITH_FLAGS = 1, 2, 4, 16
-"""For the helpers."""
+"""The flags of the tunnel helpers."""
 _OAM = 0x0200
 _ENOENT = 2
 
@@ -42,7 +42,7 @@ def read_outer(skb: Skb, packet: Packet) -> bool:
 
 @separate
 def write_outer(skb: Skb, packet: Packet, encap: Encap) -> bool:
-    """Tell the device that will get the frame how to send it. False for a control packet, which it cannot be told."""
+    """Set the tunnel metadata for the device that will get the frame. Returns False for a control packet, whose flag cannot be set."""
     outer = TunnelKey(encap.header.vni >> 8, tos=outer_tos(packet, encap), ttl=outer_ttl(packet, encap))
     flags = (0 if encap.has_checksum else _ZERO_CHECKSUM) | (0 if encap.may_fragment else _DONT_FRAGMENT)
     if encap.ends.family == 4:

@@ -15,7 +15,7 @@ def has_ports(protocol: int) -> bool:
 
 
 def is_icmp(protocol: int) -> bool:
-    """Of either family."""
+    """Whether the protocol is ICMP or ICMPv6."""
     return protocol in (ICMP, ICMPV6)
 
 

@@ -1,8 +1,8 @@
-"""The way to the daemon and back: a TAP device, the *uplink*.
+"""Upcalls: the path to the daemon and back through a TAP device, the *uplink*.
 
-A frame on it has an outer tag whose 16 bits are the number of a *ticket* in shared memory, which has all else that is known about the
-packet. Each port has a budget of waiting upcalls, which its destinations share. So a flood leaves other ports their share, and also the
-other guests behind its own port. BFD, LACP and the spanning trees have a budget and tickets of their own.
+A frame on it has an outer tag whose 16 bits are the number of a *ticket* in shared memory, which holds the packet's metadata. Each port has
+a budget of waiting upcalls, which its destinations share. So a flood leaves other ports their share, and also the other guests behind its
+own port. BFD, LACP and the spanning trees have a budget and tickets of their own.
 """
 
 from __future__ import annotations
@@ -20,20 +20,20 @@ MAX_TICKETS, URGENT_TICKETS, BUDGET = 4096, 1024, 256
 """The urgent tickets come behind the others. `BUDGET` is the most that one destination may have waiting."""
 NO_TICKET = -1
 _LOAN_COST = 8
-"""So that a destination has at most a quarter of the slots of `fragments` lent."""
+"""The cost of an upcall that borrows a slot of `fragments`, chosen so that one destination borrows at most a quarter of them."""
 _TRIES = 32
 
 
 class Ticket(Struct):
-    """About a frame for the daemon, or from it."""
+    """The metadata of a frame for the daemon, or from it."""
 
     taken: Atomic
-    """Since when it is in use; the daemon clears this."""
+    """The time since which the ticket is in use; the daemon clears it."""
     reason: i64
     """On the way up, a `Reason`. On the way down, whether to stop after one action."""
     datagram: u32
     rest: u32
-    """On the way up, so many last bytes of the packet are in that slot, which is lent to the daemon."""
+    """In an upcall, the number of final bytes of the packet that are in the reassembly slot, which is lent to the daemon."""
     destination: i64
     """On the way up, its place in `DESTINATIONS`."""
     branch: Branch
@@ -51,7 +51,7 @@ SENDERS = Array("senders", Sender, 1 << 10)
 UPCALLS = Array("upcalls", Ticket, MAX_TICKETS + URGENT_TICKETS)
 EXECUTIONS = Array("executions", Ticket, 1024)
 DESTINATIONS = Array("backlogs", Backlog, 1 << 14)
-"""By a digest of port and destination."""
+"""The backlogs by a digest of port and destination."""
 URGENT = Array("urgent", Backlog, 1)
 """Takes the place of the port's backlog for `Reason.UPCALL_PROTOCOL`."""
 _NEXT = Array("next_upcall", Atomic, 2)
@@ -119,7 +119,7 @@ def _destination_of(key: Key) -> int:
 
 
 def cost_of(rest: int) -> int:
-    """What a ticket takes of the budgets."""
+    """The cost of a ticket against the budgets."""
     return _LOAN_COST if rest else 1
 
 

@@ -26,14 +26,14 @@ class Term(Struct):
 
 
 class Request(Struct):
-    """What to do with some slots."""
+    """An operation on a range of slots."""
 
     first: i64
     last: i64
     task: i64
     since: i64
     until: i64
-    """It is for the connections that expire between these times, and meet all terms."""
+    """The request applies to the connections that expire between these times, and meet all terms."""
     count: i64
     terms: Annotated[list[Term], WORDS]
 
@@ -53,7 +53,7 @@ REQUEST, FOUND = Array("upkeep", Request, 1), Array("found", Found, 1)
 
 
 def upkeep(skb: Skb) -> int:
-    """Finding room for a new connection does not depend on it."""
+    """Carry out the daemon's request. New connections find room even if it never runs."""
     request = REQUEST[0]
     now = coarse_ns()
     FOUND[0].count = 0

@@ -120,7 +120,7 @@ def _has_right_checksum(skb: Skb, packet: Packet, checksum: int) -> bool:
 
 @separate
 def _is_sum_right(skb: Skb, packet: Packet, total: int) -> bool:
-    """The end of a reassembled packet is in its slot."""
+    """Whether the checksum is right. The end of a reassembled packet is read from its slot."""
     layers = packet.layers
     start = l3_of(layers) + layers.l4
     total += _sum_of_frame(skb, start, l3_of(layers) + layers.end - layers.rest)

@@ -23,7 +23,7 @@ def _parse_inner(text: str, scope: Scope, nested: tuple[str, ...]) -> Expression
 
 @cache
 def _standard_inner(text: str) -> Expression:
-    """The same for the standard symbols, cached because they never change."""
+    """Like `_parse_inner`, for the standard symbols; cached, because they never change."""
     return _parse_inner(text, NO_SCOPE, ())
 
 

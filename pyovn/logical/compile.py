@@ -51,7 +51,7 @@ class Compiled(NamedTuple):
 
 
 class Lookups(Value, frozen=True):
-    """What a match needs to know about the network."""
+    """The look-ups that compiling a match needs."""
 
     port_key: Callable[[str], int | None] = lambda name: None
     """The tunnel key of a port or multicast group of the flow's datapath, by name."""
@@ -66,7 +66,7 @@ _CROWDED = (slot.TP_SRC, slot.TP_DST, slot.VLAN_TCI)
 
 @clearable_cache(1 << 14)
 def _spread(source: Field, cube: Cube) -> tuple[Term, ...]:
-    """The same for a field that shares its slot, or occupies several."""
+    """The terms for a field that shares its slot, or occupies several."""
     return Match.of({source: cube}).terms
 
 
@@ -178,7 +178,7 @@ def parse_match(text: str, scope: Scope) -> Expression:
 
 
 _DEPENDENT = re.compile(r"[$@]|is_chassis_resident")
-"""Whatever makes a match depend on its datapath or host."""
+"""Finds the parts that make a match depend on its datapath or host."""
 
 
 @clearable_cache(1 << 14)

@@ -80,12 +80,12 @@ def _limited(boxes: list[Box]) -> list[Box]:
 
 def _both(one: Box, other: Box) -> Box | None:
     """The packets that are in two boxes; None if there are none."""
-    found = one | other
+    both = one | other
     for field in one.keys() & other.keys():
-        found[field] = common(one[field], other[field])
-        if not found[field]:
+        both[field] = common(one[field], other[field])
+        if not both[field]:
             return None
-    return found
+    return both
 
 
 def has_gap(boxes: list[Box], others: Iterable[Box]) -> bool:

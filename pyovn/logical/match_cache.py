@@ -36,7 +36,7 @@ _PORT = 0xFFFFFFFF
 _MAX_KINDS = 1 << 13
 
 
-class Said(Value, frozen=True, gc=False):
+class FilledPart(Value, frozen=True, gc=False):
     """A part of a match that is filled in: its field and value, or for a port its name and the slot for its key."""
 
     about: str
@@ -45,8 +45,11 @@ class Said(Value, frozen=True, gc=False):
     slot: int = -1
 
 
+Said = FilledPart  # The name in earlier releases.
+
+
 class _Kind(NamedTuple):
-    """What matches of one kind have in common: the compiled flows without the filled-in parts."""
+    """The common part of the matches of one kind: the compiled flows without the filled-in parts."""
 
     rules: tuple[tuple[tuple[Term, ...], int, tuple[Part, ...]], ...]
     conjunctions: int
@@ -96,25 +99,25 @@ def _fill_field(symbol: Symbol, value: int, mask: int) -> tuple[Term, ...]:
 
 
 @lru_cache(maxsize=1 << 12)
-def read_part(text: str) -> Said | None:
+def read_part(text: str) -> FilledPart | None:
     """Parse a part of a match, if it is a simple one."""
-    found = _SIMPLE.fullmatch(text[:-1].replace(" == {", " == ", 1) if text.endswith("}") and " == {" in text else text)
-    if found is None:
+    match = _SIMPLE.fullmatch(text[:-1].replace(" == {", " == ", 1) if text.endswith("}") and " == {" in text else text)
+    if match is None:
         return None
-    name, address, mac, number, port, length, negated, resident = found.groups()
+    name, address, mac, number, port, length, negated, resident = match.groups()
     if resident:
-        return Said(_RESIDENT[negated], (), resident)
+        return FilledPart(_RESIDENT[negated], (), resident)
     symbol = SYMBOLS.get(name)
     if symbol is None or symbol.predicate:
         return None
     if port:
         assert symbol.source is not None
-        return None if symbol.bits or length else Said(name, (), port, symbol.source.slot)
+        return None if symbol.bits or length else FilledPart(name, (), port, symbol.source.slot)
     value = constant(address, mac, number)
     if value is None or value[1] > symbol.bits or not _layout(symbol) or (length and not address):
         return None
     mask = _prefix(length, symbol, value[1])
-    return Said(name, _fill_field(symbol, value[0], mask)) if mask else None
+    return FilledPart(name, _fill_field(symbol, value[0], mask)) if mask else None
 
 
 def parts_of(text: str) -> list[str]:
@@ -134,26 +137,28 @@ def parts_of(text: str) -> list[str]:
     return whole
 
 
-def _is_said(part: Expression, said: Sequence[Said]) -> bool:
+def _is_filled_in(part: Expression, filled: Sequence[FilledPart]) -> bool:
     """Whether a part of the parsed match is one that is filled in."""
     if isinstance(part, Resident):
-        return any(each.port == part.port and each.about == _RESIDENT["!" * part.negated] for each in said)
+        return any(each.port == part.port and each.about == _RESIDENT["!" * part.negated] for each in filled)
     if not isinstance(part, Compare) or part.operator != "==":
         return False
     if isinstance(part.value, str):
-        return any(each.about == part.symbol.name and each.port == part.value for each in said)
-    return any(each.about == part.symbol.name and bool(each.terms) for each in said)
+        return any(each.about == part.symbol.name and each.port == part.value for each in filled)
+    return any(each.about == part.symbol.name and bool(each.terms) for each in filled)
 
 
-def _kind_of(match: str, said: Sequence[Said], needs: Expression | None) -> _Kind | None:
+def _kind_of(match: str, filled: Sequence[FilledPart], needs: Expression | None) -> _Kind | None:
     """The common part of all matches like this one; None if they must be compiled one by one."""
     expression = parse(match)
     parts = expression.parts if isinstance(expression, And) else (expression,)
-    rest = [part for part in parts if not _is_said(part, said)]
-    slots = [at for each in said if each.terms for at, *_ in _layout(SYMBOLS[each.about])] + [each.slot for each in said if each.slot >= 0]
-    if len(rest) + len(said) != len(parts) or len(set(slots)) < len(slots):
+    rest = [part for part in parts if not _is_filled_in(part, filled)]
+    slots = [at for each in filled if each.terms for at, *_ in _layout(SYMBOLS[each.about])] + [
+        each.slot for each in filled if each.slot >= 0
+    ]
+    if len(rest) + len(filled) != len(parts) or len(set(slots)) < len(slots):
         return None
-    needed = [found for each in said if each.about in SYMBOLS and (found := field_needs(SYMBOLS[each.about])) is not None]
+    needed = [found for each in filled if each.about in SYMBOLS and (found := field_needs(SYMBOLS[each.about])) is not None]
     if needs is not None:
         needed.append(annotate(needs))
     common = compile_match(conjoin([annotate(conjoin(rest)), *needed]), Lookups())
@@ -170,7 +175,7 @@ _kinds: dict[tuple[object, ...], tuple[_Kind | None, Expression | None]] = {}
 def compile_alike(match: str, needs: Expression | None, lookups: Lookups, besides: tuple[Term, ...] = ()) -> Compiled | None:
     """The OpenFlow matches of a logical flow whose actions have prerequisites `needs` (not yet annotated) and the conditions `besides`.
     None if the match is unusual or names address sets or port groups. Raises LogicalError for a syntax error."""
-    said: list[Said] = []
+    filled: list[FilledPart] = []
     key: list[object] = [id(needs)]
     if "||" in match and "is_chassis_resident" in match:
         # Among alternatives, a port's name would make a kind of its own.
@@ -179,7 +184,7 @@ def compile_alike(match: str, needs: Expression | None, lookups: Lookups, beside
         found = read_part(part)
         if found is not None:
             key.append((found.about,))
-            said.append(found)
+            filled.append(found)
         elif '"' in part or "$" in part or "@" in part:
             return None
         else:
@@ -190,14 +195,14 @@ def compile_alike(match: str, needs: Expression | None, lookups: Lookups, beside
         if len(_kinds) >= _MAX_KINDS:
             _kinds.clear()
         # The prerequisites are stored too, so that their ids are not reused.
-        known = _kinds[name] = _kind_of(match, said, needs), needs
+        known = _kinds[name] = _kind_of(match, filled, needs), needs
     kind = known[0]
-    return None if kind is None else _fill(kind, said, lookups, besides)
+    return None if kind is None else _fill(kind, filled, lookups, besides)
 
 
-def _fill(kind: _Kind, said: list[Said], lookups: Lookups, terms: tuple[Term, ...]) -> Compiled:
+def _fill(kind: _Kind, filled: list[FilledPart], lookups: Lookups, terms: tuple[Term, ...]) -> Compiled:
     """The OpenFlow matches of a kind with these parts filled in."""
-    for each in said:
+    for each in filled:
         if not each.port:
             terms += each.terms
         elif each.slot < 0:

@@ -131,15 +131,15 @@ def _one_constant(cursor: Cursor, scope: Scope, wanted: str) -> ConstantSet:
     if kind in ("int", "$"):
         if wanted == "string":
             raise cursor.error("expecting string")
-        found = ConstantSet((token.constant,), False, False) if token.constant else _set_members(cursor, scope)
+        constants = ConstantSet((token.constant,), False, False) if token.constant else _set_members(cursor, scope)
     elif kind in ("string", "@"):
         if wanted == "integer":
             raise cursor.error("expecting integer")
-        found = ConstantSet((token.name,), True, False) if kind == "string" else _set_members(cursor, scope)
+        constants = ConstantSet((token.name,), True, False) if kind == "string" else _set_members(cursor, scope)
     else:
         raise cursor.error("expecting constant")
     cursor.at += 1
-    return found
+    return constants
 
 
 def parse_constants(cursor: Cursor, scope: Scope) -> ConstantSet:

@@ -235,13 +235,13 @@ def _received(entry: Entry) -> Iterator[Condition]:
             yield Condition(Table.RECEIVE, 95, {**base, "ipv6_dst": target}, Outcome.PASS)
 
 
-def _decides(found: Sequence[Condition], table: Table, flow: Flow) -> bool:
+def _decides(conditions_: Sequence[Condition], table: Table, flow: Flow) -> bool:
     """Whether a table lets a packet pass."""
-    fitting = [one for one in found if one.table is table and Match.of(one.asked).matches(flow)]
+    fitting = [one for one in conditions_ if one.table is table and Match.of(one.asked).matches(flow)]
     if not fitting:
         return True
     outcome = max(fitting, key=lambda one: one.priority).outcome
-    return _decides(found, Table.CLAIM, flow) if outcome is Outcome.NEXT else outcome is Outcome.PASS
+    return _decides(conditions_, Table.CLAIM, flow) if outcome is Outcome.NEXT else outcome is Outcome.PASS
 
 
 def _may(security: Sequence[str], table: Table, flow: Flow, mac_slot: int) -> bool:

@@ -53,17 +53,17 @@ def contains(ranges: Sequence[Range], value: int) -> bool:
 
 def common(left: Sequence[Range], right: Sequence[Range]) -> tuple[Range, ...]:
     """The numbers in both (merged) sequences."""
-    found: list[Range] = []
+    both: list[Range] = []
     i = j = 0
     while i < len(left) and j < len(right):
         first, last = max(left[i][0], right[j][0]), min(left[i][1], right[j][1])
         if first <= last:
-            found.append((first, last))
+            both.append((first, last))
         if left[i][1] < right[j][1]:
             i += 1
         else:
             j += 1
-    return tuple(found)
+    return tuple(both)
 
 
 def _prefixes(first: int, last: int, bits: int) -> Iterator[Cube]:
@@ -93,15 +93,15 @@ def to_ranges(cubes: Iterable[Cube], bits: int) -> tuple[Range, ...]:
 def _within(cubes: Iterable[Cube], bits: int) -> set[Cube]:
     """The cubes with prefix masks that are contained in another; two such cubes are either disjoint or nested."""
     ones = (1 << bits) - 1
-    found: set[Cube] = set()
+    nested: set[Cube] = set()
     last = -1
     for cube in sorted(cubes):
         end = cube[0] | ones & ~cube[1]
         if end <= last:
-            found.add(cube)
+            nested.add(cube)
         else:
             last = end
-    return found
+    return nested
 
 
 def absorb(cubes: Iterable[Cube]) -> tuple[Cube, ...]:

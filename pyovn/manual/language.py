@@ -13,7 +13,7 @@ from pyovn.logical.symbols import SYMBOLS, Symbol
 from pyovn.manual.page import Entry, Example, Heading, Page, Paragraph, Part
 from pyovn.northd.pipeline import Stage
 
-_SAID = re.compile(r"((?:`[^`]*`|[^:`])*): (.*)")
+_SYNTAX_AND_MEANING = re.compile(r"((?:`[^`]*`|[^:`])*): (.*)")
 """Terms in backquotes, with their meaning."""
 
 PIPELINES = {"LS_IN": "Switch, ingress", "LS_OUT": "Switch, egress", "LR_IN": "Router, ingress", "LR_OUT": "Router, egress"}
@@ -76,6 +76,6 @@ def _actions() -> Iterator[Entry]:
         for declared in vars(module).values():
             own = inspect.isclass(declared) and declared.__module__ == module.__name__ and hasattr(declared, "encode")
             text = " ".join((declared.__doc__ or "").split()) if own else ""
-            said = _SAID.fullmatch(text)
-            if said is not None:
-                yield Entry(said[1].replace("`", ""), f"{said[2][:1].upper()}{said[2][1:]}")
+            parts = _SYNTAX_AND_MEANING.fullmatch(text)
+            if parts is not None:
+                yield Entry(parts[1].replace("`", ""), f"{parts[2][:1].upper()}{parts[2][1:]}")

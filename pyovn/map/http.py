@@ -1,4 +1,4 @@
-"""A connection of a server that only answers GET and HEAD. h11 speaks HTTP/1.1; this says what is refused, and compresses."""
+"""A connection of a server that only answers GET and HEAD. h11 implements HTTP/1.1; this module adds the limits and compression."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from urllib.parse import parse_qs, urlsplit
 import h11
 
 MAX_HEAD, MAX_WAITING = 16 * 1024, 64 * 1024
-"""How many bytes a request may have, and how many of further ones may wait for its answer."""
+"""The size limits for a request, and for the further requests that wait for its answer."""
 WORTH_PACKING = 1024
 
 
@@ -74,7 +74,7 @@ class Connection:
         return request
 
     def _skip_empty_lines(self) -> None:
-        """A server ignores them before a request (RFC 9112, section 2.2), which h11 does not."""
+        """Drop empty lines before a request, as a server should (RFC 9112, section 2.2); h11 does not."""
         if self._h11.their_state is h11.IDLE and (waiting := self._h11.trailing_data[0]).startswith((b"\r", b"\n")):
             self._h11 = _server()
             self.receive(waiting.lstrip(b"\r\n"))

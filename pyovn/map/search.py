@@ -14,7 +14,7 @@ MAX_LISTED = 200
 
 class _Entry(NamedTuple):
     text: str
-    """All that can be searched for."""
+    """The searchable text."""
     title: str
     detail: str
     places: list[str]
@@ -35,15 +35,15 @@ class Index:
 
     def search(self, text: str, *, only_ports: bool = False) -> dict[str, Any]:
         """The first results and the number of all, with the boxes, ports and owners of all."""
-        found = [entry for entry in self._entries if entry.word or not only_ports]
+        matches = [entry for entry in self._entries if entry.word or not only_ports]
         for word in text.lower().split():
-            found = [entry for entry in found if word in entry.text]
-        listed = [{"title": each.title, "detail": each.detail, "view": each.view, "ask": each.word} for each in found[:MAX_LISTED]]
+            matches = [entry for entry in matches if word in entry.text]
+        listed = [{"title": each.title, "detail": each.detail, "view": each.view, "ask": each.word} for each in matches[:MAX_LISTED]]
         if only_ports:
-            return {"count": len(found), "results": listed}
-        places, ports = {ref for each in found for ref in each.places}, [each.view["row"] for each in found if each.word]
-        owners = {owner for each in found for owner in each.owners}
-        return {"count": len(found), "results": listed, "places": sorted(places), "ports": ports, "owners": sorted(owners)}
+            return {"count": len(matches), "results": listed}
+        places, ports = {ref for each in matches for ref in each.places}, [each.view["row"] for each in matches if each.word]
+        owners = {owner for each in matches for owner in each.owners}
+        return {"count": len(matches), "results": listed, "places": sorted(places), "ports": ports, "owners": sorted(owners)}
 
 
 def _entries(parts: Parts) -> Iterator[_Entry]:

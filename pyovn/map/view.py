@@ -1,4 +1,4 @@
-"""What the page shows: the picture with its problems, made anew when rows changed."""
+"""The content of the page: the picture with its problems, rebuilt when rows have changed."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from pyovn.picture.picture import Picture
 from pyovn.why.result import Answer, Hop
 
 PLACES = {"outside": "physical network", "switch": "switch", "router": "router"}
-"""Kinds of places on a packet's way, and how the picture calls them."""
+"""The kinds of hops on a packet's path, with the picture's names for them."""
 KEPT_VIEWS = 16
 
 
@@ -73,21 +73,21 @@ class View:
         self._index = self._index or Index(self._parts)
         return json.dumps(self._index.search(query.get("q", ""), only_ports=query.get("only") == "ports")).encode()
 
-    def answer(self, found: Answer) -> bytes:
-        """An answer of `pyovn why` with the places on its way, as JSON."""
-        way = [{"title": hop.name, "kind": hop.kind, "host": hop.host} for hop in found.way]
-        last = [] if found.reached else self._places(found.back or found.way)
+    def answer(self, result: Answer) -> bytes:
+        """An answer of `pyovn why` with the boxes on its path, as JSON."""
+        way = [{"title": hop.name, "kind": hop.kind, "host": hop.host} for hop in result.way]
+        last = [] if result.reached else self._places(result.back or result.way)
         return json.dumps({
-            "reached": found.reached, "sentence": found.sentence, "way": way, "places": self._places(found.way),
-            "back": self._places(found.back),
-            "row": f"{found.row.table} {found.row.name}, column {found.row.column}" if found.row else "",
-            "remedy": found.remedy, "depends": found.depends, "notes": found.notes, "certain": found.certain,
-            "stop": "".join(last[-1:]), "uuid": found.row.uuid if found.row else "", "owner": found.owner, "effect": found.effect,
-            "opens": found.opens, "closes": found.closes,
+            "reached": result.reached, "sentence": result.sentence, "way": way, "places": self._places(result.way),
+            "back": self._places(result.back),
+            "row": f"{result.row.table} {result.row.name}, column {result.row.column}" if result.row else "",
+            "remedy": result.remedy, "depends": result.depends, "notes": result.notes, "certain": result.certain,
+            "stop": "".join(last[-1:]), "uuid": result.row.uuid if result.row else "", "owner": result.owner, "effect": result.effect,
+            "opens": result.opens, "closes": result.closes,
         }).encode()  # fmt: skip
 
     def _places(self, way: Sequence[Hop]) -> list[str]:
-        """The ids of the places on a way. Several switches or routers may have one name."""
+        """The ids of the boxes on a path. Several switches or routers may have one name."""
         named = {(str(place.kind), place.title): place.id for place in self.picture.places}
         return [ref for hop in way if (ref := hop.uuid or named.get((PLACES.get(hop.kind, ""), hop.name)))]
 

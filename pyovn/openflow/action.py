@@ -15,7 +15,7 @@ THIS_TABLE = 0xFF
 """The value of `table` in `Resubmit` and `Ct` if none is given."""
 
 
-# Where the packet goes.
+# Output.
 
 
 class Output(Value, frozen=True):
@@ -74,7 +74,7 @@ class Bundle(Value, frozen=True):
     target: Subfield | None = None
 
 
-# What becomes of its fields.
+# Changes of fields.
 
 
 class SetField(Value, frozen=True):
@@ -373,7 +373,7 @@ class DebugSlow(Value, frozen=True):
     """For tests: keep the packet out of the fast path."""
 
 
-# Instructions: what OpenFlow 1.1 and later put around an action list.
+# Instructions, which OpenFlow 1.1 and later wrap around an action list.
 
 
 class Meter(Value, frozen=True):

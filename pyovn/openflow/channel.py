@@ -59,8 +59,8 @@ class LocalChannel:
 
     def take(self) -> list[tuple[int, Message]]:
         """See `Channel`."""
-        said, self._inbox = self._inbox, []
-        return said
+        received, self._inbox = self._inbox, []
+        return received
 
     def join(self, peer: LocalChannel) -> None:
         """Connect to `peer` in a new session."""

@@ -35,7 +35,7 @@ RECEIVED, OPENED = counter("vconn_received"), counter("vconn_open")
 
 HELLO_S = 5.0
 READ_SIZE = 16 * 1024
-"""So many bytes of flows are decoded in some milliseconds."""
+"""This many bytes of flows are decoded in a few milliseconds."""
 
 _ERROR, _LAST_OF_ANY_VERSION = 1, 3
 """Types of messages: hello, error and echo are taken in any version."""
@@ -60,7 +60,7 @@ class Connection:
         self.version = 0
         """The negotiated version; 0 before that."""
         self.peer = ""
-        self._life = life
+        self._reconnect = life
         self._now = 0.0
         self._is_logged = False
         self._versions = tuple(versions)
@@ -71,7 +71,7 @@ class Connection:
         self._listening = False
         """False after this end has closed the session: later input is ignored."""
         self._hello_by = NEVER
-        """When the peer of a new session must have said Hello. Probes begin after that, and none are sent within a machine."""
+        """The deadline for the peer's Hello in a new session. Probes begin after that, and none are sent to a local peer."""
         self.tap: Callable[[bytes], object] | None = None
         """Gets every message that is sent or received after the handshake."""
         self._forms = {PACKET_IN_FORMS[0], _PLAIN_FLOWS}
@@ -93,15 +93,15 @@ class Connection:
 
     def set_remotes(self, remotes: Sequence[str]) -> None:
         """Replace the remotes and disconnect from one that is not among them; does nothing if they are the same."""
-        life = self._life
+        life = self._reconnect
         if tuple(remotes) != tuple(life.remotes):
-            self._life = Reconnect(tuple(remotes), life.probe_interval_s, life.min_backoff_s, life.max_backoff_s)
+            self._reconnect = Reconnect(tuple(remotes), life.probe_interval_s, life.min_backoff_s, life.max_backoff_s)
             if life.remotes:
-                self._hang_up("other remotes")
+                self._disconnect("other remotes")
 
     def probe_every(self, setting: str) -> None:
         """See `Reconnect`."""
-        self._life.probe_every(setting)
+        self._reconnect.probe_every(setting)
 
     # The machine.
 
@@ -115,7 +115,7 @@ class Connection:
             case Closed():
                 self._close(now)
             case bytes() if self._listening:
-                self._life.activity(now)
+                self._reconnect.activity(now)
                 self._buffer += data
                 self._read()
 
@@ -123,23 +123,23 @@ class Connection:
         """See `Machine`."""
         self._now, self._is_logged = now, traffic_log.isEnabledFor(logging.DEBUG)
         if now >= self._hello_by:
-            self._hang_up("no Hello")
+            self._disconnect("no Hello")
             return
-        match self._life.run(now):
+        match self._reconnect.run(now):
             case Action.CONNECT:
-                if not self._life.failures:
-                    log.info("%s: connecting...", self._life.remote)
-                self._effects.append(Open(self._life.remote))
+                if not self._reconnect.failures:
+                    log.info("%s: connecting...", self._reconnect.remote)
+                self._effects.append(Open(self._reconnect.remote))
             case Action.PROBE:
                 if self.version:
-                    log.debug("%s: idle %d seconds, sending inactivity probe", self._life.remote, self._life.probe_interval_s)
-                    self.say(EchoRequest(), 0)
+                    log.debug("%s: idle %d seconds, sending inactivity probe", self._reconnect.remote, self._reconnect.probe_interval_s)
+                    self.send_message(EchoRequest(), 0)
             case Action.DISCONNECT:
-                self._hang_up("no answer")
+                self._disconnect("no answer")
 
     def due(self) -> float:
         """See `Machine`."""
-        return min(self._life.due(), self._hello_by) if self._life.remotes else NEVER
+        return min(self._reconnect.due(), self._hello_by) if self._reconnect.remotes else NEVER
 
     def take(self) -> list[bytes | Open | Close]:
         """See `Machine`."""
@@ -148,14 +148,14 @@ class Connection:
 
     def _join(self) -> None:
         """Join the latest messages, because a switch may get hundreds of thousands of flows at once."""
-        said = [effect for effect in self._effects[-self._loose :] if isinstance(effect, bytes)]
-        if len(said) == self._loose:
-            self._effects[-self._loose :] = [b"".join(said)]
+        messages = [effect for effect in self._effects[-self._loose :] if isinstance(effect, bytes)]
+        if len(messages) == self._loose:
+            self._effects[-self._loose :] = [b"".join(messages)]
         self._loose = 0
 
     # The session.
 
-    def say(self, message: Message, xid: int) -> None:
+    def send_message(self, message: Message, xid: int) -> None:
         """Send a message, split into parts if necessary. OpenFlowError if the version cannot express it."""
         if isinstance(message, Error) and not message.data:
             message = replace(message, data=self._recent.get(xid) or self._earlier.get(xid, b""))
@@ -169,11 +169,13 @@ class Connection:
         if self._loose >= _MANY:
             self._join()
 
+    say = send_message  # The name in earlier releases.
+
     def _open(self, now: float) -> None:
-        self._life.opened(now)
+        self._reconnect.opened(now)
         OPENED.count += 1
-        if self._life.remotes:
-            log.info("%s: connected", self._life.remote)
+        if self._reconnect.remotes:
+            log.info("%s: connected", self._reconnect.remote)
             self._hello_by = now + HELLO_S
         self._listening = True
         self.version = 0
@@ -193,13 +195,13 @@ class Connection:
 
     def _close(self, now: float) -> None:
         self._listening, self._hello_by = False, NEVER
-        if self._life.remotes and self._life.state is not State.BACKOFF:
-            self._life.closed(now)
+        if self._reconnect.remotes and self._reconnect.state is not State.BACKOFF:
+            self._reconnect.closed(now)
         self.version = 0
         self.channel.connected = False
         self._recent, self._earlier = {}, {}
 
-    def _hang_up(self, reason: str) -> None:
+    def _disconnect(self, reason: str) -> None:
         """Close the stream. It does not report that by `Closed`, so the wait for the next attempt begins here."""
         self._close(self._now)
         self._buffer.clear()
@@ -211,17 +213,17 @@ class Connection:
         while len(buffer) - at >= HEADER_SIZE:
             size = buffer[at + 2] << 8 | buffer[at + 3]
             if size < HEADER_SIZE:
-                self._hang_up(f"message of {size} bytes")
+                self._disconnect(f"message of {size} bytes")
                 return
             if len(buffer) - at < size:
                 break
-            self._hear(bytes(buffer[at : at + size]))
+            self._process(bytes(buffer[at : at + size]))
             if not self._listening:
                 return
             at += size
         del buffer[:at]
 
-    def _hear(self, data: bytes) -> None:
+    def _process(self, data: bytes) -> None:
         """Process one message."""
         xid = int.from_bytes(data[4:8], "big")
         RECEIVED.count += 1
@@ -232,7 +234,7 @@ class Connection:
             message = decode(data)[2]
         except OpenFlowError as problem:
             if not self.version:
-                self._hang_up(str(problem))
+                self._disconnect(str(problem))
             elif data[1] != _ERROR:
                 self.channel.skipped += 1
                 reply = encode(Error.of(problem.fault, data[:QUOTED]), data[0] if data[0] in VERSIONS else self.version, xid)
@@ -257,12 +259,12 @@ class Connection:
         text = f"version negotiation failed, we support versions {', '.join(map(str, self._versions))}".encode()
         kind, code, _ = Fault.OFPHFC_INCOMPATIBLE.value
         self._effects.append(encode(Error(kind, code, text), max(self._versions), 0))
-        self._hang_up("version negotiation failed")
+        self._disconnect("version negotiation failed")
 
     def _deliver(self, xid: int, message: Message, data: bytes) -> None:
         match message:
             case EchoRequest(payload):
-                self.say(EchoReply(payload), xid)
+                self.send_message(EchoReply(payload), xid)
             case EchoReply() | Hello() | FlowAge():
                 pass
             case SetPacketInFormat(form):
@@ -270,7 +272,7 @@ class Connection:
             case SetFlowFormat(number) if number in (0, 2):
                 self._forms = self._forms - {_PLAIN_FLOWS} if number else self._forms | {_PLAIN_FLOWS}
             case SetFlowFormat():
-                self.say(Error.of(Fault.OFPBRC_EPERM, data), xid)
+                self.send_message(Error.of(Fault.OFPBRC_EPERM, data), xid)
             case FlowModTableId(enabled):
                 self._names_tables = enabled
             case _:
@@ -282,7 +284,7 @@ class Connection:
                 self.channel.inbox.append((xid, message))
 
     def _as_meant(self, message: FlowMod) -> FlowMod:
-        """A flow command of OpenFlow 1.0 or 1.1, with what these versions imply."""
+        """A flow command of OpenFlow 1.0 or 1.1, with the defaults that these versions imply."""
         table = message.table if self._names_tables or self.version == OF11 else ALL_TABLES
         if message.command is not FlowCommand.ADD:
             return replace(message, match=normalized(message.match), table=table)
@@ -332,13 +334,13 @@ class StreamChannel:
         if xid is None:
             self._next_xid = xid = self._next_xid % 0xFFFFFFFF + 1
         if self.connected:
-            self._connection.say(message, xid)
+            self._connection.send_message(message, xid)
         return xid
 
     def take(self) -> list[tuple[int, Message]]:
         """See `Channel`."""
-        said, self.inbox = self.inbox, []
-        return said
+        messages, self.inbox = self.inbox, []
+        return messages
 
     def begin(self) -> None:
         """Start a new session: messages of the old one that were not taken are dropped."""

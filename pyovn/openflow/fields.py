@@ -377,7 +377,7 @@ def parse_subfield(text: str) -> Subfield:
 
 
 def parse_short_subfield(text: str, context: str) -> Subfield:
-    """The same for actions that have room for a header of 32 bits only."""
+    """Like `parse_subfield`, for actions that have room for a header of 32 bits only."""
     found = parse_subfield(text)
     header = found.field.header_in(OF10)
     if header is None or header.experimenter:

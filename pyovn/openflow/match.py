@@ -54,13 +54,13 @@ class Match(Value, frozen=True, gc=False):
     def get(self, field: Field) -> tuple[int, int]:
         """Value and mask of `field`; the mask is 0 if it is not matched."""
         value = mask = 0
-        found = {at: (v, m) for at, v, m in self.terms if field.slot <= at < field.slot + field.parts}
+        by_slot = {at: (v, m) for at, v, m in self.terms if field.slot <= at < field.slot + field.parts}
         if field.parts == 1:
-            value, mask = found.get(field.slot, (0, 0))
+            value, mask = by_slot.get(field.slot, (0, 0))
             mask = mask >> field.shift & field.full
             return value >> field.shift & mask, mask
         for at in range(field.slot, field.slot + field.parts):
-            part_value, part_mask = found.get(at, (0, 0))
+            part_value, part_mask = by_slot.get(at, (0, 0))
             value, mask = value << 32 | part_value, mask << 32 | part_mask
         return value, mask
 

@@ -138,15 +138,15 @@ def encode_parts(message: Message, version: int, xid: int, prefer: Collection[st
         if not hasattr(message, "more") or problem.fault is not Fault.OFPBRC_BAD_LEN:
             raise
     name = message.__struct_fields__[0]
-    found = getattr(message, name)
-    if len(found) <= 1:
+    entries = getattr(message, name)
+    if len(entries) <= 1:
         import logging
 
-        # Only a flow can be this large, in a version with longer actions than its own. The others must still be seen.
+        # Only a flow can be this large, in a version whose actions are longer than in its own. The other flows must still be sent.
         logging.getLogger("ofp_flow").warning("Flow exceeded the maximum flow statistics reply size and was excluded from the response set")
         return [encode(replace(message, **{name: ()}), version, xid, prefer)]
-    first = replace(message, **{name: found[: len(found) // 2], "more": True})
-    rest = replace(message, **{name: found[len(found) // 2 :]})
+    first = replace(message, **{name: entries[: len(entries) // 2], "more": True})
+    rest = replace(message, **{name: entries[len(entries) // 2 :]})
     return encode_parts(first, version, xid, prefer) + encode_parts(rest, version, xid, prefer)
 
 

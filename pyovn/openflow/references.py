@@ -1,4 +1,4 @@
-"""What a flow refers to, and a switch must have before it takes the flow."""
+"""The groups, meters and tunnel options that a flow refers to, which a switch must have before it accepts the flow."""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Protocol headers: bytes to values and back, one protocol per file; and packets as the fields that a switch matches on.
 
-There are two views of a frame. Those who answer packets use a protocol's `parse` and `build`, which check everything and raise `Malformed`.
-The switch uses `flow.py`, which reads a frame once into a list of numbers, one for each slot of `slot.py`; matches and actions work on
-that list, and `rewrite.py` writes what has changed back into the frame. Addresses are numbers in both (`address.py`).
+There are two views of a frame. Code that answers packets uses a protocol's `parse` and `build`, which check everything and raise
+`Malformed`. The switch uses `flow.py`, which reads a frame once into a list of numbers, one for each slot of `slot.py`. Matches and actions
+work on that list, and `rewrite.py` writes the changed fields back into the frame. Addresses are numbers in both views (`address.py`).
 
 A frame may be longer than a wire allows, or lack its checksum, until a device needs it complete (`offload.py`).
 """

@@ -11,7 +11,7 @@ from pyovn.packet.malformed import Malformed
 
 ADDRESS = 0x0180_C200_0000
 CONFIGURATION, RST, TCN = 0x00, 0x02, 0x80
-"""The types."""
+"""The BPDU types."""
 TOPOLOGY_CHANGE, PROPOSAL, LEARNING, FORWARDING, AGREEMENT, TOPOLOGY_CHANGE_ACK = 0x01, 0x02, 0x10, 0x20, 0x40, 0x80
 ROLE, ALTERNATE_OR_BACKUP, ROOT, DESIGNATED = 0x0C, 0x04, 0x08, 0x0C
 """The flags; `ROLE` is the mask of the three behind it."""

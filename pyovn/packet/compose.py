@@ -24,9 +24,9 @@ def compose(flow: Flow, payload: bytes = PAYLOAD) -> bytes:
     elif kind == ETH_IPV6:
         data = _ipv6(flow, payload)
     elif kind in (ETH_ARP, ETH_RARP):
-        told = (flow[slot.ARP_SHA], flow[slot.NW_SRC], flow[slot.ARP_THA], flow[slot.NW_DST])
+        addresses = (flow[slot.ARP_SHA], flow[slot.NW_SRC], flow[slot.ARP_THA], flow[slot.NW_DST])
         op = flow[slot.NW_PROTO]
-        data = arp.build(arp.Arp(op, *(told if op in (arp.REQUEST, arp.REPLY) else (0, 0, 0, 0))))
+        data = arp.build(arp.Arp(op, *(addresses if op in (arp.REQUEST, arp.REPLY) else (0, 0, 0, 0))))
     else:
         data = b"".join(entry.to_bytes(4, "big") for entry in labels_of(flow))
     if flow[slot.VLAN_TCI1]:
@@ -71,8 +71,8 @@ def _transport(flow: Flow, src: int, dst: int, payload: bytes) -> bytes:
 def _icmp6(flow: Flow, src: int, dst: int, payload: bytes) -> bytes:
     kind, code, data = flow[slot.TP_SRC] & 0xFF, flow[slot.TP_DST] & 0xFF, b""
     if kind in NEIGHBOR6 and not code:
-        told = ((SOURCE_ADDRESS, flow[slot.ARP_SHA]), (TARGET_ADDRESS, flow[slot.ARP_THA]))
-        options = tuple((option, mac.to_bytes(6, "big")) for option, mac in told if mac)
+        link_addresses = ((SOURCE_ADDRESS, flow[slot.ARP_SHA]), (TARGET_ADDRESS, flow[slot.ARP_THA]))
+        options = tuple((option, mac.to_bytes(6, "big")) for option, mac in link_addresses if mac)
         data = icmp6.build_neighbor(icmp6.Neighbor(flow[slot.ND_TARGET], options))
     elif kind in ECHO6 and not code:
         data = payload

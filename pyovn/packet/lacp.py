@@ -20,7 +20,7 @@ _INFO = Struct("!2xH6sHHHB3x")
 
 
 class PortInfo(NamedTuple):
-    """What an LACPDU says of one end of a link."""
+    """One end of a link, as an LACPDU describes it."""
 
     system_priority: int = 0
     system: int = 0

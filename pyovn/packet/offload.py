@@ -50,7 +50,7 @@ class Offload(NamedTuple):
 
 def read(header: bytes, frame: bytes) -> tuple[bytes, Offload | None]:
     """The frame behind a virtio-net header, and its offloads; None if there are none."""
-    offload, is_open = _told(header)
+    offload, is_open = _parse_header(header)
     if offload is None or is_open:
         return frame, offload
     frame, start = _opened(frame, offload.kind)
@@ -58,7 +58,7 @@ def read(header: bytes, frame: bytes) -> tuple[bytes, Offload | None]:
 
 
 @lru_cache(maxsize=4096)
-def _told(header: bytes) -> tuple[Offload | None, bool]:
+def _parse_header(header: bytes) -> tuple[Offload | None, bool]:
     """The offloads in a virtio-net header, and whether the checksum is unfinished. Cached, because few headers differ."""
     flags, kind, _, size, start, offset = _HEADER.unpack(header)
     kind, is_open = kind & ~_ECN, bool(flags & _NEEDS_CHECKSUM)
@@ -107,7 +107,7 @@ def longest(frame: bytes, offload: Offload) -> int:
 
 
 def whole_frames(frame: bytes, offload: Offload, limit: int | None = None) -> list[bytes]:
-    """The frames on the wire after checksums and segmentation; with `limit`, only so many first ones."""
+    """The frames on the wire after checksums and segmentation; with `limit`, at most that many."""
     if offload.kind and len(frame) > _payload_at(frame, offload) + offload.size and network_at(frame) + 20 <= offload.start:
         outer = network_at(frame)
         inner = _inner_network_at(frame, outer, offload.start)
@@ -191,13 +191,13 @@ def _segments(frame: bytes, offload: Offload, l3: int, limit: int | None) -> lis
     if is_ipv4:
         _LONG.pack_into(start, l3 + 2, 0)
         _WORD.pack_into(start, l3 + 10, 0)
-    # The checksums of what all segments have in common are computed only once.
+    # The checksums of the parts that all segments share are computed only once.
     network_sum = ones_sum(bytes(start[l3 : l3 + (start[l3] & 0xF) * 4]))
     addresses = int.from_bytes(start[l3 + 12 : l3 + 20] if is_ipv4 else start[l3 + 8 : l3 + 40], "big")
     pseudo_sum = pseudo_header(addresses, 0, UDP if kind == UDP_SEGMENTS else TCP, 0)
     identification = int.from_bytes(frame[l3 + 4 : l3 + 6], "big")
     (sequence,), flags = ((0,), 0) if kind == UDP_SEGMENTS else (_LONG.unpack_from(frame, l4 + 4), frame[l4 + 13])
-    # What differs between segments counts as 0 in the sum.
+    # The fields that differ between segments count as 0 in the sum.
     if kind == UDP_SEGMENTS:
         _WORD.pack_into(start, l4 + 4, 0)
     else:

@@ -70,7 +70,7 @@ class Packet:
 
     @property
     def has_offload(self) -> bool:
-        """Whether there are any; cheaper than reading `offload`."""
+        """Whether the frame has offloads; cheaper than reading `offload`."""
         return self._offload is not None
 
     def whole_frames(self) -> list[bytes]:
@@ -85,7 +85,7 @@ class Packet:
 
     @property
     def longest(self) -> int:
-        """The length of the longest of these."""
+        """The length of the longest frame on the wire."""
         frame = self.frame
         return len(frame) if self._offload is None else offloads.longest(frame, self._offload)
 
@@ -103,7 +103,7 @@ class Packet:
 
     @property
     def as_written(self) -> tuple[bytes, Layers]:
-        """The frame as last written, and its layers: for reading what the flow does not have, without the cost of `frame`."""
+        """The frame as last written, and its layers: for reading fields that the flow lacks, without the cost of `frame`."""
         return self._frame, self._layers
 
     def copy(self) -> Packet:

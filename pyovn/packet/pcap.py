@@ -42,11 +42,11 @@ def parse(data: bytes) -> list[Capture]:
     if order is None:
         raise Malformed("pcap", "not a capture file with microseconds")
     record = Struct(order + "IIII")
-    found, at = [], _HEADER_SIZE
+    captures, at = [], _HEADER_SIZE
     while at + _RECORD_SIZE <= len(data):
         seconds, microseconds, size, _ = record.unpack_from(data, at)
         at += _RECORD_SIZE + size
         if at > len(data):
             break
-        found.append(Capture(seconds + microseconds / 1_000_000, data[at - size : at]))
-    return found
+        captures.append(Capture(seconds + microseconds / 1_000_000, data[at - size : at]))
+    return captures

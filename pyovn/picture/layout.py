@@ -21,9 +21,9 @@ WIDTH, MAX_WIDTH, GAP = 232, 900, 36
 TITLE_LETTER, NAME_LETTER, NOTE_LETTER = 9.0, 7.6, 7.0
 """How wide letters are at most, on average."""
 TITLE_ROOM, LINE_ROOM, NOTE_ROOM = 64, 52, 24
-"""What a box needs beside its title, beside the two texts of a line, and beside a note."""
+"""The space that a box needs beside its title, beside the two texts of a line, and beside a note."""
 RULE_LETTERS = 30
-"""Of backends, a box shows at least so many letters."""
+"""The minimum number of letters that a box shows of a load balancer's backends."""
 HEAD, NOTE, LINE, FOOT = 30, 17, 22, 8
 """The heights of a box's title, of a note, of a port, and of the space below."""
 MARGIN, HEADING = 24, 44
@@ -52,7 +52,7 @@ class Box(NamedTuple):
 
 
 class Wire(NamedTuple):
-    """A link with the corners of its way; one that crosses the picture is drawn as a curve."""
+    """A link with the corners of its route; one that crosses the picture is drawn as a curve."""
 
     link: Link
     corners: tuple[Point, ...]
@@ -111,7 +111,7 @@ def letters(text: str) -> int:
 
 
 def _size(place: Element, listed: Sequence[Line]) -> Point:
-    """Names are shown whole."""
+    """The size of a box, wide enough to show names whole."""
     details = map(_detail_letters, listed)
     needs = [LINE_ROOM + letters(line.title) * NAME_LETTER + detail * NOTE_LETTER for line, detail in zip(listed, details)]
     needs += [TITLE_ROOM + letters(place.title) * TITLE_LETTER, *(NOTE_ROOM + letters(note) * NOTE_LETTER for note in place.notes)]

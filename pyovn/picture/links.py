@@ -19,22 +19,22 @@ JOINTS = ("router", "switch", "localnet")
 
 def links(store: Store) -> list[Link]:
     """All links; several between the same places are one."""
-    found = defaultdict[tuple[str, str], list[str]](list)
+    by_ends = defaultdict[tuple[str, str], list[str]](list)
     switches: dict[str, str] = {port: row.uuid for row in store.rows(nb.LogicalSwitch).values() for port in row.ports}
     routers: dict[str, str] = {port: row.uuid for row in store.rows(nb.LogicalRouter).values() for port in row.ports}
     for port in store.rows(nb.LogicalSwitchPort).values():
         for there, name in _of_switch(store, port, switches, routers) if port.uuid in switches else ():
-            found[there, switches[port.uuid]].append(name)
+            by_ends[there, switches[port.uuid]].append(name)
     for side in store.rows(nb.LogicalRouterPort).values():
         for there, name in _of_router(store, side, routers) if side.uuid in routers else ():
-            found[there, routers[side.uuid]].append(name)
-    return [Link(ends, tuple(names)) for ends, names in found.items()]
+            by_ends[there, routers[side.uuid]].append(name)
+    return [Link(ends, tuple(names)) for ends, names in by_ends.items()]
 
 
 def _of_switch(
     store: Store, port: nb.LogicalSwitchPort, switches: Mapping[str, str], routers: Mapping[str, str]
 ) -> Iterator[tuple[str, str]]:
-    """What a switch's port connects it to, and a title for the link."""
+    """The place that a switch's port connects to, and a title for the link."""
     if port.type == "localnet":
         yield f"{NETWORK}{SwitchPortOptions.network_name(port.options)}", port.name
     elif port.type == "switch":

@@ -17,7 +17,7 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
 OWNED = ("qos_rules", "nat", "policies", "static_routes", "forwarding_groups")
-"""What belongs to a switch or router, by column; ACLs and load balancers have lines of their own."""
+"""The columns with the rows that belong to a switch or router; ACLs and load balancers have lines of their own."""
 
 BOUND = ("", "virtual", "external")
 """Types of ports that are bound to one host."""
@@ -139,17 +139,17 @@ def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator
 
 def _networks(store: Store) -> dict[str, list[str]]:
     """The networks of each switch, as its routers have them, and its VLANs on physical networks."""
-    found, ports = defaultdict[str, list[str]](list), store.rows(nb.LogicalSwitchPort)
+    networks, ports = defaultdict[str, list[str]](list), store.rows(nb.LogicalSwitchPort)
     for switch in store.rows(nb.LogicalSwitch).values():
         for port in (ports[ref] for ref in switch.ports if ref in ports and ports[ref].type in JOINTS):
             if port.type == "localnet" and port.tag:
-                found[switch.uuid].append(f"VLAN {port.tag}")
+                networks[switch.uuid].append(f"VLAN {port.tag}")
             for other in store.find(nb.LogicalRouterPort, "name", SwitchPortOptions.router_port(port.options) or port.name):
-                found[switch.uuid] += [network for text in other.networks if (network := _network(text)) not in found[switch.uuid]]
+                networks[switch.uuid] += [network for text in other.networks if (network := _network(text)) not in networks[switch.uuid]]
         subnet = switch.other_config.get("subnet", "")
-        if subnet and subnet not in found[switch.uuid]:
-            found[switch.uuid].append(subnet)
-    return found
+        if subnet and subnet not in networks[switch.uuid]:
+            networks[switch.uuid].append(subnet)
+    return networks
 
 
 def _network(text: str) -> str:

@@ -1,4 +1,4 @@
-"""The value of a picture: places, what is attached to them, and links between them."""
+"""The value of a picture: places, their ports and rules, and the links between them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ RuleKind = Literal["load balancer", "ACL"]
 
 
 class ShownPort(NamedTuple):
-    """What is attached to a switch: a VM, a container, a service."""
+    """A port of a switch: a VM, a container or a service."""
 
     name: str
     """The logical port's name, which is unique."""
@@ -53,7 +53,7 @@ class RuleSet(NamedTuple):
     """Empty for a place's own."""
     rules: tuple[Rule, ...]
     problems: tuple[Problem, ...] = ()
-    """Those of all its rules."""
+    """The problems of all its rules."""
 
 
 class Element(NamedTuple):
@@ -64,7 +64,7 @@ class Element(NamedTuple):
     kind: Kind
     title: str
     notes: tuple[str, ...] = ()
-    """What else is to be known: networks, gateways, tunnel endpoints."""
+    """Further facts: networks, gateways, tunnel endpoints."""
     ports: tuple[ShownPort, ...] = ()
     problems: tuple[Problem, ...] = ()
     rules: tuple[RuleSet, ...] = ()
@@ -116,7 +116,8 @@ def limit_of(picture: Picture) -> int:
 
 
 def lines(place: Element, limit: int, pinned: Container[str] = ()) -> list[Line]:
-    """What a box lists: its ports, load balancers and ACLs. Of more than `limit`, it names only those that are pinned or have problems."""
+    """The lines of a box: its ports, load balancers and ACLs. Of more than `limit`, it names only those that are pinned or have
+    problems."""
     return [*_ports(place, limit, pinned), *_rules(place, "load balancer", limit, pinned), *_rules(place, "ACL", limit, pinned)]
 
 

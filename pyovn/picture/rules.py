@@ -13,7 +13,7 @@ from pyovn.schemas import nb
 
 
 class Rules:
-    """Those of one database; `faults` are problems by the uuid of their row."""
+    """The rules of one database; `faults` are problems by the uuid of their row."""
 
     def __init__(self, store: Store, faults: Mapping[str, Sequence[Problem]]) -> None:
         self._store, self._faults = store, faults
@@ -27,7 +27,7 @@ class Rules:
                 self._by_switch[switch].append(acls)
 
     def of(self, row: nb.LogicalSwitch | nb.LogicalRouter) -> tuple[RuleSet, ...]:
-        """All that apply to a switch or router."""
+        """The rule sets that apply to a switch or router."""
         acls = self._acls(row.uuid, "", getattr(row, "acls", ())), *self._by_switch.get(row.uuid, ())
         balancers = self._balancers(row.uuid, "", row.load_balancer), *filter(None, map(self._shared.get, row.load_balancer_group))
         return tuple(each for each in (*balancers, *acls) if each.rules)

@@ -1,4 +1,4 @@
-"""The files of this folder that browsers read."""
+"""The style sheets of this package."""
 
 from __future__ import annotations
 

@@ -53,12 +53,12 @@ def attribute(text: str) -> str:
 
 
 def _title(*texts: str) -> str:
-    """What is shown of an element when it is pointed at, a line for each text, and what a screen reader says."""
+    """An element's tooltip and its text for screen readers, with a line for each text."""
     return f"<title>{chr(10).join(map(attribute, texts))}</title>"
 
 
 def cut(text: str, room: float) -> str:
-    """The text, shortened to the room of so many letters."""
+    """The text, shortened to the width of `room` letters."""
     text = printable(text)
     if letters(text) <= room:
         return text

@@ -39,7 +39,7 @@ def _plain(_: str, words: str) -> str:
 
 Paint = Callable[[str, str], str]
 Indent = tuple[str, str]
-"""What stands before the first line of a place, and before the others."""
+"""The prefixes of the first line of a place, and of its other lines."""
 
 
 def _tree(forest: Trees, limit: int, paint: Paint) -> Iterator[str]:

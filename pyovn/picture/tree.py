@@ -1,4 +1,4 @@
-"""Arranges linked places as trees: physical networks on top, and below each place what is first reached through it."""
+"""Arranges linked places as trees: physical networks on top, and below each place those that are first reached through it."""
 
 from __future__ import annotations
 
@@ -32,19 +32,19 @@ def trees(places: Sequence[Element], links: Sequence[Link]) -> Trees:
     order = {ref: position for position, ref in enumerate(known)}
     tops = [place.id for place in places if place.kind == "physical network"]
     starts = sorted(places, key=lambda place: (place.kind != "router", -len(near[place.id])))
-    found: dict[str, Element] = {}
+    reached: dict[str, Element] = {}
     roots, below, used = list[str](), defaultdict[str, list[str]](list), dict[tuple[str, str], Link]()
     for start in (tops, *([place.id] for place in starts)):
-        fresh = [ref for ref in start if ref not in found]
+        fresh = [ref for ref in start if ref not in reached]
         roots += fresh
-        found.update((ref, known[ref]) for ref in fresh)
+        reached.update((ref, known[ref]) for ref in fresh)
         waiting = deque(fresh)
         while waiting:
             ref = waiting.popleft()
-            fresh = sorted((other for other in near[ref] if other not in found), key=order.__getitem__)
-            found.update((other, known[other]) for other in fresh)
+            fresh = sorted((other for other in near[ref] if other not in reached), key=order.__getitem__)
+            reached.update((other, known[other]) for other in fresh)
             used.update(((ref, other), near[ref][other]) for other in fresh)
             below[ref] += fresh
             waiting += fresh
     others = tuple(link for link in links if link.ends not in used and link.ends[::-1] not in used)
-    return Trees(found, tuple(roots), dict(below), others, used)
+    return Trees(reached, tuple(roots), dict(below), others, used)

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, NoReturn
 from pyovn.cli.client import CommandError
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import TLS, Options, parse_options
-from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, Heard
+from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, OnNotification
 from pyovn.cli.ovsdb_client.program import NAME, carry_out, command_of, refusal, unsuitable, usage
 from pyovn.cli.ovsdb_client.program import OPTIONS as OWN_OPTIONS
 from pyovn.cli.version import version_text
@@ -95,7 +95,7 @@ def _run(arguments: Sequence[str], env: Mapping[str, str], daemon: Daemon) -> No
 def _carry_out(name: str, remote: str, options: Options, daemon: Daemon) -> None:
     client = _connect(remote, options)
 
-    def stay(notify: Heard, asked: Asked) -> None:
+    def stay(notify: OnNotification, asked: Asked) -> None:
         # The usual end of holding a lock is that the server exits.
         with contextlib.suppress(ConnectError) if name in ("lock", "steal") else contextlib.nullcontext():
             follow(client, NAME, notify, asked)

@@ -45,7 +45,7 @@ class FileWanted(Exception):
 
 
 class Line:
-    """A command line being typed: what precedes the current word of its last command."""
+    """A command line being typed: the words before the current word of its last command."""
 
     __slots__ = ("arguments", "command", "first", "given", "local", "lost", "program", "waiting")
 
@@ -125,15 +125,15 @@ class Database:
 
     def records(self, table: str) -> list[str]:
         """The names of a table's rows, or their uuids if they have none."""
-        found: list[str] = []
+        names: list[str] = []
         for where, column, map_key, _ in self.rows.record_keys.get(table, ()):
             if column is None:
-                found.append(".")
+                names.append(".")
             elif map_key is not None:
-                found += [row[column][map_key] for row in self.rows.all(where, column) if map_key in row[column]]
+                names += [row[column][map_key] for row in self.rows.all(where, column) if map_key in row[column]]
             else:
-                found += self.names(where, column)
-        return found or self.names(table, "_uuid")
+                names += self.names(where, column)
+        return names or self.names(table, "_uuid")
 
 
 class Silence:
@@ -263,7 +263,7 @@ def settings(line: Line, current: str, database: Database, given: str) -> list[s
 
 
 def ending(column: Column, name: str) -> str:
-    """What can follow a column: a key of a map, a value, or nothing."""
+    """The character that can follow a column: `:` for a key of a map, `=` for a value, or nothing."""
     if column.type.value is not None and "KEY" in name:
         return ":"
     return "=" if "=" in name else ""

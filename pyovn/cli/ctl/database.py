@@ -83,10 +83,10 @@ def modify(column: Column, table: Table) -> None:
 @family.command
 def list_(db: Rows, table: str, *record: str, if_exists: bool = False, columns: str | None = None) -> Grid:
     """Print the given rows of TABLE, or all of them."""
-    found = find_table(db.schema, table)
-    wanted = columns_of(found, columns)
+    described = find_table(db.schema, table)
+    wanted = columns_of(described, columns)
     names = [column.name for column in wanted]
-    rows = records(db, found, record, if_exists) if record else db.all(found.name, *names)
+    rows = records(db, described, record, if_exists) if record else db.all(described.name, *names)
     db.fetch(rows, names)
     return grid(db, wanted, rows)
 
@@ -94,23 +94,23 @@ def list_(db: Rows, table: str, *record: str, if_exists: bool = False, columns: 
 @family.with_usage("TABLE [COLUMN[:KEY]=VALUE]...")
 def find(db: Rows, table: str, *conditions: str, columns: str | None = None) -> Grid:
     """Print the rows of TABLE that meet all conditions."""
-    found = find_table(db.schema, table)
-    wanted = columns_of(found, columns)
+    described = find_table(db.schema, table)
+    wanted = columns_of(described, columns)
     names = [column.name for column in wanted]
     try:
-        specs = [parse_spec(found, condition, OPERATORS) for condition in conditions]
+        specs = [parse_spec(described, condition, OPERATORS) for condition in conditions]
     except CommandError:
         # Errors in a condition show only when it is applied to a row, so an empty table accepts anything.
-        if db.all(found.name):
+        if db.all(described.name):
             raise
         return grid(db, wanted, [])
     pushed = next((lookup for lookup in (pushed_down(db, spec) for spec in specs) if lookup is not None), None)
     if pushed is None:
-        rows = db.all(found.name, *names, *(spec.column.name for spec in specs))
+        rows = db.all(described.name, *names, *(spec.column.name for spec in specs))
     elif pushed[0] == "==":
-        rows = db.find(found.name, pushed[1], pushed[2], *names)
+        rows = db.find(described.name, pushed[1], pushed[2], *names)
     else:
-        rows = db.holding(found.name, pushed[1], pushed[2], *names)
+        rows = db.holding(described.name, pushed[1], pushed[2], *names)
     matching = [row for row in rows if all(holds(db, row, spec) for spec in specs)]
     db.fetch(matching, names)
     return grid(db, wanted, matching)
@@ -121,9 +121,9 @@ def get(db: Rows, table: str, record: str, *columns: str, if_exists: bool = Fals
     """Print the values of columns, or of keys in them, of one row."""
     if if_exists and id_ is not None:
         raise CommandError("--if-exists and --id may not be specified together")
-    found = find_table(db.schema, table)
-    specs = [parse_spec(found, column) for column in columns]
-    row = find_record(db, found, record) if if_exists else get_record(db, found, record)
+    described = find_table(db.schema, table)
+    specs = [parse_spec(described, column) for column in columns]
+    row = find_record(db, described, record) if if_exists else get_record(db, described, record)
     if row is None:
         return None
     if id_ is not None:
@@ -136,7 +136,7 @@ def get(db: Rows, table: str, record: str, *columns: str, if_exists: bool = Fals
         else:
             value = value_of_key(db, row, spec.column, spec.key)
             if value is None and not if_exists:
-                raise CommandError(f'no key "{spec.key}" in {found.name} record "{record}" column {spec.column.name}')
+                raise CommandError(f'no key "{spec.key}" in {described.name} record "{record}" column {spec.column.name}')
             lines.append(f"{value or ''}\n")
     return "".join(lines)
 
@@ -179,8 +179,8 @@ def new_uuid(db: Rows, name: str | None) -> str:
 @family.with_usage("TABLE RECORD COLUMN[:KEY]=VALUE...", minimum=3)
 def set_(db: Rows, table: str, record: str, *settings: str, if_exists: bool = False) -> None:
     """Set columns of a row, or keys in them."""
-    found = find_table(db.schema, table)
-    for row in records(db, found, [record], if_exists):
+    described = find_table(db.schema, table)
+    for row in records(db, described, [record], if_exists):
         for setting in settings:
             assign(db, row, setting)
 
@@ -217,10 +217,10 @@ def size(column: Column, value: Any) -> int:
 @family.with_usage("TABLE RECORD COLUMN [KEY=]VALUE...", minimum=4)
 def add(db: Rows, table: str, record: str, column: str, *values: str, if_exists: bool = False) -> None:
     """Add values to a set or map of a row."""
-    found = find_table(db.schema, table)
-    target = find_column(found, column, writable=True)
-    for row in records(db, found, [record], if_exists):
-        modify(target, found)
+    described = find_table(db.schema, table)
+    target = find_column(described, column, writable=True)
+    for row in records(db, described, [record], if_exists):
+        modify(target, described)
         for value in values:
             add_members(row, target, parse_members(db, target, value))
 
@@ -249,15 +249,15 @@ def parse_members(db: Rows, column: Column, given: str) -> Any:
 @family.with_usage("TABLE RECORD COLUMN KEY|VALUE|KEY=VALUE...", minimum=4)
 def remove(db: Rows, table: str, record: str, column: str, *values: str, if_exists: bool = False) -> None:
     """Remove values from a set or map of a row."""
-    found = find_table(db.schema, table)
-    target = find_column(found, column, writable=True)
-    for row in records(db, found, [record], if_exists):
-        modify(target, found)
+    described = find_table(db.schema, table)
+    target = find_column(described, column, writable=True)
+    for row in records(db, described, [record], if_exists):
+        modify(target, described)
         for value in values:
             doomed = members_to_remove(db, row, target, value)
             left = size(target, row[target.name]) - sum(1 for member in doomed if member in datum.keys(target, row[target.name]))
             if left < target.type.min:
-                raise too_many("remove", target, found, left, "minimum")
+                raise too_many("remove", target, described, left, "minimum")
             row.remove(target.name, doomed)
 
 
@@ -276,23 +276,22 @@ def members_to_remove(db: Rows, row: Row, column: Column, given: str) -> list[An
 @family.with_usage("TABLE RECORD COLUMN...", minimum=3)
 def clear(db: Rows, table: str, record: str, *columns: str, if_exists: bool = False) -> None:
     """Set columns of a row to their empty value."""
-    found = find_table(db.schema, table)
-    targets = [find_column(found, name, writable=True) for name in columns]
-    for row in records(db, found, [record], if_exists):
+    described = find_table(db.schema, table)
+    targets = [find_column(described, name, writable=True) for name in columns]
+    for row in records(db, described, [record], if_exists):
         for column in targets:
-            modify(column, found)
+            modify(column, described)
             if column.type.min:
-                raise CommandError(
-                    f'"clear" operation cannot be applied to column {column.name} of table {found.name}, which is not allowed to be empty'
-                )
+                place = f"column {column.name} of table {described.name}"
+                raise CommandError(f'"clear" operation cannot be applied to {place}, which is not allowed to be empty')
             row[column.name] = datum.default(column)
 
 
 @family.with_usage("TABLE COLUMN[:KEY]=VALUE...", minimum=2)
 def create(db: Rows, table: str, *settings: str, id_: str | None = None) -> Row:
     """Create a row in TABLE with these values and print its uuid."""
-    found = find_table(db.schema, table)
-    row = db.new(found.name, new_uuid(db, id_))
+    described = find_table(db.schema, table)
+    row = db.new(described.name, new_uuid(db, id_))
     for setting in settings:
         assign(db, row, setting)
     return row
@@ -301,24 +300,24 @@ def create(db: Rows, table: str, *settings: str, id_: str | None = None) -> Row:
 @family.with_usage("TABLE [RECORD]...", minimum=1)
 def destroy(db: Rows, table: str, *record: str, if_exists: bool = False, all_: bool = False) -> None:
     """Delete rows of TABLE."""
-    found = find_table(db.schema, table)
+    described = find_table(db.schema, table)
     for other, given in (("records argument", bool(record)), ("--if-exists", if_exists)):
         if all_ and given:
             raise CommandError(f"--all and {other} should not be specified together")
     if not all_ and not record:
         db.warnings.append(("db_ctl_base", "either --all or records argument should be specified"))
-    for row in db.all(found.name) if all_ else records(db, found, record, if_exists):
+    for row in db.all(described.name) if all_ else records(db, described, record, if_exists):
         row.delete()
 
 
 @family.with_usage("TABLE RECORD [COLUMN[:KEY]=VALUE]...")
 def wait_until(db: Rows, table: str, record: str, *conditions: str) -> None:
     """Wait until the row exists and meets all conditions."""
-    found = find_table(db.schema, table)
-    row = find_record(db, found, record)
+    described = find_table(db.schema, table)
+    row = find_record(db, described, record)
     if row is None:
         raise TryAgain
-    specs = [parse_spec(found, condition, OPERATORS) for condition in conditions]
+    specs = [parse_spec(described, condition, OPERATORS) for condition in conditions]
     if not all(holds(db, row, spec) for spec in specs):
         raise TryAgain
 

@@ -58,15 +58,15 @@ class Options:
         self.waits_for = waits_for
         """The possible values of --wait."""
         self.action = ""
-        """help, version, commands or options: what to print instead of running commands."""
+        """help, version, commands or options: the text to print instead of running commands."""
         self.database: str | None = None
         self.dry_run = False
         self.leader_only = True
         self.oneline = False
         self.preview = ""
-        """`some` or `all` of what the commands would do is printed, and nothing is committed."""
+        """`some` or `all`: print that much of the commands' effects, and commit nothing."""
         self.json = False
-        """The preview is for programs."""
+        """Print the preview as JSON."""
         self.check = ""
         """A file of expectations that the commands must not break."""
         self.well_behaved = False
@@ -109,7 +109,7 @@ def parse_globals(program: Program, argv: list[str]) -> tuple[Options, list[str]
 
 
 def parse_front(program: Program, argv: list[str]) -> tuple[Options, dict[str, str | bool], list[str]]:
-    """Split off what precedes the first command: global options and options of that command."""
+    """Split off the words before the first command: global options and options of that command."""
     options = Options(program.waits_for)
     globals_ = global_options(program)
     known = program.options | globals_

@@ -110,14 +110,14 @@ def takes(options: str) -> dict[str, bool | None]:
 
 
 class Foresight:
-    """What is known of a transaction before its commit."""
+    """The result of `--preview` or `--check` for a transaction, before its commit."""
 
     def __init__(self, text: str, refusal: str = "", guards: Sequence[Any] = ()) -> None:
         self.text = text
         self.refusal = refusal
         """Why it must not be committed; empty if it may."""
         self.guards = guards
-        """Operations that fail unless the rows are still those from which this is known."""
+        """Operations that fail unless the rows are still those from which this result was computed."""
 
 
 class Program:
@@ -171,9 +171,10 @@ class Program:
         self.daemon_variable = daemon_variable
         """The environment variable with the daemon's control socket; empty if the program has no daemon mode."""
         self.after_commit = after_commit
-        """What to check after waiting (ovs-vsctl: interfaces that could not be opened)."""
+        """A check that runs after waiting (ovs-vsctl: interfaces that could not be opened)."""
         self.foresee = foresee
-        """What --preview and --check find out about the commands that have run, given the options and the text of the file of --check."""
+        """Computes the result of --preview and --check for the commands that have run, given the options and the text of the file of
+        --check."""
 
     @property
     def module_name(self) -> str:

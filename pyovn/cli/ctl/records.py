@@ -1,4 +1,5 @@
-"""Finds what a command line names: tables and columns by any unambiguous prefix, rows by uuid or by the names that their table defines."""
+"""Finds the objects that a command line names: tables and columns by any unambiguous prefix, rows by uuid or by the names that their table
+defines."""
 
 from __future__ import annotations
 

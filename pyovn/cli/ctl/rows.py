@@ -161,9 +161,9 @@ class Rows:
         self._touched: dict[str, dict[str, Row]] = {}
         self._lookups: dict[tuple[str, str, str, Any], list[Row]] = {}
         self._foreseen: dict[tuple[str, str, str, Any], list[Row]] = {}
-        """Look-ups that went along with another, and that no command has made yet."""
+        """Look-ups that were prefetched with another, and that no command has made yet."""
         self.foresee: Callable[[Any], Sequence[str]] = lambda value: ()
-        """Given a value that the running command looks up: those that later commands will probably look up in the same way."""
+        """Given a value that the running command looks up, returns the values that later commands will probably look up in the same way."""
         self._changed: dict[str, dict[tuple[str, str], Changed]] = {}
         self._order: dict[Row, int] = {}
         """The changed rows in the order of their first changes."""
@@ -352,18 +352,19 @@ class Rows:
             if key not in self._foreseen:
                 self._ask(description, column, function, [hashable, *self.foresee(value)], fetch)
             self._lookups[key] = self._foreseen.pop(key)
-        found, touched = self._lookups.get(key, []), self._touched.get(table)
+        cached, touched = self._lookups.get(key, []), self._touched.get(table)
         if not touched:
-            return list(found)
+            return list(cached)
         indexes = self._changed.setdefault(table, {})
         if (column, function) not in indexes:
             indexes[column, function] = Changed(column, function, touched.values())
-        changed = {*indexes[column, function].candidates(value), *(row for row in found if row.uuid in touched)}
-        own = [row for row in changed if not row.gone and self._matches(row, column, function, value, row in found)]
-        return [row for row in found if row.uuid not in touched] + sorted(own, key=self._order.__getitem__)
+        changed = {*indexes[column, function].candidates(value), *(row for row in cached if row.uuid in touched)}
+        own = [row for row in changed if not row.gone and self._matches(row, column, function, value, row in cached)]
+        return [row for row in cached if row.uuid not in touched] + sorted(own, key=self._order.__getitem__)
 
     def _ask(self, table: Table, column: str, function: str, values: list[Any], fetch: Sequence[str]) -> None:
-        """Make look-ups in one round trip. Those of later commands go along only for names, since no command has checked them."""
+        """Make look-ups in one round trip. Those of later commands are prefetched only for names, because no command has validated their
+        values yet."""
         described, wanted = table.column(column), list(dict.fromkeys(["_uuid", *fetch]))
         values = list(dict.fromkeys(values if column == "name" else values[:1]))
         select = {"op": "select", "table": table.name, "columns": wanted}

@@ -28,10 +28,10 @@ SIGALRM_STATUS = 142
 QUOTED = frozenset(' "\\\n')
 
 MAX_CHECKS = 10
-"""How often --check begins again because somebody else has committed meanwhile."""
+"""How often --check restarts because another client has committed meanwhile."""
 
 MAX_FORESEEN = 1000
-"""Among so many commands, look-ups of names share a round trip."""
+"""The number of later commands whose look-ups of names are prefetched in one round trip."""
 
 
 def no_file(name: str) -> str:
@@ -147,14 +147,14 @@ def wall_ms() -> int:
 def follow(session: Session, db: Rows, goal: int, started_ms: int) -> str:
     """Wait for other programs; returns the time it took if --print-wait-time is set."""
     progress = progress_of(session.program.database, session.options.wait)
-    said = ""
+    timing = ""
     if progress is not None:
         progress.follow(session.client, goal)
-        said = progress.spent(session.client, goal, started_ms) if session.options.print_wait_time else ""
+        timing = progress.spent(session.client, goal, started_ms) if session.options.print_wait_time else ""
     after_commit = session.program.after_commit
     if after_commit is not None and session.options.wait != "none":
         session.status = after_commit(session.client, db, session.err, session.env)
-    return said
+    return timing
 
 
 def target_of(session: Session) -> Target:
@@ -195,11 +195,11 @@ def transact(session: Session) -> tuple[Rows, str, int | None]:
                 watching = True
             continue
         finally:
-            say_warnings(session, db)
+            log_warnings(session, db)
         found = foreseen(session, db, expectations, checks := checks + 1)
         if found is not None and (found.refusal or session.options.preview):
-            said = "" if session.options.json else show(session, printed, {})
-            return db, said + found.text if session.options.preview else "", None
+            output = "" if session.options.json else show(session, printed, {})
+            return db, output + found.text if session.options.preview else "", None
         operations = [] if session.options.dry_run else db.operations()
         operations = [*found.guards, *operations] if found and operations else operations
         if not operations and not forced(session):
@@ -211,7 +211,7 @@ def transact(session: Session) -> tuple[Rows, str, int | None]:
 
 
 def foreseen(session: Session, db: Rows, expectations: str, attempt: int) -> Foresight | None:
-    """What --preview or --check find; None without them. Without a preview, all is said on `err`."""
+    """The result of --preview or --check; None without these options. Without a preview, all output goes to `err`."""
     options, program = session.options, session.program
     if program.foresee is None or not (options.preview or options.check):
         return None
@@ -241,7 +241,7 @@ def run_commands(session: Session, db: Rows) -> list[Any]:
 
 
 def later_arguments(calls: list[Call], running: int, value: Any) -> list[str]:
-    """What the next calls of the running command have in the place of one of its arguments."""
+    """The arguments that later calls of the running command have in the same position as `value`."""
     if running >= len(calls) or value not in calls[running].arguments:
         return []
     command, place = calls[running].command, calls[running].arguments.index(value)
@@ -281,7 +281,7 @@ def commit(session: Session, operations: list[Any]) -> tuple[dict[str, str], int
 
 
 def wrap_around(session: Session, progress: Progress) -> None:
-    """Let a counter that cannot be incremented begin anew."""
+    """Reset a counter that has reached its maximum."""
     for result in session.client.call("transact", [session.program.database, progress.wrap_around()]):
         if "error" in result:
             raise ServerError(result)
@@ -308,7 +308,7 @@ def show(session: Session, printed: list[Any], uuids: dict[str, str]) -> str:
     return "".join(pieces)
 
 
-def say_warnings(session: Session, db: Rows) -> None:
+def log_warnings(session: Session, db: Rows) -> None:
     """Write the commands' log entries."""
     for module, text in db.warnings:
         session.warned += 1

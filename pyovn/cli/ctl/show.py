@@ -90,7 +90,7 @@ def ahead(db: Rows, rows: list[Row], table: str, tables: dict[str, Shown]) -> No
 
 
 def branch(context: Context, row: Row, table: str, level: int) -> str:
-    """One row and what is below it; nothing if the table's filter does not match."""
+    """One row with the rows below it; nothing if the table's filter does not match."""
     shown = context.tables[table]
     margin = " " * (INDENT * level)
     pieces = [f"{margin}{f'{table} {text(row.table.column(shown.name), row[shown.name])}' if shown.name else row.uuid}\n"]

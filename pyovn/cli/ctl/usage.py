@@ -125,7 +125,7 @@ def completion_arguments(command: Command) -> str:
 
 def arguments_of(usage: str) -> list[tuple[str, bool]]:
     """The arguments of a usage line and whether each is optional; alternatives count as one."""
-    found: list[tuple[str, bool]] = []
+    arguments: list[tuple[str, bool]] = []
     depth = 0
     alternative = False
     for word in usage.replace("{", "").replace("}", "").replace(",...", "").split():
@@ -136,10 +136,10 @@ def arguments_of(usage: str) -> list[tuple[str, bool]]:
         missing = depth > 0 or text[0] != word[0]
         depth += word.count("[") - word.count("]")
         if alternative:
-            before, missing = found.pop()
+            before, missing = arguments.pop()
             text, alternative = f"{before}|{text}", False
-        found.append((text, missing))
-    return found
+        arguments.append((text, missing))
+    return arguments
 
 
 def without_outer_brackets(word: str) -> str:

@@ -53,14 +53,14 @@ class Console:
         threshold = self.levels.get(module, self.levels[""])
         return LEVELS.index(level.lower()) <= LEVELS.index(threshold)
 
-    def line(self, program: str, said: tuple[str, str, str], number: int, now: datetime) -> str:
-        """A formatted line; `said` is its module, level and text."""
-        return written(self.pattern, program, said, number, now) + "\n"
+    def line(self, program: str, entry: tuple[str, str, str], number: int, now: datetime) -> str:
+        """A formatted line; `entry` is its module, level and text."""
+        return written(self.pattern, program, entry, number, now) + "\n"
 
 
-def written(pattern: str, program: str, said: tuple[str, str, str], number: int, now: datetime, *, facility: int = LOCAL0) -> str:
+def written(pattern: str, program: str, entry: tuple[str, str, str], number: int, now: datetime, *, facility: int = LOCAL0) -> str:
     """Fill in a pattern; `now` is the time in UTC, `facility` a syslog number (RFC 5424 6.2.1)."""
-    module, level, text = said
+    module, level, text = entry
     values = {
         "A": program, "B": str(facility * 8 + SEVERITIES[level.lower()]),
         "c": module, "E": os.uname().nodename, "m": text, "n": "\n", "N": str(number), "p": level,

@@ -169,7 +169,7 @@ def group_of(nb: Rows, name: str) -> Row:
 
 def samples(nb: Rows, given: tuple[tuple[str, str | None], ...]) -> dict[str, str]:
     """The Sample rows that --sample-new and --sample-est name."""
-    found = {}
+    columns = {}
     for column, uuid in given:
         if uuid is None:
             continue
@@ -178,8 +178,8 @@ def samples(nb: Rows, given: tuple[tuple[str, str | None], ...]) -> dict[str, st
         row = find_record(nb, nb.schema.tables["Sample"], uuid)
         if row is None:
             raise CommandError(f"invalid --{column.replace('_', '-')}: {uuid}")
-        found[column] = row.uuid
-    return found
+        columns[column] = row.uuid
+    return columns
 
 
 def known(nb: Rows, owner: Row, columns: dict[str, Any]) -> bool:

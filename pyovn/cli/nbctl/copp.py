@@ -74,12 +74,12 @@ def copp_list(nb: Rows, name: str) -> str:
 @family.with_usage("NAME SWITCH")
 def ls_copp_add(nb: Rows, name: str, switch: str) -> None:
     """Apply policy NAME to SWITCH."""
-    home = switch_of(nb, switch)
-    home["copp"] = copp_of(nb, name).uuid
+    row = switch_of(nb, switch)
+    row["copp"] = copp_of(nb, name).uuid
 
 
 @family.with_usage("NAME ROUTER")
 def lr_copp_add(nb: Rows, name: str, router: str) -> None:
     """Apply policy NAME to ROUTER."""
-    home = router_of(nb, router)
-    home["copp"] = copp_of(nb, name).uuid
+    row = router_of(nb, router)
+    row["copp"] = copp_of(nb, name).uuid

@@ -1,6 +1,6 @@
-"""`--preview` and `--check`: reads the whole database, and has a transaction tried on these rows (`cli/why/preview.py`).
+"""`--preview` and `--check`: reads the whole database, and tries the transaction on a copy of it (`cli/why/preview.py`).
 
-This machine's ovn-northd has compiled nearly the same rows already, so it is asked first. Without it, they are compiled here.
+This machine's `ovn-northd` has already compiled nearly the same rows, so it is asked first. Without it, they are compiled here.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ STATUS = ("_version", "up", "status", "is_connected")
 
 
 def foresee(db: Rows, options: Options, expected: str) -> Foresight:
-    """What the commands that have run on `db` would change, and whether they may be committed."""
+    """The changes that the commands run on `db` would make, and whether they may be committed."""
     # The conditions that guard against other writers are about the server's rows.
     operations = [operation for operation in db.operations() if operation["op"] != "wait"]
     tables = select(db.client, "OVN_Northbound", [(table, []) for table in db.schema.tables]) if operations or options.json else {}

@@ -184,7 +184,7 @@ def differs_in_state(nat: Row, columns: dict[str, Any]) -> bool:
 
 
 def bring_up_to_date(nat: Row, columns: dict[str, Any], may_exist: bool) -> bool:
-    """Update what --may-exist may change."""
+    """Update the columns that --may-exist may change."""
     if not may_exist:
         raise CommandError(f"{columns['external_ip']}, {columns['logical_ip']}: a NAT with this external_ip and logical_ip already exists")
     nat["external_mac"], nat["logical_port"] = columns.get("external_mac"), columns.get("logical_port")

@@ -25,28 +25,28 @@ COLUMNS = ("priority", "match", "action", "nexthop", "nexthops", "options", "cha
 
 def nexthops_of(text: str) -> list[str]:
     """Next hops separated by commas, all of one IP version."""
-    found: list[str] = []
+    hops: list[str] = []
     for word in text.split(","):
         if not word:
             continue
         address = normal_address(word)
         if address is None:
             raise CommandError(f"bad next hop argument: {word}")
-        if found and is_version_4(found[0]) != is_version_4(address):
+        if hops and is_version_4(hops[0]) != is_version_4(address):
             raise CommandError(f"bad next hops argument, not in the same addr family : {text}")
-        found.append(address)
-    return found
+        hops.append(address)
+    return hops
 
 
 def options_of(words: list[str]) -> dict[str, str]:
     """Options, one KEY=VALUE per word; a comma is part of the value."""
-    found = {}
+    options = {}
     for word in words:
         name, _, value = word.partition("=")
         if not value:
             raise CommandError(f"No value specified for the option : {name}")
-        found[name] = value
-    return dict(sorted(found.items()))
+        options[name] = value
+    return dict(sorted(options.items()))
 
 
 @family.with_usage("ROUTER PRIORITY MATCH ACTION [NEXTHOP,...] [KEY=VALUE]...", minimum=4)

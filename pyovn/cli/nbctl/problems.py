@@ -40,18 +40,19 @@ def problems(nb: Rows) -> str:
     copy = scratch(northbound, rows)
     root = next(iter(copy.rows(northbound.NBGlobal).values()), None)
     # A compiler in this process knows of no hosts, and would remove what they reported.
-    told, left_out = (root.external_ids.get(key, "") if root else "" for key in ("ovn-problems", "ovn-left-out"))
+    reported, left_out = (root.external_ids.get(key, "") if root else "" for key in ("ovn-problems", "ovn-left-out"))
     there = southbound_rows(nb, root.options.get("mac_prefix") if root else None, HOSTS)
     more = shown([*rows, *there])
     compiler = Northd(copy, scratch(southbound))
     compiler.tick(0.0)
-    lines = [f"Chassis {fact}\n" for fact in told.splitlines()] if not there else []
+    lines = [f"Chassis {fact}\n" for fact in reported.splitlines()] if not there else []
     refused = (f"{printable(line)}\n" for line in left_out.splitlines())
-    return "".join((*refused, *map(told_of, compiler.problems), *lines, *map(told_of, more), _of_this_host(nb)))
+    return "".join((*refused, *map(problem_text, compiler.problems), *lines, *map(problem_text, more), _of_this_host(nb)))
 
 
 def _of_this_host(nb: Rows) -> str:
-    """Why this machine's ovn-controller cannot register. With a tunnel endpoint that is taken, it has no southbound row to say so in."""
+    """The reason why this machine's `ovn-controller` cannot register. If its tunnel endpoint is taken, it has no southbound row in which to
+    report that."""
     from pyovn.core.management import CHASSIS_FAILED, CHASSIS_STATUS, CHASSIS_UNREGISTERED
     from pyovn.core.printable import printable
 
@@ -59,7 +60,7 @@ def _of_this_host(nb: Rows) -> str:
     return f"This host is {printable(status.removeprefix(CHASSIS_FAILED).strip())}\n" if status.startswith(CHASSIS_UNREGISTERED) else ""
 
 
-def told_of(problem: Problem) -> str:
+def problem_text(problem: Problem) -> str:
     """A problem, and below it the command that fixes it."""
     from pyovn.core.printable import printable
 

@@ -104,7 +104,7 @@ def same_routes(nb: Rows, router: Row, prefix: str, wanted: tuple[str, str]) -> 
     ]
 
 
-def settle(existing: list[Row], columns: dict[str, Any], way: str, *, several: bool, may_exist: bool) -> bool:
+def settle(existing: list[Row], columns: dict[str, Any], policy: str, *, several: bool, may_exist: bool) -> bool:
     """Whether the route exists already; it is updated if --may-exist allows it."""
     if several:
         if any(route["nexthop"] == DISCARD for route in existing):
@@ -120,7 +120,9 @@ def settle(existing: list[Row], columns: dict[str, Any], way: str, *, several: b
     if not existing:
         return False
     if not may_exist:
-        raise CommandError(f"duplicate prefix: {columns['ip_prefix']} (policy: {way}). Use option --ecmp to allow this for ECMP routing.")
+        raise CommandError(
+            f"duplicate prefix: {columns['ip_prefix']} (policy: {policy}). Use option --ecmp to allow this for ECMP routing."
+        )
     for column in ("ip_prefix", "nexthop", "output_port", "policy", "bfd"):
         if column in columns or column == "output_port":
             existing[0][column] = columns.get(column)
@@ -186,7 +188,7 @@ def order(route: Row) -> tuple[Any, ...]:
 
 
 def key(route: Row) -> tuple[str, str, str]:
-    """What the routes of one ECMP group have in common."""
+    """The key of a route's ECMP group."""
     return route["route_table"], normal_prefix(route["ip_prefix"]) or "", route["policy"] or "dst-ip"
 
 

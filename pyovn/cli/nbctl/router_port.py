@@ -19,13 +19,13 @@ family = Family("Logical router port commands")
 
 def networks_of(networks: list[str]) -> list[str]:
     """The networks in canonical form, for comparison."""
-    found = []
+    canonical = []
     for network in networks:
         interface = parse_interface(network)
         if interface is None:
             raise CommandError(f"{network}: invalid network address: {network}")
-        found.append(str(interface))
-    return sorted(found)
+        canonical.append(str(interface))
+    return sorted(canonical)
 
 
 @family.with_usage("ROUTER PORT MAC [NETWORK]... [COLUMN[:KEY]=VALUE]...")

@@ -1,4 +1,4 @@
-"""What a command of ovs-ofctl works with: its arguments and options, sessions with switches, files and output."""
+"""The context of an `ovs-ofctl` command: its arguments and options, sessions with switches, files and output."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 
 class OfctlWorld(Value, frozen=True):
-    """Everything outside of the command line."""
+    """The I/O functions that a command uses."""
 
     dial: Callable[[str, str], ByteStream]
     """Connects to a remote, or to the socket of a bridge with this suffix (`mgmt`, `snoop`). Raises `CommandError`."""

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 
 
 def read_lines(call: OfctlCall, name: str, parse: Callable[[str], tuple[Parsed, int]]) -> tuple[list[Parsed], int]:
-    """What the lines of a file say, and the flow formats that can express all of it. ValueError names line and column of a mistake."""
+    """The parsed lines of a file, and the flow formats that can express all of them. ValueError names the line and column of a mistake."""
     found, formats = [], ANY_FORMAT
     for number, line in enumerate(call.text(name).split("\n"), 1):
         bare = line.partition("#")[0].rstrip()
@@ -57,14 +57,14 @@ def first_word(line: str, meanings: Mapping[str, Kind], otherwise: Kind) -> tupl
 
 
 def in_format(message: Message, chosen: int) -> Message:
-    """A message as it is sent in a flow format. These differ in what a flow command without table or cookie has there."""
+    """A message as it is sent in a flow format. The formats differ in the defaults for a flow command's table and cookie."""
     if not isinstance(message, FlowMod):
         return message
     means_all = chosen & (PLAIN10_TABLES | NXM10_TABLES) or (chosen & OXM and message.command >= FlowCommand.DELETE)
     if message.table == ALL_TABLES and not means_all:
         message = replace(message, table=0)
     if message.command in MODIFIES and not message.cookie_mask:
-        # Before OpenFlow 1.2 it adds the flow that it misses, if it brings a cookie for it.
+        # Before OpenFlow 1.2, a modify command that carries a cookie adds the flow if it is missing.
         cookie = message.new_cookie or 0
         message = replace(message, cookie=cookie) if chosen == FORMAT11 else replace(message, new_cookie=cookie)
     return message
@@ -80,7 +80,7 @@ def send_changes(call: OfctlCall, messages: Sequence[Message], usable: int, *, b
 def deliver(call: OfctlCall, client: OpenFlowClient, messages: Sequence[Any], *, bundled: bool) -> None:
     """Send messages; in a bundle, none takes effect if one fails. `-mmmmm` prints the bytes of flow commands outside one."""
     if not bundled:
-        client.tell(*messages)
+        client.send_checked(*messages)
         if call.options.verbosity >= 5:
             for data in (encode(message, client.version, 0, client.prefer) for message in messages if isinstance(message, FlowMod)):
                 call.out(hex_dump(data) if call.options.verbosity == 5 else f"{int.from_bytes(data):#x}\n")

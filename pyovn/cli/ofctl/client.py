@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 ERROR_TYPE, ECHO_REQUEST_TYPE = 1, 2
 _CHUNK = 1 << 18
 _BATCH = 1 << 15
-"""After so many bytes the client waits for the switch, so that neither end blocks on errors that nobody reads."""
+"""The client waits for the switch after this many bytes, so that neither end blocks on unread error messages."""
 
 
 class Refusal(Exception):
@@ -125,7 +125,7 @@ class OpenFlowClient:
         self.unasked = [data for data in self.unasked if data[1] != ERROR_TYPE]
         return errors
 
-    def tell(self, *messages: Message) -> None:
+    def send_checked(self, *messages: Message) -> None:
         """Send messages, none if one cannot be encoded. Raises `Refusal` for the first that failed."""
         if errors := self.errors_for([self.encode(message) for message in messages]):
             raise Refusal(errors[0])

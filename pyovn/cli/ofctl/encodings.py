@@ -1,5 +1,5 @@
-"""The commands of ovs-ofctl for those who write controllers: each decodes matches or actions from the standard input, prints them, and
-shows how they are encoded again."""
+"""The commands of ovs-ofctl for developers of controllers: each decodes matches or actions from the standard input, prints them, and shows
+how they are encoded again."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pyovn.openflow.actions.registry import decode_actions, encode_actions
 from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.fields import FIELDS
 from pyovn.openflow.match import ANY, Match
-from pyovn.openflow.messages.flow_mods import normalized_aloud
+from pyovn.openflow.messages.flow_mods import normalized_with_log
 from pyovn.openflow.messages.flow_parts import cookie_entry, split_cookie
 from pyovn.openflow.ports import parse_table
 from pyovn.openflow.text.action_text import format_actions
@@ -77,7 +77,7 @@ parse_nx_match = parse_nxm
 
 
 def parse_oxm(call: OfctlCall) -> None:
-    """`parse-oxm VERSION`: the same for OXM."""
+    """`parse-oxm VERSION`: read lines of OXM entries."""
     _entries(call, _version(call.words[0], OF12, "not a valid version for OXM"))
 
 
@@ -132,7 +132,7 @@ def _fixed(call: OfctlCall, version: int) -> None:
         except OpenFlowError as problem:
             call.out(f"bad ofp1{version - 1}_match: {problem.fault.name}\n\n")
             continue
-        again, normal = encode_fixed(match, version), encode_fixed(normalized_aloud(match, call.log), version)
+        again, normal = encode_fixed(match, version), encode_fixed(normalized_with_log(match, call.log), version)
         call.out(f"{format_match(match)}\n{_differences(data, again)}{_differences(again, normal, 'normal: ')}\n")
 
 
@@ -142,12 +142,12 @@ def parse_ofp10_match(call: OfctlCall) -> None:
 
 
 def parse_ofp11_match(call: OfctlCall) -> None:
-    """`parse-ofp11-match`: the same for OpenFlow 1.1."""
+    """`parse-ofp11-match`: read lines of OpenFlow 1.1's match in hexadecimal."""
     _fixed(call, OF11)
 
 
 def check_vlan(call: OfctlCall) -> None:
-    """`check-vlan TCI MASK`: print what becomes of a condition on the VLAN tag in text and in each encoding."""
+    """`check-vlan TCI MASK`: print a condition on the VLAN tag as text and in each encoding."""
 
     def tci(found: Match, bits: int = 0xFFFF) -> str:
         return "/".join(f"{number & bits:04x}" for number in found.get(FIELDS["vlan_tci"]))

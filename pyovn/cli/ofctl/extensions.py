@@ -22,7 +22,7 @@ def dump_tlv_map(call: OfctlCall) -> None:
 
 def parse_mappings(text: str) -> tuple[TlvMapping, ...]:
     """Parse `{class=0xffff,type=0,len=4}->tun_metadata0,…`."""
-    found = []
+    mappings = []
     for part in text.replace(" ", "").removeprefix("{").split(",{"):
         option, _, index = part.partition("}->tun_metadata")
         keys = dict(pairs(option))
@@ -31,12 +31,12 @@ def parse_mappings(text: str) -> tuple[TlvMapping, ...]:
             f"{text}: not of the form {{class=CLASS,type=TYPE,len=LENGTH}}->tun_metadataN",
         )
         option_class, option_type, length = (parse_number(keys[key], bits, key) for key, bits in (("class", 16), ("type", 8), ("len", 8)))
-        found.append(TlvMapping(option_class, option_type, length, parse_number(index, 16, "field")))
-    return tuple(found)
+        mappings.append(TlvMapping(option_class, option_type, length, parse_number(index, 16, "field")))
+    return tuple(mappings)
 
 
 def _send(call: OfctlCall, message: Message) -> None:
-    call.connect().tell(message)
+    call.connect().send_checked(message)
 
 
 def add_tlv_map(call: OfctlCall) -> None:

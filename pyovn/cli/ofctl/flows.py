@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyovn.cli.ofctl.changes import first_word, print_parsed, read_lines, send_changes
 from pyovn.core.value import replace
-from pyovn.openflow.messages.flow_mods import FlowCommand, normalized_aloud
+from pyovn.openflow.messages.flow_mods import FlowCommand, normalized_with_log
 from pyovn.openflow.text import flow_parse
 
 TYPE_CHECKING = False
@@ -18,7 +18,7 @@ def flow_of(call: OfctlCall, text: str, command: FlowCommand | None) -> tuple[Fl
     if command is None:
         text, command = first_word(text, flow_parse.FLOW_COMMANDS, FlowCommand.ADD)
     flow, formats = flow_parse.parse_flow(text, command, call.names)
-    match = normalized_aloud(flow.match, call.log)
+    match = normalized_with_log(flow.match, call.log)
     return flow if match is flow.match else replace(flow, match=match), formats
 
 
@@ -77,6 +77,6 @@ def parse_flow(call: OfctlCall) -> None:
 
 
 def parse_flows(call: OfctlCall) -> None:
-    """`parse-flows FILE`: the same for the flows in a file."""
+    """`parse-flows FILE`: print the flows in a file as they would be sent, without a switch."""
     call.names = None
     print_parsed(call, *read_lines(call, call.words[0], lambda line: flow_of(call, line, None)))

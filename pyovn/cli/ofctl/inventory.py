@@ -21,7 +21,8 @@ if TYPE_CHECKING:
 
 
 class SwitchInventory:
-    """What a switch has, by number. It is asked only for what flows use; None where it does not tell."""
+    """The groups, meters and tunnel options of a switch, by number. Only those that flows use are requested; None if the switch does not
+    report them."""
 
     def __init__(self, call: OfctlCall) -> None:
         self._call = call

@@ -18,7 +18,7 @@ def _named(call: OfctlCall) -> MeterMod:
 
 
 def _send(call: OfctlCall, meter: MeterMod) -> None:
-    call.connect(formats_since(OF13)).tell(meter)
+    call.connect(formats_since(OF13)).send_checked(meter)
 
 
 def add_meter(call: OfctlCall) -> None:

@@ -1,4 +1,4 @@
-"""The commands of ovs-ofctl that print what a switch says by itself. They print on the standard error, which a daemon keeps."""
+"""The commands of ovs-ofctl that print a switch's asynchronous messages. They print on the standard error, which a daemon keeps open."""
 
 from __future__ import annotations
 
@@ -136,7 +136,7 @@ def monitor(call: OfctlCall) -> int:
         else:
             _configure(client, word)
     if form:
-        client.tell(SetPacketInFormat(_PACKET_IN_FORMATS[form]))
+        client.send_checked(SetPacketInFormat(_PACKET_IN_FORMATS[form]))
     elif client.errors_for([client.encode(SetPacketInFormat(PacketInFormat.NXT_PACKET_IN2))]) and client.version == OF10:
         client.errors_for([client.encode(SetPacketInFormat(PacketInFormat.NXT_PACKET_IN))])
     return SwitchWatcher(call, client, resumes="resume" in words).run()
@@ -145,9 +145,9 @@ def monitor(call: OfctlCall) -> int:
 def _configure(client: OpenFlowClient, word: str) -> None:
     config = config_of(client)
     if word != "invalid_ttl":
-        client.tell(SetConfig(config.flags, 0xFFFF if word == "resume" else parse_number(word, 16, "length")))
+        client.send_checked(SetConfig(config.flags, 0xFFFF if word == "resume" else parse_number(word, 16, "length")))
         return
-    client.tell(SetConfig(config.flags | INVALID_TTL_TO_CONTROLLER, config.miss_send_len))
+    client.send_checked(SetConfig(config.flags | INVALID_TTL_TO_CONTROLLER, config.miss_send_len))
     require(config_of(client).flags & INVALID_TTL_TO_CONTROLLER, "the switch does not support the flag invalid_ttl_to_controller")
 
 

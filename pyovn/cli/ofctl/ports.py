@@ -60,7 +60,7 @@ def mod_port(call: OfctlCall) -> None:
     port = next((port for port in ports_of(client) if name in (port.name, str(port.number), format_port(port.number))), None)
     if port is None:
         raise CommandError(f"{call.switch}: couldn't find port `{name}'")
-    client.tell(PortMod(port.number, port.hw_addr, bit if change.startswith("no") else 0, bit))
+    client.send_checked(PortMod(port.number, port.hw_addr, bit if change.startswith("no") else 0, bit))
 
 
 def queue_stats(call: OfctlCall) -> None:

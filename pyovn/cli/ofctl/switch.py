@@ -60,7 +60,7 @@ def set_frags(call: OfctlCall) -> None:
     client = call.connect()
     config = config_of(client)
     wanted = config.flags & ~3 | FRAGMENT_MODES.index(mode)
-    client.tell(SetConfig(wanted, config.miss_send_len))
+    client.send_checked(SetConfig(wanted, config.miss_send_len))
     if config_of(client).flags != wanted:
         raise CommandError(f'{call.switch}: setting fragment handling mode failed (this switch probably doesn\'t support mode "{mode}")')
 

@@ -53,7 +53,7 @@ def mod_table(call: OfctlCall) -> None:
     table = _ALL if call.words[1].lower() == "all" else parse_table(call.words[1], call.names)
     word, colon, argument = call.words[2].partition(":")
     if word.upper() in TableMiss.__members__:
-        _connect(call, OF11, OF12).tell(TableMod(table, TableMiss[word.upper()]))
+        _connect(call, OF11, OF12).send_checked(TableMod(table, TableMiss[word.upper()]))
     elif word in _SWITCHES:
         levels = _levels(argument) if word == "vacancy" else None
         _switch(_connect(call, OF14, OF15), table, *_SWITCHES[word], levels)
@@ -85,7 +85,7 @@ def _switch(client: OpenFlowClient, table: int, bit: int, is_on: bool, levels: t
         config = old.config | bit if is_on else old.config & ~bit
         down, up, _ = levels or old.vacancy or (0, 0, 0)
         changes.append(TableMod(old.table, None, config, None, (down, up, 0) if config & VACANCY_EVENTS else None))
-    client.tell(*changes)
+    client.send_checked(*changes)
 
 
 def _rename(client: OpenFlowClient, table: int, name: str) -> None:

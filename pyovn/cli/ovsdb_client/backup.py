@@ -29,7 +29,7 @@ def backup(job: Job) -> None:
         raise CommandError(f"{job.remote}: {job.database} is a backup that has not been copied from its active server yet")
     schema = job.schema()
     wanted = {
-        name: ["_uuid", *(column for column, said in table["columns"].items() if not said.get("ephemeral"))]
+        name: ["_uuid", *(column for column, column_json in table["columns"].items() if not column_json.get("ephemeral"))]
         for name, table in sorted(schema["tables"].items())
     }
     record: dict[str, Any] = {"_date": int(job.console.wall_s() * 1000), "_comment": 'produced by "ovsdb-client backup"'}

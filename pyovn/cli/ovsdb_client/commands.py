@@ -1,4 +1,4 @@
-"""What each command of `ovsdb-client` asks the server, and what it prints."""
+"""The request and the output of each `ovsdb-client` command."""
 
 from __future__ import annotations
 
@@ -63,7 +63,7 @@ def _list_columns(job: Job) -> None:
 
 def _transact(job: Job) -> None:
     transaction = _transaction(job)
-    job.tell_changes()
+    job.request_db_change_notifications()
     asked = job.client.ask("transact", transaction)
     job.console.ready()
     answer = job.client.answer(asked)
@@ -160,7 +160,7 @@ def _wait(job: Job) -> None:
     database, state = job.words
     if state not in ("added", "connected", "removed"):
         raise CommandError(f"{state}: unknown state")
-    job.tell_changes()
+    job.request_db_change_notifications()
     job.client.call("monitor_cond", ["_Server", None, {"Database": [{"columns": ["name", "connected"]}]}])
     job.console.ready()
     select = {"op": "select", "table": "Database", "where": [["name", "==", database]], "columns": ["connected"]}
@@ -176,7 +176,7 @@ def _wait(job: Job) -> None:
 
 def _lock(method: str) -> Run:
     def call(job: Job) -> None:
-        job.tell_changes()
+        job.request_db_change_notifications()
         job.console.write(json_text(job.client.call(method, [job.words[0]])) + "\n")
         job.console.ready()
         if method != "unlock":

@@ -11,7 +11,7 @@ from pyovn.cli.client import CommandError
 from pyovn.cli.options import Options
 from pyovn.cli.table import Grid, Style, escaped, json_text, render
 
-Heard = Callable[[str, Any], None]
+OnNotification = Callable[[str, Any], None]
 """Takes a notification's method and parameters."""
 Asked = Mapping[str, tuple[Callable[[list[str]], str], int]]
 """Management commands by name, with their numbers of arguments."""
@@ -36,7 +36,7 @@ class RpcClient(Protocol):
 
 
 def database_states(client: RpcClient) -> dict[str, dict[str, Any]]:
-    """What `_Server` says of each database: its `model`, and whether it is `connected` and the `leader`. Old servers say nothing."""
+    """The state of each database in `_Server`: its `model`, and whether it is `connected` and the `leader`. Empty for old servers."""
     names = client.call("list_dbs", [])
     if not isinstance(names, list) or "_Server" not in names:
         return {}
@@ -48,7 +48,7 @@ def database_states(client: RpcClient) -> dict[str, dict[str, Any]]:
 
 @dataclass(frozen=True, slots=True)
 class ClientConsole:
-    """What a command needs of the process that runs it."""
+    """The I/O functions that a command uses."""
 
     write: Callable[[str], object]
     read: Callable[[str], bytes]
@@ -56,7 +56,7 @@ class ClientConsole:
     wall_s: Callable[[], float]
     ready: Callable[[], None]
     """Lets the parent of a detached client exit."""
-    follow: Callable[[Heard, Asked], None]
+    follow: Callable[[OnNotification, Asked], None]
     """Passes on notifications until the command is ended."""
 
 
@@ -72,7 +72,7 @@ class Job:
     options: Options
     console: ClientConsole
 
-    def tell_changes(self) -> None:
+    def request_db_change_notifications(self) -> None:
         """Ask to be notified when databases are removed, instead of being disconnected (--no-db-change-aware)."""
         if "no-db-change-aware" not in self.options:
             self.client.call("set_db_change_aware", [True])

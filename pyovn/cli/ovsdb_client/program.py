@@ -62,7 +62,7 @@ def unsuitable(options: Options, client: RpcClient) -> str:
 
 
 def refusal(name: str, error: Any) -> CommandError:
-    """What a command says if the server replies with an error."""
+    """The error of a command for a server's error reply."""
     return CommandError(f"{'transaction' if name in ('transact', 'query') else 'server'} returned error: {json_text(error)}")
 
 

@@ -54,9 +54,9 @@ def _watch(job: Job, method: str, words: list[str], where: list[Any] | None, mor
     requests = {}
     for name in names:
         kinds = {**dict(sorted(tables[name]["columns"].items())), "_version": {"type": "uuid"}}
-        known = {column: column_of_json(column, said) for column, said in kinds.items()}
+        known = {column: column_of_json(column, column_json) for column, column_json in kinds.items()}
         requests[name], types[name] = _request(job, name, known, words[1:], where)
-    job.tell_changes()
+    job.request_db_change_notifications()
     result = job.client.call(method, [job.database, None, requests, *more])
     if method == "monitor_cond_since":
         assert isinstance(result, list)
@@ -73,7 +73,7 @@ def _stay(job: Job, types: dict[str, dict[str, Column]], *, apart: bool) -> None
     lines = ["\n" if apart else ""]
     blocked: list[bool] = []
 
-    def heard(method: str, params: Any) -> None:
+    def on_notification(method: str, params: Any) -> None:
         if blocked:
             held.append((method, params))
             return
@@ -90,14 +90,14 @@ def _stay(job: Job, types: dict[str, dict[str, Column]], *, apart: bool) -> None
     def unblock(words: list[str]) -> str:
         blocked.clear()
         for method, params in [held.pop(0) for _ in tuple(held)]:
-            heard(method, params)
+            on_notification(method, params)
         return ""
 
     def change(words: list[str]) -> str:
         job.client.call("monitor_cond_change", [None, None, {words[0]: [{"where": _conditions(words[1])}]}])
         return ""
 
-    job.console.follow(heard, {
+    job.console.follow(on_notification, {
         "ovsdb-client/block": (block, 0),
         "ovsdb-client/unblock": (unblock, 0),
         "ovsdb-client/cond_change": (change, 2),
@@ -109,17 +109,17 @@ def _request(
 ) -> tuple[list[Any], dict[str, Column]]:
     """A <monitor-request> for each group of columns (all columns if none is named), and the columns to print."""
     requests: list[Any] = []
-    told: dict[str, Column] = {}
+    shown: dict[str, Column] = {}
     for group in groups or [",".join(known)]:
         words = group.split(",")
         columns = [word for word in words if not word.startswith("!")] or list(known)
         for column in columns:
             if column not in known:
                 raise CommandError(f'{job.remote}: table "{table}" in {job.database} does not have a column named "{column}"')
-            told[column] = known[column]
+            shown[column] = known[column]
         request: dict[str, Any] = {"columns": columns, "select": {event: f"!{event}" not in words for event in EVENTS}}
         requests.append(request if where is None else {**request, "where": where})
-    return requests, told
+    return requests, shown
 
 
 def _show(job: Job, types: dict[str, dict[str, Column]], updates: Any, arrival: str) -> None:

@@ -29,7 +29,7 @@ class Daemon:
     """Its control socket, if that is not named after the program and its process id."""
     priority: str = ""
     user: str = ""
-    """`USER[:GROUP]`, if it does not run as whoever starts it."""
+    """`USER[:GROUP]`; empty to run as the user who starts it."""
     umask: str = ""
     oom_score: str = ""
     file: File | None = None

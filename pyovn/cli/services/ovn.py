@@ -27,7 +27,7 @@ PEERS = {
     "ovn-controller": (("southbound", "connection-status"),),
     "ovn-controller-vtep": (SOUTHBOUND, ("VTEP", "vtep-connection-status")),
 }
-"""See `Daemon.peers`."""
+"""The databases that each daemon needs (`Daemon.peers`)."""
 
 
 def server(name: str, settings: Settings) -> Daemon:
@@ -113,6 +113,6 @@ def controller_vtep(settings: Settings, folders: Folders) -> Daemon:
 
 
 def controller(settings: Settings, folders: Folders) -> Daemon:
-    """The agent."""
+    """`ovn-controller`."""
     name = settings["ovn-controller-system-id"]
     return _program("ovn-controller", settings, folders, f"unix:{settings['db-sock']}", *(["-n", name] if name else []))

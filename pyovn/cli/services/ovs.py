@@ -37,5 +37,5 @@ def ipsec_monitor(settings: Settings, folders: Folders) -> Daemon:
 
 
 def switch(settings: Settings, folders: Folders) -> Daemon:
-    """The switch."""
+    """`ovs-vswitchd`."""
     return _daemon("ovs-vswitchd", settings, folders, f"unix:{settings['db-sock']}")

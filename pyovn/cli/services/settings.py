@@ -28,7 +28,7 @@ class Settings:
     options: Mapping[str, str]
     words: tuple[str, ...] = ()
     extra: tuple[str, ...] = ()
-    """What follows `--`: arguments for the daemon."""
+    """The words after `--`: arguments for the daemon."""
     unknown: tuple[str, ...] = ()
     given: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """All values of each option on the command line."""
@@ -46,7 +46,7 @@ class Settings:
         return self.is_on("monitor") and not self["supervised"]
 
     def chosen(self, daemons: Iterable[Daemon]) -> list[Daemon]:
-        """Those of a command's daemons that it concerns: in a unit, only the unit's own."""
+        """The daemons that the command concerns: in a unit, only the unit's own."""
         return [daemon for daemon in daemons if self["supervised"] in ("", daemon.name)]
 
     def rotation(self) -> list[str]:
@@ -92,18 +92,18 @@ _SERVERS = {
 
 
 SHARE = "/usr/share/pyovn"
-"""The folder of the default schemas. Without such files, the built-in ones are used, whichever release of the reference is installed."""
+"""The directory of the default schemas. Without such files the built-in schemas are used, whichever release of OVN is installed."""
 
 
 def ovn_defaults(ovn: Folders, ovs: Folders) -> dict[str, str]:
     """The options of ovn-ctl."""
-    found = {
+    defaults = {
         "ovn-manage-ovsdb": "yes", "monitor": "yes", "ovn-user": "", "db-cluster-schema-upgrade": "yes", "db-sb-relay-remote": "",
         "db-sock": f"{ovs.run}/db.sock", "ovn-controller-system-id": "", "rotate": "no",
         "ovsdb-disable-file-column-diff": "no", "supervised": "", "cluster-server": "/usr/sbin/ovsdb-server",
     }  # fmt: skip
     for name, (file, port, between) in _SERVERS.items():
-        found |= {
+        defaults |= {
             f"db-{name}-sock": f"{ovn.run}/{file}.sock", f"db-{name}-pidfile": f"{ovn.run}/{file}.pid",
             f"db-{name}-ctrl-sock": f"{ovn.run}/{file}.ctl", f"db-{name}-file": f"{ovn.databases}/{file}.db",
             f"db-{name}-schema": f"{SHARE}/ovn-{name}.ovsschema", f"db-{name}-addr": "0.0.0.0", f"db-{name}-port": str(port),
@@ -115,23 +115,23 @@ def ovn_defaults(ovn: Folders, ovs: Folders) -> dict[str, str]:
             f"db-{name}-cluster-remote-port": str(between), f"ovn-{name}-log": "-vconsole:off -vfile:info",
             f"ovn-{name}-logfile": f"{ovn.logs}/ovsdb-server-{name}.log",
         }  # fmt: skip
-        found |= {f"ovn-{name}-db-ssl-{ending}": "" for ending in TLS}
+        defaults |= {f"ovn-{name}-db-ssl-{ending}": "" for ending in TLS}
     for daemon in ("northd", "ic", "controller"):
-        found |= {f"ovn-{daemon}-{name}": "" for name in ("logfile", *(f"ssl-{ending}" for ending in TLS))}
-        found |= {f"ovn-{daemon}-priority": "-10", f"ovn-{daemon}-log": "-vconsole:emer -vsyslog:err -vfile:info"}
-    found |= {f"ovn-northd-{name}-db": f"unix:{found[f'db-{name}-sock']}" for name in ("nb", "sb")}
-    found |= {f"ovn-ic-{name}-db": f"unix:{found[f'db-ic-{name}-sock']}" for name in ("nb", "sb")}
-    return found
+        defaults |= {f"ovn-{daemon}-{name}": "" for name in ("logfile", *(f"ssl-{ending}" for ending in TLS))}
+        defaults |= {f"ovn-{daemon}-priority": "-10", f"ovn-{daemon}-log": "-vconsole:emer -vsyslog:err -vfile:info"}
+    defaults |= {f"ovn-northd-{name}-db": f"unix:{defaults[f'db-{name}-sock']}" for name in ("nb", "sb")}
+    defaults |= {f"ovn-ic-{name}-db": f"unix:{defaults[f'db-ic-{name}-sock']}" for name in ("nb", "sb")}
+    return defaults
 
 
 def ovs_defaults(ovs: Folders) -> dict[str, str]:
     """The options of ovs-ctl."""
-    found = dict.fromkeys(
+    defaults = dict.fromkeys(
         ("system-id", "system-type", "system-version", "external-id", "ovs-user", "ovsdb-server-options", "ovs-vswitchd-options",
          "ovsdb-server-umask", "ovs-vswitchd-umask", "oom-score", "extra-dbs", "ovs-monitor-ipsec-options"), "",
     )  # fmt: skip
-    found |= dict.fromkeys(("full-hostname", "record-hostname", "monitor"), "yes")
-    found |= {"ovsdb-server": "yes", "ovs-vswitchd": "yes", "rotate": "no", "supervised": "", "ike-daemon": "strongswan"}
-    found |= {"delete-bridges": "no", "delete-transient-ports": "no", "protocol": "gre", "sport": "", "dport": ""}
-    found |= {"ovsdb-server-priority": "-10", "ovs-vswitchd-priority": "-10"}
-    return found | {"db-file": f"{ovs.databases}/conf.db", "db-sock": f"{ovs.run}/db.sock", "db-schema": f"{SHARE}/vswitch.ovsschema"}
+    defaults |= dict.fromkeys(("full-hostname", "record-hostname", "monitor"), "yes")
+    defaults |= {"ovsdb-server": "yes", "ovs-vswitchd": "yes", "rotate": "no", "supervised": "", "ike-daemon": "strongswan"}
+    defaults |= {"delete-bridges": "no", "delete-transient-ports": "no", "protocol": "gre", "sport": "", "dport": ""}
+    defaults |= {"ovsdb-server-priority": "-10", "ovs-vswitchd-priority": "-10"}
+    return defaults | {"db-file": f"{ovs.databases}/conf.db", "db-sock": f"{ovs.run}/db.sock", "db-schema": f"{SHARE}/vswitch.ovsschema"}

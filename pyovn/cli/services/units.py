@@ -1,7 +1,7 @@
 """The systemd units of a host and a central node, with the names and the order of Debian's.
 
-Each daemon has a unit, which restarts it after any failure and when its watchdog hears nothing. Further units group them: those are
-the ones to enable, start and reload, and each has a file of options.
+Each daemon has a unit, which restarts it after any failure and when its watchdog expires. Further units group them: those are the ones to
+enable, start and reload, and each has a file of options.
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ DefaultDependencies=no
 After=local-fs.target network-pre.target systemd-journald.socket
 Before=network.target networking.service shutdown.target
 Conflicts=shutdown.target"""
-"""A bridge may have the host's address."""
+"""The switch starts before the network and stops after it, because a bridge may have the host's address."""
 
 
 class Group(NamedTuple):

@@ -16,13 +16,13 @@ family = Family("Auto Attach commands")
 
 def numbers(*texts: str) -> list[int]:
     """Non-negative numbers."""
-    found = []
+    values = []
     for text in texts:
         number = leading_integer(text)
         if number is None:
             raise CommandError(f"Invalid argument {text}")
-        found.append(number)
-    return found
+        values.append(number)
+    return values
 
 
 def mappings_of(vs: Rows, bridge: str) -> Row | None:

@@ -127,8 +127,8 @@ def br_to_parent(vs: Rows, bridge: str) -> str:
 @family.with_usage("BRIDGE KEY [VALUE]", maximum=3)
 def br_set_external_id(vs: Rows, bridge: str, key: str, *value: str) -> None:
     """Set KEY of BRIDGE's external ids to VALUE, or remove KEY."""
-    found = bridge_of(vs, bridge)
-    row, name = (found.row, key) if found.port is None else (found.port, FAKE_PREFIX + key)
+    named = bridge_of(vs, bridge)
+    row, name = (named.row, key) if named.port is None else (named.port, FAKE_PREFIX + key)
     if value:
         row.insert("external_ids", {name: value[0]})
     else:
@@ -138,11 +138,11 @@ def br_set_external_id(vs: Rows, bridge: str, key: str, *value: str) -> None:
 @family.command
 def br_get_external_id(vs: Rows, bridge: str, key: str = "") -> str:
     """Print KEY of BRIDGE's external ids, or all of them."""
-    found = bridge_of(vs, bridge)
-    if found.port is None:
-        ids = found.row["external_ids"]
+    named = bridge_of(vs, bridge)
+    if named.port is None:
+        ids = named.row["external_ids"]
     else:
-        ids = {k.removeprefix(FAKE_PREFIX): v for k, v in found.port["external_ids"].items() if k.startswith(FAKE_PREFIX)}
+        ids = {k.removeprefix(FAKE_PREFIX): v for k, v in named.port["external_ids"].items() if k.startswith(FAKE_PREFIX)}
     if key:
         return f"{ids[key]}\n" if key in ids else ""
     return "".join(f"{name}={value}\n" for name, value in sorted(ids.items()))

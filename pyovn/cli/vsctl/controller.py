@@ -15,7 +15,7 @@ family = Family("Controller commands")
 METHODS = ("tcp:", "ssl:", "unix:", "ptcp:", "pssl:", "punix:")
 
 
-def home_of(vs: Rows, name: str) -> Row:
+def bridge_row_of(vs: Rows, name: str) -> Row:
     """The Bridge row of a bridge; for a fake one, its parent's."""
     return bridge_of(vs, name).row
 
@@ -31,7 +31,7 @@ def real(vs: Rows, name: str) -> Row:
 @family.command
 def get_controller(vs: Rows, bridge: str) -> str:
     """Print the controllers of BRIDGE."""
-    targets = [row["target"] for row in vs.rows("Controller", home_of(vs, bridge)["controller"], "target")]
+    targets = [row["target"] for row in vs.rows("Controller", bridge_row_of(vs, bridge)["controller"], "target")]
     return "".join(f"{target}\n" for target in sorted(set(targets)))
 
 
@@ -63,8 +63,8 @@ def set_controller(vs: Rows, bridge: str, *targets: str, inactivity_probe: str |
 
 @family.command
 def get_fail_mode(vs: Rows, bridge: str) -> str:
-    """Print what BRIDGE does without a connection to its controller."""
-    mode = home_of(vs, bridge)["fail_mode"]
+    """Print the fail mode of BRIDGE: its behavior without a connection to its controller."""
+    mode = bridge_row_of(vs, bridge)["fail_mode"]
     return f"{mode}\n" if mode else ""
 
 

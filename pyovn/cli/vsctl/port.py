@@ -108,13 +108,13 @@ def add_bond_iface(vs: Rows, bond: str, iface: str, *, may_exist: bool = False) 
 def del_bond_iface(vs: Rows, *names: str, if_exists: bool = False) -> None:
     """Remove IFACE from a bond."""
     iface = names[-1]
-    found = find_interface(vs, iface)
-    if found is None:
+    existing = find_interface(vs, iface)
+    if existing is None:
         if if_exists:
             return
         raise CommandError(f"no interface named {iface}")
     bond = port_of(vs, names[0])[0] if len(names) == 2 else None
-    row, port, _ = found
+    row, port, _ = existing
     if bond is not None and bond.uuid != port.uuid:
         raise CommandError(f"port {names[0]} does not have an interface {iface}")
     if len(port["interfaces"]) == 1:
@@ -127,10 +127,10 @@ def del_bond_iface(vs: Rows, *names: str, if_exists: bool = False) -> None:
 def del_port(vs: Rows, *names: str, if_exists: bool = False, with_iface: bool = False) -> None:
     """Delete PORT, from BRIDGE if given."""
     target = names[-1]
-    found = find_port(vs, target)
-    if found is None and with_iface and (interface := find_interface(vs, target)) is not None:
-        found = interface[1], interface[2]
-    if found is None:
+    existing = find_port(vs, target)
+    if existing is None and with_iface and (interface := find_interface(vs, target)) is not None:
+        existing = interface[1], interface[2]
+    if existing is None:
         if if_exists:
             return
         if find_bridge(vs, target) is not None:
@@ -139,7 +139,7 @@ def del_port(vs: Rows, *names: str, if_exists: bool = False, with_iface: bool = 
                 "(deleting this port requires deleting the entire bridge)"
             )
         raise CommandError(f"no port{' or interface' if with_iface else ''} named {target}")
-    port, home = found
+    port, home = existing
     if len(names) == 2:
         check_home(vs, names[0], target, home)
     drop_port(vs, port, home.row)

@@ -60,10 +60,10 @@ def fake_bridges(vs: Rows, parent: Row) -> list[Bridge]:
 
 def all_bridges(vs: Rows) -> list[Bridge]:
     """All bridges, real and fake."""
-    found = []
+    bridges = []
     for bridge in real_bridges(vs):
-        found += [bridge, *fake_bridges(vs, bridge.row)]
-    return found
+        bridges += [bridge, *fake_bridges(vs, bridge.row)]
+    return bridges
 
 
 def ports_of(vs: Rows, bridge: Bridge) -> list[Row]:

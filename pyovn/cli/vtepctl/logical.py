@@ -120,7 +120,7 @@ def list_bindings(vtep: Rows, ps: str, port: str) -> str:
 
 @family.command
 def set_replication_mode(vtep: Rows, ls: str, mode: str) -> None:
-    """Set who replicates BUM traffic of LS: a service node or the source."""
+    """Set the replication mode for BUM traffic of LS: service_node or source_node."""
     if mode not in MODES:
         raise CommandError("Replication mode must be 'service_node' or 'source_node'")
     switch_of(vtep, ls)["replication_mode"] = mode

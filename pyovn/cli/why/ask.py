@@ -1,4 +1,5 @@
-"""`pyovn why`: does one machine reach another, and if not, which row is it and which command changes that? Or who reaches whom?"""
+"""`pyovn why`: does one VM reach another, and if not, which row is the cause and which command fixes it? It also lists which VMs reach
+which."""
 
 from __future__ import annotations
 

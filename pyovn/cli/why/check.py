@@ -48,7 +48,7 @@ or if a host has not applied the latest changes. The output ends with a list of 
 
 STATUS = {OK: YES, FAILED: NO, UNCLEAR: WRONG}
 POLLS_A_SECOND = 20
-"""How often the northbound database is looked at while the southbound one is waited for."""
+"""How often the northbound database is polled while waiting for the southbound one."""
 
 
 def run(argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer, connect: Connect, host: HostAccess | None = None) -> int:
@@ -89,7 +89,7 @@ class WatchedNetwork(ReadNetwork):
         southbound.watch(rows.SOUTHBOUND)
 
     def follow(self, seconds: float) -> bool:
-        """Take what has changed, or changes within this time; whether anything did."""
+        """Apply the changes that have arrived or arrive within this time; returns whether there were any."""
         southbound, northbound = self._servers[1].transactions(seconds), self._servers[0].transactions(0)
         for changes in northbound:
             self.northbound.take(changes)
@@ -131,7 +131,7 @@ class CheckReport:
         return max(STATUS[each.result] for each in self.results)
 
 
-def _gist(found: CheckResult) -> object:
-    """What makes a result another: not the example."""
-    lines = *found.against, *found.unknown, *found.only_ipv4, *found.only_ipv6
-    return found.error, [(line.senders, line.targets, line.traffic) for line in lines]
+def _gist(result: CheckResult) -> object:
+    """The parts of a result that make it new; the example is not one of them."""
+    lines = *result.against, *result.unknown, *result.only_ipv4, *result.only_ipv6
+    return result.error, [(line.senders, line.targets, line.traffic) for line in lines]

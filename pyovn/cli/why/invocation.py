@@ -1,4 +1,4 @@
-"""What `pyovn why` and `pyovn check` have in common: options, databases, exit status, and one line for each error."""
+"""The shared part of `pyovn why` and `pyovn check`: options, databases, exit status, and one line for each error."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ OPTIONS_HELP = """\
 
 
 class HostAccess:
-    """What the commands may use of the machine that they run on, besides connections. This class offers nothing."""
+    """The commands' access to the machine that they run on, besides connections. This base class offers none."""
 
     patience_s = 60
     """After how many seconds without a change `--watch` ends by itself; 0 for never."""

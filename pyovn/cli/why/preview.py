@@ -1,4 +1,4 @@
-"""`ovn-nbctl --preview` and `--check`: what a transaction would do. It is committed to a copy of the databases, which is compiled."""
+"""`ovn-nbctl --preview` and `--check`: the effects of a transaction. It is committed to a copy of the databases, which is then compiled."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ from pyovn.why.result import Unclear
 from pyovn.why.words import counted, some_of
 
 MAX_STEPS = 300_000
-"""After so much work no more pairs are followed, unless all are asked for."""
+"""The work limit after which no more pairs are examined, unless all are requested."""
 MAX_WIDTH = 150
 MORE = "--preview=all"
 SIGNS = {"lost": "-", "gained": "+"}
@@ -49,8 +49,11 @@ class Trial(NamedTuple):
 
 
 def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str]], list[Change]]) -> tuple[str, str]:
-    """What there is to say, and why the transaction must not be committed, if so. `southbound` reads some tables of the database that has
-    a `mac_prefix`. Raises `CommandError`, and `ServerError` if a server would refuse the transaction."""
+    """The output, and the reason why the transaction must not be committed, if any.
+
+    `southbound` reads some tables of the database that has a `mac_prefix`. Raises `CommandError`, and `ServerError` if a server would
+    refuse the transaction.
+    """
     expectations = _expectations(trial)
     if not trial.tables:
         return "Nothing would change.\n" if trial.preview else "", ""
@@ -61,8 +64,10 @@ def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str
 
 
 def on_compiler(compiler: Northd, southbound: str, request: str) -> str:
-    """The same and the server's error as JSON, in a fork of an ovn-northd, which is of no further use. Nothing if the request is of another
-    release, or about other databases than the compiler's."""
+    """Like `on_own_copies`, as JSON and with the server's error, in a fork of `ovn-northd` that is discarded afterwards.
+
+    Returns nothing if the request is from another release, or about other databases than the daemon's.
+    """
     version, remote, asked = json.loads(request)
     if version != pyovn.__version__ or remote not in ("", southbound):
         return ""
@@ -92,13 +97,13 @@ def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, not
     refusal = f"{counted(len(failing), 'line')} of {trial.check} would newly fail; nothing was committed" if failing else ""
     if not trial.preview:
         return as_text(_check_lines(failing) if failing else limit_lines("Not examined", list(map(_need, needs)))), refusal
-    found = consequences(preview, known, None if trial.preview == "all" else MAX_STEPS)
-    found = replace(found, not_examined=(*not_examined, *found.not_examined))
+    effects = consequences(preview, known, None if trial.preview == "all" else MAX_STEPS)
+    effects = replace(effects, not_examined=(*not_examined, *effects.not_examined))
     rows = list(change_lines(preview.rows))
     if trial.json:
-        return as_json({"rows": rows, **fields_of(found), "newly_failing": failing}), refusal
+        return as_json({"rows": rows, **fields_of(effects), "newly_failing": failing}), refusal
     return as_text(
-        [*_lines(rows, found, "" if trial.preview == "all" else MORE), *_check_lines(failing), "Nothing was committed."]
+        [*_lines(rows, effects, "" if trial.preview == "all" else MORE), *_check_lines(failing), "Nothing was committed."]
     ), refusal
 
 
@@ -114,23 +119,23 @@ def _flow(flow: FlowChange) -> str:
     return f"{SIGNS[flow.change]} {some_of(flow.datapaths, 2)}: {flow.stage} {flow.priority}  {flow.match}  ⇒ {flow.actions}"
 
 
-def _lines(rows: list[str], found: Consequences, more: str) -> Iterator[str]:
-    flows = {kind: [_flow(each) for each in found.flows if each.change == kind] for kind in SIGNS}
+def _lines(rows: list[str], effects: Consequences, more: str) -> Iterator[str]:
+    flows = {kind: [_flow(each) for each in effects.flows if each.change == kind] for kind in SIGNS}
     yield from _section(f"Rows: {len(rows)}", [rows], more)
     yield from _section(f"Logical flows: {len(flows['gained']):,} gained, {len(flows['lost']):,} lost", list(flows.values()), more)
-    if found.problems:
-        yield from _section(f"New problems: {len(found.problems)}", [[each.text for each in found.problems]], more)
-    kinds = _by_kind(found.reachability)
+    if effects.problems:
+        yield from _section(f"New problems: {len(effects.problems)}", [[each.text for each in effects.problems]], more)
+    kinds = _by_kind(effects.reachability)
     sums = [f"{kind} for {counted(sum(line.pairs for line in lines), 'pair')}" for kind, lines in kinds.items()]
-    otherwise = "no change found" if found.verdict == UNCHANGED else "some traffic goes to different VMs" if found.behind else "unknown"
+    otherwise = "no change found" if effects.verdict == UNCHANGED else "some traffic goes to different VMs" if effects.behind else "unknown"
     yield f"Reachability: {', '.join(sums) or otherwise}"
     yield from traffic_lines(kinds, more)
-    yield from (f"  {text[0].upper()}{text[1:]}{f'; {more} follows all' if more else ''}." for text in found.left_out)
-    if found.behind:
-        yield from _section("Behind load balancers and other addresses:", [list(traffic_lines(_by_kind(found.behind), more))], more, "")
-    if found.dependencies:
-        yield from _section("Requirements outside the databases:", [list(map(_need, found.dependencies))], more)
-    yield from limit_lines("Not examined", found.not_examined)
+    yield from (f"  {text[0].upper()}{text[1:]}{f'; {more} follows all' if more else ''}." for text in effects.left_out)
+    if effects.behind:
+        yield from _section("Behind load balancers and other addresses:", [list(traffic_lines(_by_kind(effects.behind), more))], more, "")
+    if effects.dependencies:
+        yield from _section("Requirements outside the databases:", [list(map(_need, effects.dependencies))], more)
+    yield from limit_lines("Not examined", effects.not_examined)
 
 
 def _by_kind(changes: Sequence[TrafficChange]) -> dict[str, list[TrafficLine]]:

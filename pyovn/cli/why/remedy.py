@@ -1,4 +1,5 @@
-"""Tries the remedy of an answer on copies of the databases: whether it works, what has to follow it, and what else it opens."""
+"""Tries the fix of an answer on copies of the databases: whether it works, which further commands it needs, and which other traffic it
+allows."""
 
 from __future__ import annotations
 

@@ -23,8 +23,11 @@ def _readers(northbound: Store, southbound: Store) -> tuple[Fetch, Fetch, RowLis
 
 
 def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request: str) -> str:
-    """Exit status and text as JSON. Nothing leaves the question to the asker: if it is about other databases than those at `remotes`, if
-    the copies may be out of date, or if groups or a remedy to try would keep the compiler from its work."""
+    """Exit status and text as JSON.
+
+    An empty reply makes the client compute the answer itself. That happens if the question is about other databases than those at
+    `remotes`, if the replicas may be out of date, or if groups or a fix to try would delay `ovn-northd` too long.
+    """
     asked, words, options, interfaces = json.loads(request)
     if asked != list(remotes) or not all(store.connected and store.synced for store in (northbound, southbound)):
         return ""
@@ -35,6 +38,6 @@ def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request:
     except Unclear:
         return ""
     finally:
-        # They refer to the network in turn, and the compiler seldom collects such cycles.
+        # The results refer back to the network, and `ovn-northd` seldom collects such cycles.
         network.memory.results.clear()
     return json.dumps(found) if found else ""

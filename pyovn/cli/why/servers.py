@@ -26,7 +26,7 @@ class ServedDatabase:
         self._updates: list[Any] = []
 
     def _known(self, table: str, columns: Sequence[str]) -> list[str]:
-        """Those of the columns that the server has."""
+        """The columns among these that the server has."""
         if self._schema is None:
             self._schema = self.client.call("get_schema", [self._name])["tables"]
         theirs = self._schema.get(table)
@@ -53,7 +53,7 @@ class ServedDatabase:
         self.client.call("monitor", [self._name, "why", requests])
 
     def listen(self, seconds: float = 0) -> None:
-        """Take what the server has sent, and answer its probes; waits that long for the first message."""
+        """Read the server's messages and answer its probes; waits up to `seconds` for the first message."""
         while notifications := self.client.wait(0 if self._updates else seconds):
             self._updates += [params[1] for method, params in notifications if method == "update"]
 

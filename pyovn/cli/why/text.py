@@ -24,9 +24,9 @@ def as_text(lines: Iterable[str]) -> str:
     return "".join(f"{printable(line.rstrip(' '))}\n" for line in lines)
 
 
-def as_json(found: object, indent: int | None = 2) -> str:
+def as_json(answer: object, indent: int | None = 2) -> str:
     """Values for programs."""
-    return json.dumps(found, indent=indent, default=fields_of) + "\n"
+    return json.dumps(answer, indent=indent, default=fields_of) + "\n"
 
 
 def fields_of(value: Any) -> dict[str, Any]:
@@ -34,37 +34,37 @@ def fields_of(value: Any) -> dict[str, Any]:
     return {name: getattr(value, name) for name in value.__struct_fields__ if not name.endswith("_briefly")}
 
 
-def answer_lines(found: Answer) -> Iterator[str]:
+def answer_lines(answer: Answer) -> Iterator[str]:
     """One screen about one packet."""
-    verdicts = ("no", "yes") if found.certain else ("unknown", "unknown, but according to the databases")
-    yield f"{verdicts[found.reached]}: {found.sentence}"
+    verdicts = ("no", "yes") if answer.certain else ("unknown", "unknown, but according to the databases")
+    yield f"{verdicts[answer.reached]}: {answer.sentence}"
     yield ""
-    yield from _details(found)
-    if found.reached and found.certain:
+    yield from _details(answer)
+    if answer.reached and answer.certain:
         yield f"  {'scope:':8} the logical network; `pyovn doctor --probe` on each host checks devices and tunnels"
 
 
-def example_lines(found: Answer) -> Iterator[str]:
+def example_lines(answer: Answer) -> Iterator[str]:
     """The same for one packet of many."""
-    yield f"{found.source} → {found.destination}, {found.traffic}: {'it passes' if found.reached else found.sentence}"
-    yield from _details(found)
+    yield f"{answer.source} → {answer.destination}, {answer.traffic}: {'it passes' if answer.reached else answer.sentence}"
+    yield from _details(answer)
 
 
-def _details(found: Answer) -> Iterator[str]:
-    is_mirrored = [(hop.kind, hop.name) for hop in found.back] == [(hop.kind, hop.name) for hop in reversed(found.way)]
+def _details(answer: Answer) -> Iterator[str]:
+    is_mirrored = [(hop.kind, hop.name) for hop in answer.back] == [(hop.kind, hop.name) for hop in reversed(answer.way)]
     parts = {
-        "path": [" → ".join(map(_place, found.way))],
-        "back": [] if is_mirrored else [" → ".join(map(_place, found.back))],
-        "row": [f"{found.row.table} {found.row.name}, column {found.row.column}"] if found.row else [],
-        "packet": [found.packet],
-        "owner": found.owner,
-        "passes": [found.passes],
-        "fix": found.remedy,
-        "effect": [found.effect or (NOT_TRIED if is_complete(found.remedy) else "")],
-        "opens": found.opens,
-        "closes": found.closes,
-        "depends": found.depends,
-        "note": found.notes,
+        "path": [" → ".join(map(_place, answer.way))],
+        "back": [] if is_mirrored else [" → ".join(map(_place, answer.back))],
+        "row": [f"{answer.row.table} {answer.row.name}, column {answer.row.column}"] if answer.row else [],
+        "packet": [answer.packet],
+        "owner": answer.owner,
+        "passes": [answer.passes],
+        "fix": answer.remedy,
+        "effect": [answer.effect or (NOT_TRIED if is_complete(answer.remedy) else "")],
+        "opens": answer.opens,
+        "closes": answer.closes,
+        "depends": answer.depends,
+        "note": answer.notes,
     }
     for title, lines in parts.items():
         yield from (f"  {'' if number else f'{title}:':8} {line}" for number, line in enumerate(lines) if line)
@@ -75,24 +75,24 @@ def _place(hop: Hop) -> str:
     return f"{name} on {hop.host}" if hop.host and hop.kind in ("port", "outside") else name
 
 
-def table_lines(found: TrafficTable, *, everything: bool, packets: bool) -> Iterator[str]:
-    """Who reaches whom."""
-    traffic = "traffic" if found.traffic == "all" else found.traffic
-    verdict = "yes:" if found.reached else "no: no" if found.certain else "unknown: whether"
-    yield f"{verdict} {traffic} passes from {found.source} to {found.destination}"
+def table_lines(answer: TrafficTable, *, everything: bool, packets: bool) -> Iterator[str]:
+    """The table of senders and the targets that they reach."""
+    traffic = "traffic" if answer.traffic == "all" else answer.traffic
+    verdict = "yes:" if answer.reached else "no: no" if answer.certain else "unknown: whether"
+    yield f"{verdict} {traffic} passes from {answer.source} to {answer.destination}"
     yield ""
-    kinds = {"passes": found.passes, "IPv4 only": found.only_ipv4, "IPv6 only": found.only_ipv6, "sometimes": found.sometimes}
-    kinds |= {"no replies": found.one_way, "unknown": found.unknown, "blocked": found.nothing}
+    kinds = {"passes": answer.passes, "IPv4 only": answer.only_ipv4, "IPv6 only": answer.only_ipv6, "sometimes": answer.sometimes}
+    kinds |= {"no replies": answer.one_way, "unknown": answer.unknown, "blocked": answer.nothing}
     yield from traffic_lines(kinds, "" if everything else "--all", packets=packets)
-    if found.on_no_host:
-        yield from ("", f"not bound to a host: {some_of(found.on_no_host)}; --no-hosts shows what would pass")
-    if found.example is not None:
+    if answer.on_no_host:
+        yield from ("", f"not bound to a host: {some_of(answer.on_no_host)}; --no-hosts shows what would pass")
+    if answer.example is not None:
         yield ""
-        yield from example_lines(found.example)
+        yield from example_lines(answer.example)
 
 
 def limit_lines(title: str, limits: Collection[str]) -> list[str]:
-    """What an answer says nothing about."""
+    """The lines about the cases that an answer does not cover."""
     return [f"{title}:", *(f"  {limit}" for limit in limits)] if limits else []
 
 
@@ -114,10 +114,10 @@ def _cells(kind: str, line: TrafficLine, more: str) -> list[str]:
     return [kind, senders, f"→ {targets}", f"{line.traffic}, such as {line.how}" if line.how else line.traffic]
 
 
-def result_lines(found: CheckResult, more: str) -> Iterator[str]:
-    """Whether an expectation holds, and what is against it."""
-    yield f"{found.line:4}  {found.result if found.result == 'ok' else found.result.upper():7}  {found.expectation}"
-    kind = "missing" if found.expectation.startswith("must") else "arrives"
-    kinds = {kind: found.against, "unknown": found.unknown, "IPv4 only": found.only_ipv4, "IPv6 only": found.only_ipv6}
+def result_lines(answer: CheckResult, more: str) -> Iterator[str]:
+    """Whether an expectation holds, and the traffic that violates it."""
+    yield f"{answer.line:4}  {answer.result if answer.result == 'ok' else answer.result.upper():7}  {answer.expectation}"
+    kind = "missing" if answer.expectation.startswith("must") else "arrives"
+    kinds = {kind: answer.against, "unknown": answer.unknown, "IPv4 only": answer.only_ipv4, "IPv6 only": answer.only_ipv6}
     yield from (f"      {line}" for line in traffic_lines(kinds, more))
-    yield from (f"        {line}" for line in (example_lines(found.example) if found.example else filter(None, [found.error])))
+    yield from (f"        {line}" for line in (example_lines(answer.example) if answer.example else filter(None, [answer.error])))

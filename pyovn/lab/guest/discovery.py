@@ -17,7 +17,7 @@ ALL_NODES, ALL_ROUTERS = IPv6Address("ff02::1"), IPv6Address("ff02::2")
 _SOLICITED = int(IPv6Address("ff02::1:ff00:0"))
 
 
-class Heard(NamedTuple):
+class NeighborMessage(NamedTuple):
     """The content of an ARP or ND message."""
 
     address: Address
@@ -46,16 +46,16 @@ def arp_request(mac: int, own: Address, asked: Address) -> bytes:
     return arp.build(arp.Arp(arp.REQUEST, mac, int(own), 0, int(asked)))
 
 
-def arp_reply(mac: int, own: Address, to: Heard) -> bytes:
+def arp_reply(mac: int, own: Address, to: NeighborMessage) -> bytes:
     """The payload of the ARP reply to a request."""
     return arp.build(arp.Arp(arp.REPLY, mac, int(own), to.mac, int(to.address)))
 
 
-def hear_arp(payload: bytes) -> Heard:
+def hear_arp(payload: bytes) -> NeighborMessage:
     """Read an ARP message; `Malformed` if it is invalid."""
     message = arp.parse(payload)
     asked = IPv4Address(message.tpa) if message.op == arp.REQUEST else None
-    return Heard(IPv4Address(message.spa), message.sha, asked, answered=message.op == arp.REPLY)
+    return NeighborMessage(IPv4Address(message.spa), message.sha, asked, answered=message.op == arp.REPLY)
 
 
 def solicitation(mac: int, own: IPv6Address, asked: IPv6Address, *, at_once: bool = False) -> Packet:
@@ -71,18 +71,18 @@ def advertisement(mac: int, own: IPv6Address, asker: Address) -> Packet:
     return message(own, to, Icmp6(icmp6.NEIGHBOR_ADVERT, 0, flags, body))
 
 
-def hear_neighbor(packet: Packet, said: Icmp6) -> Heard | None:
+def hear_neighbor(packet: Packet, said: Icmp6) -> NeighborMessage | None:
     """Read a solicitation or advertisement; None if it contains no MAC address, `Malformed` if it is invalid."""
     neighbor = icmp6.parse_neighbor(said.payload)
     target = IPv6Address(neighbor.target)
     wanted = icmp6.SOURCE_LINK if said.type == icmp6.NEIGHBOR_SOLICIT else icmp6.TARGET_LINK
     link = next((int.from_bytes(value[:6], "big") for kind, value in neighbor.options if kind == wanted), 0)
     if said.type == icmp6.NEIGHBOR_SOLICIT:
-        return Heard(packet.src, link, target)
+        return NeighborMessage(packet.src, link, target)
     if not link:
         return None
     answered, overrides = bool(said.rest & icmp6.SOLICITED), bool(said.rest & icmp6.OVERRIDE)
-    return Heard(target, link, None, answered, overrides, bool(said.rest & icmp6.ROUTER))
+    return NeighborMessage(target, link, None, answered, overrides, bool(said.rest & icmp6.ROUTER))
 
 
 def message(src: Address, dst: Address, said: Icmp6) -> Packet:

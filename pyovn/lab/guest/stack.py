@@ -214,7 +214,7 @@ class Stack:
 
     # Receiving
 
-    def _hear_neighbor(self, heard: discovery.Heard, now: float) -> None:
+    def _hear_neighbor(self, heard: discovery.NeighborMessage, now: float) -> None:
         is_for_us = heard.asked is not None and self.routing.is_own(heard.asked)
         known = self.neighbors.known.get(heard.address)
         is_news = is_for_us if known is None else heard.overrides or known.mac in (None, heard.mac)

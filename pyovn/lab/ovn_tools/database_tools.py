@@ -10,7 +10,7 @@ from pyovn.cli import nbctl, sbctl, vsctl
 from pyovn.cli import ovsdb_tool as tool
 from pyovn.cli.client import ServerError
 from pyovn.cli.options import COMMON, parse_options
-from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, Heard
+from pyovn.cli.ovsdb_client.job import Asked, ClientConsole, OnNotification
 from pyovn.cli.ovsdb_client.program import OPTIONS, carry_out, command_of, refusal, usage
 from pyovn.core.number import whole_number
 from pyovn.lab.databases import PLACES, LabClient
@@ -53,7 +53,7 @@ def ovsdb_client(run: NodeRun) -> int:
     client = _OneDatabase(server, remote)
     client.only = SOCKETS.get(basename(remote.removeprefix("unix:"))) or server.database_at(whole_number(remote.rpartition(":")[2]))
 
-    def follow(heard: Heard, asked: Asked) -> None:
+    def follow(heard: OnNotification, asked: Asked) -> None:
         def end(run: NodeRun) -> int:
             run.node.world.run(0)
             client.close()

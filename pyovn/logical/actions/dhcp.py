@@ -57,13 +57,13 @@ def _first_integer(size: int) -> Callable[[Setting], bytes]:
 
 def _routes(setting: Setting) -> bytes:
     """Pairs of network and router; of the network only the significant octets are sent (RFC 3442)."""
-    found = b""
+    encoded = b""
     values = list(setting.values)
     for network, router in zip(values[::2], values[1::2], strict=False):
         assert isinstance(network, Constant) and isinstance(router, Constant)
         length = 32 if network.mask is None else network.mask.bit_count()
-        found += bytes([length]) + network.value.to_bytes(4, "big")[: (length + 7) // 8] + router.value.to_bytes(4, "big")
-    return found
+        encoded += bytes([length]) + network.value.to_bytes(4, "big")[: (length + 7) // 8] + router.value.to_bytes(4, "big")
+    return encoded
 
 
 def _host(setting: Setting) -> bytes:
@@ -91,7 +91,7 @@ def encode_domain(name: str) -> bytes:
 
 def _domains(setting: Setting) -> bytes:
     """A search list, in which repeated endings are compressed (RFC 3397, RFC 1035 4.1.4)."""
-    found = b""
+    encoded = b""
     known: dict[str, int] = {}
     for name in _text(setting).decode().split(","):
         labels = name.strip().rstrip(".").split(".")
@@ -101,11 +101,11 @@ def _domains(setting: Setting) -> bytes:
             if tail in known:
                 ending = (POINTERS | known[tail]).to_bytes(2, "big")
                 break
-            if len(found) < 1 << 14:
-                known[tail] = len(found)
-            found += _label(labels[place])
-        found += ending
-    return found
+            if len(encoded) < 1 << 14:
+                known[tail] = len(encoded)
+            encoded += _label(labels[place])
+        encoded += ending
+    return encoded
 
 
 def encode_option(code: int, value: bytes) -> bytes:
@@ -151,7 +151,7 @@ class PutDhcpOptions(Value, frozen=True):
 
 
 class PutDhcpv6Options(Value, frozen=True):
-    """`R = put_dhcpv6_opts(NAME = VALUE…);`: the same for DHCPv6."""
+    """`R = put_dhcpv6_opts(NAME = VALUE…);`: turn the DHCPv6 client's message into the server's reply."""
 
     target: FieldRef
     settings: tuple[Setting, ...]
@@ -244,11 +244,11 @@ def read_relay_check(reader: Reader, target: FieldRef) -> DhcpRelayCheck:
     cursor = reader.cursor
     keyword = cursor.take().name
     cursor.expect("(")
-    found: list[int] = []
+    addresses: list[int] = []
     for ending in (",", ")"):
         address = reader.address(Format.IPV4)
         if address is None:
             raise cursor.error("expecting IPv4 dhcp relay and server ips")
-        found.append(address.value)
+        addresses.append(address.value)
         cursor.expect(ending)
-    return DhcpRelayCheck(keyword, target, *found)
+    return DhcpRelayCheck(keyword, target, *addresses)

@@ -1,4 +1,4 @@
-"""What `encode` needs to know about a flow, its datapath and its host."""
+"""The context that `encode` needs: the flow, its datapath and its host."""
 
 from __future__ import annotations
 

@@ -208,13 +208,13 @@ def _arguments(reader: Reader, *widths: int) -> list[FieldRef]:
     """Parse `(FIELD, FIELD…)` with these widths in bits."""
     cursor = reader.cursor
     cursor.expect("(")
-    found: list[FieldRef] = []
+    fields: list[FieldRef] = []
     for bits in widths:
-        if found:
+        if fields:
             cursor.expect(",")
-        found.append(reader.sized_field(bits))
+        fields.append(reader.sized_field(bits))
     cursor.expect(")")
-    return found
+    return fields
 
 
 def read_get_mac(reader: Reader) -> GetMac:

@@ -90,7 +90,7 @@ def _dnssl(setting: Setting, mode: int) -> bytes:
 
 def _route_info(setting: Setting, mode: int) -> bytes:
     """Route information (RFC 4191 2.3): `PREFERENCE-PREFIX/LENGTH,…`."""
-    found = b""
+    encoded = b""
     for entry in _text(setting).split(","):
         preference, _, network = entry.strip().partition("-")
         address, _, length = network.partition("/")
@@ -100,8 +100,8 @@ def _route_info(setting: Setting, mode: int) -> bytes:
         bits = int(length)
         size = 0 if not bits else 8 if bits <= 64 else 16
         prefix = value & ~((1 << 128 - bits) - 1)
-        found += struct.pack("!BBBBI", 24, 1 + size // 8, bits, PREFERENCES[preference], FOREVER) + prefix.to_bytes(16, "big")[:size]
-    return found
+        encoded += struct.pack("!BBBBI", 24, 1 + size // 8, bits, PREFERENCES[preference], FOREVER) + prefix.to_bytes(16, "big")[:size]
+    return encoded
 
 
 _ENCODERS: Mapping[str, Callable[[Setting, int], bytes]] = {

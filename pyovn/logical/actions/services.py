@@ -144,14 +144,14 @@ def read_log(reader: Reader) -> Log:
     """`log(…)`."""
     cursor = reader.cursor
     cursor.at += 1
-    found: dict[str, str] = {}
+    arguments: dict[str, str] = {}
     if cursor.match("("):
         while not cursor.match(")"):
-            _read_log_argument(reader, found)
+            _read_log_argument(reader, arguments)
             cursor.match(",")
-    if "verdict" not in found:
+    if "verdict" not in arguments:
         raise cursor.error("expecting verdict")
-    return Log(**found)
+    return Log(**arguments)
 
 
 def read_service(reader: Reader) -> Service:

@@ -75,16 +75,16 @@ def _target(name: str) -> tuple[FieldRef, Expression | None] | None:
 
 def _load(text: str) -> Statement | None:
     """Parse a statement of the form `FIELD = CONSTANT`."""
-    found = SIMPLE_LOAD.fullmatch(text)
-    target = None if found is None else _target(found[1])
-    if found is None or target is None:
+    match = SIMPLE_LOAD.fullmatch(text)
+    target = None if match is None else _target(match[1])
+    if match is None or target is None:
         return None
     bits, needs = target[0].bits, target[1]
     field = subfield_of(target[0])
     mask = field.mask & field.field.full
-    if found[5]:
-        return None if bits else Statement(needs, text, (), openflow.SetField(field.field, 0, field.mask), found[5])
-    value = constant(found[2], found[3], found[4])
+    if match[5]:
+        return None if bits else Statement(needs, text, (), openflow.SetField(field.field, 0, field.mask), match[5])
+    value = constant(match[2], match[3], match[4])
     if value is None or value[1] > bits:
         return None
     return Statement(needs, text, (), openflow.SetField(field.field, value[0] << field.offset & mask, mask))

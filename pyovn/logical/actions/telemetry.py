@@ -110,7 +110,7 @@ def _read_point(reader: Reader) -> int | str | FieldRef:
     return ref
 
 
-def _read_sample_argument(reader: Reader, found: dict[str, int | str | FieldRef]) -> None:
+def _read_sample_argument(reader: Reader, arguments: dict[str, int | str | FieldRef]) -> None:
     cursor = reader.cursor
     name = cursor.token.name
     if name not in ("probability", "collector_set", "obs_domain", "obs_point"):
@@ -119,14 +119,14 @@ def _read_sample_argument(reader: Reader, found: dict[str, int | str | FieldRef]
     cursor.expect("=")
     token = cursor.token
     if name == "obs_point":
-        found["point"] = _read_point(reader)
+        arguments["point"] = _read_point(reader)
         return
     value = reader.number(name)
     if name == "obs_domain" and value > 0xFF:
         raise LogicalError(f"Syntax error at {token} obs_domain must be 8-bit long.")
     if name == "probability" and value > 0xFFFF:
         raise LogicalError(f"Syntax error at {token} expecting probability.")
-    found["domain" if name == "obs_domain" else name] = value
+    arguments["domain" if name == "obs_domain" else name] = value
 
 
 def read_sample(reader: Reader) -> Sample:
@@ -134,12 +134,12 @@ def read_sample(reader: Reader) -> Sample:
     cursor = reader.cursor
     cursor.at += 1
     cursor.expect("(")
-    found: dict[str, int | str | FieldRef] = {}
+    arguments: dict[str, int | str | FieldRef] = {}
     while not cursor.match(")"):
-        _read_sample_argument(reader, found)
+        _read_sample_argument(reader, arguments)
         cursor.match(",")
-    probability, collector, domain = (found.get(name, 0) for name in ("probability", "collector_set", "domain"))
+    probability, collector, domain = (arguments.get(name, 0) for name in ("probability", "collector_set", "domain"))
     assert isinstance(probability, int) and isinstance(collector, int) and isinstance(domain, int)
     if not probability:
         raise LogicalError("probability must be greater than zero")
-    return Sample(probability, collector, domain, found.get("point", 0))
+    return Sample(probability, collector, domain, arguments.get("point", 0))

@@ -76,7 +76,7 @@ def _check_nesting(action: Action, outer: type | None) -> None:
 
 
 class Consistency:
-    """Follows what is known about a flow's packets from action to action."""
+    """Tracks which headers a flow's packets are known to have, from action to action."""
 
     def __init__(self, match: Match, table: int = act.THIS_TABLE) -> None:
         self.is_strict = True
@@ -85,7 +85,8 @@ class Consistency:
         self._tags = 1 if match.at(slot.VLAN_TCI) & slot.VLAN_PRESENT else 0
 
     def checked(self, actions: Actions) -> Actions:
-        """The actions, those of OpenFlow 1.0 with what later versions need to express them. OpenFlowError for one that cannot work."""
+        """Check the actions; raises `OpenFlowError` for one that cannot work. Actions of OpenFlow 1.0 get the details that later versions
+        need to express them."""
         found = tuple([self._step(action) for action in actions])
         return actions if found == actions else found
 
@@ -171,7 +172,7 @@ class Consistency:
             if not self._has(_ALG_NEEDS.get(action.alg, Need.IP)) or (action.commit and self._match.at(slot.CT_STATE) & CT_INVALID):
                 raise OpenFlowError(Fault.OFPBAC_MATCH_INCONSISTENT, format_action(action))
             if isinstance(action.zone, Subfield):
-                # OVN relies on Open vSwitch not checking what is inside of these.
+                # OVN relies on Open vSwitch not checking the nested actions of these.
                 self._use(action.zone, "source")
                 return action
         before = self._match, self._tags, self.is_strict

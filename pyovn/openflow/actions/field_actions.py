@@ -29,12 +29,12 @@ _NICIRA10 = {"set_mpls_label": 30, "set_mpls_tc": 31, "set_mpls_ttl": 25}
 _TYPES = {version: action_types(version) for version in (OF10, OF11, OF12)}
 _WORDS = {name: word for word, name in MODIFIERS.items() if name != "nw_ttl" and "mpls" not in name}
 _WORDS |= {"udp_src": "mod_tp_src", "udp_dst": "mod_tp_dst"}
-"""What stands for Set-Field before OpenFlow 1.2."""
+"""The actions that replace Set-Field before OpenFlow 1.2."""
 
 MAX_REMEMBERED = 4096
 _encoded: dict[tuple[Field, int, int, int], bytes] = {}
 _decoded: dict[bytes, SetField] = {}
-"""Recent Set-Field actions. A flood has two for each port, and all are sent again when one port comes."""
+"""A cache of recent Set-Field actions. A flood has two for each port, and all are sent again when a port is added."""
 
 
 @encodes(SetField)

@@ -27,7 +27,7 @@ INSTRUCTION_ORDER: dict[type, int] = {Meter: 0, ClearActions: 2, WriteActions: 3
 
 _MAX_KEPT, _MAX_KEPT_BYTES = 1 << 14, 512
 _decoded: dict[tuple[bytes, int], Actions | None] = {}
-"""Instructions that have come twice; None after the first time, because most of those never come again."""
+"""A cache of instructions that were decoded twice. The entry is None after the first time, because most never recur."""
 _kept: dict[tuple[int, int], tuple[Actions, bytes]] = {}
 """Encoded instructions by the identity of their actions, which are stored too, so that the identity stays unique."""
 

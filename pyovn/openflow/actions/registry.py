@@ -108,7 +108,7 @@ def encode_actions(actions: Actions, version: int) -> bytes:
 
 
 MAX_NESTING = 100
-"""Of action lists within actions such as `clone`; as deep as Open vSwitch parses them. Whatever follows them does so by recursion."""
+"""The limit for action lists within actions such as `clone`, as in Open vSwitch. It bounds the recursion of all code that walks actions."""
 
 _nesting = ContextVar("nesting", default=0)
 
@@ -141,14 +141,14 @@ def decode_action(data: bytes, version: int) -> Action:
 
 def _decoder(data: bytes, kind: int, version: int) -> Decoder:
     if kind != EXPERIMENTER:
-        found = registered(STANDARD, (kind, version == 1))
-        if found is None:
+        decoder = registered(STANDARD, (kind, version == 1))
+        if decoder is None:
             raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, f"action of type {kind}")
-        return found
+        return decoder
     experimenter, subtype = _NICIRA_BODY.unpack_from(data, 4)
     if experimenter != NICIRA and (experimenter, subtype) != (ONF, ONF_COPY_FIELD):
         raise OpenFlowError(Fault.OFPBAC_BAD_VENDOR, f"action of experimenter {experimenter:#x}")
-    found = registered(VENDOR, subtype)
-    if found is None:
+    decoder = registered(VENDOR, subtype)
+    if decoder is None:
         raise OpenFlowError(Fault.OFPBAC_BAD_VENDOR_TYPE, f"Nicira action of type {subtype}")
-    return found
+    return decoder

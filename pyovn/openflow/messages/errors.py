@@ -70,7 +70,7 @@ def _write(members: Members, version: int) -> None:
 def _text(m: Error, how: Printing) -> str:
     if m.name.startswith("OFPHFC"):
         return f" {m.name}\n" + "".join(chr(byte) if 32 <= byte < 127 and byte not in b'\\"' else f"\\{byte:03o}" for byte in m.data)
-    # No error is answered by an error, so one that seems to be is not unpacked further.
+    # An error never answers an error, so a quoted request that looks like one is only dumped.
     return f" {m.name}\n{hex_dump(m.data) if m.data[1:2] == how.data[1:2] else format_bytes(m.data, replace(how, verbosity=1))}"
 
 

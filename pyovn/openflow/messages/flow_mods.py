@@ -35,7 +35,7 @@ _QUICK = Struct(">BBHIQQBBHHHIIIHH")
 
 
 class FlowCommand(IntEnum):
-    """What to do with the matching flows."""
+    """The command of a `FlowMod`."""
 
     ADD = 0
     MODIFY = 1
@@ -121,7 +121,7 @@ def _encode(m: FlowMod, version: int, xid: int) -> bytes:
     return head + body
 
 
-def normalized_aloud(match: Match, log: Callable[[str, str, str], object] | None) -> Match:
+def normalized_with_log(match: Match, log: Callable[[str, str, str], object] | None) -> Match:
     """The match without fields whose protocol it does not require; the log says if there were any."""
     normal = normalized(match)
     if log and normal is not match:
@@ -130,11 +130,14 @@ def normalized_aloud(match: Match, log: Callable[[str, str, str], object] | None
     return normal
 
 
+normalized_aloud = normalized_with_log  # The name in earlier releases.
+
+
 def _words(m: FlowMod, how: Printing) -> Iterator[str]:
     yield _COMMANDS[m.command]
     if (table := format_table(m.table, how.names)) != "0":
         yield f"table:{table}"
-    match = normalized_aloud(m.match, how.log)
+    match = normalized_with_log(m.match, how.log)
     is_literal = how.verbosity >= 3 and how.version == OF10
     yield _literal_match(how) if is_literal else format_match(match, m.priority, how.names)
     if cookie := m.cookie if m.command is FlowCommand.ADD or m.may_add else m.new_cookie:

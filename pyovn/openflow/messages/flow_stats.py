@@ -105,7 +105,7 @@ def format_rule(flow: FlowStats, names: Names = None) -> str:
 
 
 def format_settings(idle_timeout: int, hard_timeout: int, flags: int, importance: int) -> str:
-    """What stands between a flow's counters and its ages."""
+    """The text between a flow's counters and its ages."""
     text = (f"idle_timeout={idle_timeout}, " if idle_timeout else "") + (f"hard_timeout={hard_timeout}, " if hard_timeout else "")
     return text + format_flags(flags) + (f"importance={importance}, " if importance else "")
 

@@ -52,7 +52,7 @@ _NETRONOME_SELECTION, _FORMER_SELECTION = bytes.fromhex("0000154d 00000001"), by
 
 
 class GroupCommand(IntEnum):
-    """What to do with a group."""
+    """The command of a `GroupMod`."""
 
     ADD = 0
     MODIFY = 1

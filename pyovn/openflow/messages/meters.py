@@ -21,7 +21,7 @@ DROP_BAND, REMARK_BAND = 1, 2
 
 
 class MeterCommand(IntEnum):
-    """What to do with a meter."""
+    """The command of a `MeterMod`."""
 
     ADD = 0
     MODIFY = 1

@@ -59,7 +59,7 @@ class FlowRemoved(Message, frozen=True):
 
 
 class MonitorFlag(IntFlag):
-    """What a monitor reports, as in OpenFlow 1.4. With OWN, the controller's own changes are reported in full."""
+    """The events that a monitor reports, as in OpenFlow 1.4. With OWN, the controller's own changes are reported in full."""
 
     INITIAL = 1
     ADD = 2
@@ -71,7 +71,7 @@ class MonitorFlag(IntFlag):
 
 
 class MonitorCommand(IntEnum):
-    """What to do with a monitor; before OpenFlow 1.4 it can only be added."""
+    """The command of a monitor request; before OpenFlow 1.4 a monitor can only be added."""
 
     ADD = 0
     MODIFY = 1
@@ -97,7 +97,7 @@ class FlowMonitorRequest(Message, frozen=True):
 
 
 class FlowEvent(IntEnum):
-    """What a monitor has seen. Before OpenFlow 1.4, INITIAL is sent as ADDED, and the last two are messages of their own."""
+    """The kind of a monitor's event. Before OpenFlow 1.4, INITIAL is sent as ADDED, and the last two are messages of their own."""
 
     INITIAL = 0
     ADDED = 1

@@ -33,7 +33,7 @@ class QueueStatsRequest(QueueSelection, frozen=True):
 
 
 class QueueStats(Value, frozen=True):
-    """What a queue has sent; all ones where that is unknown."""
+    """The transmit counters of a queue; all ones if unknown."""
 
     port: int
     queue_id: int

@@ -27,7 +27,7 @@ _CAPABILITIES = (
 _DEFINED = {OF10: 0xEF, OF11: 0xEF, OF12: 0x16F, OF13: 0x16F, OF14: 0x76F, OF15: 0x76F}
 _USUAL = {OF10: 0xC7, OF11: 0xCF, OF12: 0x4F, OF13: 0x4F, OF14: 0x24F, OF15: 0x24F}
 _MAX_PORTS = {OF10: 1364, OF11: 1023, OF12: 1023}
-"""How many fit into the features. A controller that gets so many asks for the ports' descriptions."""
+"""The number of ports that fit into the features. A controller that gets this many requests the ports' descriptions."""
 
 
 class FeaturesRequest(Message, frozen=True):

@@ -176,12 +176,12 @@ def _bits(ids: bytes) -> int:
 
 def _listed_fields(headers: bytes) -> tuple[frozenset[Field], frozenset[Field]]:
     """The known fields in a list of headers, and those of them with a mask."""
-    found, at = {}, 0
+    fields, at = {}, 0
     while at < len(headers):
         field, has_mask, _, at = read_header(headers, at)
         if field:
-            found[field] = has_mask
-    return frozenset(found), frozenset(field for field in found if found[field])
+            fields[field] = has_mask
+    return frozenset(fields), frozenset(field for field in fields if fields[field])
 
 
 def _of_features(table: TableFeatures, version: int, known: dict[bytes, tuple[frozenset[Field], frozenset[Field]]]) -> TableAbilities:

@@ -20,7 +20,7 @@ EVICTION, VACANCY_EVENTS = 4, 8
 
 
 class TableMiss(IntEnum):
-    """What happens to a packet that no flow of a table matches."""
+    """The handling of a packet that no flow of a table matches."""
 
     CONTROLLER = 0
     CONTINUE = 1

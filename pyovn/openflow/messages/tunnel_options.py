@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class TlvCommand(IntEnum):
-    """What to do with the table of tunnel options."""
+    """The command of a `TlvTableMod`."""
 
     ADD = 0
     DELETE = 1

@@ -87,15 +87,15 @@ def _decode_nat(data: bytes, version: int) -> Action:
     flags, present = _NAT.unpack_from(data, 10)
     if (flags & _SRC and flags & _DST) or flags > 31:
         raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"nat with flags {flags:#x}")
-    at, found = 16, {}
+    at, parts = 16, {}
     for bit, size in _PRESENT:
         if present & bit:
-            found[bit] = int.from_bytes(data[at : at + size], "big")
+            parts[bit] = int.from_bytes(data[at : at + size], "big")
             at += size
     if at > len(data) or (present & 3 and present & 12):
         raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"nat with range {present:#x} in {len(data)} bytes")
-    if any(high in found and found.get(low, 1 << 128) > found[high] for low, high in ((1, 2), (4, 8), (16, 32))):
+    if any(high in parts and parts.get(low, 1 << 128) > parts[high] for low, high in ((1, 2), (4, 8), (16, 32))):
         raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, "nat with a range that ends before it begins")
-    first, last = (format_ipv4(found[v4]) if v4 in found else format_ipv6(found[v6]) if v6 in found else "" for v4, v6 in ((1, 4), (2, 8)))
+    first, last = (format_ipv4(parts[v4]) if v4 in parts else format_ipv6(parts[v6]) if v6 in parts else "" for v4, v6 in ((1, 4), (2, 8)))
     kind = "src" if flags & _SRC else "dst" if flags & _DST else ""
-    return Nat(kind, first, last, found.get(16, 0), found.get(32, 0), bool(flags & _PERSISTENT), bool(flags & _HASH), bool(flags & _RANDOM))
+    return Nat(kind, first, last, parts.get(16, 0), parts.get(32, 0), bool(flags & _PERSISTENT), bool(flags & _HASH), bool(flags & _RANDOM))

@@ -79,7 +79,7 @@ def encode_load(field: Field, value: int, mask: int) -> bytes:
 
 
 def encode_entry(field: Field, header: Header, value: int, mask: int) -> bytes:
-    """The match entry that says what is written; a tunnel option goes without its leading zeros."""
+    """The match entry for the value that an action writes; a tunnel option is encoded without its leading zeros."""
     size, is_whole = header.size, mask == field.full
     head = header.exact if is_whole else header.masked
     if size == 124:

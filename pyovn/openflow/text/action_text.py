@@ -89,12 +89,12 @@ class Keywords:
 
     def parse(self, given: Iterable[tuple[str, str]], names: Names) -> Any:
         """The action with these arguments."""
-        found: dict[str, Any] = {}
+        values: dict[str, Any] = {}
         for word, text in given:
             require(word in self.by_word, self._error.format(word))
             keyword = self.by_word[word]
-            found[keyword.attribute] = keyword.parse(text, names) if keyword.parse else found.get(keyword.attribute, False) | keyword.bit
-        return replace(self._usual, **found) if found else self._usual
+            values[keyword.attribute] = keyword.parse(text, names) if keyword.parse else values.get(keyword.attribute, False) | keyword.bit
+        return replace(self._usual, **values) if values else self._usual
 
 
 def format_actions(actions: Actions, names: Names = None) -> str:

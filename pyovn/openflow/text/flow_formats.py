@@ -36,12 +36,12 @@ def versions_of(formats: int) -> tuple[int, ...]:
 
 def name_formats(formats: int) -> str:
     """`NXM,OXM,OpenFlow11`"""
-    found = []
+    names = []
     for name, bits in _NAMES.items():
         if formats & bits == bits:
-            found.append(name)
+            names.append(name)
             formats &= ~bits
-    return ",".join(found) or "none"
+    return ",".join(names) or "none"
 
 
 def parse_formats(text: str) -> int:

@@ -91,7 +91,7 @@ def parse_checked_actions(text: str, names: Names, *, instructions: bool = False
 
 
 def split_actions(text: str) -> tuple[str, str | None]:
-    """What stands before `actions=`, and after it; None if there is no such word."""
+    """The text before `actions=`, and the text after it; None if there is no such word."""
     at = text.find("action")
     while at >= 0:
         rest = text[at + len("action") :].removeprefix("s").lstrip()
@@ -110,7 +110,7 @@ def parse_group_id(text: str) -> int:
 
 
 class _FlowReader:
-    """Collects what stands before a flow's actions."""
+    """Collects the match and the settings before a flow's actions."""
 
     def __init__(self, command: FlowCommand, names: Names) -> None:
         self.command, self.names, self.formats = command, names, ANY_FORMAT

@@ -53,23 +53,23 @@ def _parse_number(name: str, text: str) -> int:
 
 def _parse_tuple(text: str) -> dict[str, int]:
     """Parse one direction: any of `ct_nw_src=IP,ct_nw_dst=IP,ct_nw_proto=N,ct_tp_src=N,ct_tp_dst=N`."""
-    found: dict[str, int] = {}
+    values: dict[str, int] = {}
     for part in filter(None, text.replace(" ", ",").split(",")):
         name, equals, value = part.partition("=")
         if not equals:
             raise ValueError(f"field {name} missing value")
         if name in _ADDRESSES:
             end, family = _ADDRESSES[name]
-            if found.setdefault("family", family) != family:
+            if values.setdefault("family", family) != family:
                 raise ValueError(f"the L3 protocol does not match {value}")
-            found[end] = _parse_address(value, family)
+            values[end] = _parse_address(value, family)
         elif name == "ct_nw_proto":
-            found["protocol"] = _parse_number(name, value)
+            values["protocol"] = _parse_number(name, value)
         elif name in _NUMBERS:
-            found[_NUMBERS[name]] = _parse_number(name, value)
+            values[_NUMBERS[name]] = _parse_number(name, value)
         else:
             raise ValueError(f"invalid conntrack tuple field: {name}")
-    return found
+    return values
 
 
 def _parse_address(text: str, family: int) -> int:

@@ -41,13 +41,13 @@ def _id(text: str, what: str, words: Mapping[int, str] | None = None) -> int:
 
 
 def _selection(text: str, names: Names) -> Selection:
-    found = {}
+    masks = {}
     for name, mask in pairs(text):
         require(name in FIELDS, f"{name}: unknown field")
-        require(FIELDS[name] not in found, f"{name}: duplicate field")
-        found[FIELDS[name]] = parse_value(FIELDS[name], mask, names)[0] if mask else FIELDS[name].full
-        require(found[FIELDS[name]], f"{name}: values are wildcards here and must not be all-zeros")
-    return tuple((field, found[field]) for field in ALL_FIELDS if field in found)
+        require(FIELDS[name] not in masks, f"{name}: duplicate field")
+        masks[FIELDS[name]] = parse_value(FIELDS[name], mask, names)[0] if mask else FIELDS[name].full
+        require(masks[FIELDS[name]], f"{name}: values are wildcards here and must not be all-zeros")
+    return tuple((field, masks[field]) for field in ALL_FIELDS if field in masks)
 
 
 def _setting(key: str, value: str, command: GroupCommand, names: Names) -> dict[str, Any]:
@@ -69,25 +69,25 @@ def _setting(key: str, value: str, command: GroupCommand, names: Names) -> dict[
 
 
 def _bucket(text: str, group: GroupMod, names: Names) -> Bucket:
-    found: dict[str, Any] = {"weight": 1 if group.type is GroupType.SELECT else 0}
+    settings: dict[str, Any] = {"weight": 1 if group.type is GroupType.SELECT else 0}
     actions = []
     for _, part in split_list(text):
         key, value = split_pair(part)
         if key == "weight":
-            found[key] = parse_number(value, 16, key)
+            settings[key] = parse_number(value, 16, key)
         elif key == "watch_port":
-            found[key] = port = parse_port(value, names, "{}: invalid watch_port")
+            settings[key] = port = parse_port(value, names, "{}: invalid watch_port")
             require(port < ports.MAX or port in (ports.NONE, ports.CONTROLLER), f"{value}: invalid watch_port")
         elif key in ("watch_group", "bucket_id"):
-            found[key] = _id(value, key)
+            settings[key] = _id(value, key)
         else:
             actions.append(value if key in ("action", "actions") else part)
     require(actions, "bucket must specify actions")
-    is_watching = "watch_port" in found or "watch_group" in found
+    is_watching = "watch_port" in settings or "watch_group" in settings
     require(is_watching or group.type is not GroupType.FAST_FAILOVER, "fast failover bucket requires watch_port or watch_group")
     may_weigh = group.type is GroupType.SELECT or group.command is GroupCommand.INSERT_BUCKET
-    require(may_weigh or not found["weight"], "Only select groups can have bucket weights.")
-    return Bucket(parse_checked_actions(",".join(actions), names), **found)
+    require(may_weigh or not settings["weight"], "Only select groups can have bucket weights.")
+    return Bucket(parse_checked_actions(",".join(actions), names), **settings)
 
 
 def parse_group(text: str, command: GroupCommand = GroupCommand.ADD, names: Names = None) -> tuple[GroupMod, int]:

@@ -87,18 +87,18 @@ def format_conditions(match: Match, names: Names) -> list[tuple[int, str]]:
     """All conditions of a match with their ranks, unsorted."""
     asked = {at: (value, mask) for at, value, mask in match.terms}
     eth_type, protocol = asked.get(slot.ETH_TYPE, (0, 0))[0], asked.get(slot.NW_PROTO, (None, 0))[0]
-    found, said = [], [slot.VLAN_TCI]
+    conditions, printed = [], [slot.VLAN_TCI]
     if word := _WORDS.get((eth_type, protocol)) or _WORDS.get((eth_type, None)):
-        found.append((_rank("PROTOCOL"), word))
-        said += [slot.ETH_TYPE, slot.NW_PROTO] if PROTOCOLS[word][1] else [slot.ETH_TYPE]
+        conditions.append((_rank("PROTOCOL"), word))
+        printed += [slot.ETH_TYPE, slot.NW_PROTO] if PROTOCOLS[word][1] else [slot.ETH_TYPE]
     if asked.get(slot.PACKET_TYPE, (1, 0))[0] == 0:
-        found.append((_rank("packet_type"), "eth"))
-        said.append(slot.PACKET_TYPE)
+        conditions.append((_rank("packet_type"), "eth"))
+        printed.append(slot.PACKET_TYPE)
     if slot.VLAN_TCI in asked:
         tags = (_vlan(*asked[at], suffix) for at, suffix in ((slot.VLAN_TCI, ""), (slot.VLAN_TCI1, "1")) if at in asked)
-        found.append((_rank("vlan_tci"), ",".join(tags)))
-    found += [(_rank(name, at), f"{name}={masked_decimal(*asked[at], 0xFFFFFFFF)}") for at, name in _INNER.items() if at in asked]
-    return found + [_condition(field, value, mask, names) for field, (value, mask) in match.items() if field.slot not in said]
+        conditions.append((_rank("vlan_tci"), ",".join(tags)))
+    conditions += [(_rank(name, at), f"{name}={masked_decimal(*asked[at], 0xFFFFFFFF)}") for at, name in _INNER.items() if at in asked]
+    return conditions + [_condition(field, value, mask, names) for field, (value, mask) in match.items() if field.slot not in printed]
 
 
 def _vlan(value: int, mask: int, suffix: str) -> str:

@@ -20,7 +20,7 @@ _WITH_BYTES = 5
 
 
 def format_bytes(data: bytes, how: Printing = _USUAL) -> str:
-    """A message as lines of text. Whatever cannot be decoded is named and dumped."""
+    """A message as lines of text. A message that cannot be decoded is named and dumped."""
     if not data:
         return "OpenFlow message is empty\n"
     if len(data) < HEAD.size:

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class FlowAbilities(Value, frozen=True):
-    """What a table's flows can do. `write` and `apply` are the names of actions, with the fields that they can set."""
+    """The abilities of a table's flows. `write` and `apply` are the names of actions, with the fields that they can set."""
 
     next_tables: frozenset[int] = frozenset()
     instructions: str = ""
@@ -24,7 +24,7 @@ class FlowAbilities(Value, frozen=True):
 
 
 class TableAbilities(Value, frozen=True):
-    """What a table supports: lines about itself, the abilities of ordinary flows and of the table-miss flow, and fields to match."""
+    """The features of a table: lines about itself, the abilities of ordinary flows and of the table-miss flow, and the fields to match."""
 
     lines: tuple[str, ...] = ()
     hit: FlowAbilities = FlowAbilities()

@@ -68,7 +68,7 @@ def integer(text: str) -> int | None:
 
 
 def parse_number(text: str, bits: int = 32, name: str = "") -> int:
-    """A number of at most so many bits; for 32 and more, -1 is all ones. `name` is for the error."""
+    """A number of at most `bits` bits; for 32 and more, -1 is all ones. `name` is for the error."""
     number = (1 << bits) - 1 if text == "-1" and bits >= 32 else integer(text)
     if number is None or number >> bits:
         raise ValueError(

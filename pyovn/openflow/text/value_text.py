@@ -143,19 +143,19 @@ def _parse_address(text: str, bits: int, address: Callable[[str], int]) -> tuple
 def _parse_numbers(text: str, field: Field) -> tuple[int, int]:
     if (plain := integer(text)) is not None and not plain >> field.bits:
         return plain, field.full
-    found = []
+    numbers = []
     for part, what in zip(text.split("/", 1), ("value", "mask")):
         number = (1 << 8 * field.size) - 1 if part == "-1" else integer(part)
         if number is None:
             raise ValueError(f"{text}: bad syntax for {field.name} {what}")
         require(not number >> 8 * field.size, f"{text}: {what} too large for {field.size}-byte field {field.name}")
-        found.append(number)
-    require(field.maskable or found[1:] in ([], [0], [(1 << 8 * field.size) - 1]), f"{text}: invalid mask for field {field.name}")
+        numbers.append(number)
+    require(field.maskable or numbers[1:] in ([], [0], [(1 << 8 * field.size) - 1]), f"{text}: invalid mask for field {field.name}")
     # OpenFlow's vlan_vid has a thirteenth bit for the presence of a tag, which dl_vlan implies.
     if field.name == "dl_vlan":
-        found[0] &= ~0x1000
-    require(not found[0] >> (13 if field.name == "vlan_vid" else field.bits), f"{text} is not a valid value for field {field.name}")
-    return found[0], found[1] if found[1:] else field.full
+        numbers[0] &= ~0x1000
+    require(not numbers[0] >> (13 if field.name == "vlan_vid" else field.bits), f"{text} is not a valid value for field {field.name}")
+    return numbers[0], numbers[1] if numbers[1:] else field.full
 
 
 def _parse_flags(text: str, names: Mapping[int, str], full: int, kind: str) -> tuple[int, int]:

@@ -85,7 +85,7 @@ class WirePart:
     name = ""
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
-        """Add what begins at `at` to the members; returns where it ends."""
+        """Read the part that begins at `at` into the members; returns where it ends."""
         raise NotImplementedError
 
     def write(self, members: Members, version: int) -> bytes:
@@ -182,7 +182,7 @@ class Derived(WirePart):
 
 
 def implied(**values: object) -> Derived:
-    """Members that a structure does not have, with what they are when it is read."""
+    """Members that a structure lacks on the wire, with the values that they get when it is read."""
     return Derived(lambda members, version: members.update(values))
 
 
@@ -248,11 +248,11 @@ class WireLayout:
 
     def read_all(self, data: bytes, version: int) -> tuple[Any, ...]:
         """Values that follow each other."""
-        found, at = [], 0
+        values, at = [], 0
         while at < len(data):
             value, at = self.read(data, at, version)
-            found.append(value)
-        return tuple(found)
+            values.append(value)
+        return tuple(values)
 
     def write_all(self, values: Iterable[Value], version: int) -> bytes:
         """The inverse of `read_all`."""

@@ -37,7 +37,7 @@ _ORDER = (
     " tun_gbp_id tun_gbp_flags tun_metadata reg pkt_mark ct_state ct_zone ct_mark ct_label ct_nw_src ct_ipv6_src ct_nw_dst ct_ipv6_dst"
     " ct_nw_proto ct_tp_src ct_tp_dst metadata "
 )
-"""The order of entries, which is Open vSwitch's: prerequisites come before what needs them."""
+"""The order of entries, which is Open vSwitch's: prerequisites come before the fields that need them."""
 
 
 class _Plan(Value, frozen=True):
@@ -57,7 +57,7 @@ _METADATA = FIELDS["metadata"]
 _but_metadata: dict[tuple[object, ...], tuple[bytes, bytes]] = {}
 """Encoded matches with `metadata`, which is the last entry, before and after its value, by their other terms."""
 _read: dict[bytes, tuple[str | None, tuple[Term, ...]] | None] = {}
-"""Decoded entries that have come twice; None after the first time, because most addresses never come again."""
+"""A cache of entries that were decoded twice. The value is None after the first time, because most addresses never recur."""
 _satisfied: set[tuple[object, ...]] = set()
 """Fields with terms that meet their prerequisites."""
 _plans: dict[tuple[object, ...], _Plan] = {}

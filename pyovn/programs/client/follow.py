@@ -16,7 +16,7 @@ from pyovn.programs.client.blocking import BlockingClient, ConnectError
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 
-Heard = Callable[[str, Any], None]
+OnNotification = Callable[[str, Any], None]
 Ask = Callable[[list[str]], str]
 
 
@@ -35,7 +35,7 @@ def pause(seconds: float) -> None:
     time.sleep(seconds)
 
 
-def follow(client: BlockingClient, program: str, notify: Heard, asked: Mapping[str, tuple[Ask, int]]) -> None:
+def follow(client: BlockingClient, program: str, notify: OnNotification, asked: Mapping[str, tuple[Ask, int]]) -> None:
     """Call `notify` for every notification, until the server disconnects (`ConnectError`) or a signal or `exit` ends the program.
 
     `asked` are further commands with their numbers of arguments. Notifications that a command causes are handled at once.

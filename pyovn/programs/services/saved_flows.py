@@ -190,14 +190,14 @@ def _connect(rundir: str, bridge: str, versions: Sequence[int] = VERSIONS) -> Op
     stream.settimeout(PATIENCE_S)
     client = OpenFlowClient(stream, bridge, versions)
     if client.version == OF10:
-        client.tell(SetFlowFormat(2), FlowModTableId(True))
+        client.send_checked(SetFlowFormat(2), FlowModTableId(True))
     return client
 
 
 def _clear(client: OpenFlowClient) -> None:
     meters = [of.MeterMod(of.MeterCommand.DELETE, of.ALL_METERS)] if client.version >= OF13 else []
     flows, groups = of.FlowMod(command=of.FlowCommand.DELETE, table=of.ALL_TABLES), of.GroupMod(of.GroupCommand.DELETE, of.ALL_GROUPS)
-    client.tell(flows, groups, *meters, of.TlvTableMod(of.TlvCommand.CLEAR))
+    client.send_checked(flows, groups, *meters, of.TlvTableMod(of.TlvCommand.CLEAR))
 
 
 def _send(client: OpenFlowClient, lines: list[str], parse: Callable[[str], Message]) -> Iterator[str]:
