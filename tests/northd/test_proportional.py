@@ -186,7 +186,7 @@ def grown(measure: Callable[[Pair], Cost]) -> dict[str, int]:
 
 
 LISTS = {
-    "southbound.balancers._spread": "the datapaths that a load balancer is on",
+    "southbound.balancers._datapaths": "the datapaths that a load balancer is on",
     "load_balancers.vips": "the VIPs that a router announces",
     "load_balancers._vips_of_group": "the VIPs of a group",
     "southbound.ports.switch_port_binding": "the translations that a router announces",

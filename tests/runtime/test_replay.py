@@ -32,7 +32,7 @@ class Told:
     def now_open(self, certified_name: str) -> None:
         self.told.append(("open", certified_name))
 
-    def hear(self, data: bytes) -> None:
+    def deliver(self, data: bytes) -> None:
         self.told.append(data)
 
     def fail(self, reason: str) -> None:

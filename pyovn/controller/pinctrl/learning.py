@@ -55,8 +55,8 @@ LearnedEntry = Neighbor | FdbEntry | VportClaim
 """A learned entry."""
 DROPPED = {
     Neighbor: counter("pinctrl_drop_put_mac_binding"),
-    Station: counter("pinctrl_drop_put_fdb"),
-    Moved: counter("pinctrl_drop_put_vport_binding"),
+    FdbEntry: counter("pinctrl_drop_put_fdb"),
+    VportClaim: counter("pinctrl_drop_put_vport_binding"),
 }
 
 BACKOFF_MS, MAX_BACKOFF_MS = 1000, 10_000
