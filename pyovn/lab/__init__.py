@@ -1,15 +1,16 @@
 """A whole network in one process, in simulated time, without root.
 
-The daemons are those of real hosts (`pyovn.daemons`), and the commands are those of `pyovn.cli`. What is simulated lies around them:
+The daemons are those of real hosts (`pyovn.daemons`), and the commands are those of `pyovn.cli`. Only their environment is simulated:
 
-    world.py       the clock, which jumps to the next event; the same seed gives the same run
-    daemons/       processes and their streams; `disk.py` has their files, and loses what was not synced
-    underlay.py    the network between hosts, with the faults of `link.py`
-    guest/         the network stack of a VM
-    shell/         the language of hosts' command lines, with the programs of `ovn_tools/`, `net_tools/`, `text_tools/` and `system_tools/`
+- `world.py`: the clock, which jumps to the next event. The same seed gives the same run.
+- `daemons/`: processes and their streams. `disk.py` has their files, and loses unsynced data in a power cut.
+- `underlay.py`: the network between hosts, with the faults of `link.py`.
+- `guest/`: the network stack of a VM.
+- `shell/`: the hosts' command language, with the programs of `ovn_tools/`, `net_tools/`, `text_tools/` and `system_tools/`.
 
-A site (`site.py`) is hosts that run command lines, and `cloud.py` builds switches, routers and VMs by such lines alone. So topology files,
-the prompt and pages (`page/`) also work on real daemons in namespaces (`real/`). Begin with `network.py`, then `node.py`.
+A site (`site.py`) is a set of hosts that run command lines. `cloud.py` builds switches, routers and VMs with command lines only. So
+topology files, the prompt and tutorial pages (`page/`) also work on real daemons in namespaces (`real/`). Begin with `network.py`, then
+`node.py`.
 """
 
 from pyovn.lab.mistake import Failed, Mistake

@@ -10,7 +10,7 @@ from pyovn.packet import pcap
 
 
 class Seen(NamedTuple):
-    """A frame that passed, and when."""
+    """A captured frame with its time stamp."""
 
     at: float
     frame: bytes

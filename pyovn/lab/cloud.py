@@ -31,7 +31,7 @@ class Cloud(LabSite):
     """A site with its switches, routers and VMs, by name."""
 
     bridge_settings = ""
-    """What ovs-vsctl sets in every new bridge."""
+    """Column settings that ovs-vsctl applies to every new bridge."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -50,7 +50,8 @@ class Cloud(LabSite):
         return (vm.host, f"ip netns exec {name} sh -c {shlex.quote(line)}") if vm else (name, line)
 
     def why_not(self, source: str, destination: str, traffic: str = "icmp") -> str:
-        """What blocks traffic from a VM to a VM or an address: a host that is off, a row, or a cable. Empty if nothing is found."""
+        """The reason why traffic from a VM to a VM or an address is blocked: a host that is off, a row, or a cable. Empty if none
+        is found."""
         ends = [vm for vm in self.vms.values() if vm.name == source or destination in (vm.name, *map(str, vm.addresses))]
         hosts = sorted({vm.host for vm in ends})
         for host in self.stopped.intersection(hosts):
@@ -106,7 +107,7 @@ class Cloud(LabSite):
         self.nbctl("acl-add", self.find_switch(switch).name, direction, str(priority), match, action)
 
     def load_balancer(self, switch: LabSwitch | str, address: str, port: int, *backends: Vm) -> None:
-        """Spread the TCP connections that VMs of a switch open to an address and port over the same port of other VMs."""
+        """Add a TCP load balancer to a switch. Connections to `address` and `port` go to the same port of the backend VMs."""
         version, name = parse_address(address).version, self.find_switch(switch).name
         own = (each for vm in backends for each in vm.addresses if each.version == version)
         vip, *ends = (f"[{each}]:{port}" if version == 6 else f"{each}:{port}" for each in (address, *own))

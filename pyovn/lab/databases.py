@@ -44,7 +44,7 @@ class Databases(LabDaemon[DatabaseServer]):
         super().__init__(host, "ovsdb-server", ovsdb_server.setup, ovsdb_server.OPTIONS)
         self.world = host.world
         self.watchers: list[Callable[[Committed], None]] = []
-        """Are told of the commits to the databases that each process starts with."""
+        """Callbacks for each commit to the databases that a process opens at its start."""
         for module in modules:
             self.add(module)
 
@@ -53,9 +53,9 @@ class Databases(LabDaemon[DatabaseServer]):
         if not self.running:
             super().start()
             for file in self.machine.files.values():
-                file.database.listeners.append(self._tell)
+                file.database.listeners.append(self._notify)
 
-    def _tell(self, committed: Committed) -> None:
+    def _notify(self, committed: Committed) -> None:
         for watcher in self.watchers:
             watcher(committed)
 
@@ -79,7 +79,7 @@ class Databases(LabDaemon[DatabaseServer]):
             self.ring()
 
     def named(self, name: str) -> Database:
-        """A database by the name of its schema. Whoever changes it calls `ring`."""
+        """The database with this schema name. After changing it directly, call `ring`."""
         return self.server.databases[name].database
 
     @property
@@ -102,7 +102,7 @@ class Databases(LabDaemon[DatabaseServer]):
 
 
 class Session:
-    """A client outside any simulated process, on the server's first socket. It hears of events at once."""
+    """A client outside any simulated process, on the server's first socket. It receives events at once."""
 
     def __init__(self, databases: Databases, peer: str) -> None:
         self.streams: dict[LabStream, None] = {}
@@ -156,7 +156,7 @@ class LabClient(Session):
         for text in self._framer.feed(data):
             message = json.loads(text)
             if message.get("method") == "echo":
-                self._say({"id": message["id"], "result": message["params"], "error": None})
+                self._send({"id": message["id"], "result": message["params"], "error": None})
             elif "method" in message:
                 self.notifications.append((message["method"], message["params"]))
             else:
@@ -172,7 +172,7 @@ class LabClient(Session):
     def ask(self, method: str, params: list[Any], /) -> int:
         """Send a request; returns its number."""
         ident, self._next_id = self._next_id, self._next_id + 1
-        self._say({"id": ident, "method": method, "params": params})
+        self._send({"id": ident, "method": method, "params": params})
         return ident
 
     def answer(self, ident: int, /) -> Any:
@@ -189,13 +189,13 @@ class LabClient(Session):
     def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
         """Let time pass until the server has sent a notification, or for `seconds`."""
         world = self._databases.world
-        heard = world.run_until(lambda: bool(self.notifications), world.now + (PATIENCE_S if seconds is None else seconds))
-        if seconds is None and not heard:
+        received = world.run_until(lambda: bool(self.notifications), world.now + (PATIENCE_S if seconds is None else seconds))
+        if seconds is None and not received:
             raise TimedOut
         taken, self.notifications = self.notifications, []
         return taken
 
-    def _say(self, message: dict[str, Any]) -> None:
+    def _send(self, message: dict[str, Any]) -> None:
         self.say(json.dumps(message).encode())
 
 

@@ -27,7 +27,7 @@ class Devices:
         self.guests: dict[str, Guest] = {}
         """The devices by original name; if another namespace already had that name, `#` and the device's index are appended."""
         self.settings: dict[tuple[str, str], str] = {}
-        """What sysctl(8) has set, by namespace and name."""
+        """The values that sysctl(8) has set, by namespace and name."""
         self.bridges: dict[Device, LinuxBridge] = {}
         self.tunnel_taps: dict[int, list[Tap]] = {}
         """The captures of frames inside tunnels, by UDP port."""
@@ -76,7 +76,7 @@ class Devices:
         return next((guest for guest in self.guests.values() if (guest.name, guest.namespace) == (name, namespace)), None)
 
     def wake(self, name: str) -> None:
-        """Let a guest send what it has been given."""
+        """Let a guest send its queued frames."""
         self.guests[name].wake()
 
     def within(self, namespace: str) -> list[Guest]:

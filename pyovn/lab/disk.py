@@ -1,4 +1,4 @@
-"""A simulated host's disk (`pyovn.ovsdb.storage.log.Storage`), which can be full, and can lose in a power cut what was not synced."""
+"""A simulated host's disk (`pyovn.ovsdb.storage.log.Storage`). It can be full, and a power cut can lose unsynced data."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class DiskFile:
             raise OSError(errno.ENOSPC, "No space left on device")
 
     def sync(self) -> None:
-        """Make the bytes certain."""
+        """Mark all bytes as durable."""
         self.synced = len(self.data)
 
     def truncate(self, length: int) -> None:
@@ -30,8 +30,7 @@ class DiskFile:
         del self.data[length:]
         self.synced = min(self.synced, length)
 
-    def close(self) -> None:
-        """Nothing is held."""
+    def close(self) -> None: ...
 
 
 class Disk:
@@ -72,8 +71,8 @@ class Disk:
         self.files.pop(path, None)
 
     def cut_power(self, choose: Callable[[int, int], int]) -> None:
-        """Keep the old names or the new ones, and a beginning of what was not synced, after which a file may keep its length with zeros.
-        `choose` returns a number between two others, which it includes."""
+        """Simulate a power cut. The directory keeps either its old or its new names. Each file keeps a prefix of its unsynced data, and may
+        be padded with zeros to its length. `choose` returns a number in an inclusive range."""
         files = {}
         for path, file in (self._synced_names, self.files)[choose(0, 1)].items():
             data = file.data[: choose(file.synced, len(file.data))]

@@ -47,6 +47,6 @@ class DryRun(Cloud):
         return change(Link(World(), name), settings)
 
     def _nothing(self, *arguments: object, **keywords: object) -> None:
-        """No command line is needed for this."""
+        """Does nothing, because this step needs no command line."""
 
     lan = wait = stop = start = share_databases = _nothing

@@ -77,7 +77,7 @@ class CapturedFrame:
 
     @property
     def payload(self) -> bytes:
-        """What follows the header of TCP, UDP or ICMP; in other frames, that of IP or Ethernet."""
+        """The payload of TCP, UDP or ICMP. In other frames, the payload of IP or Ethernet."""
         frame = ethernet.parse(self.data)
         if frame.type not in (ethernet.TYPE_IPV4, ethernet.TYPE_IPV6):
             return frame.payload

@@ -101,7 +101,7 @@ class Network(Cloud):
         self._change(host, daemon, Node.stop)
 
     def start(self, host: str, daemon: str = "") -> None:
-        """Start what `stop` has stopped."""
+        """Start the stopped daemons again."""
         self._change(host, daemon, Node.start)
 
     def _change(self, host: str, daemon: str, act: Callable[[Node, str], None]) -> None:

@@ -116,14 +116,14 @@ class Node(Machine):
         return {**northd, "ovs-vswitchd": self.vswitchd, "ovn-controller": self.ovn_controller, **self.other_daemons}
 
     def stop(self, daemon: str = "") -> None:
-        """Stop the whole host, as by a power cut, or kill one of its daemons. What is stored stays, and so do the guests' settings."""
+        """Stop the whole host, as by a power cut, or kill one of its daemons. Files and the guests' settings are kept."""
         for each in reversed(self._chosen(daemon)):
             each.stop(abruptly=not daemon)
         if not daemon:
             self._set_power(on=False)
 
     def start(self, daemon: str = "") -> None:
-        """Start what `stop` has stopped."""
+        """Start the stopped host or daemon again."""
         if not daemon:
             self.power_on()
         for each in self._chosen(daemon):
@@ -178,7 +178,7 @@ class Node(Machine):
         return None
 
     def _find(self, remote: Remote) -> tuple[Databases, Way]:
-        """The server that listens at a remote, and the way there; `RemoteError` if there is none."""
+        """The server that listens at a remote, and the path to it. Raises `RemoteError` if there is none."""
         way = Way(self.world, latency=self.underlay.latency)
         if remote.passive:
             raise RemoteError(REFUSED)

@@ -20,7 +20,7 @@ class Options:
 
 
 class RunningPing:
-    """What has been sent and has come back so far."""
+    """The numbers of requests and replies so far."""
 
     def __init__(self, options: Options, ping: Ping) -> None:
         self.options, self.started, self.sent, self._ping = options, ping.started, ping.sent, ping

@@ -55,7 +55,7 @@ class Prompt:
     captures: dict[str, Watched] = field(default_factory=dict)
 
     def introduction(self) -> str:
-        """What a newcomer reads first."""
+        """The greeting for a new user."""
         vms = list(self.cloud.vms)
         ideas = [f"{vms[0]} ping -c 3 {vms[-1]}", "pingall"] if vms else []
         return f"{show(self, []).out}\nTry:  {'    '.join([*ideas, f'{self.cloud.hosts()[-1]} ovs-vsctl show', 'graph', 'help'])}\n"
@@ -249,7 +249,7 @@ def links(prompt: Prompt, words: list[str]) -> Outcome:
 
 
 def save(prompt: Prompt, words: list[str]) -> Outcome:
-    """The topology file of this network, with its cables, and with what was typed as its commands."""
+    """The topology file of this network, including its cables and the commands that were typed."""
     cloud, file = prompt.cloud, " ".join(words)
     if file and not file.lower().endswith(SUFFIXES):
         file += SUFFIXES[0]

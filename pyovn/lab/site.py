@@ -1,4 +1,4 @@
-"""Hosts with shells, cables and daemons: what a simulated network and a real one have in common."""
+"""The common base of simulated and real networks: hosts with shells, cables and daemons."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ class LabSite(ABC):
 
     @abstractmethod
     def start(self, host: str, daemon: str = "") -> None:
-        """Start what `stop` has stopped."""
+        """Start the stopped node or daemon again."""
 
     @abstractmethod
     def cable(self, name: str, *settings: str) -> Link:

@@ -24,7 +24,7 @@ _KEY = re.compile(r"""\s*([\w."'-]+)\s*=""")
 
 
 class TopologyFileError(Mistake):
-    """What is wrong, with its line and a remedy."""
+    """The error, with its line and a remedy."""
 
 
 def parse(text: str) -> tuple[Any, KeyLines]:
@@ -95,7 +95,7 @@ def _value(node: Any, path: tuple[str, ...], lines: KeyLines, made: Iterator[int
 
 
 def _merged(node: Any, path: tuple[str, ...], made: Iterator[int]) -> dict[str, Any]:
-    """What `<<` stands for: the keys of a table, or of several, of which the first wins."""
+    """Apply YAML's merge key `<<`. If several tables have a key, the first wins."""
     tables = node.value if node.id == "sequence" else [node]
     if any(table.id != "mapping" for table in tables):
         raise TopologyFileError(f"line {node.start_mark.line + 1}: << needs tables; write `<<: *name` for one that has `&name`")

@@ -63,7 +63,7 @@ class Parcel:
 
 @dataclass(slots=True)
 class Underlay:
-    """The nodes by address. What is sent to unknown addresses or over cut paths is lost."""
+    """The nodes by address. Packets to unknown addresses or over cut paths are dropped."""
 
     world: World
     nodes: dict[int, Endpoint] = field(default_factory=dict)

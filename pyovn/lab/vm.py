@@ -26,7 +26,7 @@ SOURCE_PORT, TTL = 32768, 64
 
 
 class VmSurroundings(Protocol):
-    """What a VM needs of its network; see `Cloud`."""
+    """The methods that a VM needs from its network; see `Cloud`."""
 
     lock: AbstractContextManager[object]
 
@@ -48,7 +48,7 @@ class Pinged:
     why: str
     """Why nothing came back; else empty."""
     text: str = field(repr=False)
-    """What ping printed."""
+    """The output of ping."""
 
     def __bool__(self) -> bool:
         return self.received > 0
@@ -111,7 +111,7 @@ class Vm:
             if udp:
                 guest.serve_udp(port, lambda datagram: data)
             else:
-                guest.serve_tcp(port, lambda said: data if said else None)
+                guest.serve_tcp(port, lambda request: data if request else None)
 
     def request(self, to: Vm | str, port: int, data: bytes = b"\n", *, udp: bool = False, wait_s: float = 2.0) -> Exchanged:
         """Send data over TCP or UDP, and wait for the reply."""
@@ -157,7 +157,7 @@ class Vm:
             yield self.guest
 
     def _why(self, to: Vm | str, traffic: str, seen: str) -> str:
-        """What the network says about traffic that got no answer, else what the VM has `seen`."""
+        """The network's explanation for traffic that got no answer, or else the VM's own observation, `seen`."""
         name = to if isinstance(to, str) else to.name
         return self.cloud.why_not(self.name, name, traffic) or seen or f"{name} does not answer, and no cause was found in the databases"
 

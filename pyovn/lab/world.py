@@ -1,4 +1,4 @@
-"""Virtual time: runs machines when they are due and delivers what they send. The same seed gives the same run."""
+"""Simulated time: runs state machines when they are due and delivers their output. The same seed gives the same run."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ class World:
     def __init__(self, start: float = 0.0, seed: int = 0) -> None:
         self.now = start
         self.seed = seed
-        """Determines what looks random, such as which frames a cable loses."""
+        """The seed for random decisions, such as which frames a cable loses."""
         self._order = count()
         self._events: list[tuple[float, int, Callable[[], None]]] = []
         self._residents: dict[int, Resident] = {}

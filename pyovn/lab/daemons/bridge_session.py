@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from posixpath import basename
 
 from pyovn.core.machine import NEVER
-from pyovn.lab.daemons.channel import RungChannel
+from pyovn.lab.daemons.channel import WakingChannel
 from pyovn.lab.daemons.ovs_vswitchd import Vswitchd
 from pyovn.lab.daemons.process import LabLoop
 from pyovn.openflow.channel import LocalChannel
@@ -23,7 +23,7 @@ class BridgeSession:
         self._near = LocalChannel()
         self._near.close()
         self._bridge = ""
-        self.channel = RungChannel(self._near, vswitchd.ring, self._copy)
+        self.channel = WakingChannel(self._near, vswitchd.ring, self._copy)
         loop.add(self)
 
     def set_remotes(self, remotes: Sequence[str]) -> None:
@@ -34,13 +34,13 @@ class BridgeSession:
             self._near.close()
 
     def probe_every(self, setting: str) -> None:
-        """No effect: the session cannot fail silently."""
+        """Does nothing, because the simulated session needs no probes."""
 
     def turn(self, now: float) -> bool:
         """See `Task`."""
         if not self._near.connected and self._vswitchd.has_bridge(self._bridge):
             far = LocalChannel()
-            self._vswitchd.attach_agent(self._bridge, far, RungChannel(far, self._loop.ring, self._copy))
+            self._vswitchd.attach_agent(self._bridge, far, WakingChannel(far, self._loop.ring, self._copy))
             self._near.join(far)
         return False
 

@@ -8,7 +8,7 @@ from pyovn.openflow.channel import Channel
 from pyovn.openflow.message import Message
 
 
-class RungChannel:
+class WakingChannel:
     """One end of a session; sending wakes the other end."""
 
     def __init__(self, inner: Channel, bell: Callable[[], None], tap: Callable[[Message, int], None] = lambda message, xid: None) -> None:

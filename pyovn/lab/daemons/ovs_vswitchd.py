@@ -55,7 +55,7 @@ class Vswitchd(LabDaemon[Switch]):
         """The internal devices by interface, wherever they were moved and however they were renamed."""
 
     def _set_up(self, process: LabProcess) -> Switch:
-        process.at_exit.append(self._let_go)
+        process.at_exit.append(self._close_sessions)
         process.commands.register("exit", process.leave, usage="[--cleanup]", max_args=1)
         return ovs_vswitchd.setup(process, lambda switch: self)
 
@@ -67,9 +67,9 @@ class Vswitchd(LabDaemon[Switch]):
     def stop(self, *, abruptly: bool = False) -> None:
         """See `LabDaemon`."""
         super().stop(abruptly=abruptly)
-        self._let_go()
+        self._close_sessions()
 
-    def _let_go(self) -> None:
+    def _close_sessions(self) -> None:
         self._opened.clear()
         for bridge in tuple(self._agents):
             self._end_session(bridge)
@@ -92,7 +92,7 @@ class Vswitchd(LabDaemon[Switch]):
         self._wake_agent()
 
     def receive(self, port: str | None, data: Any) -> None:
-        """Pass something to the switch: a frame or news from a device, or a datagram. A frozen switch loses frames and datagrams."""
+        """Pass a frame, a device event or a datagram to the switch. A frozen switch loses frames and datagrams."""
         if self.running and not (self.process.loop.is_frozen and isinstance(data, bytes | Datagram)):
             self.switch.receive(port, data, self.world.now)
             self.process.loop.ring()
@@ -143,7 +143,7 @@ class Vswitchd(LabDaemon[Switch]):
             device.hear(frame)
 
     def _open(self, wanted: OpenDevice) -> None:
-        """Open a device. A physical one must exist; behind any other is a guest, which is down until somebody sets it up."""
+        """Open a device. A physical device must exist already. Any other is created with a guest, and stays down until it is set up."""
         name = wanted.interface
         device = self._made.get(name) or self.devices.find(name)
         if device is None and wanted.kind == SYSTEM:
@@ -156,10 +156,10 @@ class Vswitchd(LabDaemon[Switch]):
         elif not device.is_virtual:
             device.master = receive
         self._opened[name] = device
-        device.changed[:] = [partial(self._tell, name, device)]
+        device.changed[:] = [partial(self._notify, name, device)]
         self.receive(name, DeviceOpened(device.stack.mac, device.mtu, device.index, device.up))
 
-    def _tell(self, name: str, device: Guest) -> None:
+    def _notify(self, name: str, device: Guest) -> None:
         if self._opened.get(name) is device:
             self.receive(name, DeviceChanged(device.stack.mac, device.mtu, device.index, device.up, device.up and device.link.up))
 

@@ -30,7 +30,7 @@ M = TypeVar("M", covariant=True)
 
 
 class Host(Protocol):
-    """What processes need of their host."""
+    """The services that a host provides to its processes."""
 
     name: str
     world: World
@@ -39,7 +39,7 @@ class Host(Protocol):
     new_uuid: Callable[[], str]
 
     def dial(self, process: LabLoop, remote: Remote, name: str, user: StreamUser) -> LabStream:
-        """Open a stream; `RemoteError` if nobody listens there, or there is no way."""
+        """Open a stream. Raises `RemoteError` if no process listens there, or the host is unreachable."""
 
     def switch_session(self, process: LabLoop) -> SwitchSession:
         """A session with a bridge of this host."""
@@ -49,7 +49,7 @@ class Host(Protocol):
 
 
 def stored_world(host: Host) -> database_file.World:
-    """What the databases of a host are given."""
+    """The disk, clock and uuid source for a host's databases."""
     return database_file.World(host.disk, host.new_uuid, lambda: int(host.world.now * 1000), schemas.classes_for)
 
 
@@ -65,12 +65,12 @@ class LabLoop:
         self.listeners: dict[str | int, LabListener] = {}
         """By the name of the socket's file without its directory, or by port."""
         self.is_frozen = False
-        """While it is, as after SIGSTOP, the process does nothing, but its sockets take data."""
+        """While true, the process does not run, as after SIGSTOP. Its sockets still accept data."""
         self._host = host
         self._tasks: tuple[Task, ...] = ()
         self._posted: list[Callable[[], None]] = []
         self.ring = host.world.join(self, lambda effects: None)
-        """Asks for an iteration."""
+        """Call it to schedule an iteration."""
 
     def now(self) -> float:
         return self._host.world.now
@@ -102,7 +102,7 @@ class LabLoop:
         return self.listeners[key]
 
     def end(self, *, abruptly: bool = False) -> None:
-        """Run no more, and close all sockets; `abruptly` as in a power cut, which loses what they have not delivered."""
+        """Stop running, and close all sockets. With `abruptly`, undelivered data is lost, as in a power cut."""
         self._host.world.leave(self)
         self.listeners.clear()
         for stream in tuple(self.streams):
@@ -151,7 +151,7 @@ class LabProcess(DaemonProcess):
         return self.replicas[-1]
 
     def retry(self) -> None:
-        """End the pauses between attempts to connect: whoever types the next command would take longer than they do."""
+        """Reconnect at once. On a real host, the back-off would end while the user types the next command."""
         for life in (replica.reconnect for replica in self.replicas):
             if life.state is State.BACKOFF and life.backoff_s:
                 life.backoff_s = 0.0
@@ -177,10 +177,10 @@ class LabProcess(DaemonProcess):
         return False
 
     def trim(self) -> None:
-        """The memory is the lab's."""
+        """Does nothing, because all simulated processes share the lab's memory."""
 
     def ready(self) -> None:
-        """Nobody waits for it."""
+        """Does nothing, because no service manager waits for a simulated process."""
 
     def exit(self, status: int = 0) -> None:
         self._host.world.after(0, self._finish)
@@ -197,7 +197,7 @@ class LabProcess(DaemonProcess):
 
 
 class LabDaemon(Generic[M]):
-    """A daemon of a host, running or not. `machine` is what its `setup` has returned for the latest process."""
+    """A daemon of a host, running or not. `machine` is the result of `setup` for the latest process."""
 
     process: LabProcess
 
@@ -223,7 +223,7 @@ class LabDaemon(Generic[M]):
             self.process.kill(abruptly=abruptly)
 
     def freeze(self, *, frozen: bool = True) -> None:
-        """Hold it as SIGSTOP does, or let it go on."""
+        """Freeze the process as SIGSTOP does, or let it continue."""
         self.process.loop.is_frozen = frozen
         self.ring()
 

@@ -1,4 +1,4 @@
-"""Byte streams between simulated processes. Like TCP, a stream keeps its order, and holds data back while there is no way."""
+"""Byte streams between simulated processes. Like TCP, a stream keeps its order, and buffers data while the path is down."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ class LabStream:
         self.on_progress: Callable[[], None] | None = None
         self._unsent: list[bytes] = []
         self._under_way: deque[tuple[float, bytes | str]] = deque()
-        """Segments with the time of their arrival. A text is the end, with its reason."""
+        """Segments with their arrival times. A string marks the end of the stream, and gives the reason."""
         self._unread: deque[bytes | str] = deque()
         self._is_reading = True
         self._is_delivering = False
@@ -97,18 +97,18 @@ class LabStream:
         self._end("")
 
     def abort(self) -> None:
-        """Close, and lose what has not arrived."""
+        """Close the stream, and discard the data in flight."""
         self._under_way.clear()
         self._end(RESET)
 
     def reset(self) -> None:
-        """Break the connection, as a firewall that has forgotten it does: both ends are told, and lose what has not arrived."""
+        """Reset the connection, as a firewall does that has lost its state. Both ends are notified, and data in flight is lost."""
         for end in filter(None, (self, self.peer)):
             end._under_way.clear()
             end.hear(RESET)
 
     def hear(self, segment: bytes | str) -> None:
-        """Take bytes, or the reason why the connection has ended."""
+        """Receive bytes, or the reason why the connection has ended."""
         self._unread.append(segment)
         self.owner.post(self._read)
 

@@ -38,12 +38,12 @@ class Prefix(NamedTuple):
 
 @dataclass(slots=True)
 class Autoconf:
-    """What a device has learned from router advertisements."""
+    """The state that a device has learned from router advertisements."""
 
     due: float = NEVER
     requests: int = 0
     managed: bool = False
-    """Whether routers say that addresses come from DHCPv6."""
+    """Whether router advertisements have the "managed" flag, which asks for DHCPv6."""
     name_servers: tuple[IPv6Address, ...] = ()
     mtu: int = 0
 
@@ -64,14 +64,14 @@ class Autoconf:
         options = icmp6.build_options(((icmp6.SOURCE_LINK, mac.to_bytes(6, "big")),))
         return message(own, ALL_ROUTERS, Icmp6(icmp6.ROUTER_SOLICIT, 0, 0, options))
 
-    def receive(self, router: IPv6Address, said: Icmp6, mac: int, routing: Routing, now: float) -> None:
+    def receive(self, router: IPv6Address, icmp: Icmp6, mac: int, routing: Routing, now: float) -> None:
         """Apply an advertisement; `Malformed` if it is invalid."""
-        if len(said.payload) < _ROUTER.size:
+        if len(icmp.payload) < _ROUTER.size:
             raise Malformed("nd", "an advertisement without its timers")
-        options = icmp6.parse_options(said.payload[_ROUTER.size :])
+        options = icmp6.parse_options(icmp.payload[_ROUTER.size :])
         self.due = NEVER
-        self.managed = bool(said.rest >> 16 & MANAGED)
-        lifetime = said.rest & 0xFFFF
+        self.managed = bool(icmp.rest >> 16 & MANAGED)
+        lifetime = icmp.rest & 0xFFFF
         routing.add(Route(EVERYWHERE[6], router, "ra", METRIC, now + lifetime))
         for prefix in _prefixes(options):
             lasting = Lifetime(_until(prefix.valid, now), _until(prefix.preferred, now))

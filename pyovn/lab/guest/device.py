@@ -27,7 +27,7 @@ class Counter:
     packets: int = 0
 
     def record(self) -> dict[str, int]:
-        """As `ip -s` prints it."""
+        """The device's counters, as `ip -s` prints them."""
         return {"bytes": self.bytes, "packets": self.packets}
 
 
@@ -50,7 +50,7 @@ class Device:
         self.far = far
         self.master: Hear | None = None
         self.link = Link(world, f"{host} {name}")
-        """The cable, which may lose, delay or limit what it carries."""
+        """The cable, which may drop, delay or rate-limit frames."""
         self.queue: Link | None = None
         """The egress qdisc, if any; it can delay, drop and limit frames like a cable."""
         self.taps: list[Tap] = []
@@ -108,7 +108,7 @@ class Device:
     # Frames
 
     def send(self, frame: bytes) -> None:
-        """Send a frame by the device, whatever it contains."""
+        """Send a raw frame on the device."""
         self.see(frame, outwards=True)
         if self.queue is not None:
             self.queue.carry(len(frame), lambda: self._leave(frame), outwards=True)

@@ -51,7 +51,7 @@ def arp_reply(mac: int, own: Address, to: NeighborMessage) -> bytes:
     return arp.build(arp.Arp(arp.REPLY, mac, int(own), to.mac, int(to.address)))
 
 
-def hear_arp(payload: bytes) -> NeighborMessage:
+def parse_arp(payload: bytes) -> NeighborMessage:
     """Read an ARP message; `Malformed` if it is invalid."""
     message = arp.parse(payload)
     asked = IPv4Address(message.tpa) if message.op == arp.REQUEST else None
@@ -71,23 +71,23 @@ def advertisement(mac: int, own: IPv6Address, asker: Address) -> Packet:
     return message(own, to, Icmp6(icmp6.NEIGHBOR_ADVERT, 0, flags, body))
 
 
-def hear_neighbor(packet: Packet, said: Icmp6) -> NeighborMessage | None:
+def parse_neighbor(packet: Packet, icmp: Icmp6) -> NeighborMessage | None:
     """Read a solicitation or advertisement; None if it contains no MAC address, `Malformed` if it is invalid."""
-    neighbor = icmp6.parse_neighbor(said.payload)
+    neighbor = icmp6.parse_neighbor(icmp.payload)
     target = IPv6Address(neighbor.target)
-    wanted = icmp6.SOURCE_LINK if said.type == icmp6.NEIGHBOR_SOLICIT else icmp6.TARGET_LINK
+    wanted = icmp6.SOURCE_LINK if icmp.type == icmp6.NEIGHBOR_SOLICIT else icmp6.TARGET_LINK
     link = next((int.from_bytes(value[:6], "big") for kind, value in neighbor.options if kind == wanted), 0)
-    if said.type == icmp6.NEIGHBOR_SOLICIT:
+    if icmp.type == icmp6.NEIGHBOR_SOLICIT:
         return NeighborMessage(packet.src, link, target)
     if not link:
         return None
-    answered, overrides = bool(said.rest & icmp6.SOLICITED), bool(said.rest & icmp6.OVERRIDE)
-    return NeighborMessage(target, link, None, answered, overrides, bool(said.rest & icmp6.ROUTER))
+    answered, overrides = bool(icmp.rest & icmp6.SOLICITED), bool(icmp.rest & icmp6.OVERRIDE)
+    return NeighborMessage(target, link, None, answered, overrides, bool(icmp.rest & icmp6.ROUTER))
 
 
-def message(src: Address, dst: Address, said: Icmp6) -> Packet:
+def message(src: Address, dst: Address, icmp: Icmp6) -> Packet:
     """An ICMPv6 message that stays on the link."""
-    return Packet(src, dst, ICMP6, icmp6.build(said, int(src), int(dst)), HOPS)
+    return Packet(src, dst, ICMP6, icmp6.build(icmp, int(src), int(dst)), HOPS)
 
 
 def _bytes(mac: int) -> bytes:

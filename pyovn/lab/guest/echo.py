@@ -1,4 +1,4 @@
-"""A run of ping: echo requests, and what came back."""
+"""One run of ping: the echo requests and their replies."""
 
 from __future__ import annotations
 

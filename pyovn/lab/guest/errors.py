@@ -1,4 +1,4 @@
-"""ICMP errors of both families: what they say about a packet that this guest sent, in the words of ping(8) and traceroute(8)."""
+"""ICMP errors of both families, described in the words of ping(8) and traceroute(8)."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ QUOTED = {4: 548, 6: 1232}
 
 
 class Words(NamedTuple):
-    """What ping prints for an error, and the mark of traceroute."""
+    """For each error, ping's message and traceroute's annotation."""
 
     text: str
     mark: str = ""
@@ -68,7 +68,7 @@ class Failure(NamedTuple):
 
     @property
     def mark(self) -> str:
-        """The mark of traceroute(8); empty for what is expected there."""
+        """The annotation of traceroute(8), such as `!H`. Empty for the errors that traceroute expects."""
         return WORDS[self.version][self.kind].mark.format(mtu=self.mtu)
 
     @property

@@ -23,7 +23,7 @@ Client = TypeVar("Client", Dhcp4Client, Dhcp6Client)
 CONNECT_S = 10.0
 UDP_S = 1.0
 FIRST_PORT, MAX_HOPS = 33434, 30
-"""The ports that traceroute sends to; nobody listens there."""
+"""The UDP ports that traceroute sends to. They are assumed to be closed."""
 
 
 class NoRoute(Exception):
@@ -57,7 +57,8 @@ class Guest(ReleasedGuest):
         self, destination: str, *, count: int = 1, interval: float = 1.0, timeout: float = LINGER_S, size: int = 56, ttl: int = 64,
         fragments: bool = True,
     ) -> Ping:  # fmt: skip
-        """Send echo requests and wait for the replies: `received` says how many came, `why` why none did. `NoRoute` without a route."""
+        """Send echo requests and wait for the replies. In the result, `received` counts them, and `why` explains if none came. Raises
+        `NoRoute`."""
         ping = Ping(address(destination), count, interval, timeout, ttl, size, fragments)
         self.begin_ping(ping)
         self.world.run_until(lambda: ping.finished is not None, self.world.now + count * interval + timeout)
@@ -106,7 +107,7 @@ class Guest(ReleasedGuest):
             self.wake()
 
     def serve_tcp(self, port: int, answer: Callable[[bytes], bytes | None]) -> None:
-        """Answer connections: `answer` gets what the client has sent so far, and returns None until that is complete."""
+        """Serve TCP connections. `answer` gets the data that the client has sent so far, and returns None until the request is complete."""
         self.stack.tcp.servers[port] = answering(answer)
 
     # UDP
@@ -117,9 +118,9 @@ class Guest(ReleasedGuest):
         self._source(to)
         socket = self.stack.udp.open()
         self.send_udp(socket, (to, port), data)
-        self.world.run_until(lambda: bool(socket.heard or socket.failures), self.world.now + timeout)
+        self.world.run_until(lambda: bool(socket.received or socket.failures), self.world.now + timeout)
         self.stack.udp.close(socket)
-        return socket.heard[0] if socket.heard else None
+        return socket.received[0] if socket.received else None
 
     def send_udp(self, socket: Socket, to: tuple[Address, int], data: bytes, *, ttl: int = 64) -> None:
         """Send a datagram from a socket of `stack.udp`."""
@@ -174,8 +175,8 @@ class Guest(ReleasedGuest):
             query = lookup.tick(self.world.now)
             if query is not None:
                 self.send_udp(socket, (query[0], dns.PORT), query[1])
-            if not lookup.finished and self.world.run_until(lambda: bool(socket.heard), lookup.due):
-                datagram = socket.heard.pop()
+            if not lookup.finished and self.world.run_until(lambda: bool(socket.received), lookup.due):
+                datagram = socket.received.pop()
                 lookup.receive(datagram.source, datagram.payload)
         self.stack.udp.close(socket)
         return lookup
@@ -190,15 +191,15 @@ class Guest(ReleasedGuest):
         return hops
 
     def probe(self, destination: Address, ttl: int, port: int, *, size: int = 32, timeout: float = 5.0) -> Hop:
-        """Send one datagram with a limited time to live to a port where nobody listens, and wait for the ICMP error."""
+        """Send one datagram with a limited time to live to a closed port, and wait for the ICMP error."""
         self._source(destination)
         socket, started = self.stack.udp.open(), self.world.now
         self.send_udp(socket, (destination, port), bytes(size), ttl=ttl)
-        self.world.run_until(lambda: bool(socket.failures or socket.heard), started + timeout)
+        self.world.run_until(lambda: bool(socket.failures or socket.received), started + timeout)
         self.stack.udp.close(socket)
         seconds = self.world.now - started
         if not socket.failures:
-            return Hop(destination if socket.heard else None, seconds, reached=bool(socket.heard))
+            return Hop(destination if socket.received else None, seconds, reached=bool(socket.received))
         failure = socket.failures[0]
         return Hop(failure.reporter, seconds, failure.mark, not failure.expired, failure.ttl)
 

@@ -1,4 +1,4 @@
-"""A guest's DHCP clients of both families, and what their leases give it."""
+"""A guest's DHCPv4 and DHCPv6 clients, and the configuration from their leases."""
 
 from __future__ import annotations
 

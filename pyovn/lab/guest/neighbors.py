@@ -27,7 +27,7 @@ class Question(NamedTuple):
 
 @dataclass(slots=True)
 class Neighbor:
-    """What is known of one address."""
+    """The neighbor cache entry of one address."""
 
     mac: int | None = None
     confirmed: float = -NEVER

@@ -103,7 +103,7 @@ class ReleasedGuest(Device):
         self.wake()
 
     def tick(self, now: float) -> None:
-        """Let the stack do what is due."""
+        """Run the stack's expired timers."""
         self.stack.tick(now)
         self.wake()
 

@@ -33,7 +33,7 @@ class Route(NamedTuple):
     network: Network
     via: Address | None = None
     origin: str = "boot"
-    """Who added it: `kernel` for an address's own network, `dhcp`, `ra`, `static`, or `boot` for an administrator."""
+    """The route's origin: `kernel` for an address's own network, `dhcp`, `ra`, `static`, or `boot` for an administrator."""
     metric: int = 0
     until: float = NEVER
 

@@ -92,15 +92,15 @@ class Stack:
             if (frame.dst != self.mac and not frame.dst >> 40 & 1) or (frame.vlan or 0) & 0xFFF:
                 return
             if frame.type == ethernet.TYPE_ARP:
-                self._hear_neighbor(discovery.hear_arp(frame.payload), now)
+                self._receive_neighbor(discovery.parse_arp(frame.payload), now)
             elif frame.type in (ethernet.TYPE_IPV4, ethernet.TYPE_IPV6):
-                self._hear(parse(frame.type, frame.payload), now)
+                self._receive(parse(frame.type, frame.payload), now)
         except Malformed:
             return
         self._settle(now)
 
     def tick(self, now: float) -> None:
-        """Send what is due."""
+        """Send the packets whose timers have expired."""
         for packet in self.neighbors.tick(now):
             way = self.way(packet.dst)
             if way is not None:
@@ -201,7 +201,7 @@ class Stack:
             self._transmit(mac or discovery.group_mac(packet.dst), packet, now)
 
     def _settle(self, now: float) -> None:
-        """Send the segments of all connections, and deliver what this guest sends to itself."""
+        """Send the segments of all connections, and deliver the packets that this guest sends to itself."""
         while True:
             for ends, segment in self.tcp.take():
                 data = tcp.build(segment, int(ends.local), int(ends.remote))
@@ -209,27 +209,27 @@ class Stack:
             if not self._own:
                 break
             with suppress(Malformed):
-                self._hear(self._own.popleft(), now)
+                self._receive(self._own.popleft(), now)
         self._ask(now)
 
     # Receiving
 
-    def _hear_neighbor(self, heard: discovery.NeighborMessage, now: float) -> None:
-        is_for_us = heard.asked is not None and self.routing.is_own(heard.asked)
-        known = self.neighbors.known.get(heard.address)
-        is_news = is_for_us if known is None else heard.overrides or known.mac in (None, heard.mac)
-        if heard.mac and int(heard.address) and is_news:
-            for packet in self.neighbors.learn(heard.address, heard.mac, now, answered=heard.answered, router=heard.router):
+    def _receive_neighbor(self, received: discovery.NeighborMessage, now: float) -> None:
+        is_for_us = received.asked is not None and self.routing.is_own(received.asked)
+        known = self.neighbors.known.get(received.address)
+        is_news = is_for_us if known is None else received.overrides or known.mac in (None, received.mac)
+        if received.mac and int(received.address) and is_news:
+            for packet in self.neighbors.learn(received.address, received.mac, now, answered=received.answered, router=received.router):
                 self.send(packet, now)
-        if not is_for_us or heard.asked is None:
+        if not is_for_us or received.asked is None:
             return
-        if isinstance(heard.asked, IPv4Address):
-            reply = discovery.arp_reply(self.mac, heard.asked, heard)
-            self._frames.append(ethernet.build(Ethernet(heard.mac, self.mac, ethernet.TYPE_ARP, reply)))
+        if isinstance(received.asked, IPv4Address):
+            reply = discovery.arp_reply(self.mac, received.asked, received)
+            self._frames.append(ethernet.build(Ethernet(received.mac, self.mac, ethernet.TYPE_ARP, reply)))
         else:
-            self.send(discovery.advertisement(self.mac, heard.asked, heard.address), now)
+            self.send(discovery.advertisement(self.mac, received.asked, received.address), now)
 
-    def _hear(self, packet: Packet, now: float) -> None:
+    def _receive(self, packet: Packet, now: float) -> None:
         whole = packet if packet.part is None else self._fragments.add(packet, now)
         if whole is None:
             return
@@ -240,27 +240,27 @@ class Stack:
         if is_for_others:
             self.pass_on(whole if whole is packet else whole._replace(whole=False))
         if whole.proto == udp.PROTOCOL:
-            self._hear_udp(whole, own, now)
+            self._receive_udp(whole, own, now)
         elif is_for_others:
             return
         elif whole.proto == ICMP and whole.src.version == 4:
-            self._hear_icmp(whole, icmp4.parse(whole.payload), own, now)
+            self._receive_icmp(whole, icmp4.parse(whole.payload), own, now)
         elif whole.proto == ICMP6 and whole.src.version == 6:
-            self._hear_icmp6(whole, icmp6.parse(whole.payload), own, now)
+            self._receive_icmp6(whole, icmp6.parse(whole.payload), own, now)
         elif whole.proto == tcp.PROTOCOL and own:
-            self._hear_tcp(whole, tcp.parse(whole.payload), now)
+            self._receive_tcp(whole, tcp.parse(whole.payload), now)
 
-    def _hear_icmp6(self, packet: Packet, message: icmp6.Icmp6, own: bool, now: float) -> None:
+    def _receive_icmp6(self, packet: Packet, message: icmp6.Icmp6, own: bool, now: float) -> None:
         if message.type in (icmp6.NEIGHBOR_SOLICIT, icmp6.NEIGHBOR_ADVERT) and packet.ttl == discovery.HOPS:
-            heard = discovery.hear_neighbor(packet, message)
-            if heard is not None:
-                self._hear_neighbor(heard, now)
+            received = discovery.parse_neighbor(packet, message)
+            if received is not None:
+                self._receive_neighbor(received, now)
         elif message.type == icmp6.ROUTER_ADVERT and packet.ttl == discovery.HOPS and isinstance(packet.src, IPv6Address):
             self.autoconf.receive(packet.src, message, self.mac, self.routing, now)
         else:
-            self._hear_icmp(packet, message, own, now)
+            self._receive_icmp(packet, message, own, now)
 
-    def _hear_icmp(self, packet: Packet, message: icmp4.Icmp4 | icmp6.Icmp6, own: bool, now: float) -> None:
+    def _receive_icmp(self, packet: Packet, message: icmp4.Icmp4 | icmp6.Icmp6, own: bool, now: float) -> None:
         version = packet.src.version
         if message.type == REQUEST[version] and (own or version == 6):
             source = packet.dst if own else self.source(packet.src) or packet.dst
@@ -272,7 +272,7 @@ class Stack:
         elif (failure := errors.read(packet, message)) is not None:
             self._failed(failure, now)
 
-    def _hear_udp(self, packet: Packet, own: bool, now: float) -> None:
+    def _receive_udp(self, packet: Packet, own: bool, now: float) -> None:
         message = udp.parse(packet.payload)
         datagram = Datagram(packet.src, message.src, message.payload, now)
         # A client has no address yet.
@@ -282,14 +282,14 @@ class Stack:
         if not own and not packet.dst.is_multicast and not self.routing.is_broadcast(packet.dst):
             return
         if socket is not None and is_bound(socket.address, packet.dst):
-            socket.heard.append(datagram)
+            socket.received.append(datagram)
             reply = socket.answer(datagram) if socket.answer else None
             if reply is not None:
                 self.send_udp(socket, (packet.src, message.src), reply, now)
         elif own and message.dst != dhcp4.CLIENT_PORT:
             self.send(errors.answer(packet, _bytes(packet), errors.PORT_UNREACHABLE), now)
 
-    def _hear_tcp(self, packet: Packet, segment: tcp.Tcp, now: float) -> None:
+    def _receive_tcp(self, packet: Packet, segment: tcp.Tcp, now: float) -> None:
         ends = Ends(packet.dst, segment.dst, packet.src, segment.src)
         refusal = self.tcp.receive(ends, segment, self.path_mtu(packet.src, now), now)
         if refusal is not None:

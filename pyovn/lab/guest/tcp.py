@@ -72,7 +72,7 @@ class TcpSocket:
     """The number of retransmissions."""
 
     received: bytearray = field(default_factory=bytearray)
-    """What has arrived in order; whoever reads it may remove it."""
+    """The data that has arrived in order. The reader may remove it."""
     expected: int = 0
     """The next sequence number expected from the peer (RCV.NXT)."""
     peer_done: bool = False
@@ -85,7 +85,7 @@ class TcpSocket:
     acked: int = 0
     """The first unacknowledged sequence number (SND.UNA)."""
     _data: bytearray = field(default_factory=bytearray)
-    """What is not acknowledged yet, sent or not."""
+    """The unacknowledged data, whether sent or not."""
     _start: int = 1
     """The sequence number of the first byte of `_data`."""
     _next: int = 0
@@ -144,12 +144,12 @@ class TcpSocket:
         del self._data[max(self._next - self._start, 0) :]
 
     def abort(self) -> None:
-        """End the connection at once, and tell the peer."""
-        self._say(RST | ACK, self._next, b"")
+        """Abort the connection with a reset."""
+        self._send(RST | ACK, self._next, b"")
         self.state, self.due = State.CLOSED, NEVER
 
     def push(self, now: float) -> None:
-        """Send what the windows allow."""
+        """Send as much data as the windows allow."""
         self._allowed = self._allowed or float(FIRST_SEGMENTS * self.mss)
         if self._next == 0 and not self.over:
             self._transmit(SYN | (ACK if self.state is State.SYN_RECEIVED else 0), 0, b"", now)
@@ -189,7 +189,7 @@ class TcpSocket:
         if self.expected and (segment.payload or segment.flags & (SYN | FIN)):
             self._accept(near(self.expected, segment.seq + bool(segment.flags & SYN)), segment.payload, bool(segment.flags & FIN))
             if self.state is not State.SYN_RECEIVED:
-                self._say(ACK, self._next, b"")
+                self._send(ACK, self._next, b"")
         self.push(now)
         if self.done and self.peer_done and self.acked > self._end:
             self.state, self.due = State.CLOSED, NEVER
@@ -264,13 +264,13 @@ class TcpSocket:
         self._timed = None
         self.repeated += 1
         if self.acked < self._end:
-            self._say(ACK, self.acked, self._piece(self.acked))
+            self._send(ACK, self.acked, self._piece(self.acked))
         elif self.done:
-            self._say(ACK | FIN, self.acked, b"")
+            self._send(ACK | FIN, self.acked, b"")
 
     def _transmit(self, flags: int, at: int, payload: bytes, now: float) -> None:
         """Send something new that must be acknowledged."""
-        self._say(flags, at, payload)
+        self._send(flags, at, payload)
         self._next = at + len(payload) + bool(flags & (SYN | FIN))
         if self._next > self._sent:
             self._sent = self._next
@@ -278,7 +278,7 @@ class TcpSocket:
         if self.due == NEVER:
             self.due = now + self._patience()
 
-    def _say(self, flags: int, at: int, payload: bytes) -> None:
+    def _send(self, flags: int, at: int, payload: bytes) -> None:
         options = _MSS + self.mss.to_bytes(2, "big") if flags & SYN else b""
         ack = self.expected % _WRAP if flags & ACK else 0
         ports = self.ends.local_port, self.ends.remote_port

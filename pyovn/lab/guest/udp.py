@@ -27,11 +27,11 @@ Answer = Callable[[Datagram], bytes | None]
 
 @dataclass(slots=True, eq=False)
 class Socket:
-    """A bound port: what arrived there, and errors about what was sent from it."""
+    """A bound UDP port, with the datagrams and ICMP errors that it has received."""
 
     port: int
     answer: Answer | None = None
-    heard: list[Datagram] = field(default_factory=list)
+    received: list[Datagram] = field(default_factory=list)
     failures: list[Failure] = field(default_factory=list)
     address: Address | None = None
     """The address that it is bound to."""

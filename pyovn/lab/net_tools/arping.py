@@ -65,9 +65,9 @@ def _ask(guest: Guest, source: Address, asked: Address, mac: int, operation: int
         message = arp.parse(seen.payload)
         return message.op == arp.REPLY and message.spa == int(asked)
 
-    heard = guest.capture(answers, most=1)
+    received = guest.capture(answers, most=1)
     payload = arp.build(arp.Arp(operation, guest.stack.mac, int(source), guest.stack.mac if operation == arp.REPLY else 0, int(asked)))
     guest.send(ethernet.build(Ethernet(mac or ethernet.BROADCAST, guest.stack.mac, ethernet.TYPE_ARP, payload)))
-    guest.world.run_until(lambda: bool(len(heard)), guest.world.now + INTERVAL_S)
-    heard.stop()
-    return arp.parse(ethernet.parse(heard.seen[0].frame).payload).sha if heard.seen else 0
+    guest.world.run_until(lambda: bool(len(received)), guest.world.now + INTERVAL_S)
+    received.stop()
+    return arp.parse(ethernet.parse(received.seen[0].frame).payload).sha if received.seen else 0

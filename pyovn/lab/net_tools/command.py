@@ -1,4 +1,4 @@
-"""What the network tools share: one-line errors, name resolution, and the choice of the output device."""
+"""Code that the network tools share: one-line errors, name resolution, and the choice of the output device."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ class Target(NamedTuple):
 
 
 class Names(NamedTuple):
-    """What the programs of a host share. It finds the addresses of names, as the resolver of a namespace does."""
+    """The state that the programs of a host share. It also resolves names, like the resolver of a namespace."""
 
     devices: Devices
     shell: Shell

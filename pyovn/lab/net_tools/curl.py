@@ -37,7 +37,7 @@ def curl(call: Call) -> Outcome:
         unknown = "unreachable" not in str(error)
         text = f"(6) Could not resolve host: {url.host}" if unknown else _failed(url, 0.0, "Couldn't connect to server")
         absent = NO_WEB if unknown and "." in url.host else ""
-        return _said(options.given, Outcome("", f"curl: {text}\n", 6 if unknown else 7, absent))
+        return _curl_outcome(options.given, Outcome("", f"curl: {text}\n", 6 if unknown else 7, absent))
     limit = options.number("m", 0) or options.number("connect-timeout", 0) or call.names.jobs.limit_s or PATIENCE_S
     connection = guest.open_tcp(destination, url.port)
     request = _request(url, options)
@@ -48,14 +48,14 @@ def curl(call: Call) -> Outcome:
     given = ({"o": basename(url.path) or "index.html"} if "O" in options else {}) | options.given
     given = {letter: value for letter, value in given.items() if (letter, value) != ("o", "-")}
     head, _, body = bytes(connection.received).partition(http.END)
-    result = _said(given, outcome(connection, url, call.world.now - started, given))
+    result = _curl_outcome(given, outcome(connection, url, call.world.now - started, given))
     if "o" in given and not result.status:
         call.names.files.write_bytes(given["o"], body)
     code = head.split()[1].decode() if _STATUS.match(head) else "000"
     if "L" in options and code.startswith("3"):
         raise unsupported("following a redirection")
-    said = (("> ", request.partition(http.END)[0]), ("< ", head)) if "v" in options and connection.connected else ()
-    verbose = "".join(f"{mark}{line}\n" for mark, text in said for line in text.decode("latin-1").splitlines())
+    headers = (("> ", request.partition(http.END)[0]), ("< ", head)) if "v" in options and connection.connected else ()
+    verbose = "".join(f"{mark}{line}\n" for mark, text in headers for line in text.decode("latin-1").splitlines())
     written = given.get("w", "").replace("%{http_code}", code).replace("\\n", "\n")
     return Outcome(result.out + written, verbose + result.err, result.status)
 
@@ -83,7 +83,7 @@ def wget(call: Call) -> Outcome:
 
 
 def outcome(connection: TcpSocket, url: http.Url, seconds: float, given: dict[str, str]) -> Outcome:
-    """What curl prints on stdout and stderr, and its exit status."""
+    """The output, error output and exit status of curl."""
     head, found, body = bytes(connection.received).partition(http.END)
     if head and not _STATUS.match(head):
         return Outcome(err="curl: (1) Received HTTP/0.9 when not allowed\n", status=1)
@@ -107,6 +107,6 @@ def _failed(url: http.Url, seconds: float, why: str) -> str:
     return f"(7) Failed to connect to {url.host} port {url.port} after {seconds * 1000:.0f} ms: {why}"
 
 
-def _said(given: dict[str, str], result: Outcome) -> Outcome:
+def _curl_outcome(given: dict[str, str], result: Outcome) -> Outcome:
     """`-s` hides errors unless `-S` is given, too."""
     return Outcome(result.out, "" if "s" in given and "S" not in given else result.err, result.status, result.absent)

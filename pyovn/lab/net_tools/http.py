@@ -50,11 +50,11 @@ def request(url: Url, method: str, headers: dict[str, str]) -> bytes:
     return f"{method} {url.path} HTTP/1.0\r\n{''.join(lines)}\r\n".encode()
 
 
-def answer(files: Files, folder: str, said: bytes) -> bytes | None:
+def answer(files: Files, folder: str, request: bytes) -> bytes | None:
     """The server's response for a directory's files; None until the request is complete."""
-    if END not in said:
+    if END not in request:
         return None
-    words = said.split(b"\r\n", 1)[0].decode("latin-1").split(" ")
+    words = request.split(b"\r\n", 1)[0].decode("latin-1").split(" ")
     path = words[1].partition("?")[0] if len(words) > 1 else "/"
     wanted = files.path(folder + normpath(f"/{path}"))
     text = files.texts.get(files.path(f"{wanted}/index.html") if wanted in files.folders else wanted)

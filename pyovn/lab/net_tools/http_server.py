@@ -25,12 +25,12 @@ def server_arguments(words: list[str]) -> tuple[int, str, str]:
 
 
 def python3(call: Call) -> Outcome:
-    """Run the server; every device of the namespace serves. It takes the place of one on the same port, as after an interrupt."""
+    """Run the server on every device of the namespace. It replaces a server on the same port."""
     port, directory, bind = server_arguments(call.words)
     files, devices = call.names.files, call.devices
     folder = files.path(directory)
     # Python listens in both families if it is bound to `::`.
-    server = BoundServer(None if bind in ("", "::") else call.own(bind), answering(lambda said: http.answer(files, folder, said)))
+    server = BoundServer(None if bind in ("", "::") else call.own(bind), answering(lambda request: http.answer(files, folder, request)))
     for guest in devices:
         guest.stack.tcp.servers[port] = server
 

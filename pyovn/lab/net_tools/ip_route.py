@@ -1,4 +1,4 @@
-"""`ip route`: the routes of a namespace, and the way to an address."""
+"""`ip route`: the routes of a namespace, and the lookup of an address."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the objects of ip(8) have in common: the devices of a namespace, the options, and how arguments are read."""
+"""Code that the subcommands of ip(8) share: the devices of a namespace, the options, and argument parsing."""
 
 from __future__ import annotations
 

@@ -1,5 +1,5 @@
-"""The server of iperf3: counts what arrives and tells the client. In the lab it speaks a protocol of its own: on a connection, `send N`
-asks for N bytes and `count PORT` for what has arrived of the datagrams from a port; anything else is counted."""
+"""The iperf3 server, which counts received bytes and reports them to the client. The lab uses its own protocol: on a connection, `send N`
+requests N bytes, and `count PORT` requests the counters of the datagrams from a port. Any other data is counted."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ UNITS = ("", "K", "M", "G", "T")
 
 @dataclass(slots=True)
 class Received:
-    """What has arrived of one test."""
+    """The receive counters of one test."""
 
     size: int = 0
     """Bytes."""
@@ -65,16 +65,16 @@ class Server:
 
     def serve(self, connection: TcpSocket, now: float) -> None:
         """Something has arrived on a connection."""
-        said, words = bytes(connection.received), bytes(connection.received[:40]).split()
-        if not connection.done and said.endswith(b"\n") and words[0] in (b"count", b"send"):
+        request, words = bytes(connection.received), bytes(connection.received[:40]).split()
+        if not connection.done and request.endswith(b"\n") and words[0] in (b"count", b"send"):
             number = int(words[1])
             connection.send(self.datagrams.pop(number, Received()).text() if words[0] == b"count" else bytes(number), now)
             connection.close(now)
             return
-        if said and not connection.done:
+        if request and not connection.done:
             if id(connection) not in self.streams:
                 self.tests.append(self.streams.setdefault(id(connection), Received()))
-            self.streams[id(connection)].add(said, now)
+            self.streams[id(connection)].add(request, now)
             connection.received.clear()
         if connection.peer_done and not connection.done:
             connection.send(self.streams.pop(id(connection), Received()).text(), now)

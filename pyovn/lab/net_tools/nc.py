@@ -1,4 +1,4 @@
-"""nc(1) of OpenBSD: sends the standard input over TCP or UDP and prints what comes back, or serves."""
+"""OpenBSD's nc(1): a TCP or UDP client or server for the standard input and output."""
 
 from __future__ import annotations
 
@@ -60,14 +60,14 @@ def _connect(call: Call, options: ToolArguments, target: Target, port: int) -> O
         guest.close_tcp(connection)
         text = f"nc: connect to {address} port {port} (tcp) failed: {why}\n"
         return Outcome(err=text if "v" in options else "", status=1)
-    said = Outcome(err=f"Connection to {address} {port} port [tcp/*] succeeded!\n" if "v" in options else "")
+    notice = Outcome(err=f"Connection to {address} {port} port [tcp/*] succeeded!\n" if "v" in options else "")
     if "z" not in options:
         connection.send(call.stdin.encode(), call.world.now)
         guest.wake()
         guest.close_tcp(connection)
         call.world.run_until(lambda: connection.over or connection.peer_done, call.world.now + _limit(options))
     guest.close_tcp(connection)
-    return said + Outcome(connection.received.decode(errors="replace"))
+    return notice + Outcome(connection.received.decode(errors="replace"))
 
 
 def _datagram(call: Call, options: ToolArguments, target: Target, port: int) -> Outcome:
@@ -75,24 +75,26 @@ def _datagram(call: Call, options: ToolArguments, target: Target, port: int) -> 
     guest, address = target
     socket = _bind_udp(guest, *_source(call, options, target))
     guest.send_udp(socket, (address, port), call.stdin.encode() or b"X")
-    call.world.run_until(lambda: bool(socket.failures or (socket.heard and "w" not in options)), call.world.now + min(_limit(options), 1.0))
+    call.world.run_until(
+        lambda: bool(socket.failures or (socket.received and "w" not in options)), call.world.now + min(_limit(options), 1.0)
+    )
     guest.stack.udp.close(socket)
     if socket.failures:
         return Outcome(status=1)
     verbose = f"Connection to {address} {port} port [udp/*] succeeded!\n" if "v" in options else ""
-    return Outcome(b"".join(datagram.payload for datagram in socket.heard).decode(errors="replace"), verbose)
+    return Outcome(b"".join(datagram.payload for datagram in socket.received).decode(errors="replace"), verbose)
 
 
 def _listen(call: Call, options: ToolArguments) -> Outcome:
-    """Serve a port in the background: the input is for the first client, what clients send is printed."""
+    """Serve a port in the background. The first client gets the input, and the clients' data is printed."""
     *names, number = [*options.operands, options.given["p"]] if "p" in options else options.operands or [""]
     if names[1:] or "-" in number:
         raise unsupported("listening on several addresses or ports")
-    port, heard = next(iter(_ports(number))), bytearray()
+    port, received = next(iter(_ports(number))), bytearray()
     name = options.given.get("s") or next(iter(names), "::" if "6" in options else "0.0.0.0" if "4" in options else "")
     serve = _serve_udp if "u" in options else _serve_tcp
     for guest in call.devices:
-        serve(guest, (call.own(name) if name else None, port), heard, call.stdin.encode(), keep="k" in options)
+        serve(guest, (call.own(name) if name else None, port), received, call.stdin.encode(), keep="k" in options)
 
     def is_done() -> bool:
         return "u" not in options and any(port not in guest.stack.tcp.servers for guest in call.devices)
@@ -100,20 +102,20 @@ def _listen(call: Call, options: ToolArguments) -> Outcome:
     def end() -> Outcome:
         for guest in call.devices:
             guest.stack.tcp.servers.pop(port, None) if "u" not in options else guest.stack.udp.bound.pop(port, None)
-        return Outcome(heard.decode(errors="replace"))
+        return Outcome(received.decode(errors="replace"))
 
     call.names.jobs.add(Job(f"nc {' '.join(call.words)}", end, is_done=is_done))
     return call.names.jobs.hint(HINT)
 
 
-def _serve_tcp(guest: Guest, at: tuple[Address | None, int], heard: bytearray, data: bytes, *, keep: bool) -> None:
+def _serve_tcp(guest: Guest, at: tuple[Address | None, int], received: bytearray, data: bytes, *, keep: bool) -> None:
     address, port = at
     if port in guest.stack.tcp.servers:
         raise ToolError("Address already in use")
     greeted: set[int] = set()
 
     def serve(connection: TcpSocket, now: float) -> None:
-        heard.extend(connection.received)
+        received.extend(connection.received)
         connection.received.clear()
         if id(connection) not in greeted:
             greeted.add(id(connection))
@@ -126,11 +128,11 @@ def _serve_tcp(guest: Guest, at: tuple[Address | None, int], heard: bytearray, d
     guest.stack.tcp.servers[port] = BoundServer(address, serve)
 
 
-def _serve_udp(guest: Guest, at: tuple[Address | None, int], heard: bytearray, data: bytes, *, keep: bool) -> None:
+def _serve_udp(guest: Guest, at: tuple[Address | None, int], received: bytearray, data: bytes, *, keep: bool) -> None:
     first: list[Address] = []
 
     def answer(datagram: Datagram) -> bytes | None:
-        heard.extend(datagram.payload)
+        received.extend(datagram.payload)
         first.append(datagram.source)
         return data if len(first) == 1 and data else None
 

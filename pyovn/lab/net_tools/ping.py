@@ -1,4 +1,4 @@
-"""ping(8): its options, and what it prints."""
+"""ping(8): its options and its output."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse, unsupport
 from pyovn.lab.shell.jobs import Job
 
 USUAL_COUNT = 4
-"""Without `-c`, ping would go on until somebody interrupts it."""
+"""The default count. The real ping would run until it is interrupted."""
 MAX_COUNT, MAX_SIZE = 65535, 65507
 HEADERS = 28
 FLAGS, VALUED = "46bfnq", "cIiMstwW"

@@ -11,7 +11,7 @@ from pyovn.lab.shell.arguments import ToolError, parse, unsupported
 
 DEFAULTS = dict.fromkeys((*FORWARDING.values(), "net.ipv4.conf.all.rp_filter", "net.ipv6.conf.all.disable_ipv6"), "0")
 _AS_IT_IS = re.compile(r"net\.ipv[46]\.conf\.[^.]+\.(?:rp_filter|disable_ipv6|proxy_arp|send_redirects|accept_redirects|accept_dad)=0")
-"""Settings that say what the lab's hosts do anyway."""
+"""Settings that are accepted, because the lab's hosts already behave that way."""
 
 
 def sysctl(call: Call) -> Outcome:

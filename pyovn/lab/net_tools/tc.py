@@ -1,4 +1,4 @@
-"""tc(8): the queue of a device, which delays, loses or limits what is sent (tc-netem(8), tc-tbf(8))."""
+"""tc(8): a device's queueing discipline, which delays, drops or limits packets (tc-netem(8), tc-tbf(8))."""
 
 from __future__ import annotations
 

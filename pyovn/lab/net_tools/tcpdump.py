@@ -1,4 +1,4 @@
-"""tcpdump(8): what passes a device of a host or guest, as text or as a file."""
+"""tcpdump(8): captures the frames on a device of a host or guest, as text or as a file."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ Wanted = Callable[[bytes], bool]
 
 
 def tcpdump(call: Call) -> Outcome:
-    """Run tcpdump. Without `-c` it goes on in the background until somebody ends it."""
+    """Run tcpdump. Without `-c`, it runs in the background until it is stopped."""
     options = parse(call.words, "nevtlUpxXAKNOD", "icwrsBZ", {"interface": "i", "immediate-mode": "U", "list-interfaces": "D"})
     if 0 < options.whole("s", 0) < MIN_SNAPSHOT or options.count("t") > 2:
         raise unsupported("-ttt" if options.count("t") > 2 else "cutting frames with -s")

@@ -92,7 +92,7 @@ class Printer:
         return f"{header}{packet.src} > {packet.dst}{self._transport(packet)}"
 
     def _transport(self, packet: Packet) -> str:
-        """What follows the addresses."""
+        """The part of tcpdump's line after the addresses."""
         if packet.proto == tcp.PROTOCOL:
             return f": {self._tcp(packet, tcp.parse(packet.payload))}"
         if packet.proto == udp.PROTOCOL:

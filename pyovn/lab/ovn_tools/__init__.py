@@ -1,1 +1,4 @@
-"""The programs of this package on a simulated host: the real command lines, connected to its daemons and files."""
+"""The commands of OVN and Open vSwitch on a simulated host.
+
+The command-line tools are the real ones from `pyovn.cli`. This package connects them to the host's simulated daemons and files.
+"""

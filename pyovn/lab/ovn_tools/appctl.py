@@ -62,7 +62,7 @@ def _daemon(node: Node, target: str) -> LabDaemon[Any]:
 
 
 def _call(daemon: LabDaemon[Any], name: str, arguments: list[str]) -> str:
-    """A command's output. The daemons first do what is due, and afterwards what the command has asked for."""
+    """Run a command and return its output. The daemons finish their pending work before and after it."""
     world = daemon.host.world
     world.run(0)
     reply = daemon.process.commands.call(name, arguments)

@@ -53,12 +53,12 @@ def ovsdb_client(run: NodeRun) -> int:
     client = _OneDatabase(server, remote)
     client.only = SOCKETS.get(basename(remote.removeprefix("unix:"))) or server.database_at(whole_number(remote.rpartition(":")[2]))
 
-    def follow(heard: OnNotification, asked: Asked) -> None:
+    def follow(received: OnNotification, asked: Asked) -> None:
         def end(run: NodeRun) -> int:
             run.node.world.run(0)
             client.close()
             for method, params in client.notifications:
-                heard(method, params)
+                received(method, params)
             return 0
 
         session.pop_all()

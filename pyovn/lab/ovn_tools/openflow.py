@@ -14,7 +14,7 @@ from pyovn.cli.ofctl.call import OfctlWorld
 from pyovn.cli.ofctl.client import OpenFlowClient
 from pyovn.cli.ofctl.monitor import SwitchWatcher
 from pyovn.core.machine import Opened
-from pyovn.lab.daemons.channel import RungChannel
+from pyovn.lab.daemons.channel import WakingChannel
 from pyovn.lab.node import MISSING, Node
 from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.lab.shell import Outcome
@@ -34,7 +34,7 @@ class BridgeSocket:
             raise CommandError(f"{name} is not a bridge or a socket")
         self._daemon, self._world, self._opened = daemon, node.world, ExitStack()
         self._received = bytearray()
-        self._hear: Callable[[], None] = lambda: None
+        self._receive: Callable[[], None] = lambda: None
         self._connection = SnoopConnection() if suffix == "snoop" else Connection.accepted(daemon.switch.versions(bridge))
         self._ring = self._world.join(self._connection, self._keep)
         self._opened.callback(self._world.leave, self._connection)
@@ -42,7 +42,7 @@ class BridgeSocket:
             daemon.snoopers[self] = bridge, partial(self._copy, self._connection)
             self._opened.callback(daemon.snoopers.pop, self)
         else:
-            self._opened.callback(daemon.switch.detach, daemon.switch.attach(bridge, RungChannel(self._connection.channel, self._ring)))
+            self._opened.callback(daemon.switch.detach, daemon.switch.attach(bridge, WakingChannel(self._connection.channel, self._ring)))
         self._connection.receive(None, Opened(name), self._world.now)
 
     def sendall(self, data: bytes) -> None:
@@ -58,8 +58,8 @@ class BridgeSocket:
         return data
 
     def keep_open(self, hear: Callable[[], None]) -> ExitStack:
-        """Let the session outlive its command, and call `hear` when bytes have come. The returned `ExitStack` closes it."""
-        self._hear = hear
+        """Keep the session open after its command, and call `hear` when bytes arrive. The returned `ExitStack` closes it."""
+        self._receive = hear
         return self._opened.pop_all()
 
     def close(self) -> None:
@@ -73,7 +73,7 @@ class BridgeSocket:
     def _keep(self, effects: list[object]) -> None:
         self._received += b"".join(effect for effect in effects if isinstance(effect, bytes))
         if self._received:
-            self._hear()
+            self._receive()
 
 
 def open_switch(node: Node, remote: str, tls: Mapping[str, str]) -> OpenFlowClient:

@@ -45,7 +45,7 @@ class NodeRun:
         return outcome.out
 
     def take(self, status: int = 0, absent: str = "") -> Outcome:
-        """What has been printed since the last call."""
+        """The output since the last call."""
         outcome = Outcome(self.out.getvalue(), self.err.getvalue(), status, absent)
         for stream in (self.out, self.err):
             stream.seek(0)

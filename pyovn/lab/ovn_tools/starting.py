@@ -19,7 +19,7 @@ from pyovn.schemas import vtep
 
 DAEMONS = ("ovn-central", "ovn-controller", "ovn-controller-vtep", "ovn-ic", "ovn-northd", "ovs-vswitchd", "ovsdb-server")
 SERVICES = {"northd": "ovn-northd", "controller": "ovn-controller", "ic": "ovn-ic", "controller_vtep": "ovn-controller-vtep"}
-"""What `ovn-ctl` calls each daemon."""
+"""The name of each daemon in `ovn-ctl`."""
 DATABASES = ("ovsdb", "nb_ovsdb", "sb_ovsdb", "ovnnb", "ovnsb", "ic_ovsdb", "ic_nb_ovsdb", "ic_sb_ovsdb")
 ACTIONS = ("start", "stop", "restart", "status")
 PORTS = {"nb": 6641, "sb": 6642, "ic-nb": 6645, "ic-sb": 6646}
@@ -65,7 +65,7 @@ def ovn_ctl(run: NodeRun) -> int:
     if what in SERVICES:
         status = _act(run, action, SERVICES[what])
     elif action == "status":
-        status = _say_status(run, what, running=bool(run.node.server("unix:ovn_ic_sb_db.sock" if what.startswith("ic") else SOUTHBOUND)))
+        status = _print_status(run, what, running=bool(run.node.server("unix:ovn_ic_sb_db.sock" if what.startswith("ic") else SOUTHBOUND)))
     else:
         status, central = 0, _central(run.node)
         if what.startswith("ic"):
@@ -84,7 +84,7 @@ def ovs_ctl(run: NodeRun) -> int:
     if action == "version":
         run.out.write(version_text("ovsdb-server") + version_text("ovs-vswitchd"))
     elif action == "status":
-        _say_status(run, "ovsdb-server", running=run.node.databases.running)
+        _print_status(run, "ovsdb-server", running=run.node.databases.running)
     elif action not in (*ACTIONS, "load-kmod", "enable-protocol"):
         raise ToolError(f'unknown command "{action}"')
     if name != "random":
@@ -102,7 +102,7 @@ def _options(run: NodeRun) -> dict[str, str]:
 
 
 def _check_options(run: NodeRun) -> None:
-    """Refuse what a simulated daemon would not obey."""
+    """Refuse the options that a simulated daemon would ignore."""
     for name, value in _options(run).items():
         if not (OBEYED.fullmatch(name) or NEEDLESS.fullmatch(name) or (name == "remote" and value.startswith(("punix:", "db:")))):
             raise unsupported(f"--{name}={value}")
@@ -113,7 +113,7 @@ def _check_options(run: NodeRun) -> None:
 def _act(run: NodeRun, action: str, name: str) -> int:
     node = run.node
     if action == "status":
-        return _say_status(run, name, running=name in node.daemons and node.daemons[name].running)
+        return _print_status(run, name, running=name in node.daemons and node.daemons[name].running)
     if action == "stop" and name == "ovn-controller" and "--restart" not in run.words and node.ovn_controller.running:
         run.call("ovn-appctl", "-t", name, "exit")
         node.world.run_until(lambda: not node.ovn_controller.running, node.world.now + LEAVING_S)
@@ -124,7 +124,7 @@ def _act(run: NodeRun, action: str, name: str) -> int:
     return 0
 
 
-def _say_status(run: NodeRun, name: str, *, running: bool) -> int:
+def _print_status(run: NodeRun, name: str, *, running: bool) -> int:
     run.out.write(f"{name} is {'running' if running else 'not running'}\n")
     return int(not running)
 

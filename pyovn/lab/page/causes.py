@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from pyovn.lab.page.compare import UUID, Difference, matches
-from pyovn.lab.page.inventory import ADDRESS, Cast
+from pyovn.lab.page.inventory import ADDRESS, Inventory
 from pyovn.lab.page.steps import Step
 
 _EXISTS = re.compile(r"already exists|File exists|already (?:assigned|used|exist)|duplicate", re.IGNORECASE)
@@ -19,9 +19,9 @@ _FLOWS = re.compile(r"lflow-list|dump-flows")
 
 
 class Causes:
-    """Knows what the page has done so far."""
+    """Tracks the commands that the page has run so far."""
 
-    def __init__(self, cast: Cast, steps: list[Step]) -> None:
+    def __init__(self, cast: Inventory, steps: list[Step]) -> None:
         self.cast = cast
         self.steps = steps
         self.done: list[Step] = []
@@ -74,7 +74,7 @@ class Causes:
             yield f"{cause} {', '.join(sorted(names & self.joined.keys()))} {'join' if min(lines) else 'in the overlay'}, too"
 
     def of_refusal(self, step: Step, message: str) -> str:
-        """What on the page may have caused an error message."""
+        """The parts of the page that may have caused an error message."""
         first = first_line(message)
         words = set(_WORD.findall(step.command)) - {step.command.split()[0]}
         if _EXISTS.search(message):

@@ -29,7 +29,7 @@ _CHANGING = (
 _LOST = re.compile(r", [1-9]\d?(?:\.\d+)?% packet loss")
 _PINGED = re.compile(r"\d+ bytes from |\d+ packets transmitted|From .* icmp_seq")
 _COUNTED = re.compile(r"icmp_(?:seq|req)=\d+|^\d+ packets transmitted, \d+ received,(?: \+\d+ errors,)?|\^C")
-"""What depends on the moment at which somebody interrupts a ping."""
+"""The parts of ping's output that depend on when it is interrupted."""
 _MORE = re.compile(
     r', local_ip="[^"]*"|local_ip="[^"]*", |nw_frag=no,|^\s*(?:fail_mode: secure|datapath_type: system)$'
     r"|^\s*reg\d+\[\d+\] = check_(?:in|out)_port_sec\(\);$|^\s*(?:ipv6-lla|router-port): .*|^\s*type: router$|^Route Table <main>:$"
@@ -59,8 +59,8 @@ SAME = Difference()
 
 
 def matches(expected: tuple[str, ...], printed: str) -> bool:
-    """Whether the output is what a page of the lab expects: `…` stands for any text, a uuid for any other; lines may come in another
-    order."""
+    """Whether the output matches a page written for the lab. `…` matches any text, and a uuid any other uuid. The order of lines is
+    ignored."""
     lines = [f"{line.rstrip()}\n" for line in printed.rstrip("\n").splitlines()]
     pattern = "".join(_line_pattern(line) for line in expected)
     if re.fullmatch(pattern, "".join(lines)):
@@ -81,7 +81,7 @@ def _line_pattern(line: str) -> str:
 
 
 def compare(expected: tuple[str, ...], printed: str) -> Difference:
-    """What differs between the lines of a page and the output, besides what changes from run to run."""
+    """The differences between the page's lines and the output, ignoring values that vary between runs."""
     lines = printed.splitlines()
     commented = any(line.lstrip().startswith("#") for line in lines)
     wanted = [line for line in expected if line.strip() and (commented or not line.lstrip().startswith("#"))]
@@ -105,7 +105,8 @@ def compare(expected: tuple[str, ...], printed: str) -> Difference:
 
 
 def compare_interrupted(expected: tuple[str, ...], printed: str) -> Difference:
-    """The same for a ping without a count: only the kinds of answers and the share of losses count, and the page may end anywhere."""
+    """The differences for a ping without a count. Only the kinds of replies and the loss rate are compared, and the page may end
+    anywhere."""
     old, new = (tuple(dict.fromkeys(steady(_COUNTED.sub("", line)) for line in lines)) for lines in (expected, printed.splitlines()))
     return compare(old if any("packet loss" in line for line in old) else (*old, "…"), "\n".join(new))
 
@@ -116,7 +117,7 @@ def is_shortened(expected: tuple[str, ...]) -> bool:
 
 
 def steady(line: str) -> str:
-    """A line without what changes from run to run."""
+    """The line without the values that vary between runs."""
     for pattern, name in _CHANGING:
         line = pattern.sub(name, line)
     return line.strip()

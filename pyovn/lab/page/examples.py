@@ -18,7 +18,8 @@ _ALWAYS = frozenset({"br-int"})
 
 
 def split_examples(steps: list[Step]) -> list[list[Step]]:
-    """The examples of a page. A section begins one if it makes a switch or router anew, and nothing after it needs what came before."""
+    """The independent examples of a page. A section starts a new one if it creates a switch or router again, and later sections need
+    nothing from earlier ones."""
     begin = next((place for place in _repetitions(steps) if not _needs(steps[place:], steps[:place])), 0)
     return [steps[:begin], *split_examples(steps[begin:])] if begin else [steps]
 

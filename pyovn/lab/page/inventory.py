@@ -60,7 +60,7 @@ ALL = re.compile(
 
 
 @dataclass(slots=True)
-class Cast:
+class Inventory:
     """The hosts of a page by name, each with its address; "" if the page gives none."""
 
     hosts: dict[str, str] = field(default_factory=dict)
@@ -101,12 +101,12 @@ class Cast:
         return list(dict.fromkeys(found))
 
 
-def find_cast(text: str, steps: list[Step]) -> Cast:
+def find_cast(text: str, steps: list[Step]) -> Inventory:
     """Read a page's hosts."""
     commands = "\n".join(step.command.replace("\\\n", " ") for step in steps)
     made = {name.strip("\"'") for match in _MADE.findall(commands) for name in match if name}
     addresses = [address for address in _REMOTE.findall(commands) if _valid(address)]
-    cast = Cast(remotes=tuple(dict.fromkeys(addresses)), prefixes=tuple(dict.fromkeys(_prefixes(text))))
+    cast = Inventory(remotes=tuple(dict.fromkeys(addresses)), prefixes=tuple(dict.fromkeys(_prefixes(text))))
     for name, address in _hosts(text, steps, commands):
         if name in made or _NO_HOST.fullmatch(name) or ALL.fullmatch(name) or len(cast.hosts) >= MAX_HOSTS:
             continue
@@ -148,7 +148,7 @@ def _prefixes(text: str) -> Iterator[IPv4Network]:
 def _hosts(text: str, steps: list[Step], commands: str) -> Iterator[tuple[str, str]]:
     """Host names with addresses, the most reliable sources first."""
     prompts = dict.fromkeys(step.host for step in steps if step.host)
-    said = [line for step in steps for line in step.above]
+    prose = [line for step in steps for line in step.above]
     yield from ((name, _encap_of(name, steps)) for name in prompts)
     for line in text.splitlines():
         if match := _LISTED.match(line):
@@ -160,12 +160,12 @@ def _hosts(text: str, steps: list[Step], commands: str) -> Iterator[tuple[str, s
     for pattern in (_SHOWN, _COLUMN):
         yield from pattern.findall(text)
     yield from ((name, "") for match in CHASSIS.findall(commands) for name in match if name)
-    yield from ((name, _encap_after(name, steps)) for line in dict.fromkeys(said) for name in _ROLE.findall(line))
+    yield from ((name, _encap_after(name, steps)) for line in dict.fromkeys(prose) for name in _ROLE.findall(line))
     yield from ((address, address) for step in steps for address in _unnamed(step))
 
 
 def _is_host_name(name: str) -> bool:
-    """Whether what stands before an address names a host: it has a number or a role."""
+    """Whether the word before an address is a host name: it contains a number or a role."""
     return re.search(r"\d", name) is not None or re.fullmatch(r"(?i)master|controller|central|client|outside", name) is not None
 
 
@@ -175,7 +175,7 @@ def _encap_of(name: str, steps: Iterable[Step]) -> str:
 
 
 def _encap_after(name: str, steps: Iterable[Step]) -> str:
-    """The same for a host that is named above the command."""
+    """The hosts that the text above a command names."""
     found = (match[1] for step in steps if any(name in line for line in step.above[:1]) and (match := _ENCAP.search(step.command)))
     return next(found, "")
 
@@ -193,7 +193,7 @@ def _unnamed(step: Step) -> Iterator[str]:
             yield from (address for match in _ADDRESSED.findall(line) for address in match if address)
 
 
-def _machines(cast: Cast, steps: list[Step]) -> Iterator[str]:
+def _machines(cast: Inventory, steps: list[Step]) -> Iterator[str]:
     """Hosts outside the overlay: those known only by their address, or named like a client and without OVN commands."""
     busy = {step.host for step in steps if re.search(r"\bov[ns]-", step.command)}
     for name in cast.hosts:
@@ -201,7 +201,7 @@ def _machines(cast: Cast, steps: list[Step]) -> Iterator[str]:
             yield name
 
 
-def _central(cast: Cast, steps: list[Step]) -> str:
+def _central(cast: Inventory, steps: list[Step]) -> str:
     """The host with the databases."""
     nodes = [name for name in cast.hosts if name not in cast.machines]
     typed = [step.host for step in steps if re.search(r"set-connection|start_northd|ovn-central", step.command) and step.host in nodes]

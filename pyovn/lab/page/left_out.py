@@ -1,4 +1,4 @@
-"""What of a page is not played."""
+"""The parts of a page that are not run."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class LeftOut(NamedTuple):
 
 
 def left_out(lines: Lines, blocks: list[Block], steps: list[Step], known: Set[str]) -> LeftOut:
-    """Find them. In a block that is played, only a line before the first step can be lost."""
+    """Find the skipped lines. In a block that is run, only a line before the first step can be skipped."""
     played, read, idle = {step.line for step in steps}, set[int](), []
     for block in blocks:
         numbers = [number for number, _ in block.lines]

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 
-from pyovn.lab.page.inventory import ALL, Cast
+from pyovn.lab.page.inventory import ALL, Inventory
 from pyovn.lab.page.steps import Step
 from pyovn.lab.site import LabSite
 
@@ -20,9 +20,9 @@ LABEL = 80
 
 
 class Places:
-    """Finds hosts by prompts, by what is said above, and by what the command needs."""
+    """Assigns commands to hosts, from prompts, the text above them, and their needs."""
 
-    def __init__(self, cast: Cast, site: LabSite, steps: list[Step]) -> None:
+    def __init__(self, cast: Inventory, site: LabSite, steps: list[Step]) -> None:
         self.cast = cast
         self.site = site
         self._shown = {found[1] or found[2]: step.host for step in steps if step.host and (found := _NAMESPACE.search(step.command))}
@@ -34,7 +34,7 @@ class Places:
         if named := next(filter(self._exists, (step.host, step.host.partition(".")[0])), ""):
             hosts = [named]
         else:
-            hosts = self._said(step) or (list(self.site.addresses) if ALL.search(step.host.replace("-", " ")) else [])
+            hosts = self._hosts_above(step) or (list(self.site.addresses) if ALL.search(step.host.replace("-", " ")) else [])
             if hosts:
                 self._last = step.section, hosts
             elif self._last[0] == step.section:
@@ -50,10 +50,10 @@ class Places:
         found = re.search(r"\bnetns (?:add )?(\S+)", command)
         return list(filter(self._exists, [self._shown.get(found[1], "")])) if found else []
 
-    def _said(self, step: Step) -> list[str]:
+    def _hosts_above(self, step: Step) -> list[str]:
         """The hosts that the nearest text names, if any does."""
         for text in step.above:
-            if told := self._told(text):
+            if told := self._hosts_in_text(text):
                 return told
             named = [name for name in self.cast.named(text) if self._exists(name)]
             if named:
@@ -64,7 +64,7 @@ class Places:
                 return list(self.site.addresses)
         return []
 
-    def _told(self, text: str) -> list[str]:
+    def _hosts_in_text(self, text: str) -> list[str]:
         """The hosts after `on` or `from` in the last sentence that has any: `… connects to node1. On node2, run:`."""
         for sentence in reversed(text.split(". ")):
             for rest in (sentence[found.end() :] for found in _ON.finditer(sentence)):

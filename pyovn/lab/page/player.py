@@ -1,4 +1,4 @@
-"""Runs the commands of a page on its network, and judges what each prints."""
+"""Runs the commands of a page on its network, and checks the output of each."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pyovn.core.failure import place_of
 from pyovn.lab.mistake import Failed
 from pyovn.lab.page.causes import Causes, first_line
 from pyovn.lab.page.compare import SAME, UUID, Difference, compare, compare_interrupted, is_shortened, matches, steady
-from pyovn.lab.page.inventory import CHASSIS, Cast
+from pyovn.lab.page.inventory import CHASSIS, Inventory
 from pyovn.lab.page.places import DATABASES, Places
 from pyovn.lab.page.steps import PLACEHOLDER, Step, placeholder
 from pyovn.lab.shell import Outcome
@@ -20,7 +20,7 @@ from pyovn.lab.shell.job_control import TIMED_OUT
 from pyovn.lab.site import SOUTHBOUND_PORT, LabSite
 
 PAUSE_S = 0.5
-"""The time between two commands that somebody types."""
+"""The simulated time between two commands."""
 _MEMBER = re.compile(r"\bbr-int\b|iface-id=")
 _UNANSWERED = re.compile(r"connect: Network is unreachable|100% packet loss|curl: \((?:7|28)\)")
 _MAKES_BRIDGE = re.compile(r"add-br\s+br-int")
@@ -46,7 +46,7 @@ class Played:
     verdict: Verdict
     difference: Difference = SAME
     why: str = ""
-    """What is known: the error, what the lab lacks, or a checked reason for a difference."""
+    """The established facts: the error, the feature that the lab lacks, or a verified reason for a difference."""
     joined: tuple[str, ...] = ()
     """Hosts that the lab joined to the overlay before this command, because the page assumes that they have joined."""
     guess: str = ""
@@ -59,9 +59,9 @@ class Played:
 
 
 class Player:
-    """Plays a page. What the page takes for granted, such as hosts that have joined the overlay, is done when it is needed."""
+    """Runs a page. Setup that the page assumes, such as joining hosts to the overlay, is done when it is first needed."""
 
-    def __init__(self, cast: Cast, site: LabSite, steps: list[Step]) -> None:
+    def __init__(self, cast: Inventory, site: LabSite, steps: list[Step]) -> None:
         self.cast = cast
         self.site = site
         self.steps = steps

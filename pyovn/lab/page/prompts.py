@@ -1,4 +1,4 @@
-"""Prompts, and what looks like a command."""
+"""Recognizes prompts and command lines."""
 
 from __future__ import annotations
 

@@ -32,7 +32,7 @@ class Report:
 
     @property
     def fine(self) -> bool:
-        """Whether every command ran and is fine. A page for the lab says itself which of its blocks are to be played."""
+        """Whether every command ran with the expected result. A page written for the lab marks the blocks that must run."""
         is_whole = not self.stopped and not (self.page.left_out.commands and self.page.topology is None)
         return bool(self.played) and is_whole and all(each.fine for each in self.played)
 
@@ -110,7 +110,7 @@ def _lines(numbers: Iterable[int]) -> str:
 
 
 def _reason(played: Played) -> str:
-    """What is known, and what is guessed."""
+    """The established facts, followed by the guesses."""
     return "; ".join(filter(None, (played.why, played.guess and f"a guess: {played.guess}")))
 
 

@@ -6,14 +6,14 @@ from collections.abc import Iterator
 from ipaddress import IPv4Address, IPv4Network
 
 from pyovn.cli.version import OVS_VERSION
-from pyovn.lab.page.inventory import Cast
+from pyovn.lab.page.inventory import Inventory
 from pyovn.lab.site import LabSite
 
 USUAL = IPv4Network("192.168.209.0/24")
 LAN = "outside"
 
 
-def build_setting(cast: Cast, site: LabSite) -> None:
+def build_setting(cast: Inventory, site: LabSite) -> None:
     """The databases are on the host whose address the page connects to, even if it types their commands on another."""
     free = _free_addresses(cast)
     nodes = {cast.central: cast.hosts[cast.central] or _remote(cast) or next(free)}
@@ -39,19 +39,19 @@ def _around(address: str) -> IPv4Network:
     return IPv4Network((address, 24), strict=False)
 
 
-def _remote(cast: Cast) -> str:
+def _remote(cast: Inventory) -> str:
     """An address at which the page reaches the databases, if no host has it."""
     return next((address for address in cast.remotes if address not in cast.hosts.values()), "")
 
 
-def _free_addresses(cast: Cast) -> Iterator[str]:
+def _free_addresses(cast: Inventory) -> Iterator[str]:
     """Addresses for hosts that have none on the page, next to the addresses of the other hosts."""
     known = [IPv4Address(address) for address in (*cast.remotes, *cast.hosts.values()) if address]
     network = IPv4Network((known[0], 24), strict=False) if known else USUAL
     return (str(address) for address in list(network.hosts())[100:] + list(network.hosts())[:100] if address not in known)
 
 
-def _add_outside(site: LabSite, cast: Cast) -> None:
+def _add_outside(site: LabSite, cast: Inventory) -> None:
     """Connect the machines and the cards for bridges by a physical network."""
     ends = [(name, card) for name in site.hosts() for card in cast.cards]
     for name in sorted(cast.machines):

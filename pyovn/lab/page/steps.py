@@ -18,7 +18,7 @@ _TYPOGRAPHY = str.maketrans({"“": '"', "”": '"', "„": '"', "‘": "'", "�
 _OPTIONS = re.compile(r"[a-z][\w.-]* --?[a-zA-Z][\w=-]*(?:\s|$)")
 """A program name followed by an option: recognizes commands that the lab does not know."""
 PLACEHOLDER = re.compile(r"(?<!<)<([A-Za-z][^<>|&;$\"'\n/]*)(?<! )>|(?<![$%])\{([a-z]+_[a-z_]+)\}")
-"""What a reader is to replace, such as `<address of node1>`."""
+"""A placeholder for the reader to replace, such as `<address of node1>`."""
 _PING = re.compile(r"(?<![\w./-])ping6? +\S")
 _DASH = re.compile(r"(?<=\s)[–—](?=\w)")
 
@@ -34,7 +34,7 @@ class Step:
     host: str = ""
     """The host that its prompt names."""
     above: tuple[str, ...] = ()
-    """What the page says above it, the nearest first."""
+    """The paragraphs above the command, the nearest first."""
     section: int = 0
 
     @property
@@ -62,7 +62,7 @@ def plain(command: str) -> str:
 
 
 class _Reader:
-    """Reads a block. Its prompts decide what a line that begins with `#` is: a command or a comment."""
+    """Reads a block. Its prompts decide whether a line that begins with `#` is a command or a comment."""
 
     def __init__(self, block: Block, known: Set[str], hosts: Set[str]) -> None:
         self.block = block
@@ -114,7 +114,7 @@ class _Reader:
         return "", text if sure and (self.marks or self.named) else None
 
     def _is_typed(self, command: str) -> bool:
-        """Whether what follows `# ` was typed at a root prompt: a command or a shell comment."""
+        """Whether the text after `# ` is a command at a root prompt, rather than a shell comment."""
         return command.startswith("#") or is_command(command, self.known) or _OPTIONS.match(command) is not None
 
     def _output(self, text: str) -> None:

@@ -1,1 +1,5 @@
-"""Labs of real daemons in namespaces, and a simulated lab's ways to the outside."""
+"""The parts of the lab that use the operating system.
+
+`real_network.py` runs real daemons in namespaces, which disappear when the lab's process ends. `lab_sockets.py` lets other programs connect
+to the databases of a simulated lab.
+"""

@@ -18,7 +18,7 @@ from pyovn.lab.network import Network
 from pyovn.runtime.io.unixsocket import bind_unix
 
 STEP_S = 0.01
-"""How often simulated time catches up with the clock while somebody is connected."""
+"""How often simulated time catches up with the real clock while a client is connected."""
 READ_SIZE = 256 * 1024
 
 
@@ -41,7 +41,7 @@ class Client(Session):
         self.waiting = b""
 
     def arrived(self, stream: ByteStream, data: bytes) -> None:
-        """Keep what the server sends until the client reads it."""
+        """Buffer the server's data until the client reads it."""
         self.waiting += data
 
 
@@ -51,7 +51,7 @@ def serving(network: Network, folder: Path) -> Iterator[Sockets]:
     (central,) = (node.central for node in network.nodes.values() if node.central is not None)
     places = {"ovnnb_db.sock": central.databases, "ovnsb_db.sock": central.databases}
     places |= {f"{name}.sock": node.databases for name, node in network.nodes.items()}
-    doors = Doors(network, {str(folder / name): databases for name, databases in places.items()})
+    doors = LabSockets(network, {str(folder / name): databases for name, databases in places.items()})
     thread = threading.Thread(target=doors.run, name="lab sockets", daemon=True)
     thread.start()
     northbound, southbound, *hosts = (f"unix:{folder / name}" for name in places)
@@ -62,7 +62,7 @@ def serving(network: Network, folder: Path) -> Iterator[Sockets]:
         thread.join()
 
 
-class Doors:
+class LabSockets:
     """The listening sockets, their clients, and the clock."""
 
     def __init__(self, network: Network, places: dict[str, Databases]) -> None:
@@ -93,7 +93,7 @@ class Doors:
             with self._network.lock:
                 now = time.monotonic()
                 for key, _ in events:
-                    self._hear(key.fileobj, key.data)
+                    self._receive(key.fileobj, key.data)
                 self._network.world.run(min(now - before, STEP_S * 10))
                 before = now
                 for client in list(self._clients):
@@ -104,7 +104,7 @@ class Doors:
             sock.close()
         self._selector.close()
 
-    def _hear(self, sock: Any, user: Databases | Client | None) -> None:
+    def _receive(self, sock: Any, user: Databases | Client | None) -> None:
         if isinstance(user, Databases):
             accepted, _ = sock.accept()
             accepted.setblocking(False)

@@ -56,7 +56,7 @@ SETTLING_S = 1.0
 
 
 def search_path(*, uses_own: bool) -> str:
-    """Where hosts find programs: this package's first, or only those of PATH with the scripts that are installed beside them."""
+    """The hosts' PATH: with this package's programs first, or only the system's programs and the scripts installed beside them."""
     own = Path(sysconfig.get_path("scripts"))
     own = own if (own / "ovn-ctl").exists() else Path(sys.executable).parent
     if uses_own and not (own / "ovn-ctl").exists():
@@ -88,7 +88,7 @@ class RealNetwork(Cloud):
         self._wiring(f"ip link add {UNDERLAY} up type bridge")
 
     def close(self) -> None:
-        """Remove everything. The end of this process does the same."""
+        """Remove all namespaces and processes. This also happens when this process ends."""
         for kept in (*self._hosts.values(), *self._containers.values(), self._room):
             kept.close()
 

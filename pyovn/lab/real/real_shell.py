@@ -71,7 +71,7 @@ class RealShell:
         return Outcome()
 
     def _command(self, name: str, words: list[str]) -> list[str]:
-        """What runs for a command of the page."""
+        """The command line that is run for a command of the page."""
         files = self.shell.files
         if name.startswith("python"):
             port, folder, bind = server_arguments(words)

@@ -20,7 +20,7 @@ class ToolError(ValueError):
 
 
 def unsupported(what: str) -> ToolError:
-    """The error for what the real program does and the lab's does not."""
+    """The error for a feature of the real program that the lab lacks."""
     text = f"the lab does not support {what}"
     return ToolError(text, 2, absent=text)
 

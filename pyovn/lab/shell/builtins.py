@@ -167,7 +167,7 @@ def execute(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def time(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """Run a program, and say how much time has passed."""
+    """time(1): run a program, and print the elapsed time."""
     began = shell.now()
     status = shell.invoke(leading(words, "").operands, streams)
     minutes, seconds = divmod(shell.now() - began, 60)
@@ -200,7 +200,7 @@ def _portions(text: str, options: ToolArguments) -> list[list[str]]:
 
 
 def watch(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """watch(1): runs the command once, because nobody is there to end it."""
+    """watch(1): runs the command only once, because a script cannot interrupt it."""
     return shell.script(" ".join(leading(words, "dt", "n", {"interval": "n"}).operands), [], streams)
 
 

@@ -45,12 +45,12 @@ class Expansion:
     """Expands words with a shell's variables."""
 
     output: Callable[[str], str]
-    """Runs a script and returns what it prints."""
+    """Runs a script and returns its output."""
     matching: Callable[[re.Pattern[str]], list[str]]
     """The file names that match."""
     variables: Variables
     arguments: list[str] = field(default_factory=list)
-    """What `$@` stands for."""
+    """The positional parameters, `$@`."""
     options: set[str] = field(default_factory=set)
     """The shell's options, by their names for `set -o`."""
 
@@ -78,7 +78,7 @@ class Expansion:
         return re.compile(translate(self.glob(typed)))
 
     def glob(self, typed: str) -> str:
-        """The same as the text of a pattern."""
+        """The word expanded as the text of a pattern."""
         return "".join(_SPECIAL.sub(r"[\1]", text) if kind == QUOTED else text for text, kind in self._pieces(typed))
 
     def assign(self, target: str, typed: str) -> None:
@@ -183,7 +183,7 @@ class Expansion:
     # Values
 
     def _value(self, text: str, at: int) -> tuple[str, int]:
-        """The value of what begins with `$` or a backquote, and where it ends."""
+        """Expand the substitution that begins with `$` or a backquote. Returns its value and its end."""
         if text[at] == "`":
             end = skip(text, at)
             return self.output(re.sub(r"\\([$`\\])", r"\1", text[at + 1 : end - 1])).rstrip("\n"), end

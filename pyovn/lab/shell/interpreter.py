@@ -1,4 +1,4 @@
-"""A host's shell: runs command lines in virtual time and without processes. Its language is that of sh(1), with what people use of
+"""A host's shell, which runs command lines in simulated time, without processes. It implements sh(1) and the common extensions of
 bash(1)."""
 
 from __future__ import annotations
@@ -49,7 +49,7 @@ class Interpreter:
         """The namespaces in which shells were opened, and not left."""
         self.expansion = Expansion(self._output, self.files.matching, Variables(VARIABLES))
         self.frames: list[dict[str, dict[str, str]]] = []
-        """For each running function, what its local variables hide."""
+        """For each running function, the values that its local variables hide."""
         self.at_exit = ""
         """The commands of `trap … EXIT`."""
         self.loops = 0
@@ -117,7 +117,7 @@ class Interpreter:
         return Outcome("".join(streams.out), "".join(streams.err), status, self._absent, self._answered)
 
     def _output(self, script: str) -> str:
-        """What `$(SCRIPT)` stands for."""
+        """The result of the command substitution `$(SCRIPT)`."""
         inner = replace(self._streams, out=[])
         self._substituted = self._apart(parse(script), inner, without={"errexit"})
         return "".join(inner.out)
@@ -190,7 +190,7 @@ class Interpreter:
 
     @contextmanager
     def subshell(self) -> Iterator[None]:
-        """Discard what the block changes in the shell: variables, functions, options, traps and the current directory."""
+        """Run a block as a subshell: its changes to variables, functions, options, traps and the current directory are discarded."""
         expansion, variables = self.expansion, dict(self.variables)
         sets = set(self.exported), set(self.variables.readonly), set(expansion.options)
         outer = dict(self.functions), self.files.here, self._streams, self.at_exit, self.frames, expansion.arguments
@@ -347,7 +347,7 @@ class Interpreter:
         return f"{name}: {error}"
 
     def take(self, outcome: Outcome, streams: Streams) -> None:
-        """Pass on what a program printed."""
+        """Write a program's output to the streams."""
         self._absent, self._answered = self._absent or outcome.absent, both(self._answered, outcome.answered)
         self._printed += len(outcome.out) + len(outcome.err)
         if self._printed > MAX_OUTPUT:
@@ -381,7 +381,7 @@ class Interpreter:
         self.variables.update({"#": str(len(arguments)), "@": " ".join(arguments), "*": " ".join(arguments)})
 
     def _unknown(self, words: list[str], streams: Streams) -> int:
-        """Run a script among the files, or say which programs there are."""
+        """Run a script from the host's files. If there is none, list the available programs."""
         for path in [words[0]] if "/" in words[0] else [f"{folder}/{words[0]}" for folder in ("/usr/local/bin", "/usr/bin")]:
             if self.files.path(path) in self.files.texts:
                 text = self.files.read(path)

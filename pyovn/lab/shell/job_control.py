@@ -39,7 +39,7 @@ def foreground(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def wait(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """The same for several jobs, or all."""
+    """Apply the command to several jobs, or to all."""
     chosen = _named(shell, leading(words, "").operands) if words else list(shell.jobs.running)
     for job in chosen:
         job.finish()

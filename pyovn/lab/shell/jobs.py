@@ -1,4 +1,4 @@
-"""Programs that go on in the background: servers and captures. `fg` ends one and shows what it has printed."""
+"""Background jobs, such as servers and captures. `fg` stops one and shows its output."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class Job:
     line: str
     """The command line."""
     end: Callable[[], Outcome]
-    """Ends it, and returns what it has printed since it went to the background."""
+    """Stops the job, and returns its output since it went to the background."""
     finish: Callable[[], object] = lambda: None
     """Lets time pass until it ends by itself, if it ever does."""
     is_done: Callable[[], bool] = lambda: False
@@ -50,12 +50,12 @@ class Jobs:
         self.running.append(job)
 
     def end(self, job: Job) -> Outcome:
-        """End a job; returns what it has printed."""
+        """Stop a job and return its output."""
         self.running.remove(job)
         return job.end()
 
     def lines(self) -> Iterator[str]:
-        """What `jobs` prints."""
+        """The output of `jobs`."""
         for job in self.running:
             mark = "+" if job is self.running[-1] else " "
             yield f"[{job.number}]{mark}  Running                 {job.line} &"

@@ -49,7 +49,7 @@ class Redirected:
         self._written: list[tuple[str, bool, list[str]]] = []
 
     def connect(self, redirect: Redirect) -> None:
-        """Do what a redirection says; FileError if the file cannot be read or written."""
+        """Apply a redirection. Raises FileError if the file cannot be read or written."""
         kind, streams = redirect.kind, self.streams
         if redirect.number not in ((0,) if kind[0] == "<" else (1, 2)) or (kind == ">&" and re.fullmatch(r"-|[03-9]", redirect.target)):
             raise unsupported("file descriptors other than the standard input, output and error")

@@ -23,7 +23,7 @@ class Token:
 _BLANK = re.compile(r"(?:[ \t\r]|\\\n)+")
 _OPERATOR = re.compile(r"\d*(?:<<<|<<-|<<|>>|>&|<&|>\||<>|<|>)|&>>|&>|&&|\|\||\|&|;;|[;&|()\n]")
 _PARENTHESIZED = re.compile(r"(?=\(\()|[A-Za-z_]\w*\+?=(?=\()")
-"""What stands before a parenthesis that is part of a word: `((i++))`, `names=(a b)`."""
+"""The text before a parenthesis that is part of a word, as in `((i++))` and `names=(a b)`."""
 _BEGINS_HERE = ("<<", "<<-")
 _ENDS_WORD = " \t\r\n;&|<>()"
 
@@ -93,7 +93,7 @@ def end_of_word(text: str, at: int) -> int:
 
 
 def skip(text: str, at: int) -> int:
-    """The end of what begins at `at`: a character, or all that is quoted or substituted together."""
+    """The end of the item at `at`: one character, a quoted string or a substitution."""
     here = text[at]
     if here == "\\":
         if at + 1 >= len(text):

@@ -64,7 +64,7 @@ class While:
     body: Node
     until: bool
     step: Node | None = None
-    """What `for ((…; …; STEP))` does after each round."""
+    """The STEP of `for ((…; …; STEP))`."""
 
 
 @dataclass(frozen=True, slots=True)

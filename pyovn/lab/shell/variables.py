@@ -24,7 +24,7 @@ class Variables(dict[str, str]):
             raise ValueError(f"{name}: readonly variable")
 
     def remove(self, name: str) -> dict[str, str]:
-        """Unset a variable, an element or a whole array; returns what `update` needs to bring it back."""
+        """Unset a variable, an element or a whole array. Returns the old values, which `update` can restore."""
         self._check(name)
         return {key: self.pop(key) for key in list(self) if key == name or key.startswith(f"{name}[")}
 
@@ -34,7 +34,7 @@ class Variables(dict[str, str]):
         return "".join(each for each in self.get("IFS", BLANKS) if each in BLANKS)
 
     def split(self, text: str, splits: int = 0) -> list[str]:
-        """Fields and the delimiters between them in turns, by IFS (POSIX, 2.6.5); at most so many delimiters, unless that is 0."""
+        """Split by IFS (POSIX, 2.6.5) into alternating fields and delimiters. A limit of 0 allows any number of delimiters."""
         others = "".join(each for each in self.get("IFS", BLANKS) if each not in BLANKS)
         blank, other = (f"[{re.escape(some)}]" if some else "(?:(?!))" for some in (self.blanks, others))
         return re.split(f"({blank}*+{other}{blank}*+|{blank}++)", text, maxsplit=splits)

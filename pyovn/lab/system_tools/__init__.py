@@ -1,1 +1,4 @@
-"""What people type on a host besides network programs: services, packages, kernel settings. All of it acts on the simulated host only."""
+"""System commands of a simulated host: services, packages, files and kernel settings.
+
+They act on the simulated host only. A command that the lab cannot simulate prints the reason (`absent.py`).
+"""

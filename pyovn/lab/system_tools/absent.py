@@ -28,7 +28,7 @@ REASONS = {
 
 
 def absent_programs() -> dict[str, Program]:
-    """The programs by name; each says why it is missing."""
+    """The missing programs by name. Each prints why the lab lacks it."""
     return {name: _missing(name, why) for why, names in REASONS.items() for name in names.split()}
 
 

@@ -10,7 +10,7 @@ from pyovn.lab.shell import Outcome, Program
 from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse
 
 Work = Callable[[Files, ToolArguments, str], Outcome]
-"""What a program does with its options and file names; FileError if a file is not as it must be."""
+"""A program's function of its options and file names. It raises FileError if a file is missing or of the wrong kind."""
 
 
 def file_programs(files: Files) -> dict[str, Program]:

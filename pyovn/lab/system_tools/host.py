@@ -68,7 +68,7 @@ def host_information(name: str, shell: Shell, now: Callable[[], float]) -> dict[
         "lsmod": (lambda options: "\n".join(["Module                  Size  Used by", *(f"{each:23} 16384  0" for each in MODULES)]), ""),
     }
     return {
-        **{tool: _says(tool, *declared) for tool, declared in facts.items()},
+        **{tool: _prints(tool, *declared) for tool, declared in facts.items()},
         "nsenter": nsenter,
         "ethtool": ethtool,
         **{tool: _installer(OVS_VERSION) for tool in ("apt", "apt-get", "aptitude", "dnf", "yum", "zypper", "apk", "pacman")},
@@ -78,7 +78,7 @@ def host_information(name: str, shell: Shell, now: Callable[[], float]) -> dict[
     }
 
 
-def _says(name: str, text: Callable[[ToolArguments], str], flags: str) -> Program:
+def _prints(name: str, text: Callable[[ToolArguments], str], flags: str) -> Program:
     """A program that prints a line."""
 
     def program(words: list[str], namespace: str, stdin: str) -> Outcome:

@@ -34,7 +34,7 @@ class Systemd:
         self._started: set[str] = set()
         """The started services among those with unit files."""
         self._states: dict[str, str] = {}
-        """What `is-enabled` says of a service, once that has been changed."""
+        """The result of `is-enabled` for each service that was enabled or disabled."""
 
     def programs(self) -> dict[str, Program]:
         """The programs by name, with the scripts of /etc/init.d."""

@@ -1,1 +1,5 @@
-"""grep, sed, awk, sort and alike: functions of words and text, which see no files, no network and no other program."""
+"""Text tools such as grep, sed, awk and sort.
+
+Each is a function of its arguments and its input text, without access to files, the network or other programs. Regular expressions run in
+linear time, so no pattern can hang the lab.
+"""

@@ -35,7 +35,7 @@ class Rule:
 
 @dataclass(slots=True)
 class Expression:
-    """An expression, and what can be assigned to it: a variable's name, a field's number or an array's item."""
+    """An expression and, if it can be assigned to, its target: a variable, a field or an array element."""
 
     value: Value
     kind: str = "value"

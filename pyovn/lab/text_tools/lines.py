@@ -20,7 +20,7 @@ def _joined(lines: list[str]) -> tuple[str, int]:
 
 
 def _ends(words: list[str], given: Input, flags: str, part: Callable[[str, int], slice]) -> tuple[str, int]:
-    """head(1) and tail(1); `part` says what a count such as `+3` selects."""
+    """head(1) and tail(1). `part` selects the lines for a count such as `+3`."""
     words = [re.sub(r"^-(\d+)$", r"-n\1", word) if before not in ("-n", "-c") else word for before, word in pairwise(["", *words])]
     chosen, names = options(words, "nc", flags, {"lines": "n", "bytes": "c", **({"follow": "f"} if "f" in flags else {})})
     typed, found = chosen.get("c") or chosen.get("n", "10"), list[str]()

@@ -178,7 +178,7 @@ class _Parser:
         return Some(frozenset(characters), negated)
 
     def _member(self) -> str:
-        """A character within brackets; only awk and Perl know escapes there, but nobody writes a plain `\\` before these."""
+        r"""A character within brackets. Only awk and Perl allow escapes there, but a literal `\\` before these characters is very rare."""
         character = self.text[self.at : self.at + 1]
         following = self.text[self.at + 1 : self.at + 2]
         if character == "\\" and following and following in 'ntr\\/]"':

@@ -198,7 +198,7 @@ def _do(command: Command, line: _Line) -> None:
 
 
 def replaced(regex: Regex, by: str, text: str, *, first: int = 1, everywhere: bool = False) -> tuple[str, int]:
-    """The text with matches replaced, from the one with number `first` on, and how many were; `&` and `\\1` stand for what matched."""
+    r"""Replace the matches from number `first` on. Returns the text and the number of replacements. `&` and `\\1` insert matched text."""
     result: list[str] = []
     at = seen = count = 0
     while at <= len(text) and (found := regex.search(text, at)):

@@ -1,4 +1,4 @@
-"""What a text tool reads: its input, or texts that it is given by name."""
+"""The input of a text tool: its standard input, or named texts."""
 
 from __future__ import annotations
 
@@ -27,12 +27,12 @@ class Input:
             raise ValueError(f"{name}: {error}") from None
 
     def text(self, names: list[str]) -> str:
-        """All of them as one."""
+        """All input texts, concatenated."""
         return "".join(text for _, text in self.texts(names))
 
 
 Tool = Callable[[list[str], Input], tuple[str, int]]
-"""Called with its words; returns what it prints and its exit status. ValueError for wrong words."""
+"""Called with the arguments; returns the output and the exit status. Raises ValueError for invalid arguments."""
 
 
 def options(words: list[str], valued: str = "", flags: str = "", long: Mapping[str, str] = {}) -> tuple[dict[str, str], list[str]]:
