@@ -84,7 +84,9 @@ class Live:
             self.stirred = True
             heappush(self.restless, (self.declared.order, self))
 
-    stir = schedule  # The name in earlier releases.
+    def stir(self) -> None:
+        """The name of `schedule` in earlier releases."""
+        self.schedule()
 
     def wait(self, unit: Cell) -> None:
         """Queue a unit to run."""
@@ -116,7 +118,9 @@ class Live:
         self._note(item, True)
         return True
 
-    vouch = incref  # The name in earlier releases.
+    def vouch(self, item: Any) -> bool:
+        """The name of `incref` in earlier releases."""
+        return self.incref(item)
 
     def decref(self, item: Any) -> bool:
         """Count one unit less that yields `item`; true if that was the last one, always false for a bag."""
@@ -131,7 +135,9 @@ class Live:
         self._note(item, False)
         return True
 
-    withdraw = decref  # The name in earlier releases.
+    def withdraw(self, item: Any) -> bool:
+        """The name of `decref` in earlier releases."""
+        return self.decref(item)
 
     def _note(self, item: Any, gained: bool) -> None:
         if self.taken is not None and self.taken.pop(item, gained) is gained:
@@ -157,7 +163,9 @@ class Live:
         self.news.append((side, key, value, came))
         self.schedule()
 
-    hear = record_change  # The name in earlier releases.
+    def hear(self, side: int, key: Any, value: Any, came: bool) -> None:
+        """The name of `record_change` in earlier releases."""
+        self.record_change(side, key, value, came)
 
     def multiply(self, limit: float = float("inf")) -> int:
         """Update a cross product: add the answers for new values, and withdraw those for removed values. Stops after the value with which

@@ -92,11 +92,15 @@ class ServerState:
         if isinstance(owner, Session):
             self.send(owner, Notify("locked", [name]))
 
-    tell_owner = notify_owner  # The name in earlier releases.
+    def tell_owner(self, name: str, owner: object) -> None:
+        """The name of `notify_owner` in earlier releases."""
+        self.notify_owner(name, owner)
 
     def notify_stolen(self, name: str, robbed: object) -> None:
         """Notify a session that its lock was stolen."""
         if isinstance(robbed, Session):
             self.send(robbed, Notify("stolen", [name]))
 
-    tell_robbed = notify_stolen  # The name in earlier releases.
+    def tell_robbed(self, name: str, robbed: object) -> None:
+        """The name of `notify_stolen` in earlier releases."""
+        self.notify_stolen(name, robbed)

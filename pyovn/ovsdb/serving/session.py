@@ -104,7 +104,9 @@ class Session:
         """Record that the client is alive."""
         self.heard, self.probed = now, False
 
-    hear = note_activity  # The name in earlier releases.
+    def hear(self, now: float) -> None:
+        """The name of `note_activity` in earlier releases."""
+        self.note_activity(now)
 
     def probe_due(self) -> float:
         """When a probe is to be sent, or its answer must have come."""
