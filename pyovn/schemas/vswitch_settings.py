@@ -148,6 +148,10 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """If it is true when the switch starts, the switch handles no packets and connects to no controllers until it is false or removed.
     Meanwhile the kernel forwards by the datapath flows of the previous process, and the OpenFlow flows can be restored."""
 
+    enable_statistics = Flag("enable-statistics", readers=(SWITCH,))
+    """Write the keys `cpu`, `load_average` and `memory` of the column `statistics` every five seconds. The keys for processes and file
+    systems are not written."""
+
     vlan_limit = Number("vlan-limit", 0, _UINT32, 1, readers=(SWITCH,))
     """The number of VLAN tags that flows can match; 0 means the maximum, 2."""
 

@@ -238,6 +238,12 @@ class Examined(NamedTuple):
     modes: LinkModes = LinkModes()
 
 
+class HostExamined(NamedTuple):
+    """The value for `Open_vSwitch.statistics`."""
+
+    statistics: Mapping[str, str]
+
+
 class DevicesChanged(NamedTuple):
     """A device was added, so devices that failed should be retried."""
 

@@ -34,6 +34,7 @@ from pyovn.vswitch.effects import (
     DeviceShaped,
     Effect,
     Examined,
+    HostExamined,
     OffloadedFrame,
     Outgoing,
     SetDevice,
@@ -151,6 +152,8 @@ class Switch:
             interfaces.was_set(self.applied, interface, data.error)
         elif isinstance(data, DeviceShaped):
             interfaces.was_shaped(self.applied, interface, data.error)
+        elif isinstance(data, HostExamined):
+            self.applied.host_statistics = data.statistics
         elif isinstance(data, DevicesChanged):
             interfaces.try_again(self.applied)
         elif isinstance(data, DeviceChanged):

@@ -15,10 +15,11 @@ from pyovn.core.coverage import counter
 from pyovn.runtime.linux.links import IFLA_STATS64
 from pyovn.runtime.linux.netdev import NetdevError, name_field, owner_in, read_attributes, read_link
 from pyovn.runtime.linux.netlink import Netlink, attribute, attributes
-from pyovn.vswitch.effects import Examined
+from pyovn.vswitch.effects import Examined, HostExamined
 from pyovn.vswitch.model.ofproto import IngressPort
 from pyovn.vswitch.model.port import Kind, LinkModes
 from pyovn.vswitch.switch import Switch
+from pyovn.vswitchd.host_statistics import host_statistics
 from pyovn.vswitchd.openvswitch.datapath import ModuleDatapath
 from pyovn.vswitchd.openvswitch.provider import NAME as MODULE
 
@@ -73,6 +74,9 @@ class Survey:
         if now >= self._round_at:
             self._round_at = now + INTERVAL_S
             self._begin_round()
+            if self._switch.applied.host_statistics is not None:
+                self._switch.receive(None, HostExamined(host_statistics()), now)
+                return True
         if not self._left:
             return False
         for name in self._left[-AT_ONCE:]:

@@ -27,7 +27,7 @@ NOT_HERE = {
     "bonds that measure their traffic": r"bond-(detect|miimon|rebalance)",
     "kinds of QoS besides linux-htb": r"cir|cbs|eir|ebs|perturb|quantum|latency|limit|loss|jitter",
     "what other programs read and write": (
-        r"bridge-id|fake-bridge|transient|enable-statistics|dp-(desc|sn)|egress_pkt_mark"
+        r"bridge-id|fake-bridge|transient|dp-(desc|sn)|egress_pkt_mark"
         r"|controller-queue-size|bundle-idle-timeout"
     ),
 }

@@ -133,6 +133,8 @@ class AppliedConfig:
     """The interfaces whose rows may differ from their state."""
     links_at: float = NEVER
     """The next deadline of LACP or a spanning tree."""
+    host_statistics: Mapping[str, str] | None = None
+    """None unless `other_config:enable-statistics` is set."""
     counted_at: float = 0.0
     """The time at which the reported counters were read."""
 

@@ -74,6 +74,7 @@ def report(applied: AppliedConfig, store: Store, *, counters: bool) -> list[Oper
         operations += _of_mirrors(store, state) if counters else ()
     for top in store.rows(db.OpenvSwitch).values():
         wanted: dict[str, Any] = {"datapath_types": DATAPATH_TYPES, "iface_types": IFACE_TYPES, "dpdk_initialized": False}
+        wanted["statistics"] = dict(applied.host_statistics or {})
         if applied.cfg is not None and not applied.is_opening and not applied.unreported:
             wanted["cur_cfg"] = applied.cfg
         operations += _differences(store, db.OpenvSwitch, top.uuid, wanted)

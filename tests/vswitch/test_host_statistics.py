@@ -1,0 +1,35 @@
+"""`other_config:enable-statistics`."""
+
+import re
+from contextlib import closing
+
+from pyovn.ovsdb.operation import EVERY, Update
+from pyovn.schemas.vswitch import OpenvSwitch
+from pyovn.vswitchd.host_statistics import host_statistics
+from pyovn.vswitchd.netdev_status import INTERVAL_S, Survey
+from tests.vswitch.board import make_board
+
+
+def test_memory_is_total_used_cached_and_swap(tmp_path):
+    file = tmp_path / "meminfo"
+    assert "memory" not in host_statistics(file)
+    file.write_text("MemTotal: 100 kB\nMemFree: 30 kB\nBuffers: 1 kB\nCached: 4 kB\nSwapTotal: 9 kB\nSwapFree: 7 kB\nHugePages_Free: 0\n")
+    assert host_statistics(file)["memory"] == "100,70,5,9,2"
+
+
+def test_the_column_is_filled_only_while_the_setting_is_true():
+    board = make_board()
+
+    def statistics(config):
+        board.transact(Update(OpenvSwitch, EVERY, {"other_config": config}))
+        board.now += INTERVAL_S
+        survey.turn(board.now)
+        board.settle()
+        (row,) = board.store.rows(OpenvSwitch).values()
+        return row.statistics
+
+    with closing(Survey(board.switch)) as survey:
+        assert statistics({}) == {}
+        found = statistics({"enable-statistics": "true"})
+        assert int(found["cpu"]) > 0 and re.fullmatch(r"(\d+\.\d\d,?){3}", found["load_average"]) and found["memory"].count(",") == 4
+        assert statistics({"enable-statistics": "false"}) == {}
