@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from pyovn.containers.database import Database, Json
 
 PORTS = "Logical_Switch_Port"
-CHASSIS, NAME, SWITCH = "cni-chassis", "cni-name", "cni-switch"
+CHASSIS, NAME = "cni-chassis", "cni-name"
 """Further external ids of a logical port."""
 TITLE = "neutron:port_name"
 """The only external id that `ovn-nbctl show`, `ovn-trace` and other tools of OVN print as a port's name."""
@@ -77,10 +77,9 @@ class Lease(Value, frozen=True):
         """The value of `addresses` and `port_security`."""
         return " ".join((self.mac, *(str(address.ip) for address in self.addresses)))
 
-    @property
-    def claims(self) -> dict[str, str]:
-        """The external ids that record the addresses."""
-        return {"cni-mac": self.mac, **{f"cni-ipv{address.version}": str(address.ip) for address in self.addresses}}
+    def claims(self, switch: str) -> dict[str, str]:
+        """The external ids that record the addresses. Each address is in a key, because the server has an index of keys."""
+        return {f"cni-address-{address}": switch for address in self.text.split()}
 
 
 def find_switch(database: Database, name: str) -> Switch:
@@ -167,7 +166,6 @@ def add_port(database: Database, attachment: Attachment, chassis: str, wishes: W
     ids = {
         **ids_of(attachment),
         CHASSIS: chassis,
-        SWITCH: wishes.switch,
         **({NAME: wishes.name, TITLE: wishes.name} if wishes.name else {}),
     }
     options = {"iface-id-ver": "unsecured"}
@@ -203,10 +201,11 @@ def secure_port(database: Database, uuid: list[str], switch: Switch, lease: Leas
     address.
     """
     row = {"addresses": lease.text, "port_security": lease.mac if forwards else lease.text, "options": as_map({"iface-id-ver": SECURED})}
+    claims = lease.claims(switch.name)
     database.transact(
-        *(wait_for_none(PORTS, 0, having({key: value, SWITCH: switch.name})) for key, value in lease.claims.items()),
+        *(wait_for_none(PORTS, 0, having({key: value})) for key, value in claims.items()),
         {"op": "update", "table": PORTS, "where": [with_uuid(uuid)], "row": row},
-        {"op": "mutate", "table": PORTS, "where": [with_uuid(uuid)], "mutations": [["external_ids", "insert", as_map(lease.claims)]]},
+        {"op": "mutate", "table": PORTS, "where": [with_uuid(uuid)], "mutations": [["external_ids", "insert", as_map(claims)]]},
         *more,
         if_late=f"another port of logical switch {switch.name} has one of the addresses {lease.text}",
     )
