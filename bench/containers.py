@@ -4,7 +4,8 @@
 
 FOLDER has `bridge` and `host-local` (default: /usr/lib/cni). It needs root, and runs in namespaces of its own. The time is that of the
 plugin's process for ADD, and then of a first ping to another container, with its ARP; a ping that is lost is counted. The containers before
-these are added without a pause, so that each ADD meets what the earlier ones still cause.
+these are added without a pause, so that each ADD meets what the earlier ones still cause. `ovn-cni` is measured twice: with its defaults,
+and with DNS records and the host as the gateway.
 """
 
 from __future__ import annotations
@@ -27,6 +28,7 @@ ovn-nbctl ls-add ovn -- set Logical_Switch ovn other_config:subnet=10.5.0.0/16 o
 ovn-nbctl lr-add r0 -- lrp-add r0 r0-ovn 02:00:00:00:05:01 10.5.0.1/16 fd05::1/64
 ovn-nbctl --wait=hv lsp-add-router-port ovn ovn-r0 r0-ovn
 """
+WITH_NAMES = {"name": "named", "switch": "ovn", "domain": "internal", "hostGateway": True}
 BRIDGE = {"name": "linux", "isDefaultGateway": True, "ipam": {"type": "host-local", "subnet": "10.6.0.0/16", "dataDir": "/run/ipam"}}
 
 
@@ -37,6 +39,7 @@ def sh(script: str) -> str:
 def call(plugin: Path, config: dict[str, object], command: str, container: str) -> tuple[float, str]:
     """The time in ms, and the answer."""
     env = {"CNI_COMMAND": command, "CNI_CONTAINERID": container, "CNI_IFNAME": "eth0", "CNI_NETNS": f"/run/netns/{container}"}
+    env["CNI_ARGS"] = f"IgnoreUnknown=1;K8S_POD_NAME={container}"
     text, start = json.dumps({"cniVersion": "1.0.0", "type": plugin.name, **config}), time.perf_counter()
     done = subprocess.run([plugin], env={**os.environ, **env, "CNI_PATH": str(plugin.parent)}, input=text, capture_output=True, text=True)
     if done.returncode:
@@ -59,7 +62,8 @@ def measure(plugin: Path, config: dict[str, object], containers: int) -> None:
         time.sleep(0.1)
     figures = {"ADD": added, "until the first reply": passed, "DEL": deleted, "the last ADDs in a row": in_a_row[-RUNS:]}
     shown = (f"{what} {statistics.median(times):.0f} ms (at most {max(times):.0f})" for what, times in figures.items() if times)
-    print(f"{plugin.name}, medians of {RUNS} beside {containers}: {', '.join(shown)}; {RUNS - len(passed)} first pings lost", flush=True)
+    title = f"{plugin.name} ({config['name']})"
+    print(f"{title}, medians of {RUNS} beside {containers}: {', '.join(shown)}; {RUNS - len(passed)} first pings lost", flush=True)
 
 
 def main(containers: str = "200", folder: str = "/usr/lib/cni") -> None:
@@ -72,6 +76,9 @@ def main(containers: str = "200", folder: str = "/usr/lib/cni") -> None:
     os.environ["PATH"] = f"{OURS}:{os.environ['PATH']}"
     sh(START)
     measure(OURS / "ovn-cni", {"name": "ovn"}, int(containers))
+    for number in range(int(containers)):
+        call(OURS / "ovn-cni", {"name": "ovn"}, "DEL", f"ovn{number}")
+    measure(OURS / "ovn-cni", WITH_NAMES, int(containers))
     sh("ovn-ctl stop_controller; ovs-ctl stop; ovn-ctl stop_northd")
     if Path(folder, "bridge").exists():
         measure(Path(folder, "bridge"), BRIDGE, int(containers))
