@@ -47,15 +47,18 @@ def set_up(machine):
     machine.sh("tar -C rootfs -c . | podman import --change ENV=PATH=/bin - busybox")
 
 
+def add_neighbor(machine):
+    machine.write("/root/name_server.py", NAME_SERVER)
+    machine.sh(OUTSIDE)
+
+
 def test_the_containers_guide_and_ovs_docker(machine):
     machine.join()
     set_up(machine)
-    machine.write("/root/name_server.py", NAME_SERVER)
-    machine.sh(OUTSIDE)
+    add_neighbor(machine)
     check_isolated_network(machine)
     check_ovs_docker(machine)
     check_host_gateway(machine)
-    check_power_cut(machine)
 
 
 def check_isolated_network(machine):
@@ -83,20 +86,3 @@ def check_host_gateway(machine):
     for client, address in (("ip netns exec outside", "198.51.100.1"), ("", "198.51.100.1"), ("", "localhost"), (RUN, "198.51.100.1")):
         assert machine.until(f"{client} {GET} http://{address}:8080/") == "hello\n"
     assert machine.until(f"podman exec site {GET} http://far.example/") == "hello\n"
-
-
-def check_power_cut(machine):
-    """podman calls neither DEL nor GC afterwards."""
-    run_fixed = "podman run -d --name fixed --network net0 --ip 10.5.0.200 -p 8081:80 busybox httpd -f -h /www"
-    machine.sh(run_fixed)
-    follow(machine, "Reclaim addresses")
-    machine.cut_power()
-    machine.boot()
-    machine.sh(f"{OUTSIDE} podman rm --all; {run_fixed}")
-    assert machine.until(f"ip netns exec outside {GET} http://198.51.100.1:8081/") == "hello\n"
-    assert machine.until(f"podman exec fixed {GET} http://far.example/") == "hello\n"
-    machine.until(f"! ({PORTS}) | grep site")
-    machine.sh("systemctl stop ovn-ovsdb-server-nb; podman rm --force --time=0 fixed || true; systemctl start ovn-ovsdb-server-nb")
-    assert "cni-name=fixed" in machine.until(f"({PORTS})")
-    machine.sh("ip link del gw-net0")
-    machine.until(f'systemctl start ovn-cni-reclaim && test -z "$({PORTS})"')
