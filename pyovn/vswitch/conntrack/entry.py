@@ -364,15 +364,20 @@ def _parts_of(outcome: int) -> tuple[int, int, bool, bool]:
 
 
 def advance_all(tracker: Conntrack, found: Sequence[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
-    """For a cached segment: whether it continues all its connections. If not, it has to pass the megaflows. `advanced` then keeps the
-    outcomes so far, so that no connection sees the segment twice; the caller clears it afterwards."""
-    if len(found) == 2:
-        (first, is_reply, _), (second, is_second_reply, _) = found
-        if first.twin is second and is_reply is is_second_reply and not (tracker.policies or tracker.advanced):
-            if (outcome := _advance_tcp(tracker, first, is_reply, segment, now)) & _DEVIATES:
-                tracker.advanced = {(first, is_reply): outcome, (second, is_reply): outcome}
-                return False
-            return True
+    """For a cached segment: whether it continues all its connections, of which it has at least one. If not, it has to pass the megaflows.
+    `advanced` then keeps the outcomes so far, so that no connection sees the segment twice; the caller clears it afterwards."""
+    first, is_reply, _ = found[0]
+    twin = first.twin
+    # Most segments have one connection, or one with its twin.
+    if twin is None:
+        is_one = len(found) == 1
+    else:
+        is_one = len(found) == 2 and found[1][0] is twin and found[1][1] is is_reply and not tracker.policies
+    if is_one and not tracker.advanced:
+        if (outcome := _advance_tcp(tracker, first, is_reply, segment, now)) & _DEVIATES:
+            tracker.advanced = {(first, is_reply): outcome, (twin or first, is_reply): outcome}
+            return False
+        return True
     outcomes = {}
     for connection, is_reply, _ in found:
         outcome = outcomes[connection, is_reply] = advance(tracker, connection, is_reply, segment, now)

@@ -262,7 +262,7 @@ class ExactMatchCache:
         read = header_reader(how.skip, how.is_ipv4)
         length, headers = len(first), read(first)
         is_checked = offload is None and bool(entry.found or entry.absent)
-        # The addresses are directly before the UDP header, so one sum shows most checksums to be right.
+        # As in `_is_intact`. All these frames have the valid UDP length of the first.
         covered = slice(how.addresses.start, end := _end_of(how, first))
         right_sum = -(UDP + end - how.offloaded[0]) % 0xFFFF
         for got in islice(received, 1, None):
@@ -330,7 +330,11 @@ def _end_of(how: Rewriting, frame: bytes) -> int:
 
 def _is_intact(how: Rewriting, frame: bytes) -> bool:
     """Whether connection tracking accepts the checksum of a frame without offloads."""
-    return is_intact(frame, how.addresses, how.offloaded[0], _end_of(how, frame), how.protocol)
+    end = _end_of(how, frame)
+    # The addresses are directly before the transport header, so one sum shows most checksums to be right.
+    if how.tcp_at and not (ones_sum(frame[how.addresses.start : end]) + TCP + end - how.tcp_at) % 0xFFFF:
+        return True
+    return is_intact(frame, how.addresses, how.offloaded[0], end, how.protocol)
 
 
 def _stays_absent(tracker: Conntrack, entry: Entry, frame: bytes) -> bool:
