@@ -9,9 +9,10 @@ from html.parser import HTMLParser
 
 import pytest
 
-from pyovn.manual import groff, html
+from pyovn.manual import groff, html, management
 from pyovn.manual.__main__ import pages
 from pyovn.manual.page import REFERENCE, Entry, Example, Heading, Page, Paragraph
+from tests.runtime.processes import Place
 
 PAGES = {f"{page.name}({page.section})": page for page in pages()}
 FIELDS = "ovn-logical-flows(7)"
@@ -51,3 +52,19 @@ def test_odd_characters_stay_text():
 def test_other_pages_are_links():
     text = html.write(Page("a", 1, "", (Paragraph("See ovn-nb(5) and ovn-xy(9)."),)), {"ovn-nb.5"})
     assert '<a href="ovn-nb.5.html">ovn-nb(5)</a> and ovn-xy(9)' in text
+
+
+@pytest.mark.parametrize("daemon", management.COMMANDS)
+def test_the_man_page_lists_exactly_the_management_commands_of_the_daemon(daemon, tmp_path):
+    place = Place(tmp_path)
+    place.run("ovsdb-tool", "create")
+    options = {"ovs-vswitchd": ["--enable-dummy=override", "--disable-system"], "ovs-monitor-ipsec": [f"--root-prefix={tmp_path}"]}
+    if daemon == "ovs-vswitchd":
+        place.start("ovsdb-server", f"--remote=punix:{tmp_path}/db.sock")
+    assert place.start(daemon, *options.get(daemon, ())).returncode == 0
+    lines = [" ".join(line.split()) for line in place.appctl("list-commands", target=daemon).splitlines()[1:]]
+    if daemon == "ovs-monitor-ipsec":
+        place.appctl("exit", "--no-cleanup", target=place.started.pop())
+    place.end()
+    offered = {line for line in lines if not line.endswith(("(no effect)", "(not supported)"))}
+    assert offered == {usage for commands in management.sections(daemon).values() for usage in commands}

@@ -1,4 +1,4 @@
-"""The pages of the programs: what they are for, their options and their commands."""
+"""The man pages of the programs: their purpose, options and commands."""
 
 from __future__ import annotations
 
@@ -16,6 +16,7 @@ from pyovn.cli.ovsdb_client.commands import HELP as CLIENT_COMMANDS
 from pyovn.cli.why import ask, check
 from pyovn.containers import ovs_docker, plugin
 from pyovn.daemons.real.program import Program, shared_options, shown
+from pyovn.manual import management
 from pyovn.manual.page import Entry, Example, Heading, Page, Paragraph, Part
 from pyovn.programs import (
     ovn_central,
@@ -77,7 +78,7 @@ DAEMONS: Mapping[Program, str] = {
         The server can be a relay or a backup of another server or of a cluster, but it cannot be a member of a cluster.
     """,
 }
-"""The daemons, with what they do."""
+"""The description of each daemon."""
 
 CTL = ("nbctl", "sbctl", "icnbctl", "icsbctl", "vsctl", "vtepctl")
 """The packages of programs that edit a database."""
@@ -118,7 +119,7 @@ def pages() -> Iterator[Page]:
 
 
 def _opening(synopsis: str, text: str) -> list[Part]:
-    """What every page of a program begins with."""
+    """The first sections of a program's page."""
     return [Heading("SYNOPSIS"), Example(synopsis), Heading("DESCRIPTION"), Paragraph(text)]
 
 
@@ -134,9 +135,11 @@ def _daemon(program: Program, text: str) -> Page:
     parts = [*_opening(f"{program.name} [OPTIONS] {program.operands}".rstrip(), text), Heading("OPTIONS"), *_entries(program.options)]
     for title, group in shared_options(program).items():
         parts += [Heading(title, 2), *_entries(group)] if group else []
-    target = f"`{'ovn' if program.name.startswith('ovn') else 'ovs'}-appctl -t {program.name} list-commands`"
-    control = f"While it runs, {target} lists its management commands. See ovs-appctl(8) and pyovn-compatibility(7)."
-    parts += [Heading("CONTROL"), Paragraph(control)]
+    target = f"`{'ovn' if program.name.startswith('ovn') else 'ovs'}-appctl -t {program.name} COMMAND`"
+    control = f"Run these with {target}, see ovs-appctl(8). pyovn-compatibility(7) lists the commands that are refused or have no effect."
+    parts += [Heading("MANAGEMENT COMMANDS"), Paragraph(control)]
+    for title, commands in management.sections(program.name).items():
+        parts += [Heading(title, 2), *(Entry(usage, text) for usage, text in commands.items())]
     return Page(program.name, 1 if program.name == "ovsdb-server" else 8, program.summary, tuple(parts))
 
 
@@ -179,7 +182,7 @@ def _client() -> Page:
 def _appctl() -> Iterator[Page]:
     for name, what in (("ovs-appctl", "an Open vSwitch"), ("ovn-appctl", "an OVN")):
         usage = ovs_appctl.USAGE.format(name=name, what=what.partition(" ")[2])
-        parts = _opening(usage, "`list-commands` lists all commands of a daemon.")
+        parts = _opening(usage, "`list-commands` lists the commands of a daemon, and the daemon's man page describes them.")
         yield Page(name, 8, f"sends a command to {what} daemon", tuple(parts))
 
 

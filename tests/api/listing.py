@@ -1,6 +1,6 @@
 """The promised names of the package with their parameters, as lines such as `pyovn.packet.arp:parse(data)`.
 
-`python -m tests.api.listing` adds what is new to the stored listing. It never removes a line.
+`python -m tests.api.listing` adds new names to the stored listing. It never removes a line.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ from msgspec import NODEFAULT, Struct
 
 STORED = Path(__file__).with_name("promised.txt")
 PACKAGES = ("ovsdb", "schemas", "query", "openflow", "packet", "logical")
-"""All their public functions and classes are promised."""
+"""Their names in the stored listing are promised. A new name is promised only if it is in its module's `__all__`."""
 LAB = (
     "pyovn.lab.node:Node", "pyovn.lab.machine:Machine", "pyovn.lab.guest:Guest", "pyovn.lab.shell:Outcome",
     "pyovn.lab.frames:CapturedFrames", "pyovn.lab.ping:Options", "pyovn.lab.real.lab_sockets:Sockets",
@@ -44,11 +44,10 @@ def promised():
     found = {name: pkgutil.resolve_name(name) for name in LAB}
     lab = importlib.import_module("pyovn.lab")
     found |= {f"pyovn.lab:{name}": getattr(lab, name) for name in lab.__all__}
+    recorded = {line.partition("(")[0] for line in stored()}
     for module in modules():
         for name, thing in vars(module).items():
-            is_defined_here = callable(thing) and vars(module).get("__name__") == getattr(thing, "__module__", "")
-            is_definition = is_defined_here and (inspect.isclass(thing) or inspect.isroutine(thing))
-            if not name.startswith("_") and (is_definition or name in getattr(module, "__all__", ())):
+            if f"{module.__name__}:{name}" in recorded or name in getattr(module, "__all__", ()):
                 found[f"{module.__name__}:{name}"] = thing
     return found
 
