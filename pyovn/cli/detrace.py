@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 
+from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.ctl.grammar import TLS
 from pyovn.cli.getopt import SHORT, getopt
@@ -102,7 +103,7 @@ class Store:
     def rows(self, table: str) -> dict[str, Row]:
         """The rows of a table by uuid."""
         if table not in self._tables:
-            answer = self.client.call("transact", [self._target.database, {"op": "select", "table": table, "where": []}])[0]
+            answer = self.client.call("transact", [self._target.database, ops.select(table)])[0]
             if "error" in answer:
                 raise ServerError(answer)
             self._tables[table] = {row["_uuid"][1]: row for row in answer["rows"]}

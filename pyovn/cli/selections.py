@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.cli import operations as ops
 from pyovn.cli.client import ServerError
 
 TYPE_CHECKING = False
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
 
 def select(client: Client, database: str, selections: Sequence[Selection]) -> dict[str, list[Any]]:
     """The rows by table, as the server sends them."""
-    answers = client.call("transact", [database, *({"op": "select", "table": table, "where": where} for table, where in selections)])
+    answers = client.call("transact", [database, *(ops.select(table, where) for table, where in selections)])
     found: dict[str, list[Any]] = {}
     for (table, _), answer in zip(selections, answers):
         if "error" in answer:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pyovn import forward
+from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable
 from pyovn.cli.ctl.grammar import TLS
 from pyovn.cli.getopt import SHORT, getopt
@@ -135,7 +136,7 @@ def select_through(client: Client, database: str = DATABASE) -> Select:
     from pyovn.ovsdb.data.plain import plain
 
     def select(table: str, where: Sequence[list[Any]], columns: Sequence[str]) -> list[Row]:
-        operation = {"op": "select", "table": table, "where": list(where), "columns": list(columns)}
+        operation = ops.select(table, where, columns)
         result = client.call("transact", [database, operation])[0]
         if "error" in result:
             raise ServerError(result)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.cli import operations as ops
 from pyovn.cli.client import ServerError, Target, TimedOut, Unreachable
 from pyovn.containers.errors import REFUSED, TRY_AGAIN_LATER, CniError, ConditionUnmet
 from pyovn.core.json_values import text_of
@@ -55,12 +56,12 @@ class Database:
 
 def select(table: str, columns: str, *where: list[Any]) -> Json:
     """The operation; blanks separate the columns."""
-    return {"op": "select", "table": table, "where": list(where), "columns": columns.split()}
+    return ops.select(table, where, columns.split())
 
 
 def insert(table: str, row: Json) -> Json:
     """The operation; `inserted(table)` refers to the row."""
-    return {"op": "insert", "table": table, "row": row, "uuid-name": table}
+    return ops.insert(table, row, name=table)
 
 
 def inserted(table: str) -> list[str]:
@@ -70,7 +71,7 @@ def inserted(table: str) -> list[str]:
 
 def change_ports(table: str, mutator: str, port: list[str], *where: list[Any]) -> Json:
     """The operation that inserts a port into the `ports` of a switch or bridge, or deletes it; a deleted port's row goes by itself."""
-    return {"op": "mutate", "table": table, "where": list(where), "mutations": [["ports", mutator, port]]}
+    return ops.mutate(table, where, ["ports", mutator, port])
 
 
 def without_port(table: str, port: list[str]) -> Json:
@@ -81,12 +82,12 @@ def without_port(table: str, port: list[str]) -> Json:
 def wait_for_row(table: str, name: str, condition: list[Any], timeout_s: int) -> Json:
     """The operation that waits until the row of this name meets a condition."""
     where, rows = [named(name), condition], [{"name": name}]
-    return {"op": "wait", "table": table, "where": where, "columns": ["name"], "until": "==", "rows": rows, "timeout": 1000 * timeout_s}
+    return ops.wait(table, where, ["name"], rows, 1000 * timeout_s)
 
 
 def wait_for_none(table: str, timeout_s: int, *where: list[Any]) -> Json:
     """The operation that waits until no row meets these conditions."""
-    return {"op": "wait", "table": table, "where": list(where), "columns": ["name"], "until": "==", "rows": [], "timeout": 1000 * timeout_s}
+    return ops.wait(table, where, ["name"], [], 1000 * timeout_s)
 
 
 def named(name: str) -> list[Any]:

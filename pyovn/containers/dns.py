@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.cli import operations as ops
 from pyovn.containers.database import as_map, having, insert, inserted, named
 
 TYPE_CHECKING = False
@@ -27,10 +28,10 @@ def add(ids: Mapping[str, str], wishes: Wishes, addresses: Sequence[IPv4Interfac
     records |= {address.ip.reverse_pointer: f"{wishes.dns_names[0]}.{wishes.domain}" for address in addresses}
     row = {"records": as_map(records), "options": as_map({"ovn-owned": "true"}), "external_ids": as_map(ids)}
     mutation = ["dns_records", "insert", inserted("DNS")]
-    link = {"op": "mutate", "table": "Logical_Switch", "where": [named(wishes.switch)], "mutations": [mutation]}
+    link = ops.mutate("Logical_Switch", [named(wishes.switch)], mutation)
     return [delete({OWNER: ids[OWNER]}), insert("DNS", row), link]
 
 
 def delete(ids: Mapping[str, str]) -> Json:
     """The operation that deletes the rows with these external ids. A switch's references to them are weak."""
-    return {"op": "delete", "table": "DNS", "where": [having(ids)]}
+    return ops.delete("DNS", [having(ids)])

@@ -11,6 +11,7 @@ from __future__ import annotations
 
 from ipaddress import IPv4Interface, IPv4Network, IPv6Interface, IPv6Network, ip_interface
 
+from pyovn.cli import operations as ops
 from pyovn.containers import dns
 from pyovn.containers.bridge import NETWORK, SECURED, attachment_in, ids_of
 from pyovn.containers.database import (
@@ -204,8 +205,8 @@ def secure_port(database: Database, uuid: list[str], switch: Switch, lease: Leas
     claims = lease.claims(switch.name)
     database.transact(
         *(wait_for_none(PORTS, 0, having({key: value})) for key, value in claims.items()),
-        {"op": "update", "table": PORTS, "where": [with_uuid(uuid)], "row": row},
-        {"op": "mutate", "table": PORTS, "where": [with_uuid(uuid)], "mutations": [["external_ids", "insert", as_map(claims)]]},
+        ops.update(PORTS, [with_uuid(uuid)], row),
+        ops.mutate(PORTS, [with_uuid(uuid)], ["external_ids", "insert", as_map(claims)]),
         *more,
         if_late=f"another port of logical switch {switch.name} has one of the addresses {lease.text}",
     )

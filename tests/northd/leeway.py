@@ -179,11 +179,17 @@ DELIBERATE = re.compile(f"Logical_Flow .*(DHCP_RELAY_REQ|{'|'.join(_PLACES)})")
 """Finds the flows that `common_flow` may change, and those that they may coincide with."""
 
 
+OWN_DHCP_OPTIONS: set[str] = set()
+"""The names of the DHCP options that pyovn has and the reference lacks."""
+
+
 def in_common(lines: Iterable[str]) -> Iterator[str]:
     """The normal rows of either compiler, without the deliberate differences."""
     others, corrected, flows = [], [], dict[str, set[str]]()
     vacated = set()
     for line in lines:
+        if line.startswith("DHCP") and json.loads(line.partition(" ")[2])["name"] in OWN_DHCP_OPTIONS:
+            continue
         if not DELIBERATE.match(line):
             others.append(line.replace(*MATCHING_VERSIONS))
         elif flow := common_flow(ours := json.loads(line.partition(" ")[2])):

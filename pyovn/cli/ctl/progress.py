@@ -3,6 +3,8 @@ which the programs copy when they are done."""
 
 from __future__ import annotations
 
+from pyovn.cli import operations as ops
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
@@ -33,14 +35,14 @@ class Progress:
     def increment(self) -> list[Any]:
         """The operations that increment and read the counter."""
         return [
-            {"op": "mutate", "table": self.table, "where": [], "mutations": [[self.counter, "+=", 1]]},
-            {"op": "select", "table": self.table, "where": [], "columns": [self.counter]},
+            ops.mutate(self.table, [], [self.counter, "+=", 1]),
+            ops.select(self.table, [], [self.counter]),
         ]
 
     def wrap_around(self) -> Any:
         """The operation that begins to count anew if the counter has its largest value."""
         where = [[self.counter, "==", MAX_COUNTER]]
-        return {"op": "update", "table": self.table, "where": where, "row": dict.fromkeys((self.counter, *self.done), 0)}
+        return ops.update(self.table, where, dict.fromkeys((self.counter, *self.done), 0))
 
     def follow(self, client: Client, goal: int) -> None:
         """Wait until the others have reached the counter's value."""
@@ -59,7 +61,7 @@ class Progress:
         return "".join([f"Time spent on processing {self.counter} {goal}:\n", *lines])
 
     def _read(self, client: Client, columns: tuple[str, ...]) -> list[Any]:
-        read = {"op": "select", "table": self.table, "where": [], "columns": list(columns)}
+        read = ops.select(self.table, [], columns)
         rows: list[Any] = client.call("transact", [self.database, read])[0]["rows"]
         return rows
 

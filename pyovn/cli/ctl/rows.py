@@ -6,6 +6,7 @@ commit: `operations` adds RFC 7047 `wait` operations, and if one fails the comma
 
 from __future__ import annotations
 
+from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError, ServerError
 from pyovn.cli.ctl.datum import OWN_UUID, atom_to_wire, default, from_wire, keys, of_keys, symbol, to_wire
 
@@ -295,21 +296,20 @@ class Rows:
             # A non-root row is deleted with the last reference to it, not explicitly.
             return []
         if row.gone:
-            return [{"op": "delete", "table": row.table.name, "where": where}]
+            return [ops.delete(row.table.name, where)]
         changed = {c: v for c, v in row.written.items() if row.base.get(c, MISSING) != v}
-        ops: list[Any] = []
+        operations: list[Any] = []
         if changed:
             wire = {c: self._wire(row.table.column(c), v) for c, v in changed.items()}
-            ops.append({"op": "update", "table": row.table.name, "where": where, "row": wire})
+            operations.append(ops.update(row.table.name, where, wire))
         mutations = [m for c in row.mutations for m in self._wire_mutations(row.table.column(c), row.mutations[c])]
         if mutations:
-            ops.append({"op": "mutate", "table": row.table.name, "where": where, "mutations": mutations})
-        return ops
+            operations.append(ops.mutate(row.table.name, where, *mutations))
+        return operations
 
     def _insertion(self, row: Row) -> Any:
         wire = {c: self._wire(row.table.column(c), v) for c, v in row.written.items()}
-        name = {"uuid-name": symbol(row.uuid)} if self.is_named(row.uuid) else {"uuid": row.uuid}
-        return {"op": "insert", "table": row.table.name, **name, "row": wire}
+        return ops.insert(row.table.name, wire, name=symbol(row.uuid) if self.is_named(row.uuid) else "", uuid=row.uuid)
 
     def _wire(self, column: Column, value: Any) -> Any:
         return to_wire(column, value, self.is_named)
@@ -329,18 +329,18 @@ class Rows:
         return atom_to_wire(atom, column.type.key, self.is_named)
 
     def _guards(self) -> list[Any]:
-        ops = [guard(table, [], ["_uuid"], []) for table in sorted(self._absent)]
+        operations = [ops.wait(table, [], ["_uuid"], []) for table in sorted(self._absent)]
         for (table, column, function, value), found in self._lookups.items():
             where = [[column, function, self._condition(self.schema.tables[table].column(column), value)]]
             rows = [{"_uuid": ["uuid", row.uuid]} for row in found]
-            ops.append(guard(table, where, ["_uuid"], rows))
+            operations.append(ops.wait(table, where, ["_uuid"], rows))
         for table_rows in self._touched.values():
             for row in table_rows.values():
                 columns = [c for c in row.written if c in row.base and not row.inserted and not row.gone]
                 if columns:
                     before = {c: self._wire(row.table.column(c), row.base[c]) for c in columns}
-                    ops.append(guard(row.table.name, [["_uuid", "==", ["uuid", row.uuid]]], columns, [before]))
-        return ops
+                    operations.append(ops.wait(row.table.name, [["_uuid", "==", ["uuid", row.uuid]]], columns, [before]))
+        return operations
 
     # Talking to the server
 
@@ -367,8 +367,9 @@ class Rows:
         values yet."""
         described, wanted = table.column(column), list(dict.fromkeys(["_uuid", *fetch]))
         values = list(dict.fromkeys(values if column == "name" else values[:1]))
-        select = {"op": "select", "table": table.name, "columns": wanted}
-        answers = self._transact([{**select, "where": [[column, function, self._condition(described, value)]]} for value in values])
+        answers = self._transact(
+            [ops.select(table.name, [[column, function, self._condition(described, value)]], wanted) for value in values]
+        )
         for value, answer in zip(values, answers):
             self._foreseen[table.name, column, function, value] = [self._absorb(table, wire) for wire in answer]
 
@@ -397,13 +398,11 @@ class Rows:
 
     def _select(self, table: Table, where: list[Any], columns: Sequence[str]) -> list[list[Any]]:
         wanted = list(dict.fromkeys(["_uuid", *columns]))
-        return self._transact([{"op": "select", "table": table.name, "where": where, "columns": wanted}])
+        return self._transact([ops.select(table.name, where, wanted)])
 
     def _select_each(self, table: Table, uuids: list[str], columns: Sequence[str]) -> list[list[Any]]:
         wanted = list(dict.fromkeys(["_uuid", *columns]))
-        return self._transact(
-            [{"op": "select", "table": table.name, "where": [["_uuid", "==", ["uuid", u]]], "columns": wanted} for u in uuids]
-        )
+        return self._transact([ops.select(table.name, [["_uuid", "==", ["uuid", u]]], wanted) for u in uuids])
 
     def _transact(self, operations: list[Any]) -> list[list[Any]]:
         answers = self.client.call("transact", [self.schema.name, *operations])
@@ -426,8 +425,3 @@ class Rows:
             if name not in row.base:
                 row.base[name] = from_wire(table.column(name), value)
         return row
-
-
-def guard(table: str, where: list[Any], columns: list[str], rows: list[Any]) -> Any:
-    """An operation that fails at once unless the rows still have these values."""
-    return {"op": "wait", "table": table, "where": where, "columns": columns, "rows": rows, "until": "==", "timeout": 0}

@@ -6,9 +6,9 @@ This machine's `ovn-northd` has already compiled nearly the same rows, so it is 
 from __future__ import annotations
 
 import pyovn
+from pyovn.cli import operations as ops
 from pyovn.cli.client import ServerError
 from pyovn.cli.ctl.program import Foresight
-from pyovn.cli.ctl.rows import guard
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.selections import select
 from pyovn.core.json_values import text_of, value_of
@@ -62,5 +62,5 @@ def _unchanged(tables: dict[str, list[Any]]) -> list[Any]:
     found = []
     for table, rows in tables.items():
         columns = ["options"] if table == "NB_Global" else [column for column in (rows[0] if rows else ["_uuid"]) if column not in STATUS]
-        found.append(guard(table, [], columns, [{column: row[column] for column in columns} for row in rows]))
+        found.append(ops.wait(table, [], columns, [{column: row[column] for column in columns} for row in rows]))
     return found

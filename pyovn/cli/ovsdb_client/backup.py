@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 
+from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError
 from pyovn.cli.ovsdb_client.job import Job
 from pyovn.cli.table import json_text
@@ -47,8 +48,8 @@ def restore(job: Job) -> None:
     rows = [(table, uuid, row) for table in database.tables for uuid, row in record.get(table, {}).items()]
     names = {uuid: "row" + uuid.replace("-", "_") for _, uuid, _ in rows}
     operations = [
-        *({"op": "delete", "table": table, "where": []} for table in database.tables),
-        *({"op": "insert", "table": table, "uuid-name": names[uuid], "row": _named(row, names)} for table, uuid, row in rows),
+        *(ops.delete(table) for table in database.tables),
+        *(ops.insert(table, _named(row, names), name=names[uuid]) for table, uuid, row in rows),
         {"op": "commit", "durable": True},
     ]
     results = job.client.call("transact", [job.database, *operations])

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError
 from pyovn.cli.ovsdb_client.job import Job, RpcClient
 from pyovn.cli.ovsdb_client.watch import cell, monitor, monitor_cond, monitor_cond_since
@@ -163,7 +164,7 @@ def _wait(job: Job) -> None:
     job.request_db_change_notifications()
     job.client.call("monitor_cond", ["_Server", None, {"Database": [{"columns": ["name", "connected"]}]}])
     job.console.ready()
-    select = {"op": "select", "table": "Database", "where": [["name", "==", database]], "columns": ["connected"]}
+    select = ops.select("Database", [["name", "==", database]], ["connected"])
     while True:
         answer = job.client.call("transact", ["_Server", select])
         assert isinstance(answer, list)

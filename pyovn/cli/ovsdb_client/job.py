@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Protocol
 
+from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError
 from pyovn.cli.options import Options
 from pyovn.cli.table import Grid, Style, escaped, json_text, render
@@ -40,7 +41,7 @@ def database_states(client: RpcClient) -> dict[str, dict[str, Any]]:
     names = client.call("list_dbs", [])
     if not isinstance(names, list) or "_Server" not in names:
         return {}
-    select = {"op": "select", "table": "Database", "where": [], "columns": ["name", "model", "connected", "leader"]}
+    select = ops.select("Database", [], ["name", "model", "connected", "leader"])
     results = client.call("transact", ["_Server", select])
     assert isinstance(results, list)
     return {row["name"]: row for row in results[0]["rows"]}
@@ -101,7 +102,7 @@ class Job:
 
     def select(self, columns: Mapping[str, Sequence[str]]) -> dict[str, list[dict[str, Any]]]:
         """These columns of all rows of these tables, from one transaction, so that they are one state of the database."""
-        selects = [{"op": "select", "table": table, "where": [], "columns": list(wanted)} for table, wanted in columns.items()]
+        selects = [ops.select(table, [], wanted) for table, wanted in columns.items()]
         results = self.client.call("transact", [self.database, *selects])
         assert isinstance(results, list)
         for result in results:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pyovn import forward
+from pyovn.cli import operations as ops
 from pyovn.cli.ctl.program import CLUSTER, Program
 
 TYPE_CHECKING = False
@@ -66,9 +67,7 @@ def default_remote(env: Mapping[str, str]) -> str:
 def report_interfaces(client: Client, db: Rows, err: Writer, env: Mapping[str, str]) -> int:
     """Report new interfaces that the switch could not open; returns the exit status."""
     names = [row["name"] for row in db.inserted() if row.table.name == "Interface"]
-    selects = [
-        {"op": "select", "table": "Interface", "where": [["name", "==", name]], "columns": ["name", "ofport", "error"]} for name in names
-    ]
+    selects = [ops.select("Interface", [["name", "==", name]], ["name", "ofport", "error"]) for name in names]
     failed = False
     answers = client.call("transact", [db.schema.name, *selects]) if selects else []
     for row in (row for answer in answers for row in answer["rows"]):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from pyovn.cli import operations as ops
 from pyovn.cli.client import ServerError
 from pyovn.ovsdb.data.plain import plain
 
@@ -37,7 +38,7 @@ class ServedDatabase:
         asked = list(columns) if self._schema is None else self._known(table, columns)
         if not asked or not conditions:
             return [[] for _ in conditions]
-        selects = ({"op": "select", "table": table, "where": [each] if each else [], "columns": asked} for each in conditions)
+        selects = (ops.select(table, [each] if each else [], asked) for each in conditions)
         results = self.client.call("transact", [self._name, *selects])
         error = next((result for result in results if result and "error" in result), None)
         if error is None:

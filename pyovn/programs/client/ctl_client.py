@@ -5,6 +5,7 @@ from __future__ import annotations
 import posix
 import time
 
+from pyovn.cli import operations as ops
 from pyovn.cli.client import ServerError, Target, TimedOut, Unreachable
 from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect
 
@@ -114,7 +115,7 @@ def first_contact(target: Target, remote: str, secure: Secure | None, *, alone: 
 
 def unsuitable(client: CtlClient, target: Target) -> str:
     """Why another server of the list should be used: this one has no current copy, or is not the leader. Standalone servers are both."""
-    select = {"op": "select", "table": "Database", "where": [["name", "==", target.database]], "columns": ["leader", "connected"]}
+    select = ops.select("Database", [["name", "==", target.database]], ["leader", "connected"])
     try:
         rows = client.call("transact", ["_Server", select])[0]["rows"]
     except ServerError:
