@@ -14,7 +14,7 @@ LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo test coverage lock test-long test-kernels test-migration test-uplinks test-clients deb deb-tools check check-compiled compiled pure lint tidy system bench simulate clean
+.PHONY: demo test coverage lock test-long test-reference test-kernels test-migration test-uplinks test-clients deb deb-tools check check-compiled compiled pure lint tidy system bench simulate clean
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
@@ -35,6 +35,11 @@ coverage: $(VENV)/.developing system
 # Networks of real processes, more seeds and the slower comparisons with Open vSwitch; tests/schedule.py says which.
 test-long: $(VENV)/.developing system
 	$(PYTEST) $(TESTS) -m long
+
+# The comparisons with an installation of upstream OVN and Open vSwitch. The other targets use recorded results instead.
+test-reference: $(VENV)/.developing system
+	@test -d "$(PYOVN_REFERENCE)" || { echo "make: set PYOVN_REFERENCE to the directory where upstream OVN and Open vSwitch are installed" >&2; exit 1; }
+	$(PYTEST) $(TESTS) -m reference
 
 # The switch's datapaths on a kernel with the openvswitch module: this machine's, or Debian's kernels in QEMU.
 test-kernels: $(VENV)/.developing system

@@ -31,12 +31,16 @@ if not EXPLORES:
 
 def pytest_configure(config):
     config.addinivalue_line("markers", "long: belongs to `make test-long`; see tests/schedule.py")
+    config.addinivalue_line("markers", "reference: needs upstream's programs, and runs only if PYOVN_REFERENCE names their directory")
     # Otherwise pytest-xdist begins with the files that have the most tests, which are the quickest.
     config.option.loadscopereorder = False
 
 
 @pytest.hookimpl(tryfirst=True)
-def pytest_collection_modifyitems(items):
+def pytest_collection_modifyitems(config, items):
+    if not os.environ.get("PYOVN_REFERENCE"):
+        config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("reference")])
+        items[:] = [item for item in items if not item.get_closest_marker("reference")]
     items.sort(key=schedule.rank)
     for item in filter(schedule.is_long, items):
         item.add_marker(pytest.mark.long)

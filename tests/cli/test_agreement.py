@@ -20,8 +20,7 @@ def test_our_answers_are_the_recorded_ones(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
+@pytest.mark.reference
 def test_the_recording_is_what_the_reference_answers(name: str) -> None:
-    folder = os.environ.get("PYOVN_REFERENCE")
-    if not folder:
-        pytest.skip("PYOVN_REFERENCE does not name a folder of the reference's programs")
+    folder = os.environ["PYOVN_REFERENCE"]
     assert reference(Path(folder), commands(LISTS / f"{name}.txt")) == read(LISTS / f"{name}.recorded")

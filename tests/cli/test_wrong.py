@@ -28,9 +28,8 @@ def test_ours_refuse_in_one_line_what_the_reference_refuses_in_other_words() -> 
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", COMPARED)
+@pytest.mark.reference
 def test_the_recording_is_what_the_reference_answers(name: str) -> None:
-    folder = os.environ.get("PYOVN_REFERENCE")
-    if not folder:
-        pytest.skip("PYOVN_REFERENCE does not name a folder of the reference's programs")
+    folder = os.environ["PYOVN_REFERENCE"]
     recorded = read(LISTS / f"{name}.recorded")
     assert answers([line for line, _ in recorded], reference_argv(Path(folder))) == recorded

@@ -19,7 +19,7 @@ from pyovn.controller.evpn.neighbors import TABLES, Neighbor
 from pyovn.controller.kernel.neighbor_tables import NeighborTables
 from tests.controller.agree import RECORDED, engine, leeway, our_rules, read, unwritten, write
 from tests.controller.networks import NETWORKS, Network
-from tests.controller.reference import HOSTS, Deployment, deployment, hosts_are_there
+from tests.controller.reference import HOSTS, Deployment, deployment
 from tests.integration.needs import need
 from tests.integration.traffic import inside
 
@@ -81,7 +81,7 @@ def build(made: Deployment, network: Network) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not hosts_are_there(), reason="PYOVN_REFERENCE names no folder with the reference's programs")
+@pytest.mark.reference
 @pytest.mark.parametrize("network", NETWORKS, ids=lambda network: network.name)
 def test_rules_are_the_reference_s(network: Network) -> None:
     with kernel_of(network), deployment() as made:

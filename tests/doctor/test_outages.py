@@ -15,12 +15,12 @@ NAMESPACES = "unshare", "--mount", "--net", "--pid", "--uts", "--fork", "--kill-
 
 @pytest.mark.integration
 @pytest.mark.slow
-@pytest.mark.parametrize("daemons", ["own", "path"])
+@pytest.mark.parametrize("daemons", ["own", pytest.param("path", marks=pytest.mark.reference)])
 def test_outages_are_named(daemons):
     needs.need("unshare", "nsenter", "nft", "ping")
     environment = os.environ | {"PYOVN_DAEMONS": daemons}
     if daemons == "path":
-        reference = os.environ.get("PYOVN_REFERENCE") or pytest.skip("set PYOVN_REFERENCE to an installation of upstream OVN")
+        reference = os.environ["PYOVN_REFERENCE"]
         environment["PATH"] = f"{reference}/bin:{reference}/sbin:{environment['PATH']}"
     command = [*NAMESPACES, sys.executable, "-m", "tests.doctor.outages"]
     done = subprocess.run(command, cwd=Path(__file__).parents[2], env=environment, capture_output=True, text=True, timeout=900, check=False)

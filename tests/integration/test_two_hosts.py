@@ -40,10 +40,8 @@ def run_script(directory: Path, programs: Path = OURS, **settings: str) -> str:
 
 def mixed(directory: Path, ours: tuple[str, ...]) -> Path:
     """A folder of the reference's programs with these of ours in their places."""
-    folders = [Path(os.environ.get("PYOVN_REFERENCE", "/nonexistent"), place) for place in ("", "bin", "sbin")]
+    folders = [Path(os.environ["PYOVN_REFERENCE"], place) for place in ("", "bin", "sbin")]
     theirs = [program for folder in folders if folder.is_dir() for program in folder.glob("ov*") if program.is_file()]
-    if not theirs:
-        pytest.skip("needs PYOVN_REFERENCE, a folder with the reference's programs")
     made = directory / "programs"
     made.mkdir()
     for program in theirs:
@@ -83,12 +81,14 @@ SWAPPED = [("ovn-northd",), ("ovn-controller",), ("ovs-vswitchd",), ("ovsdb-serv
 
 
 @pytest.mark.parametrize("ours", SWAPPED, ids=lambda names: names[0])
+@pytest.mark.reference
 def test_one_program_of_the_reference_is_ours(tmp_path: Path, ours: tuple[str, ...]) -> None:
     """Swappable: everything is the reference's but one program."""
     need()
     check(run_script(tmp_path, mixed(tmp_path, ours), DATAPATH="netdev"))
 
 
+@pytest.mark.reference
 def test_agents_relieve_each_other_under_traffic(tmp_path: Path) -> None:
     """The reference's agents give way to ours, and ours to them: no packet is lost, and ours change no rule.
 

@@ -55,6 +55,7 @@ def expressions() -> list[str]:
     return [draw_expression(draw) for _ in range(COUNT)]
 
 
+@pytest.mark.reference
 @pytest.mark.slow
 def test_printed_alike() -> None:
     texts = expressions()
@@ -62,6 +63,7 @@ def test_printed_alike() -> None:
     assert [format_expression(annotate(parse(text, SCOPE), SCOPE)) for text in texts] == ask("annotate-expr", lines=texts)
 
 
+@pytest.mark.reference
 @pytest.mark.slow
 def test_evaluated_alike() -> None:
     texts = expressions()

@@ -36,7 +36,7 @@ from tests.northd.random_network import random_commands
 from tests.northd.random_routers import random_router_commands
 from tests.northd.random_rows import random_history
 from tests.northd.random_switches import random_switch_commands
-from tests.northd.reference import Central, Dump, central, is_there, program
+from tests.northd.reference import Central, Dump, central, program
 from tests.northd.rows import NB_TABLES, SB_TABLES, fingerprint, normal, row_from_json
 
 SEEDS = int(os.environ.get("PYOVN_SEEDS", "4"))
@@ -44,8 +44,6 @@ SEEDS = int(os.environ.get("PYOVN_SEEDS", "4"))
 
 IN_ONE = 40
 """How many transactions make one."""
-
-needs_reference = pytest.mark.skipif(not is_there(), reason="PYOVN_REFERENCE names no folder with the reference's programs and schemas")
 
 
 @pytest.fixture(autouse=True)
@@ -63,7 +61,7 @@ def test_rows_have_the_recorded_fingerprints(name: str) -> None:
     assert not wrong and not missing, f"{sum(missing.values())} rows are missing"
 
 
-@needs_reference
+@pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NETWORKS)
 def test_rows_are_the_references(name: str) -> None:
@@ -71,7 +69,7 @@ def test_rows_are_the_references(name: str) -> None:
     assert not differences(history.rows, our_outcome(history.steps))
 
 
-@needs_reference
+@pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 105))
 def test_rows_of_random_networks_are_the_references(seed: int) -> None:
@@ -79,14 +77,14 @@ def test_rows_of_random_networks_are_the_references(seed: int) -> None:
     assert not differences(history.rows, our_outcome(history.steps))
 
 
-@needs_reference
+@pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1000, 1004))
 def test_rows_of_random_switches_are_the_references(seed: int) -> None:
     assert not essential_differences(reference_history(random_switch_commands(seed, 60)))
 
 
-@needs_reference
+@pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 104))
 def test_rows_of_random_network_functions_are_the_references(seed: int) -> None:
@@ -94,7 +92,7 @@ def test_rows_of_random_network_functions_are_the_references(seed: int) -> None:
     assert not differences(history.rows, our_outcome(history.steps))
 
 
-@needs_reference
+@pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 105))
 def test_rows_of_random_routers_are_the_references(seed: int) -> None:
@@ -102,21 +100,21 @@ def test_rows_of_random_routers_are_the_references(seed: int) -> None:
     assert not differences(history.rows, our_outcome(history.steps))
 
 
-@needs_reference
+@pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 104))
 def test_rows_of_random_dynamic_routers_are_the_references(seed: int) -> None:
     assert not essential_differences(reference_history(random_dynamic_commands(seed)))
 
 
-@needs_reference
+@pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_rows_of_random_transactions_are_the_references(seed: int) -> None:
     assert not essential_differences(reference_history(random_history(seed, IN_ONE, new_database(nb))))
 
 
-@needs_reference
+@pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_compilers_that_take_over_from_each_other_write_nothing(seed: int) -> None:
@@ -152,7 +150,7 @@ def written(node: Central) -> Dump:
     return rows
 
 
-@needs_reference
+@pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize(
     "name",

@@ -17,9 +17,9 @@ from pyovn.cli.trace import run, select_through
 from pyovn.programs.client.ctl import connect, open_switch
 from pyovn.trace.output import OMITTED
 from tests.controller import networks as of_hosts
-from tests.controller.reference import deployment, hosts_are_there
+from tests.controller.reference import deployment
 from tests.northd.networks import NETWORKS as OF_THE_COMPILER
-from tests.northd.reference import Central, central, is_there, program
+from tests.northd.reference import Central, central, program
 from tests.trace.microflows import random_line, words_of
 from tests.trace.recorded import Recorded, cases
 
@@ -84,7 +84,7 @@ def differences(node: Central, seed: int, packets: int) -> list[str]:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not is_there() or not program("ovn-trace"), reason="PYOVN_REFERENCE names no folder with the reference's programs")
+@pytest.mark.reference
 @pytest.mark.parametrize("name", NETWORKS)
 def test_traces_are_the_reference_s(name: str) -> None:
     with central() as node:
@@ -95,7 +95,7 @@ def test_traces_are_the_reference_s(name: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not hosts_are_there(), reason="PYOVN_REFERENCE names no folder with the reference's programs")
+@pytest.mark.reference
 @pytest.mark.parametrize("form", FORMS)
 def test_the_rules_of_a_switch_are_shown(form: str) -> None:
     network = of_hosts.POLICY
