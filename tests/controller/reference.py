@@ -12,17 +12,11 @@ from typing import Any
 
 from pyovn.ovsdb.row import tables_of
 from pyovn.schemas import sb, vswitch
-from tests.northd.reference import Central, Dump, central, is_there, program, schema
+from tests.northd.reference import Central, Dump, central, schema
 
 HOSTS = ("hv1", "hv2")
 KEPT = ("Open_vSwitch", "Bridge", "Port", "Interface", "Datapath", "Mirror", "QoS", "Queue")
 NOT_KEPT = ("Flow_Table", "CT_Zone", "Connection", "RBAC_Role", "RBAC_Permission", "DHCP_Options", "DHCPv6_Options")
-
-
-def hosts_are_there() -> bool:
-    """All that is needed was found."""
-    programs = ("ovn-controller", "ovs-vswitchd", "ovs-ofctl", "ovs-vsctl")
-    return is_there() and all(map(program, programs)) and vswitch_schema() is not None
 
 
 def vswitch_schema() -> str | None:

@@ -32,12 +32,6 @@ def schema(name: str) -> str | None:
     return next((str(path) for path in found if path.is_file()), None)
 
 
-def is_there() -> bool:
-    """All that is needed was found."""
-    programs = ("ovsdb-tool", "ovsdb-server", "ovsdb-client", "ovn-northd", "ovn-nbctl", "ovn-sbctl", "ovn-appctl")
-    return all(map(program, programs)) and all(map(schema, ("ovn-nb.ovsschema", "ovn-sb.ovsschema")))
-
-
 class Fault(Exception):
     """The reference has died of what it was asked for, or tries for ever to write what its database refuses."""
 
