@@ -1,17 +1,17 @@
 """Which tests `make test` leaves to `make test-long`, and the order in which the workers take files."""
 
 LONG = (
-    "tests/why/test_preview.py::test_frames_fare_otherwise",
+    "tests/why/test_preview.py::test_frames_change_only",
     "tests/cli/test_wrong.py",
-    "tests/containers/test_plugin.py::test_gc_removes_what",
+    "tests/containers/test_plugin.py::test_gc_cleans_up_after",
     "tests/integration/test_ctl_commands.py",
-    "tests/vswitch/test_forwarding.py::test_as_the_reference_does",
-    "tests/vswitch/test_mirrors.py::test_the_reference_copies_the_same",
+    "tests/vswitch/test_forwarding.py::test_forwarding_equals",
+    "tests/vswitch/test_mirrors.py::test_mirroring_equals",
 )
 """Beginnings of tests' names. Tests that are marked both `integration` and `slow` are long, too, except these:"""
 WHOLE_NETWORKS = (
     "tests/integration/test_getting_started.py",
-    "tests/integration/test_two_hosts.py::test_every_program_is_ours",
+    "tests/integration/test_two_hosts.py::test_network_works_with_only",
 )
 FIRST_SEEDS = {
     "tests/histories/test_cloud.py": 1,

@@ -14,18 +14,18 @@ from pyovn.programs import pyovn
 from tests.runtime.processes import Place
 
 
-def test_aliases_that_multiply():
+def test_yaml_alias_bomb_is_refused():
     with pytest.raises(TopologyFileError, match="line 1: the file has more than 100,000 values"):
         load(f"a: &a [{'x,' * 400}]\nb: &b [{'*a,' * 400}]\nc: [{'*b,' * 400}]\n")
 
 
 @pytest.mark.parametrize("form", ['[switch.s]\nsubnet = "10.0.0.0/8"\nvms = [{}]\n', "switch:\n  s: {{subnet: 10.0.0.0/8, vms: [{}]}}\n"])
-def test_too_many_vms(form):
+def test_too_many_vms_are_refused(form):
     with pytest.raises(TopologyFileError, match="line 1: a network has at most 1,000 VMs, not 1,001"):
         load(form.format(", ".join(f'"v{number}"' for number in range(1001))))
 
 
-def test_expectations_without_end(tmp_path):
+def test_endless_expectations_file_is_refused(tmp_path):
     done = Place(tmp_path).program([sys.executable, "-m", pyovn.__name__, "check", "/dev/zero"])
     assert (done.returncode, done.stderr) == (2, "pyovn check: /dev/zero is larger than 4 MiB\n")
 
@@ -37,12 +37,12 @@ def clones(depth):
     return data
 
 
-def test_nested_actions():
+def test_action_nesting_is_limited():
     with pytest.raises(OpenFlowError, match="nested more than 100 deep"):
         decode_actions(clones(MAX_NESTING + 1), OF15)
     assert format_actions(decode_actions(clones(MAX_NESTING), OF15)) == "clone(" * MAX_NESTING + "output:2" + ")" * MAX_NESTING
 
 
-def test_a_log_on_a_full_disk(tmp_path):
+def test_full_disk_does_not_break_logging(tmp_path):
     done = Place(tmp_path).run("ovsdb-server", "--no-dbs", "--log-file=/dev/full", "-vconsole:off", "--run=true")
     assert (done.returncode, done.stderr) == (0, "")

@@ -19,20 +19,20 @@ FIELDS = "ovn-logical-flows(7)"
 
 
 @pytest.mark.parametrize("name", PAGES)
-def test_every_entry_has_its_sentence(name):
+def test_every_entry_has_a_description(name):
     for part in PAGES[name].parts:
         if isinstance(part, Entry) and not (name == FIELDS and not part.text):
             assert part.text.endswith((".", "?")), part.name
 
 
-def test_pages_that_are_mentioned_are_there():
+def test_referenced_pages_exist():
     texts = (part.text for page in PAGES.values() for part in page.parts if isinstance(part, Paragraph | Entry))
     assert {found[0] for text in texts for found in REFERENCE.finditer(text)} <= PAGES.keys()
 
 
 @pytest.mark.skipif(shutil.which("groff") is None, reason="groff is not installed")
 @pytest.mark.parametrize("name", ["ovn-nb(5)", "ovn-nbctl(8)", FIELDS])
-def test_groff_has_nothing_to_complain_of(name):
+def test_groff_prints_no_warnings(name):
     done = subprocess.run(["groff", "-man", "-ww", "-Tutf8", "-K", "utf8"], input=groff.write(PAGES[name]), text=True, capture_output=True)
     assert (done.returncode, done.stderr) == (0, "")
 

@@ -176,7 +176,7 @@ def uses_of_the_system(tree: ast.Module) -> set[str]:
 @pytest.mark.parametrize(
     "line", ["import os", "from os import urandom", "from pathlib import Path", "open('x')", "datetime.now(UTC)", "from uuid import uuid4"]
 )
-def test_a_use_of_the_system_is_seen(line: str) -> None:
+def test_use_of_the_operating_system_is_detected(line: str) -> None:
     assert uses_of_the_system(ast.parse(line))
 
 
@@ -247,7 +247,7 @@ def folder_of(path: Path) -> str:
 
 
 @pytest.mark.parametrize("folder", sorted(set(map(folder_of, EVERYTHING))))
-def test_sizes_imports_and_words(folder: str) -> None:
+def test_files_keep_the_size_import_and_docstring_rules(folder: str) -> None:
     found = [f"{name_of(path)}: {fault}" for path in EVERYTHING if folder_of(path) == folder for fault in faults(path)]
     assert not found, "\n".join(found)
 

@@ -51,7 +51,7 @@ def test_missing_and_unknown_fields_are_refused(kinds: ModuleType, before: int, 
         point(*values, **named)
 
 
-def test_enumerations(kinds: ModuleType) -> None:
+def test_enumerations_have_names_and_flags(kinds: ModuleType) -> None:
     class Colour(kinds.Enum):
         RED = (1, 2)
         BLUE = (3, 4)

@@ -48,11 +48,11 @@ BYTES = {
 
 
 @pytest.mark.parametrize("name", ENCODED)
-def test_encoders(name):
+def test_old_encoders_produce_the_same_bytes(name):
     assert ENCODED[name]().hex() == BYTES[name]
 
 
-def test_decoders():
+def test_old_decoders_read_messages_and_refuse_bad_lengths():
     assert match10.decode(b"xx" + ENCODED["match10"](), 2) == WEB
     assert match10.can_encode(WEB) and not match10.can_encode(Match.of({"reg0": 1}))
     counters = ENCODED["counters"]()
@@ -69,7 +69,7 @@ def test_decoders():
     assert caught.value.fault is Fault.BAD_LEN
 
 
-def test_a_message_of_a_programs_own(monkeypatch):
+def test_program_can_define_its_own_message(monkeypatch):
     class Note(bytes):
         pass
 
@@ -79,7 +79,7 @@ def test_a_message_of_a_programs_own(monkeypatch):
     assert decode(encode(Note(b"hello"), 4, 7)) == (4, 7, b"hello")
 
 
-def test_members_of_guests_and_nodes():
+def test_old_members_of_guests_and_nodes_still_work():
     net = load('[switch.s]\nsubnet = "10.0.0.0/24"\nvms = ["a", "b"]\ndhcp = true')
     a, b, node = net.vms["a"].guest, net.vms["b"].guest, net.nodes["node1"]
     here, there = int(a.address), int(b.address)
@@ -100,7 +100,7 @@ def test_members_of_guests_and_nodes():
     assert a.start_dhcp(net.now + 1).started == net.now + 1
 
 
-def test_guests_that_the_caller_runs():
+def test_caller_can_run_guests_with_the_old_interface():
     a, b = Guest("a", 0x020000000001, "left"), Guest("b", 0x020000000002, namespace="right")
     for guest, address in ((a, "10.0.0.1/24"), (b, "10.0.0.2/24")):
         guest.up = True
@@ -113,7 +113,7 @@ def test_guests_that_the_caller_runs():
     assert (a.namespace, b.namespace, connection.state.name) == ("left", "right", "REFUSED")
 
 
-def test_a_tutorial():
+def test_old_tutorial_module_plays_a_page():
     steps = tutorial.parse("```console\nnode1# echo a \\\n  b\na …\nnode1# false\n```\n")
     assert steps == [tutorial.Step("node1", "echo a b", ("a …",), 2), tutorial.Step("node1", "false", (), 5)]
     assert [each.as_written for each in tutorial.play(steps, load("hosts = 1").sh)] == [True, False]

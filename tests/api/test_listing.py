@@ -55,7 +55,7 @@ def test_a_name_that_is_gone_fails():
     assert {broken(line) for line in ("pyovn.packet.nothing:f()", "pyovn.schemas:nothing", "pyovn.lab:Network.nothing")} == {"is gone"}
 
 
-def test_commands_and_fixtures():
+def test_promised_commands_and_fixtures_exist():
     assignments = (node for node in ast.parse((ROOT / "setup.py").read_text()).body if isinstance(node, ast.Assign))
     entries = PROJECT["scripts"] | next(ast.literal_eval(node.value) for node in assignments if node.targets[0].id == "PROGRAMS")
     assert set(INSTALLED) <= entries.keys()
@@ -81,7 +81,7 @@ def test_an_entry_point_takes_its_arguments_as_a_list():
     assert python("-c", "from pyovn.cli.appctl import main_ovn; main_ovn()", "--version").stdout.startswith("ovn-appctl 26.03")
 
 
-def test_a_command_loads_no_forward():
+def test_command_imports_no_compatibility_module():
     loaded = python("-X", "importtime", "-m", "pyovn.programs.ovn_nbctl", "--version").stderr
     assert "pyovn.cli.nbctl" in loaded and "pyovn.forwards" not in loaded
 
@@ -97,7 +97,7 @@ def test_the_version_has_one_source_and_names_the_commit(capsys, tmp_path):
 
 
 @pytest.mark.parametrize("name", ["switches.py", "flow.py", "lab.py"])
-def test_the_examples_print_what_their_comments_say(name, ovn_sockets):
+def test_examples_print_the_output_in_their_comments(name, ovn_sockets):
     text = re.search(rf"^```python\n# {name}.*?\n(.*?)^```", (ROOT / "docs" / "api.md").read_text(), re.MULTILINE | re.DOTALL)[1]
     done = python("-c", text, ovn_sockets.northbound)
     assert done.stdout.splitlines() == re.findall(r"^print.*    # (.*)", text, re.MULTILINE), done.stderr

@@ -30,7 +30,7 @@ def slots_of_layout_6(now):
 
 
 @pytest.mark.parametrize("name", ["network.toml", "network.yaml"])
-def test_a_topology_file_with_every_key_and_its_check_file(name):
+def test_stored_topology_and_check_files_load(name):
     net = load(DATA / name)
     vm1, vm2 = net.vms["vm1"], net.vms["vm2"]
     assert (net.hosts(), vm2.host, vm2.guest.mac, str(vm2.guest.address)) == (["left", "right"], "right", "02:00:00:00:00:50", "10.0.1.50")
@@ -51,7 +51,7 @@ def test_a_connection_survives_a_restart(stored):
     assert (found.mark, found.label) == (stored["mark"], stored["label"])
 
 
-def test_an_established_connection_of_layout_6_goes_on_with_any_window():
+def test_established_connection_of_layout_6_accepts_any_window():
     tracker = Conntrack(checks_sequence=True)
     for each in unpack(old_slots.converted(b"".join(slots_of_layout_6(0.0))), 0.0):
         entry.add(tracker, each, 0.0)

@@ -21,6 +21,6 @@ def test_our_answers_are_the_recorded_ones(name: str) -> None:
 
 @pytest.mark.parametrize("name", NAMES)
 @pytest.mark.reference
-def test_the_recording_is_what_the_reference_answers(name: str) -> None:
+def test_recording_equals_the_answers_of_the_reference(name: str) -> None:
     folder = os.environ["PYOVN_REFERENCE"]
     assert reference(Path(folder), commands(LISTS / f"{name}.txt")) == read(LISTS / f"{name}.recorded")

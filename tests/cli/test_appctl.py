@@ -38,7 +38,7 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("name", "words", "status", "line"), REFUSED)
-def test_refusals(place: Place, name: str, words: list[str], status: int, line: str) -> None:
+def test_bad_arguments_get_an_error_and_an_exit_status(place: Place, name: str, words: list[str], status: int, line: str) -> None:
     done = place.run(name, *words)
     assert (done.returncode, done.stderr.splitlines()[-1]) == (status, f"{name}: {line.replace('HERE', str(place.folder))}")
 
@@ -49,12 +49,12 @@ def test_a_daemon_is_found_by_name_and_by_socket(place: Place) -> None:
         assert place.appctl("version", target=target) == version_text("ovsdb-server")
 
 
-def test_answers_in_json(place: Place) -> None:
+def test_json_format_wraps_the_reply(place: Place) -> None:
     done = place.run("ovs-appctl", "-f", "json", "-t", "ovsdb-server", "ovsdb-server/list-dbs")
     assert json.loads(done.stdout) == {"reply-format": "plain", "reply": "_Server\n"}
 
 
-def test_levels_are_set_while_it_runs(place: Place) -> None:
+def test_log_levels_can_be_set_at_run_time(place: Place) -> None:
     place.appctl("vlog/set", "unixctl:file:dbg")
     assert "unixctl" in place.appctl("vlog/list")
     assert "received request version" in (place.appctl("version") and Path(place.folder / "ovsdb-server.log").read_text())

@@ -33,7 +33,7 @@ def flows(place: Place) -> int:
     return len(place.run("ovn-sbctl", "--bare", "--columns=_uuid", "list", "Logical_Flow").stdout.split())
 
 
-def test_a_change_is_compiled_when_the_client_hears_that_it_is(place: Place) -> None:
+def test_wait_sb_returns_after_the_change_is_compiled(place: Place) -> None:
     start(place)
     done = place.run("ovn-nbctl", "--wait=sb", "ls-add", "sw0", "--", "lsp-add", "sw0", "p0")
     assert (done.returncode, done.stderr) == (0, "")
@@ -43,7 +43,7 @@ def test_a_change_is_compiled_when_the_client_hears_that_it_is(place: Place) -> 
     assert place.appctl("ovsdb-server/list-dbs", target="ovn-central") == "OVN_Northbound\nOVN_Southbound\n_Server\n"
 
 
-def test_what_was_compiled_is_there_after_a_restart_and_nothing_is_written_again(place: Place) -> None:
+def test_restart_keeps_compiled_rows_and_writes_nothing(place: Place) -> None:
     start(place)
     place.run("ovn-nbctl", "--wait=sb", "ls-add", "sw0")
     before = flows(place)
@@ -54,14 +54,14 @@ def test_what_was_compiled_is_there_after_a_restart_and_nothing_is_written_again
     assert (place.folder / "ovnsb_db.db").stat().st_size == size
 
 
-def test_a_remote_with_a_role_serves_its_own_database_alone(place):
+def test_remote_with_a_role_serves_only_its_database(place):
     start(place)
     assert place.run("ovn-sbctl", "set-connection", "role=ovn-controller", "punix:chassis.sock").returncode == 0
     assert place.run("ovsdb-client", "list-dbs", "unix:chassis.sock").stdout == "OVN_Southbound\n_Server\n"
     assert place.run("ovn-nbctl", "--db=unix:chassis.sock", "ls-add", "sw0").returncode == 1
 
 
-def test_the_compiler_keeps_its_databases_and_leaves_a_backup_alone(place):
+def test_northd_databases_cannot_be_removed_and_a_backup_is_not_written(place):
     start(place)
     assert "Cannot remove" in place.appctl("ovsdb-server/remove-db", "OVN_Southbound", target="ovn-central")
     place.appctl("ovsdb-server/set-active-ovsdb-server", "unix:nowhere", target="ovn-central")
@@ -70,7 +70,7 @@ def test_the_compiler_keeps_its_databases_and_leaves_a_backup_alone(place):
         assert place.appctl("status", target="ovn-central") == f"Status: {status}\n"
 
 
-def test_while_paused_another_compiler_works(place: Place) -> None:
+def test_another_northd_takes_over_during_a_pause(place: Place) -> None:
     start(place)
     assert place.appctl("pause", target="ovn-central") == ""
     assert place.appctl("status", target="ovn-central") == "Status: paused\n"
@@ -99,7 +99,7 @@ def test_an_older_file_is_converted_and_a_newer_one_refused(place: Place) -> Non
     assert refused.returncode == 1 and "is not OVN_Northbound" in refused.stderr
 
 
-def test_a_counter_at_its_end_begins_anew(tmp_path: Path) -> None:
+def test_nb_cfg_wraps_around_at_its_maximum(tmp_path: Path) -> None:
     place = Place(tmp_path)
     assert place.start("ovn-central").returncode == 0
     place.run("ovn-nbctl", "set", "NB_Global", ".", f"nb_cfg={2**63 - 1}", "--", "ls-add", "a")

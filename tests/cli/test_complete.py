@@ -90,11 +90,11 @@ def asked(bench: Bench, line: str) -> tuple[int, list[str]]:
         ("vtep-ctl bind-ls ps1 p1 10 ", ["ls1"]),
     ],
 )
-def test_what_can_follow(bench: Bench, line: str, words: list[str]) -> None:
+def test_completions_of_a_partial_line(bench: Bench, line: str, words: list[str]) -> None:
     assert asked(bench, line) == (0, words)
 
 
-def test_a_file_is_for_bash_to_complete(bench: Bench) -> None:
+def test_file_names_are_left_to_bash(bench: Bench) -> None:
     assert asked(bench, "ovn-nbctl --private-key=/et") == (FILE_WANTED, [])
     assert asked(bench, "ovn-nbctl -p /et") == (FILE_WANTED, [])
 
@@ -157,7 +157,7 @@ printf '%s\\n' "${{COMPREPLY[@]}}"
         ("ovs-appctl --targ", ["compopt -o nospace", "--target="]),
     ],
 )
-def test_bash_asks(place: Place, line: str, printed: list[str]) -> None:
+def test_bash_completion_script_prints_candidates(place: Place, line: str, printed: list[str]) -> None:
     env = place.env | {"PATH": f"{place.folder}/bin:{os.environ['PATH']}"}
     words = ["bash", "-c", SCRIPT.format(root=ROOT), "bash", line]
     done = subprocess.run(words, env=env, cwd=place.folder, capture_output=True, text=True, timeout=120, check=False)

@@ -29,7 +29,7 @@ KEPT = {"private_key": "key", "certificate": "cert", "ca_cert": "ca"}
         ({**KEPT, "bootstrap_ca_cert": True}, TlsSettings("key", "cert", "", "ca", ssl_protocols="TLSv1.3")),
     ],
 )
-def test_the_hosts_identity_comes_before_the_one_that_was_given(columns: dict[str, Any] | None, expected: TlsSettings) -> None:
+def test_ssl_row_overrides_the_command_line(columns: dict[str, Any] | None, expected: TlsSettings) -> None:
     db = Engine()
     if columns is not None:
         db.feed([Change(vswitch.SSL, "ssl", None, vswitch.SSL("ssl", **columns))])
@@ -40,7 +40,7 @@ def test_the_identity_stays_if_its_row_is_deleted() -> None:
     assert identity(Engine(), TlsSettings(), GIVEN) == GIVEN
 
 
-def test_it_is_copied() -> None:
+def test_ssl_table_is_monitored() -> None:
     assert vswitch.SSL in interests()
 
 

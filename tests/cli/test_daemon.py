@@ -34,7 +34,7 @@ def test_a_daemon_is_sent_the_command_line_without_its_socket(words: list[str], 
     assert without_socket(words) == sent
 
 
-def test_who_is_concerned() -> None:
+def test_daemon_mode_is_chosen_by_options_and_environment() -> None:
     assert concerns(PROGRAM, ["ls-list"], {"OVN_NB_DAEMON": "/x"})
     assert concerns(PROGRAM, ["--detach"], {})
     assert not concerns(PROGRAM, ["ls-list"], {})
@@ -51,7 +51,7 @@ def test_who_is_concerned() -> None:
         ),
     ],
 )
-def test_what_is_refused(words: list[str], message: str) -> None:
+def test_unsupported_daemon_options_are_refused(words: list[str], message: str) -> None:
     out, err = io.StringIO(), io.StringIO()
     assert run(PROGRAM, words, {}, out=out, err=err) == 1
     assert err.getvalue() == f"ovn-nbctl: {message}\n"

@@ -42,7 +42,7 @@ TRACE = """\
 """
 
 
-def test_each_step_is_followed_by_what_its_cookie_means():
+def test_each_step_is_followed_by_the_meaning_of_its_cookie():
     out, err = StringIO(), StringIO()
     assert run([], {}, TRACE.splitlines(keepends=True), out=out, err=err, connect=Server) == 0
     assert (

@@ -30,7 +30,7 @@ def trace(sh, address):
     return sh(f"ovn-trace --rows '{packet}'")
 
 
-def test_equal_acls_are_one_flow_that_names_those_of_its_switch(sh):
+def test_trace_names_only_the_acls_of_its_own_switch(sh):
     sh("ovn-nbctl pg-add servers vm1")
     for holder in ("web", "db", "servers"):
         sh(f"ovn-nbctl acl-add {holder} from-lport 7 ip4 drop")
@@ -51,7 +51,7 @@ def test_the_flow_of_an_ecmp_group_names_all_routes(sh):
     assert sorted(re.findall(r'ip_prefix="(.*?)".*nexthop="(.*?)"', step)) == [("10.8.0.0/16", "10.0.2.8"), ("10.8.0.0/16", "10.0.2.9")]
 
 
-def test_every_flow_has_rows_and_names_a_line_that_makes_flows(sh):
+def test_every_flow_names_its_rows_and_its_source_line(sh):
     sh("ovn-nbctl lr-add r2 -- lrp-add r2 r2-web 02:00:00:00:09:09 10.0.1.99/24 -- lsp-add-router-port web web-r2 r2-web")
     sh("ovn-nbctl --wait=hv lb-add lb 10.0.9.9:80 10.0.2.9:80 -- ls-lb-add web lb")
     explained = sh("ovs-ofctl dump-flows br-int | ovn-detrace --rows")

@@ -21,6 +21,6 @@ def test_help_lists_every_command(capsys):
     assert [name for name in COMMANDS if name not in told] == []
 
 
-def test_a_mistyped_command_gets_the_near_one(capsys):
+def test_mistyped_command_gets_a_suggestion(capsys):
     assert run(["lap"]) == 1
     assert capsys.readouterr().err == "pyovn: unknown command 'lap'; did you mean lab or map?\n"

@@ -41,12 +41,12 @@ BAD = [
 
 
 @pytest.mark.parametrize(("words", "options"), GOOD)
-def test_taken(words: list[str], options: Options) -> None:
+def test_valid_options_are_parsed(words: list[str], options: Options) -> None:
     assert parse_options(words, KNOWN) == options
 
 
 @pytest.mark.parametrize(("words", "text"), BAD)
-def test_refused(words: list[str], text: str) -> None:
+def test_invalid_options_are_refused(words: list[str], text: str) -> None:
     with pytest.raises(OptionError) as caught:
         parse_options(words, KNOWN)
     assert str(caught.value) == text
@@ -56,6 +56,6 @@ def test_operands_may_end_the_options() -> None:
     assert parse_options(["-h", "vlog/set", "-v"], KNOWN, stop_at_operand=True) == Options({"help": ("",)}, ("vlog/set", "-v"))
 
 
-def test_the_last_argument_that_says_something_counts() -> None:
+def test_last_nonempty_argument_wins() -> None:
     options = parse_options(["--pidfile=a", "--pidfile=b", "--pidfile"], KNOWN)
     assert (options.last("pidfile", "c"), options.last("remote", "c"), "pidfile" in options) == ("b", "c", True)

@@ -29,11 +29,11 @@ def parsed(line: str) -> list[tuple[str, dict[str, Any], list[str]]]:
         ("--all destroy nat", [("destroy", {"all_": True}, ["nat"])]),
     ],
 )
-def test_lines(line: str, calls: list[tuple[str, dict[str, Any], list[str]]]) -> None:
+def test_lines_are_parsed_into_commands(line: str, calls: list[tuple[str, dict[str, Any], list[str]]]) -> None:
     assert parsed(line) == calls
 
 
-def test_global_options() -> None:
+def test_global_options_are_parsed() -> None:
     line = "--db=unix:x -t5 --wait=sb --no-leader-only --form=csv -d bare --oneline -p key sync"
     options, _ = parse(nbctl.PROGRAM, line.split())
     assert (options.database, options.timeout_s, options.wait, options.leader_only) == ("unix:x", 5, "sb", False)
@@ -60,7 +60,7 @@ def test_global_options() -> None:
         ("--wait=me sync", 'argument to --wait must be "none", "sb", or "hv"'),
     ],
 )
-def test_errors(line: str, error: str) -> None:
+def test_invalid_lines_get_errors(line: str, error: str) -> None:
     with pytest.raises(CommandError) as raised:
         parse(nbctl.PROGRAM, line.split())
     assert str(raised.value) == error

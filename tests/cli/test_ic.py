@@ -57,7 +57,7 @@ def switches(place: Place) -> list[str]:
 
 
 @pytest.mark.slow
-def test_of_several_daemons_one_works(place: Place) -> None:
+def test_only_one_of_several_daemons_is_active(place: Place) -> None:
     start(place, "first")
     add_switch(place, "a")
     start(place, "second")
@@ -79,7 +79,7 @@ def test_of_several_daemons_one_works(place: Place) -> None:
 
 
 @pytest.mark.slow
-def test_databases_are_where_the_environment_says(place: Place) -> None:
+def test_database_remotes_come_from_the_environment(place: Place) -> None:
     (place.folder / "ovn_ic_nb_db.sock").symlink_to("db.sock")
     (place.folder / "ovn_ic_sb_db.sock").symlink_to("db.sock")
     (place.folder / "ovnnb_db.sock").symlink_to("db.sock")

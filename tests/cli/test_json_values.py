@@ -16,14 +16,14 @@ VALUES = st.recursive(ATOMS, lambda inner: st.lists(inner) | st.dictionaries(st.
 
 
 @given(VALUES)
-def test_values_come_back(value: Any) -> None:
+def test_values_round_trip(value: Any) -> None:
     assert text_of(value) == json.dumps(value, ensure_ascii=False, separators=(",", ":"))
     assert text_of(value, spaced=True, sort_keys=True) == json.dumps(value, ensure_ascii=False, sort_keys=True)
     assert value_of(f" {text_of(value)}\n") == value
 
 
 @pytest.mark.parametrize("text", ["", " ", "{", "[1", '"a', "[1] 2", "{1:2}", "nul", '"\t"'])
-def test_what_is_no_value_is_refused(text: str) -> None:
+def test_invalid_json_is_refused(text: str) -> None:
     with pytest.raises(ValueError):
         value_of(text)
 

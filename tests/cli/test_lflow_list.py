@@ -37,7 +37,7 @@ class Switch:
         ("87654321-0000-4000-8000-000000000000", False, ""),
     ],
 )
-def test_the_rules_of_a_row(uuid: str, stats: bool, text: str) -> None:
+def test_openflow_flows_of_a_logical_flow_are_listed(uuid: str, stats: bool, text: str) -> None:
     bench = Bench()
     schema = Schema(bench.client.call("get_schema", ["OVN_Southbound"]))
     rows = Rows(bench.client, schema, {})
@@ -45,7 +45,7 @@ def test_the_rules_of_a_row(uuid: str, stats: bool, text: str) -> None:
     assert Rules(rows, Switch(), stats=stats).of(row) == text  # type: ignore[arg-type]
 
 
-def test_without_a_switch_the_flows_are_listed_all_the_same() -> None:
+def test_logical_flows_are_listed_without_a_switch() -> None:
     bench = Bench()
     sb = Rows(bench.client, Schema(bench.client.call("get_schema", ["OVN_Southbound"])), {})
     sb.env, sb.open_switch = {"OVS_RUNDIR": "/nosuch"}, open_switch

@@ -38,7 +38,7 @@ class BoardSocket:
 
 
 @dataclass
-class ServerCommands:
+class OfctlRunner:
     """Runs command lines on a board, with files by name."""
 
     board: Board = field(default_factory=lambda: make_board("p1", "p2"))
@@ -85,12 +85,12 @@ FLOWS = [
 
 @pytest.mark.parametrize(("written", "shown"), FLOWS)
 def test_flows_are_added_and_shown(written: str, shown: str) -> None:
-    desk = ServerCommands()
+    desk = OfctlRunner()
     desk("add-flow", "br0", written)
     assert desk.said == []
     assert desk.flows() == [shown]
     # What is shown can be written.
-    other = ServerCommands()
+    other = OfctlRunner()
     other("add-flow", "br0", shown)
     assert other.flows() == [shown]
 
@@ -115,7 +115,7 @@ WRONG = [
 
 @pytest.mark.parametrize(("flow", "column", "error"), WRONG)
 def test_a_wrong_flow_changes_nothing(flow: str, column: int, error: str) -> None:
-    desk = ServerCommands(files={"flows": f"tcp actions=drop\n# a comment\n\n{flow}\nudp actions=drop\n"})
+    desk = OfctlRunner(files={"flows": f"tcp actions=drop\n# a comment\n\n{flow}\nudp actions=drop\n"})
     desk("add-flow", "br0", flow)
     assert (desk.status, desk.said) == (1, [error])
     desk("add-flows", "br0", "flows")
@@ -124,14 +124,14 @@ def test_a_wrong_flow_changes_nothing(flow: str, column: int, error: str) -> Non
 
 
 def test_a_field_without_its_protocol_is_ignored_with_a_warning() -> None:
-    desk = ServerCommands()
+    desk = OfctlRunner()
     desk("add-flow", "br0", "tp_dst=80,actions=drop")
     assert desk.said[1:] == ["ofp_match|INFO| pre: tp_dst=80", "ofp_match|INFO|post: "]
     assert desk.flows() == ["actions=drop"]
 
 
 def test_flows_are_changed_and_deleted() -> None:
-    desk = ServerCommands(files={"flows": "priority=5,tcp actions=1\nip actions=2\narp actions=1\n"})
+    desk = OfctlRunner(files={"flows": "priority=5,tcp actions=1\nip actions=2\narp actions=1\n"})
     desk("add-flows", "br0", "flows")
     desk("mod-flows", "br0", "ip,actions=drop")
     assert sorted(desk.flows()) == ["arp actions=output:1", "ip actions=drop", "priority=5,tcp actions=drop"]
@@ -142,8 +142,8 @@ def test_flows_are_changed_and_deleted() -> None:
     assert "flow_count=1" in desk("dump-aggregate", "br0")
 
 
-def test_flows_are_made_those_of_a_file() -> None:
-    desk = ServerCommands(files={"flows": "priority=5,tcp actions=output:1\nip actions=output:2\n"})
+def test_replace_flows_installs_the_flows_of_a_file() -> None:
+    desk = OfctlRunner(files={"flows": "priority=5,tcp actions=output:1\nip actions=output:2\n"})
     desk("add-flow", "br0", "ip,actions=drop")
     desk("add-flow", "br0", "udp,actions=drop")
     differences = ["-ip actions=drop", "+ip actions=output:2", "-udp actions=drop", "+priority=5,tcp actions=output:1"]
@@ -154,15 +154,15 @@ def test_flows_are_made_those_of_a_file() -> None:
     assert desk.status == 0
 
 
-def test_a_file_may_be_called_like_the_bridge() -> None:
-    desk = ServerCommands(files={"br0": "not a flow\n", "flows": "ip actions=output:2\n"})
+def test_file_may_have_the_name_of_the_bridge() -> None:
+    desk = OfctlRunner(files={"br0": "not a flow\n", "flows": "ip actions=output:2\n"})
     desk("replace-flows", "br0", "flows")
     assert (desk.status, desk.said) == (0, [])
     assert desk.flows() == ["ip actions=output:2"]
 
 
 def test_a_bundle_changes_all_flows_or_none() -> None:
-    desk = ServerCommands(files={"flows": "ip actions=output:1\ntcp actions=group:9\n", "good": "ip actions=output:1\n"})
+    desk = OfctlRunner(files={"flows": "ip actions=output:1\ntcp actions=group:9\n", "good": "ip actions=output:1\n"})
     desk("--bundle", "add-flows", "br0", "flows")
     assert desk.status == 1
     assert "actions=group:9" in desk.said[0]
@@ -174,8 +174,8 @@ def test_a_bundle_changes_all_flows_or_none() -> None:
 GROUP = "group_id=1,type=select,selection_method=hash,fields(ip_src,tcp_dst),bucket=bucket_id:0,weight:10,actions=output:1"
 
 
-def test_groups_and_meters() -> None:
-    desk = ServerCommands()
+def test_groups_and_meters_are_added_and_deleted() -> None:
+    desk = OfctlRunner()
     desk("-O", "OpenFlow15", "add-group", "br0", GROUP)
     desk("-O", "OpenFlow15", "insert-buckets", "br0", "group_id=1,command_bucket_id=last,bucket=bucket_id:1,weight:5,actions=output:2")
     assert desk("-O", "OpenFlow15", "dump-groups", "br0").splitlines()[1:] == [f" {GROUP},bucket=bucket_id:1,weight:5,actions=output:2"]
@@ -190,7 +190,7 @@ def test_groups_and_meters() -> None:
 
 
 def test_ports_are_shown_and_changed() -> None:
-    desk = ServerCommands()
+    desk = OfctlRunner()
     desk("mod-port", "br0", "p1", "no-flood")
     shown = desk("dump-ports-desc", "br0", "p1").splitlines()
     assert shown[1].startswith(" 1(p1): addr:")
@@ -201,13 +201,13 @@ def test_ports_are_shown_and_changed() -> None:
 
 
 def test_help_shows_every_command() -> None:
-    text = ServerCommands()("--help")
+    text = OfctlRunner()("--help")
     assert [name for name in COMMANDS if f"  {name} " not in text] == []
 
 
 @pytest.mark.parametrize("version", VERSION_NAMES.values())
-def test_a_file_is_the_same_after_it_was_sent_in_any_version(version: str) -> None:
-    desk = ServerCommands(
+def test_flows_round_trip_in_every_version(version: str) -> None:
+    desk = OfctlRunner(
         files={"flows": "table=2,udp actions=mod_tp_dst:53,mod_vlan_vid:5,load:1->reg0[3],2\ndl_vlan=0xffff actions=controller"}
     )
     desk("-O", version, "add-flows", "br0", "flows")
@@ -216,7 +216,7 @@ def test_a_file_is_the_same_after_it_was_sent_in_any_version(version: str) -> No
 
 
 def test_a_cookie_without_a_mask_deletes_nothing() -> None:
-    desk = ServerCommands()
+    desk = OfctlRunner()
     desk("add-flow", "br0", "cookie=7,actions=drop")
     desk("del-flows", "br0", "cookie=8")
     assert desk.said == ["cannot set cookie (to match on a cookie, specify a mask, e.g. cookie=8/-1)"]
@@ -224,15 +224,15 @@ def test_a_cookie_without_a_mask_deletes_nothing() -> None:
     assert desk.flows() == ["cookie=0x7, actions=drop"]
 
 
-def test_another_version_is_taken_unless_one_was_chosen() -> None:
-    desk = ServerCommands(versions=(4, 6))
+def test_version_is_negotiated_unless_one_was_chosen() -> None:
+    desk = OfctlRunner(versions=(4, 6))
     assert desk("dump-flows", "br0") == "OFPST_FLOW reply (OF1.3) ():\n"
     desk("-OOpenFlow10", "dump-flows", "br0")
     assert desk.said == ["br0: version negotiation failed (we support OpenFlow10, peer supports OpenFlow13, OpenFlow15)"]
 
 
 def test_flows_are_shown_with_names_in_order_and_in_color() -> None:
-    desk = ServerCommands(files={"flows": "in_port=1 actions=2\nactions=drop\nin_port=2 actions=1"})
+    desk = OfctlRunner(files={"flows": "in_port=1 actions=2\nactions=drop\nin_port=2 actions=1"})
     desk("add-flows", "br0", "flows")
     shown = desk("--names", "--no-stats", "--rsort=in_port", "dump-flows", "br0")
     assert shown == " in_port=p2 actions=output:p1\n in_port=p1 actions=output:p2\n actions=drop\n"
@@ -241,7 +241,7 @@ def test_flows_are_shown_with_names_in_order_and_in_color() -> None:
 
 
 def test_a_bundle_file_has_groups_and_flows() -> None:
-    desk = ServerCommands(
+    desk = OfctlRunner(
         files={"all": "group add group_id=9,type=all,bucket=output:1\nflow add ip actions=group:9", "bad": "flow delete\nmeter 1"}
     )
     desk("bundle", "br0", "all")
@@ -251,8 +251,8 @@ def test_a_bundle_file_has_groups_and_flows() -> None:
     assert desk.flows() == ["ip actions=group:9"]
 
 
-def test_a_monitor_prints_the_packet_that_it_was_told_to_send() -> None:
-    frame = ServerCommands()("compose-packet", "--bare", "udp,nw_src=10.0.0.1,udp_dst=53", "abcd")
+def test_monitor_prints_a_packet_out() -> None:
+    frame = OfctlRunner()("compose-packet", "--bare", "udp,nw_src=10.0.0.1,udp_dst=53", "abcd")
 
     def serve(watcher: SwitchWatcher) -> int:
         commands = Commands()
@@ -265,7 +265,7 @@ def test_a_monitor_prints_the_packet_that_it_was_told_to_send() -> None:
         watcher.print_received()
         return 0 if isinstance(barrier, Later) and barrier.done else 1
 
-    desk = ServerCommands(serve=serve)
+    desk = OfctlRunner(serve=serve)
     desk("monitor", "br0", "65535")
     (heard,) = [text.splitlines() for text in desk.said if text.startswith("NXT_PACKET_IN2")]
     assert (desk.status, heard[1]) == (0, " userdata=01.02")
@@ -273,30 +273,30 @@ def test_a_monitor_prints_the_packet_that_it_was_told_to_send() -> None:
 
 
 def test_messages_are_found_in_a_capture() -> None:
-    desk = ServerCommands()
+    desk = OfctlRunner()
     desk.files["one"] = desk("compose-packet", "--pcap", "tcp,nw_dst=10.0.0.2,tcp_src=5,tcp_dst=6653", "0414000800000007 0414")
     assert desk("ofp-parse-pcap", "one") == "0.0.0.0.5 > 10.0.0.2.6653:\nOFPT_BARRIER_REQUEST (OF1.3) ():\n"
     assert desk("ofp-parse-pcap", "one", "80") == ""
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_no_arguments_are_worse_than_an_error(name: str) -> None:
+def test_no_arguments_cause_an_exception(name: str) -> None:
     words = ("", "1", "-", "{0}", "x=(²", "OpenFlow13", "99999999999")
-    desk = ServerCommands(files=dict.fromkeys((*words, "br0"), "x(\0\n"))
+    desk = OfctlRunner(files=dict.fromkeys((*words, "br0"), "x(\0\n"))
     for arguments in ([*first, *[word] * count] for word in words for count in range(3) for first in ([], ["br0"]) if count or not word):
         desk(name, *arguments)
         assert desk.status == 0 or desk.said, arguments
 
 
-def test_a_modification_brings_a_cookie_for_the_flow_that_it_may_add() -> None:
-    desk = ServerCommands()
+def test_mod_flows_can_add_a_flow_with_a_cookie() -> None:
+    desk = OfctlRunner()
     sent = desk("-Fnxm", "-mmmmmm", "mod-flows", "br0", "in_port=1,actions=2")
     assert bytes.fromhex(sent.replace("0x", "0"))[16:24] == bytes(8)
     assert desk.flows() == ["in_port=1 actions=output:2"]
 
 
-def test_the_printed_bytes_are_those_of_the_session() -> None:
-    desk = ServerCommands()
+def test_hex_dump_shows_the_bytes_of_the_session() -> None:
+    desk = OfctlRunner()
     sent = desk("-mmmmmm", "add-flow", "br0", "actions=2")
     assert desk("ofp-print", sent.replace("0x", "0")).startswith("OFPT_FLOW_MOD")
     assert "\n00000000  01 11 " in desk("-mmmm", "dump-flows", "br0")
@@ -304,7 +304,7 @@ def test_the_printed_bytes_are_those_of_the_session() -> None:
 
 def test_the_fields_of_a_group_are_printed_in_one_order() -> None:
     group = "group_id=1,type=select,selection_method=hash,fields(tcp_src,nw_proto)"
-    assert "fields(nw_proto,tcp_src)" in ServerCommands()("-OOpenFlow15", "parse-group", group)
+    assert "fields(nw_proto,tcp_src)" in OfctlRunner()("-OOpenFlow15", "parse-group", group)
 
 
 @pytest.mark.parametrize("command", ["add-flows", "replace-flows"])
@@ -316,8 +316,8 @@ def test_the_fields_of_a_group_are_printed_in_one_order() -> None:
         ("ip,tun_metadata9=1 actions=1", "4: tun_metadata9 has no option (NXFMFC_INVALID_TLV_FIELD)"),
     ],
 )
-def test_a_file_that_needs_what_the_switch_lacks_changes_nothing(command: str, flow: str, error: str) -> None:
-    desk = ServerCommands(files={"flows": f"tun_metadata1=1 actions=meter:1,group:1\n{flow}\n"})
+def test_file_with_unsupported_features_changes_nothing(command: str, flow: str, error: str) -> None:
+    desk = OfctlRunner(files={"flows": f"tun_metadata1=1 actions=meter:1,group:1\n{flow}\n"})
     desk("add-group", "br0", "group_id=1,type=all")
     desk("add-meter", "br0", "meter=1,pktps,band=type=drop,rate=5")
     desk("add-tlv-map", "br0", "{class=1,type=1,len=4}->tun_metadata1")
@@ -328,24 +328,24 @@ def test_a_file_that_needs_what_the_switch_lacks_changes_nothing(command: str, f
     assert desk.flows() == []
 
 
-def test_an_error_quotes_its_flow_among_many() -> None:
-    desk = ServerCommands(files={"flows": "table=254,arp actions=1\n" + "ip actions=1\n" * 300})
+def test_error_quotes_the_refused_flow() -> None:
+    desk = OfctlRunner(files={"flows": "table=254,arp actions=1\n" + "ip actions=1\n" * 300})
     desk("add-flows", "br0", "flows")
     assert desk.said[0].endswith("ADD table:254 arp actions=output:1")
 
 
-def test_flows_that_match_on_a_header_are_for_ethernet() -> None:
-    desk = ServerCommands()
+def test_flows_with_header_matches_get_the_ethernet_packet_type() -> None:
+    desk = OfctlRunner()
     desk.board.add("arp actions=1", "in_port=1 actions=2")
     assert desk("--no-stats", "dump-flows", "br0", "packet_type=(0,0)") == " arp actions=output:1\n"
 
 
 def test_a_flow_format_alone_chooses_its_version() -> None:
-    assert ServerCommands()("-F", "OXM-OpenFlow13", "dump-flows", "br0").startswith("OFPST_FLOW reply (OF1.3)")
+    assert OfctlRunner()("-F", "OXM-OpenFlow13", "dump-flows", "br0").startswith("OFPST_FLOW reply (OF1.3)")
 
 
 @pytest.mark.parametrize(("command", "error"), [("insert", "insert-bucket needs OpenFlow 1.5"), ("remove", "none of the usable flow")])
 def test_most_versions_cannot_change_single_buckets(command: str, error: str) -> None:
-    desk = ServerCommands()
+    desk = OfctlRunner()
     desk("-OOpenFlow13", f"{command}-buckets", "br0", "group_id=1,command_bucket_id=last")
     assert desk.said[0].startswith(error)

@@ -102,12 +102,12 @@ THE_SAME = [
 
 
 @pytest.mark.parametrize(("words", "text"), SAID, ids=lambda value: " ".join(value)[:40] if isinstance(value, list) else "")
-def test_what_it_says(place: Place, words: list[str], text: str) -> None:
+def test_commands_print_the_expected_output(place: Place, words: list[str], text: str) -> None:
     assert shown(place, *words) == text
 
 
 @pytest.mark.parametrize("words", THE_SAME, ids=lambda words: " ".join(words)[:50])
-def test_the_reference_says_the_same(place: Place, words: list[str]) -> None:
+def test_output_equals_that_of_the_reference(place: Place, words: list[str]) -> None:
     theirs = program("ovsdb-client")
     words = [word.replace("SERVER", f"unix:{place.folder}/db.sock") for word in words]
     ours = place.run("ovsdb-client", *words)
@@ -132,14 +132,14 @@ def running(place: Place, *words: str) -> Iterator[IO[str]]:
             client.terminate()
 
 
-def test_what_is_watched_is_shown_at_once(place: Place) -> None:
+def test_monitor_prints_initial_rows_at_once(place: Place) -> None:
     with running(place, "monitor", "Logical_Switch", "name,ports", "external_ids") as output:
         header, _, row = (output.readline().rstrip("\n") for _ in range(3))
     assert header.split() == ["row", "action", "name", "ports", "external_ids"]
     assert re.fullmatch(r'[0-9a-f-]{36} initial a    \[[0-9a-f-]{36}\] \{k="v, w"\}', row)
 
 
-def test_who_loses_a_lock_is_told_which(place: Place) -> None:
+def test_client_is_notified_of_a_stolen_lock(place: Place) -> None:
     server = f"unix:{place.folder}/db.sock"
     with running(place, "lock", server, "l") as holder:
         assert holder.readline() == '{"locked":true}\n'
@@ -167,7 +167,7 @@ def test_a_file_in_use_can_be_restored(place):
     assert (shown(place, "restore", text=file), shown(place, "dump")) == ("", before)
 
 
-def test_what_is_not_a_whole_backup_of_this_database_changes_nothing(place):
+def test_invalid_backup_changes_nothing(place):
     backup, before = place.run("ovsdb-client", "backup").stdout, place.run("ovsdb-client", "dump").stdout
     schema = backup[: backup.rindex("OVSDB JSON")]
     other = place.run("ovsdb-client", "backup", "_Server").stdout
@@ -196,7 +196,7 @@ def test_wait_waits_for_the_server_too(place):
         waiting.kill()
 
 
-def test_a_client_is_played_what_it_heard(place: Place, tmp_path: Path) -> None:
+def test_replay_reproduces_a_client_run(place: Place, tmp_path: Path) -> None:
     words = ["monitor", f"unix:{place.folder}/db.sock", NB, "Logical_Switch", "name"]
     with running(place, f"--record={tmp_path}", *words) as output:
         recorded = "".join(output.readline() for _ in range(3))

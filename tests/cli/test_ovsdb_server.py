@@ -42,7 +42,7 @@ def insert(table: str, **row: object) -> dict[str, object]:
     return {"op": "insert", "table": table, "row": row}
 
 
-def test_rows_outlive_the_server(place: Place) -> None:
+def test_rows_survive_a_restart(place: Place) -> None:
     client(place).call("transact", [NB, insert("Logical_Switch", name="a")])
     place.stop()
     assert place.start("ovsdb-server", "--remote=punix:db.sock", "nb.db").returncode == 0
@@ -94,12 +94,12 @@ MANAGEMENT = [
 ]  # fmt: skip
 
 
-def test_management(place: Place) -> None:
+def test_management_commands_answer(place: Place) -> None:
     for words, answer in MANAGEMENT:
         assert place.appctl(*words) == answer, words
 
 
-def test_databases_and_remotes_come_and_go(place: Place) -> None:
+def test_databases_and_remotes_are_added_and_removed(place: Place) -> None:
     place.appctl("ovsdb-server/add-remote", "punix:second.sock")
     assert connect(f"unix:{place.folder}/second.sock").call("echo", []) == []
     place.appctl("ovsdb-server/remove-remote", "punix:second.sock")
@@ -117,7 +117,7 @@ def raw(place: Place) -> socket.socket:
     return sock
 
 
-def test_who_misbehaves_suffers_alone(place: Place) -> None:
+def test_bad_client_does_not_affect_others(place: Place) -> None:
     good = client(place)
     monitor = {"Logical_Switch": [{"columns": ["name", "external_ids"]}]}
     half, deep, deaf, flood = (raw(place) for _ in range(4))
@@ -141,7 +141,7 @@ def test_who_misbehaves_suffers_alone(place: Place) -> None:
         sock.close()
 
 
-def test_a_string_of_50_mb_is_taken_or_refused_but_hurts_nobody_else(place: Place) -> None:
+def test_string_of_50_mb_does_not_affect_other_clients(place: Place) -> None:
     good, bad = client(place), raw(place)
     start = json.dumps({"id": 1, "method": "transact", "params": [NB, insert("Logical_Switch", name="NAME")]}).encode()
     head, tail = start.split(b"NAME")
@@ -171,7 +171,7 @@ def test_refusals_reach_a_client_as_errors(place: Place) -> None:
     }  # fmt: skip
 
 
-def test_the_idl_of_pypi_follows_and_writes(place: Place) -> None:
+def test_python_ovs_idl_reads_and_writes(place: Place) -> None:
     helper = ovs.db.idl.SchemaHelper(str(place.folder / "nb.ovsschema"))
     helper.register_all()
     idl = ovs.db.idl.Idl(f"unix:{place.folder}/db.sock", helper)

@@ -54,7 +54,7 @@ def rows(place: Place) -> list[str]:
     return re.findall(r'"name":"(\w+)"', place.run("ovsdb-tool", "query", "nb.db", select).stdout)
 
 
-def test_a_relay_takes_its_remotes_from_the_database_that_it_awaits(places):
+def test_relay_reads_its_remotes_from_the_relayed_database(places):
     source, relay = places
     assert source.run("ovn-nbctl", "--db=unix:sock", "set-connection", "punix:named").returncode == 0
     named = (f"--remote=db:{NB},NB_Global,connections", f"--private-key=db:{NB},SSL,private_key")
@@ -62,7 +62,7 @@ def test_a_relay_takes_its_remotes_from_the_database_that_it_awaits(places):
     assert relay.run("ovsdb-client", "-t", "120", "wait", "unix:named", NB, "connected").returncode == 0
 
 
-def test_a_backup_without_a_copy_is_passed_over(places):
+def test_client_skips_a_backup_that_has_no_data(places):
     source, backup = places
     transact(source, INSERT)
     assert backup.start("ovsdb-server", "--remote=punix:sock", "--sync-from=unix:nowhere", "nb.db").returncode == 0
@@ -97,7 +97,7 @@ def test_backup_logs_a_schema_that_differs_under_the_same_version(caplog):
     assert [message.split(",")[0] for message in caplog.messages] == ["Schema version mismatch", f"{NB} can be replicated"]
 
 
-def test_a_relay_shows_what_its_source_has_and_passes_changes_on(places: list[Place]) -> None:
+def test_relay_serves_rows_and_forwards_transactions(places: list[Place]) -> None:
     source, relay = places
     assert relay.start("ovsdb-server", "--remote=punix:sock", f"relay:{NB}:unix:{source.folder}/sock").returncode == 0
     assert relay.run("ovsdb-client", "-t", "120", "wait", "unix:sock", NB, "connected").returncode == 0
@@ -108,7 +108,7 @@ def test_a_relay_shows_what_its_source_has_and_passes_changes_on(places: list[Pl
     assert transact(relay, WAIT) == DONE, "what is known can be read on"
 
 
-def test_a_relay_without_its_source_is_announced(places: list[Place]) -> None:
+def test_relay_without_a_source_reports_unavailable(places: list[Place]) -> None:
     relay = places[1]
     assert relay.start("ovsdb-server", "--remote=punix:sock", f"relay:{NB}:unix:/nonexistent").returncode == 0
     columns = ("name", "model", "connected", "leader")
@@ -152,7 +152,7 @@ def test_a_configuration_file_is_followed(places: list[Place]) -> None:
     assert '"ovsdb-server/add-db" is not a valid command' in backup.appctl("ovsdb-server/add-db", "x")
 
 
-def test_what_was_changed_at_run_time_outlives_a_crash(places: list[Place]) -> None:
+def test_run_time_changes_survive_a_crash(places: list[Place]) -> None:
     place = places[1]
     assert place.start("ovsdb-server", "--monitor", "--remote=punix:sock").returncode == 1, "there is no conf.db"
     assert place.start("ovsdb-server", "--monitor", "--no-dbs", "--remote=punix:sock").returncode == 0
@@ -194,7 +194,7 @@ def test_every_command_is_answered(places: list[Place]) -> None:
     assert "unknown method" in unknown.stderr
 
 
-def test_a_command_line_passes_over_servers_without_the_database(places: list[Place]) -> None:
+def test_client_skips_servers_without_the_database(places: list[Place]) -> None:
     source, relay = places
     assert relay.start("ovsdb-server", "--remote=punix:sock", f"relay:{NB}:unix:nobody").returncode == 0
     servers = f"--db=unix:{relay.folder}/sock,unix:{source.folder}/sock"

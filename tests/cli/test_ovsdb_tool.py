@@ -75,7 +75,7 @@ def check(words: list[str], status: int, output: str) -> None:
         (["show-log", "db"], 'record 0: "ordinals" schema, version="5.1.3", cksum="12345678 9"\n\n'),
     ],
 )  # fmt: skip
-def test_what_works(words: list[str], output: str) -> None:
+def test_commands_print_the_expected_output(words: list[str], output: str) -> None:
     check(words, 0, output)
 
 
@@ -108,7 +108,7 @@ def test_what_works(words: list[str], output: str) -> None:
          "ovsdb error: remote addresses cannot be the same as the local address"),
     ],
 )  # fmt: skip
-def test_complaints(words: list[str], complaint: str) -> None:
+def test_invalid_arguments_get_one_error_line(words: list[str], complaint: str) -> None:
     check(words, 1, f"ovsdb-tool: {complaint}\n")
 
 
@@ -122,7 +122,7 @@ def test_complaints(words: list[str], complaint: str) -> None:
         ({"cluster": "zz"}, ["join-cluster", "new", "x", "unix:x", "unix:y"], "zz: not a valid UUID"),
     ],
 )  # fmt: skip
-def test_complaints_about_options(how: dict[str, str], words: list[str], complaint: str) -> None:
+def test_invalid_options_get_one_error_line(how: dict[str, str], words: list[str], complaint: str) -> None:
     invocation, _, _ = new_invocation()
     err = io.StringIO()
     assert run(words, replace(invocation, **how), err) == 1  # type: ignore[arg-type]
@@ -145,11 +145,11 @@ def test_options_are_listed_for_completion(capsys: pytest.CaptureFixture[str]) -
 
 
 @pytest.mark.parametrize("words", [["db-is-clustered", "db"], ["db-is-standalone", "cluster"], ["compare-versions", "1.2.3", ">", "1.2.3"]])
-def test_no_is_status_2(words: list[str]) -> None:
+def test_negative_answer_has_exit_status_2(words: list[str]) -> None:
     check(words, 2, "")
 
 
-def test_a_database_through_its_life() -> None:
+def test_database_is_created_changed_compacted_and_converted() -> None:
     invocation, storage, out = new_invocation()
     err = io.StringIO()
     uuids = counting_uuids()
@@ -165,7 +165,7 @@ def test_a_database_through_its_life() -> None:
     assert err.getvalue() == "ovsdb-tool: I/O error: db: failed to lock lockfile (Resource temporarily unavailable)\n"
 
 
-def test_show_log_shows_what_comes_before_the_damage() -> None:
+def test_show_log_prints_the_records_before_the_damage() -> None:
     invocation, storage, out = new_invocation()
     end = len(storage.files["db"])
     storage.files["db"] += b"xxx\n"
@@ -190,7 +190,7 @@ def test_help_and_list_name_every_command() -> None:
     assert all(out.getvalue().count(f"  {name} ") >= 1 for name in COMMANDS)
 
 
-def test_the_schema_of_a_file_is_known_whatever_follows_it():
+def test_schema_is_read_from_a_file_with_a_damaged_end():
     invocation, storage, out = new_invocation()
     storage.files["db"] += encode({"_date": 1}).replace(b"1}", b"2}")
     assert run(["db-version", "db"], invocation, out) == 0 and out.getvalue() == "5.1.3\n"
@@ -239,7 +239,7 @@ record 2:
         (["show-log", "a"], 0, SHOWN),
     ],
 )
-def test_files_of_a_cluster(words, status, output):
+def test_cluster_files_are_recognized(words, status, output):
     invocation, storage, out = new_invocation()
     storage.files |= {name: bytearray(data) for name, data in CLUSTER.items()}
     assert (run(words, replace(invocation, more=1), out), out.getvalue(), "new" in storage.files) == (status, output, False)

@@ -10,7 +10,7 @@ from tests.cli.beside import Bench, Result
 from tests.picture.networks import ROUTED, Databases
 
 
-def test_rows_are_named_with_what_is_wrong() -> None:
+def test_problems_name_the_row_and_the_error() -> None:
     bench = Bench()
     assert bench.run("ovn-nbctl", *["ls-add", "sw0", "--", "lsp-add", "sw0", "p1", "--", "lsp-add", "sw0", "p2"]).status == 0
     assert bench.run("ovn-nbctl", "problems") == Result(0, "", "")
@@ -27,7 +27,7 @@ def test_rows_are_named_with_what_is_wrong() -> None:
     ]
 
 
-def test_rows_that_the_compiler_leaves_out_are_named() -> None:
+def test_skipped_rows_are_listed() -> None:
     bench, line = Bench(), "southbound database: the new DNS is left out: constraint violation"
     bench.run("ovn-nbctl", "set", "NB_Global", ".", f'external_ids:ovn-left-out="{line}"')
     assert bench.run("ovn-nbctl", "problems") == Result(0, f"{line}\n", "")
@@ -53,7 +53,7 @@ class Terminal(StringIO):
         return True
 
 
-def test_show_points_a_person_to_problems_and_a_script_to_nothing() -> None:
+def test_show_mentions_problems_only_on_a_terminal() -> None:
     bench = Bench()
     bench.run("ovn-nbctl", "ls-add", "sw0")
     plain = bench.run("ovn-nbctl", "show")
@@ -64,7 +64,7 @@ def test_show_points_a_person_to_problems_and_a_script_to_nothing() -> None:
     assert (out.getvalue(), err.getvalue()) == (plain.out, "3 problems: `ovn-nbctl problems` lists them\n")
 
 
-def test_hosts_are_looked_at_where_the_southbound_database_is_there() -> None:
+def test_host_problems_need_the_southbound_database() -> None:
     made = Databases(ROUTED)
     made.run("ovn-nbctl lsp-add web vm4")
     found = made.bench.run("ovn-nbctl", "problems")
@@ -75,7 +75,7 @@ def test_hosts_are_looked_at_where_the_southbound_database_is_there() -> None:
     assert made.bench.run("ovn-nbctl", "problems").out == ""
 
 
-def test_the_remedies_end_what_hosts_report_and_requests_for_the_same_key():
+def test_suggested_fixes_clear_host_problems_and_key_conflicts():
     net = load('hosts = 1\nswitch.a = {subnet = "10.0.1.0/24", vms = ["vm1", "vm2"]}\nswitch.b = {subnet = "10.0.2.0/24"}')
     for line in (
         "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet:br-x",

@@ -27,7 +27,7 @@ def test_options_are_those_of_the_signatures(program: Program) -> None:
 
 
 @pytest.mark.parametrize("program", PROGRAMS, ids=lambda program: program.name)
-def test_every_command_says_what_it_does(program: Program) -> None:
+def test_every_command_has_help_text(program: Program) -> None:
     assert [c.name for f in program.all_families() for c in f.commands.values() if not c.help] == []
 
 

@@ -55,7 +55,7 @@ def start(place, port):
     assert place.start("ovn-controller", "-vjsonrpc:file:dbg").returncode == 0
 
 
-def test_it_gets_its_tenants_as_they_come_and_nothing_is_refused(place, reserved_port):
+def test_restricted_host_receives_new_tenants_without_permission_errors(place, reserved_port):
     start(place, reserved_port)
     plug(place, "first-vm")
     log = place.folder / "ovn-controller.log"

@@ -16,7 +16,7 @@ def ovn_settings(*words):
     return parse(words, ovn_defaults(PLACE, PLACE))
 
 
-def test_options_have_values_or_are_yes_or_no():
+def test_options_are_parsed_as_values_or_flags():
     settings = ovn_settings("--db-nb-port=7", "start_northd", "--no-monitor", "--ovn-nb-log", "--foo=1", "--", "--dry-run")
     assert settings["db-nb-port"] == "7"
     assert not settings.is_on("monitor")
@@ -38,7 +38,7 @@ SERVERS = [
 
 
 @pytest.mark.parametrize(("options", "words"), SERVERS)
-def test_a_server_has_its_options(options, words):
+def test_server_command_has_the_given_options(options, words):
     assert words <= set(ovn.server("nb", ovn_settings(*options)).command)
 
 
@@ -52,7 +52,7 @@ def test_a_member_of_a_cluster_creates_it_or_joins():
     assert not second.init
 
 
-def test_the_compiler_and_the_agent_find_their_databases():
+def test_northd_and_controller_get_their_database_remotes():
     settings = ovn_settings("--ovn-northd-nb-db=tcp:10.0.0.1:6641", "--ovn-controller-system-id=h1")
     assert {"--ovnnb-db=tcp:10.0.0.1:6641", "--ovnsb-db=unix:/run/x/ovnsb_db.sock"} <= set(ovn.northd(settings, PLACE).command)
     assert "--ovnnb-db=ssl:a:1" in ovn.northd(settings, PLACE, "--ovnnb-db=ssl:a:1 --ovnsb-db=ssl:a:2\n").command

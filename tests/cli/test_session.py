@@ -25,7 +25,7 @@ WRONG = [
 
 
 @pytest.mark.parametrize("line", WRONG)
-def test_what_is_wrong_gets_one_line_and_changes_nothing(line: str) -> None:
+def test_invalid_command_gets_one_line_and_changes_nothing(line: str) -> None:
     bench = Bench()
     result = bench.run("ovn-nbctl", *line.split())
     errors = [text for text in result.err.splitlines() if "|WARN|" not in text]
@@ -34,7 +34,7 @@ def test_what_is_wrong_gets_one_line_and_changes_nothing(line: str) -> None:
     assert bench.run("ovn-nbctl", "ls-list").out == ""
 
 
-def test_a_chain_sees_what_it_did_before() -> None:
+def test_chained_command_sees_earlier_changes() -> None:
     bench = Bench()
     made = "ls-add a -- lsp-add a p -- lsp-set-type p router -- lsp-get-type p"
     line = f"{made} -- lsp-del p -- lsp-list a -- set logical_switch a name=b -- show b"
@@ -50,7 +50,7 @@ def test_create_prints_the_uuid_that_the_server_gave() -> None:
     assert bench.run("ovn-nbctl", "get", "address_set", "x", "_uuid").out.strip() == made
 
 
-def test_a_race_is_tried_again() -> None:
+def test_transaction_is_retried_after_a_race() -> None:
     bench = Bench()
     bench.run("ovn-nbctl", "ls-add", "a")
     call = bench.client.call
@@ -74,7 +74,7 @@ def test_dry_run_changes_nothing() -> None:
     assert bench.run("ovn-nbctl", "ls-list").out == ""
 
 
-def test_wait_counts_up_and_follows() -> None:
+def test_wait_increments_nb_cfg() -> None:
     bench = Bench()
     bench.run("ovn-nbctl", "init")
     bench.run("ovn-nbctl", "set", "nb_global", ".", "sb_cfg=1")
@@ -84,7 +84,7 @@ def test_wait_counts_up_and_follows() -> None:
     assert bench.run("ovn-nbctl", "get", "nb_global", ".", "nb_cfg").out == "1\n"
 
 
-def test_how_long_the_others_took() -> None:
+def test_print_wait_time_reports_the_delays() -> None:
     bench = Bench()
     bench.run("ovn-nbctl", "set", "nb_global", ".", "sb_cfg=1", "hv_cfg=1")
     told = bench.run("ovn-nbctl", "--wait=hv", "--print-wait-time", "ls-add", "a")
@@ -96,7 +96,7 @@ def test_how_long_the_others_took() -> None:
     ]
 
 
-def test_one_row_costs_a_few_requests_and_no_table() -> None:
+def test_command_on_one_row_does_not_fetch_the_table() -> None:
     bench = Bench()
     bench.run("ovn-nbctl", "ls-add", "a")
     bench.client.calls.clear()
@@ -104,7 +104,7 @@ def test_one_row_costs_a_few_requests_and_no_table() -> None:
     assert bench.client.calls == ["get_schema", "transact", "transact", "transact", "transact"]
 
 
-def test_no_server() -> None:
+def test_missing_server_gets_one_error_line() -> None:
     bench = Bench()
 
     def connect(target: object) -> Any:
@@ -133,7 +133,7 @@ def test_an_interface_that_cannot_be_opened_is_reported() -> None:
     assert result.err.splitlines()[0] == "ovs-vsctl: Error detected while setting up 'eth9': no device.  See ovs-vswitchd log for details."
 
 
-def test_an_own_route_stands_beside_a_learned_one() -> None:
+def test_static_route_can_coexist_with_a_learned_one() -> None:
     learned = "--id=@r create logical_router_static_route ip_prefix=10.5.0.0/16 nexthop=169.254.0.1 external_ids:ic-learned-route=x"
     for option in ((), ("--may-exist",)):
         bench = Bench()
@@ -144,7 +144,7 @@ def test_an_own_route_stands_beside_a_learned_one() -> None:
         assert "duplicate prefix" in bench.run("ovn-nbctl", "lr-route-add", "r", "10.5.0.0/16", "10.2.0.8").err
 
 
-def test_of_equal_keys_the_first_counts() -> None:
+def test_first_of_duplicate_keys_wins() -> None:
     line = "ls-add a -- lsp-add a p -- lsp-set-options p k=1 j=3 k=2 -- lsp-get-options p"
     assert Bench().run("ovn-nbctl", *line.split()).out == "j=3\nk=1\n"
 

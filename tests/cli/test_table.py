@@ -24,7 +24,7 @@ NAME, TAGS = f"{'name':<20}: ", f"{'tags':<20}: "
         ("json", "string", True, '{"data":[["sw",["set",[1,2]]],["",["set",[]]]],"headings":["name","tags"]}\n'),
     ],
 )
-def test_formats(form: str, data: str, headings: bool, text: str) -> None:
+def test_table_is_rendered_in_each_format(form: str, data: str, headings: bool, text: str) -> None:
     style = Style()
     style.set_format(form)
     style.set_data(data)
@@ -32,7 +32,7 @@ def test_formats(form: str, data: str, headings: bool, text: str) -> None:
     assert render(GRID, style) == text
 
 
-def test_html() -> None:
+def test_html_output_is_escaped() -> None:
     style = Style()
     style.set_format("html")
     assert render(Grid(["a"], [[Cell("<&", "", "")]]), style) == (

@@ -31,7 +31,7 @@ FAULTS = [
 
 
 @pytest.mark.parametrize(("argv", "message"), FAULTS)
-def test_a_wrong_command_line(argv: list[str], message: str) -> None:
+def test_invalid_arguments_get_an_error(argv: list[str], message: str) -> None:
     out, err = io.StringIO(), io.StringIO()
     assert run(argv, {}, out=out, err=err, connect=Recorded().connect) == 1
     assert (out.getvalue(), err.getvalue()) == ("", message)
@@ -46,14 +46,14 @@ def test_options_may_follow_the_microflow() -> None:
     assert outputs[0] == outputs[1] and outputs[0].startswith("# reg14=0x2")
 
 
-def test_an_unknown_port_is_said() -> None:
+def test_unknown_port_is_reported() -> None:
     out, err = io.StringIO(), io.StringIO()
     assert run(["ls1", 'inport=="nosuch"'], {}, out=out, err=err, connect=Recorded().connect) == 0
     assert out.getvalue() == "microflow does not specify ingress port"
     assert err.getvalue() == "ovn-trace: nosuch: unknown logical port\n"
 
 
-def test_where_the_database_is() -> None:
+def test_default_remote_follows_the_run_directory() -> None:
     assert default_remote({"OVN_SB_DB": "tcp:1.2.3.4:6642"}) == "tcp:1.2.3.4:6642"
     assert default_remote({"OVN_RUNDIR": "/tmp/x"}) == "unix:/tmp/x/ovnsb_db.sock"
 
@@ -75,7 +75,7 @@ def test_a_daemon_traces_and_ends(tmp_path: Path) -> None:
     eventually(lambda: not pidfile.exists())
 
 
-def test_a_daemon_takes_no_packet(capsys) -> None:
+def test_detach_refuses_a_microflow_argument(capsys) -> None:
     words = ["--detach", PACKET]
     assert serve(parse(words), words, {}) == 1
     assert capsys.readouterr().err == "ovn-trace: non-option arguments not supported with --detach (use --help for help)\n"

@@ -82,7 +82,7 @@ def test_later_commits_stay_and_the_sequence_number_only_grows(central):
     assert central.nbctl("get NB_Global . nb_cfg") == number
 
 
-def test_a_commit_that_is_in_the_way_is_named(central):
+def test_conflicting_commit_is_named(central):
     first, second = central.commit("ls-add web"), central.commit("lsp-add web vm1")
     before = central.rows()
     text = central.undo(first, status=1)
@@ -108,7 +108,7 @@ def test_a_name_that_is_in_use_again_is_refused(central):
          "has the address 2:0:0:0:0:1"),
     ],
 )  # fmt: skip
-def test_what_the_schema_lets_two_rows_share_does_not_come_back_twice(central, made, deleted, later, said):
+def test_undo_does_not_duplicate_rows_without_a_unique_index(central, made, deleted, later, said):
     central.commit(made)
     first, second = central.commit(deleted), central.commit(later)
     assert said in central.undo(first, status=1)
@@ -145,7 +145,7 @@ LINES = (
 
 
 @pytest.mark.parametrize("seed", range(5))
-def test_taking_back_all_since_a_commit_gives_the_rows_before_it(central, seed):
+def test_undoing_all_later_commits_restores_the_earlier_rows(central, seed):
     dice = random.Random(seed)
     lines = [dice.choice(LINES).format(dice.randrange(2), dice.randrange(2)) for _ in range(60)]
     for line in lines[:30]:

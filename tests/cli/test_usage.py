@@ -25,7 +25,7 @@ from tests.cli.beside import Bench
         ("ovn-nbctl", "--options", ["--db=ARG", "-t ARG", "--may-exist", "--columns=ARG"]),
     ],
 )
-def test_texts(program: str, option: str, words: list[str]) -> None:
+def test_help_texts_contain_the_expected_words(program: str, option: str, words: list[str]) -> None:
     result = Bench().run(program, option)
     assert (result.status, result.err) == (0, "")
     assert [word for word in words if word not in result.out] == []
@@ -50,5 +50,5 @@ def test_a_usage_line_for_completion(usage: str, completion: str) -> None:
     assert " ".join(completion_argument(*argument) for argument in arguments_of(usage)) == completion
 
 
-def test_schema_versions() -> None:
+def test_schema_versions_match_the_schemas() -> None:
     assert {module.SCHEMA: module.VERSION for module in (nb, sb, ic_nb, ic_sb, vswitch, vtep)} == SCHEMA_VERSIONS

@@ -80,13 +80,13 @@ def test_each_option_of_a_script_changes_how_a_daemon_is_started(program, defaul
     assert {name for name in defaults if not matters(name)} == own | (idle(program) & defaults.keys())
 
 
-def test_a_script_says_so(tmp_path):
+def test_script_reports_ignored_options(tmp_path):
     done = Place(tmp_path).run("ovs-ctl", "--no-mlockall", "--ulimit-core=5", "version")
     assert done.returncode == 0
     assert re.findall(r"ovs-ctl: (\S+) has no effect: \w", done.stderr) == ["--mlockall", "--ulimit-core"]
 
 
-def test_a_daemon_says_so_and_prints_no_number_that_it_was_told(tmp_path):
+def test_daemon_logs_ignored_options_and_does_not_echo_their_values(tmp_path):
     place = Place(tmp_path)
     assert place.start("ovn-northd", "--n-threads=4").returncode == 0
     assert place.appctl("parallel-build/set-n-threads", "4", target="ovn-northd") == ""

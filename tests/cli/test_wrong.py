@@ -13,14 +13,14 @@ from tests.cli.wrong import COMPARED, LISTS, answers, our_argv, reference_argv
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", COMPARED)
-def test_ours_refuse_as_recorded(name: str) -> None:
+def test_errors_equal_the_recorded_ones(name: str) -> None:
     recorded = read(LISTS / f"{name}.recorded")
     given = answers([line for line, _ in recorded], our_argv)
     assert [pair for pair in zip(recorded, given) if pair[0] != pair[1]] == []
 
 
 @pytest.mark.slow
-def test_ours_refuse_in_one_line_what_the_reference_refuses_in_other_words() -> None:
+def test_differently_worded_errors_have_one_line() -> None:
     for line, result in answers(commands(LISTS / "in_other_words.txt"), our_argv):
         assert result.status == 1, line
         assert result.err.startswith(f"{line.split()[0]}: "), line
@@ -29,7 +29,7 @@ def test_ours_refuse_in_one_line_what_the_reference_refuses_in_other_words() -> 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", COMPARED)
 @pytest.mark.reference
-def test_the_recording_is_what_the_reference_answers(name: str) -> None:
+def test_recording_equals_the_answers_of_the_reference(name: str) -> None:
     folder = os.environ["PYOVN_REFERENCE"]
     recorded = read(LISTS / f"{name}.recorded")
     assert answers([line for line, _ in recorded], reference_argv(Path(folder))) == recorded

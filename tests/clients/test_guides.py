@@ -75,7 +75,7 @@ def uninstall(machine, installation):
     assert machine.run(f"set +e; {left}").stdout == ""
 
 
-def test_the_debian_package(checkout):
+def test_guide_for_the_debian_package_works(checkout):
     follow(checkout, INSTALL, "The Debian package")
     follow(checkout, "README.md", "Run hosts on pyovn")
     back_up_and_restore(checkout)
@@ -88,7 +88,7 @@ def test_the_debian_package(checkout):
     uninstall(checkout, "Debian package")
 
 
-def test_pipx(checkout):
+def test_guide_for_pipx_works(checkout):
     with_pipx, _, man = blocks(INSTALL, "With pipx or uv")
     assert with_pipx.strip() in (ROOT / "README.md").read_text()
     assert "lsp-add" in type_in(checkout, [with_pipx, man])
@@ -99,7 +99,7 @@ def test_pipx(checkout):
     uninstall(checkout, "pipx or uv")
 
 
-def test_a_virtual_environment_and_uv(checkout):
+def test_guides_for_venv_and_uv_work(checkout):
     assert f"(pyovn {__version__}" in follow(checkout, INSTALL, "In a virtual environment")
     assert checkout.run("type ovn-nbctl").returncode
     _, with_uv, _ = blocks(INSTALL, "With pipx or uv")

@@ -35,7 +35,7 @@ def transact(central, name, database, operations):
 
 
 @pytest.mark.skipif(not PROGRAM, reason="Chromium")
-def test_a_thousand_tenants(tmp_path):
+def test_map_of_1000_tenants_is_readable_and_interactive(tmp_path):
     central = Central(tmp_path)
     with ExitStack() as stack:
         central.start()

@@ -6,7 +6,7 @@ from tests.clients.roots import APT, Layer
 LAYER = Layer("netplan", f"{APT} netplan.io")
 
 
-def test_its_bridges_are_there_after_a_boot(machine):
+def test_netplan_bridges_exist_after_a_boot(machine):
     machine.install()
     machine.write("/etc/netplan/bridges.yaml", blocks("netplan", "yaml")[0])
     machine.follow("netplan")

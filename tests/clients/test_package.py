@@ -104,7 +104,7 @@ def test_each_daemon_has_one_supervisor_and_a_backup_is_restored(machine):
     assert_supervised_by_systemd_alone(machine)
 
 
-def test_it_is_installed_upgraded_rebooted_and_removed(machine):
+def test_package_is_installed_upgraded_rebooted_and_removed(machine):
     machine.install()
     assert machine.run("systemctl is-active openvswitch-switch ovn-host ovn-central").stdout.split() == ["active", "inactive", "inactive"]
     machine.sh(
@@ -134,7 +134,7 @@ def test_it_is_installed_upgraded_rebooted_and_removed(machine):
     machine.until(PING)
 
 
-def test_it_takes_the_place_of_debians_packages_and_leaves_their_server_to_a_cluster(machine):
+def test_package_replaces_debians_and_keeps_their_ovsdb_server_for_a_cluster(machine):
     cluster = "OVN_CTL_OPTS='--db-sb-cluster-local-addr=127.0.0.1'"
     machine.sh(f"{APT} ovn-central ovn-host")
     machine.until("ovn-nbctl show && ovn-sbctl show && systemctl start ovsdb-server")
@@ -187,7 +187,7 @@ def test_flows_survive_the_migration_an_upgrade_and_the_way_back(machine):
         assert ("pyovn" in machine.sh("ovs-appctl version"), machine.sh(state)) == (is_ours, before)
 
 
-def test_it_finds_the_databases_and_units_of_an_installation_by_pip(machine):
+def test_package_takes_over_a_pip_installation(machine):
     machine.install()
     machine.sh(f"""
         systemctl stop openvswitch-switch
@@ -216,7 +216,7 @@ WantedBy=multi-user.target
 """As in 26.3.0, whose units ran all daemons of a group."""
 
 
-def test_it_restarts_the_daemons_of_an_installation_by_pip(machine):
+def test_package_restarts_the_daemons_of_a_pip_installation(machine):
     machine.install()
     machine.sh("""
         cp -a /usr/lib/pyovn /opt; apt-get purge -y pyovn; rm /var/lib/openvswitch/conf.db

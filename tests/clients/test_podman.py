@@ -52,7 +52,7 @@ def add_neighbor(machine):
     machine.sh(OUTSIDE)
 
 
-def test_the_containers_guide_and_ovs_docker(machine):
+def test_containers_guide_and_ovs_docker_work(machine):
     machine.join()
     set_up(machine)
     add_neighbor(machine)

@@ -28,7 +28,7 @@ def reaches(host):
     return host.net.sh("node1", "ip netns exec a ping -c 1 -W 1 10.0.0.2").status == 0
 
 
-def test_containers_meet_on_a_new_bridge_until_a_vlan_parts_them(host):
+def test_containers_on_a_bridge_are_separated_by_a_vlan(host):
     assert not ovs_docker(host, "add-port br0 eth1 a --ipaddress=10.0.0.1/24 --gateway=10.0.0.2 --macaddress=02:00:00:00:00:0A --mtu=1400")
     assert not ovs_docker(host, "add-port br0 eth1 b --ipaddress=10.0.0.2/24")
     assert not ovs_docker(host, "add-port br0 eth2 b")

@@ -26,7 +26,7 @@ def test_the_first_packets_pass_in_both_families_and_del_leaves_nothing(host):
     assert remains(host) == []
 
 
-def test_the_names_stay_by_which_del_finds_what_an_earlier_release_has_added():
+def test_device_and_port_names_match_earlier_releases():
     attachment = Attachment("net0", "0123456789abcdef", "eth0")
     assert (attachment.device, attachment.port("h1")) == ("cni60c6ab1cbf45", "0123456789ab-ec1e770d492f")
 
@@ -37,7 +37,7 @@ def test_a_container_cannot_take_another_address(host):
     assert not reaches(host, "a", "10.5.0.1")
 
 
-def test_containers_of_one_id_on_two_hosts_exchange_the_longest_packets_and_gc_leaves_those_of_the_other():
+def test_same_container_id_works_on_two_hosts_and_gc_is_per_host():
     one, two = network(2)
     first, _ = cni(one, "ADD"), cni(two, "ADD", **remote(two))
     one.net.sync()
@@ -48,7 +48,7 @@ def test_containers_of_one_id_on_two_hosts_exchange_the_longest_packets_and_gc_l
 
 
 @pytest.mark.parametrize("fault", ["killed", "refused", "lost"])
-def test_an_add_that_ends_at_any_step_leaves_nothing_that_del_does_not_remove(host, fault):
+def test_del_cleans_up_after_an_interrupted_add(host, fault):
     for step in count():
         faulty, answer = Faulty(host, step, fault), None
         with suppress(Killed):
@@ -63,7 +63,7 @@ def test_an_add_that_ends_at_any_step_leaves_nothing_that_del_does_not_remove(ho
 
 
 @pytest.mark.parametrize("command", ["ADD", "DEL"])
-def test_gc_removes_what_a_command_leaves_that_is_killed_at_any_step(host, command):
+def test_gc_cleans_up_after_a_killed_command(host, command):
     kept, valid = cni(host, "ADD", "b"), {"cni.dev/valid-attachments": [{"containerID": "b", "ifname": "eth0"}]}
     before = remains(host)
     for step in count():
@@ -79,7 +79,7 @@ def test_gc_removes_what_a_command_leaves_that_is_killed_at_any_step(host, comma
     assert cni(host, "CHECK", "b", prevResult=kept) == {}
 
 
-def test_a_second_add_is_refused_and_harms_nothing_unless_the_namespace_is_new(host):
+def test_second_add_is_refused_unless_the_namespace_is_new(host):
     first = cni(host, "ADD")
     assert cni(host, "ADD")["code"] == 100
     assert cni(host, "CHECK", prevResult=first) == {}
@@ -111,7 +111,7 @@ WISHES = [
 
 
 @pytest.mark.parametrize(("env", "fields", "wanted"), WISHES)
-def test_a_container_gets_the_addresses_that_it_asks_for_and_no_second_one_does(host, env, fields, wanted):
+def test_requested_addresses_are_assigned_only_once(host, env, fields, wanted):
     host.sh("ovn-nbctl set Logical_Switch net0 other_config:exclude_ips=10.5.0.100..10.5.0.200")
     result = cni(host, "ADD", "a", env, **fields)
     assert wanted <= {result["interfaces"][1]["mac"], *addresses(result)}
@@ -140,7 +140,7 @@ MTUS = [
 
 
 @pytest.mark.parametrize(("line", "mtu"), MTUS)
-def test_the_mtu_is_what_fits_into_the_tunnels_unless_it_is_given(host, line, mtu):
+def test_default_mtu_fits_into_the_tunnels(host, line, mtu):
     host.sh(line)
     cni(host, "ADD", "a")
     cni(host, "ADD", "b", mtu=1300)
@@ -207,7 +207,7 @@ def test_mistakes_get_the_codes_of_the_specification_and_change_nothing(host):
     ],
     ids=range(6),
 )
-def test_what_is_answered_without_a_host(command, text, answer):
+def test_version_commands_need_no_host(command, text, answer):
     out = StringIO()
     plugin.run({"CNI_COMMAND": command}, text.encode(), None, out)
     assert answer.items() <= json.loads(out.getvalue()).items()
@@ -227,7 +227,7 @@ OUTAGES = [
 
 
 @pytest.mark.parametrize(("line", "words", "status"), OUTAGES)
-def test_add_is_to_be_tried_again_after_an_outage_which_status_tells(host, line, words, status):
+def test_outage_gives_try_again_later_and_fails_status(host, line, words, status):
     assert cni(host, "STATUS") == {}
     host.sh(f"{line}; sleep 1")
     before, answer = remains(host), cni(host, "ADD", timeout=3)

@@ -86,7 +86,7 @@ def test_a_set_that_changes_its_family_leaves_no_flow_behind():
 
 
 @pytest.mark.parametrize(("field", "form"), [("ip4.src", "10.0.0.{}"), ("ip6.dst", "fd00::{}/128"), ("eth.src", "02:00:00:00:00:{:02x}")])
-def test_a_member_more_compiles_nothing(field, form):
+def test_new_member_compiles_no_flow(field, form):
     db = network(f"{field} == $a && reg0 == {{80, 443}}")
     give(db, "a", map(form.format, range(200)))
     take_rules(db)

@@ -46,7 +46,7 @@ def port(db: Engine, **columns: object) -> None:
     ],
     ids=str,
 )
-def test_who_is_here(columns: dict[str, object], here: bool) -> None:
+def test_port_is_local_if_an_interface_names_it(columns: dict[str, object], here: bool) -> None:
     db = host()
     plugged(db, "p")
     feed(db, sb.HAChassis, uuid(7), chassis=OURS, priority=1)
@@ -65,7 +65,7 @@ def test_a_container_is_where_its_parent_is() -> None:
     assert not is_here(db, PORT)
 
 
-def test_a_localport_does_not_make_its_switch_matter() -> None:
+def test_localport_does_not_make_its_switch_local() -> None:
     db = host()
     port(db, type="localport")
     plugged(db, "p")
@@ -73,7 +73,7 @@ def test_a_localport_does_not_make_its_switch_matter() -> None:
 
 
 @pytest.mark.parametrize(("version", "here"), [({}, False), ({"iface-id-ver": "1"}, False), ({"iface-id-ver": "2"}, True)])
-def test_of_machines_with_one_name_the_right_one_is_meant(version: dict[str, str], here: bool) -> None:
+def test_right_interface_is_chosen_among_duplicates(version: dict[str, str], here: bool) -> None:
     db = host()
     plugged(db, "p")
     feed(db, vswitch.Interface, TAP, name="tap", ofport=4, external_ids={"iface-id": "p", **version})
@@ -81,7 +81,7 @@ def test_of_machines_with_one_name_the_right_one_is_meant(version: dict[str, str
     assert is_here(db, PORT) is here
 
 
-def test_a_machine_behind_a_tunnel_that_somebody_else_made_is_here() -> None:
+def test_port_on_a_foreign_tunnel_interface_is_local() -> None:
     db = host()
     plugged(db, "p")
     feed(db, vswitch.Interface, TAP, name="tap", type="vxlan", ofport=4, external_ids={"iface-id": "p"})
@@ -114,7 +114,7 @@ def test_a_port_that_is_created_again_is_not_up_by_the_flows_of_the_old_one() ->
     assert not db.items(UNMARKED)
 
 
-def test_a_port_of_another_chassis_is_known_as_taken() -> None:
+def test_port_of_another_chassis_is_marked_as_taken() -> None:
     db = host()
     plugged(db, "p")
     port(db, chassis=OTHER)
@@ -134,7 +134,7 @@ def test_a_virtual_port_that_is_released_has_no_parent_any_more() -> None:
     }
 
 
-def test_what_is_no_longer_here_is_released() -> None:
+def test_port_without_an_interface_is_released() -> None:
     db = host()
     port(db, chassis=OURS, up=True)
     (wanted,) = db.items(UNBOUND)
@@ -146,7 +146,7 @@ def test_what_is_no_longer_here_is_released() -> None:
     [({"encap-ip": "192.0.2.7"}, 0x21), ({"encap-ip": "192.0.2.8"}, 0x23), ({"encap-ip": "192.0.2.9"}, None), ({}, 0x23)],
     ids=str,
 )
-def test_the_encapsulation_that_an_interface_asks_for_or_the_default(asked: dict[str, str], number: int | None) -> None:
+def test_interface_can_choose_the_encapsulation(asked: dict[str, str], number: int | None) -> None:
     db = host()
     feed(db, sb.Encap, uuid(0x21), type="geneve", ip="192.0.2.7", chassis_name="hv1")
     feed(db, sb.Encap, uuid(0x22), type="vxlan", ip="192.0.2.8", chassis_name="hv1", options={"is_default": "true"})
@@ -169,14 +169,14 @@ def test_the_encapsulation_that_an_interface_asks_for_or_the_default(asked: dict
     ],
     ids=str,
 )
-def test_a_port_that_another_host_has_too(asked: str, said: dict[str, object], unsaid: list[tuple[bool, None]]) -> None:
+def test_additional_chassis_is_recorded(asked: str, said: dict[str, object], unsaid: list[tuple[bool, None]]) -> None:
     db = host()
     plugged(db, "p")
     port(db, options={"requested-chassis": asked}, **said)
     assert [(wanted.joins, wanted.encap) for wanted in db.items(WRONG_ADDITIONAL)] == unsaid
 
 
-def test_a_port_that_moves_is_left_to_its_next_host_to_take() -> None:
+def test_migrating_port_is_released_for_its_next_host() -> None:
     db = host()
     plugged(db, "p")
     moving = {"options": {"requested-chassis": "hv2"}, "requested_chassis": OTHER, "chassis": OURS, "up": True}

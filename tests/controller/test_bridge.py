@@ -25,7 +25,7 @@ def take_note(host):
 
 
 @pytest.mark.parametrize("mode", [None, "standalone"])
-def test_an_open_bridge_is_made_secure_and_told_everything_again(mode):
+def test_standalone_bridge_is_made_secure_and_gets_all_flows_again(mode):
     host = Host()
     host.run()
     sane_network(host)
@@ -41,7 +41,7 @@ def test_an_open_bridge_is_made_secure_and_told_everything_again(mode):
     assert len(host.switch.heard) > told + len(host.switch.rules)
 
 
-def test_a_bridge_that_somebody_made_is_made_secure():
+def test_existing_bridge_is_made_secure():
     host = Host()
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     columns = {"name": "br-int", "datapath_type": "netdev", "ports": (Named("p"),)}
@@ -55,7 +55,7 @@ def test_a_bridge_that_somebody_made_is_made_secure():
     assert (bridge_of(host).fail_mode, bridge_of(host).datapath_type) == ("secure", "netdev")
 
 
-def test_a_switch_that_an_older_release_left_waiting_goes_on():
+def test_flow_restore_wait_of_an_older_release_is_cleared():
     host = Host()
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     said = {"external_ids": {**row.external_ids, "ovn-managed-flow-restore-wait": "true"}, "other_config": {"flow-restore-wait": "true"}}
@@ -89,7 +89,7 @@ def hears(net, sender, receiver):
 
 
 @pytest.mark.parametrize("command", ["set-fail-mode br-int standalone", "del-fail-mode br-int"])
-def test_networks_stay_apart_when_somebody_opens_the_bridge(command):
+def test_networks_stay_isolated_when_fail_mode_is_cleared(command):
     net = apart()
     assert not hears(net, "vm1", "vm2")
     net.must("n1", f"ovs-vsctl {command}")
@@ -99,7 +99,7 @@ def test_networks_stay_apart_when_somebody_opens_the_bridge(command):
 
 
 @pytest.mark.parametrize("remake", ["del-br br-int", "del-br br-int -- add-br br-int", "set open . external_ids:ovn-bridge=br-new"])
-def test_machines_on_a_bridge_made_anew_are_served(remake):
+def test_recreated_bridge_serves_its_vms(remake):
     net = apart()
     net.must("n1", f"ovs-vsctl {remake}")
     net.world.run(1)

@@ -46,11 +46,11 @@ def running() -> Host:
         ("debug/dump-mac-bindings", "Local MAC bindings:\n"),
     ],
 )
-def test_answers(command: str, answer: str) -> None:
+def test_commands_print_the_expected_output(command: str, answer: str) -> None:
     assert asked(running(), []).call(command, []) == answer
 
 
-def test_numbers_of_conjunctions_are_told_by_flow() -> None:
+def test_conjunction_ids_are_listed_by_flow() -> None:
     host = running()
     datapath = next(iter(host.sb.rows(sb.DatapathBinding)))
     flow = {"logical_datapath": datapath, "pipeline": "ingress", "table_id": 3, "priority": 7, "actions": "next;"}
@@ -61,14 +61,14 @@ def test_numbers_of_conjunctions_are_told_by_flow() -> None:
     assert str(answer).endswith("Total 1 IDs used.\n")
 
 
-def test_bindings_are_named() -> None:
+def test_local_bindings_are_listed() -> None:
     answer = asked(running(), []).call("debug/dump-local-bindings", [])
     assert isinstance(answer, str)
     assert "name: [p1], OVS interface name : [tap1]" in answer
 
 
 @pytest.mark.parametrize(("kind", "bound"), [("", 0), ("localport", 1)])
-def test_an_interface_of_another_version_stands_for_no_port_but_a_localport(kind: str, bound: int) -> None:
+def test_interface_with_wrong_iface_id_ver_binds_only_a_localport(kind: str, bound: int) -> None:
     host = running()
     (row,) = host.sb.rows(sb.PortBinding).values()
     host.network(Update(sb.PortBinding, by_uuid(row.uuid), {"options": {"iface-id-ver": "2"}, "type": kind}))
@@ -100,7 +100,7 @@ def test_recompute_sends_everything_again_and_keeps_learned_flows() -> None:
     assert host.switch.rules == before | learned
 
 
-def test_a_configuration_number_may_be_held_back() -> None:
+def test_nb_cfg_report_can_be_delayed() -> None:
     host = running()
     commands = asked(host, [])
     assert commands.call("debug/delay-nb-cfg-report", ["10"]) == "delay nb_cfg report for 10 seconds.\n"
@@ -116,7 +116,7 @@ def test_a_configuration_number_may_be_held_back() -> None:
         commands.call("debug/delay-nb-cfg-report", ["soon"])
 
 
-def test_an_exit_need_not_be_a_farewell(caplog: pytest.LogCaptureFixture) -> None:
+def test_exit_can_keep_the_chassis(caplog: pytest.LogCaptureFixture) -> None:
     host, stopped = running(), []
     switch = next(iter(host.ovs.rows(vswitch.OpenvSwitch)))
     setting = {"ovn-cleanup-on-exit": "false"}
@@ -129,7 +129,7 @@ def test_an_exit_need_not_be_a_farewell(caplog: pytest.LogCaptureFixture) -> Non
     assert "Exiting ovn-controller, resource cleanup: False (--restart)" in caplog.text
 
 
-def test_exit_takes_the_host_out_and_restart_leaves_it() -> None:
+def test_exit_removes_the_chassis_unless_restart_is_given() -> None:
     host, stopped = running(), [False]
     stopped.clear()
     asked(host, stopped).call("exit", ["--restart"])

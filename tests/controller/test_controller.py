@@ -58,7 +58,7 @@ def interface(host: Host, uuid: str) -> vswitch.Interface:
     return next(row for row in host.ovs.rows(vswitch.Interface).values() if row.uuid == uuid)
 
 
-def test_a_host_makes_its_bridge_and_says_who_it_is() -> None:
+def test_host_creates_its_bridge_and_its_chassis() -> None:
     host = Host()
     host.run()
     bridge = next(iter(host.ovs.find(vswitch.Bridge, "name", "br-int")))
@@ -105,7 +105,7 @@ def test_a_port_is_up_only_when_the_switch_has_its_rules() -> None:
     assert "ovn-installed" not in interface(host, plugged).external_ids
 
 
-def test_a_mark_from_an_earlier_life_is_taken_away_until_the_rules_are_there_again() -> None:
+def test_stale_ovn_installed_is_cleared_until_flows_are_installed() -> None:
     host = Host()
     host.run()
     network(host)
@@ -152,7 +152,7 @@ def test_requested_chassis_is_obeyed() -> None:
     assert port(host).chassis is not None
 
 
-def test_two_hosts_do_not_fight_faster_than_once_in_two_seconds() -> None:
+def test_two_hosts_reclaim_a_port_at_most_every_two_seconds() -> None:
     southbound = database(sb, 1)
     first, second = Host("hv1", southbound), Host("hv2", southbound, "192.0.2.2")
     network(first)
@@ -193,7 +193,7 @@ def test_a_configuration_is_acknowledged_when_the_switch_has_it() -> None:
 
 
 @pytest.mark.parametrize("version", [INTERNAL_VERSION, INTERNAL_VERSION.replace("26.03.2", "26.03.3")])
-def test_a_host_may_insist_on_its_compilers_version(caplog, version):
+def test_ovn_match_northd_version_is_enforced(caplog, version):
     host = Host()
     host.network(Insert(sb.SBGlobal, {"options": {"northd_internal_version": INTERNAL_VERSION}}))
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
@@ -216,7 +216,7 @@ def test_a_host_may_insist_on_its_compilers_version(caplog, version):
     assert port(host).chassis is not None
 
 
-def test_a_site_may_want_no_acknowledgements() -> None:
+def test_nb_cfg_acknowledgements_can_be_disabled() -> None:
     host = Host()
     host.network(Insert(sb.SBGlobal, {"nb_cfg": 3, "options": {"enable_chassis_nb_cfg_update": "false"}}))
     host.run()
@@ -225,7 +225,7 @@ def test_a_site_may_want_no_acknowledgements() -> None:
     assert held["ovn-nb-cfg"] == "3"
 
 
-def test_both_databases_name_the_same_time() -> None:
+def test_both_databases_get_the_same_timestamp() -> None:
     host = Host()
     host.network(Insert(sb.SBGlobal, {"nb_cfg": 3}))
     later = count()
@@ -235,7 +235,7 @@ def test_both_databases_name_the_same_time() -> None:
     assert held["ovn-nb-cfg-ts"] == str(private(host).nb_cfg_timestamp)
 
 
-def test_a_change_costs_only_what_it_changes() -> None:
+def test_change_runs_only_the_affected_queries() -> None:
     host = Host()
     host.run()
     network(host, ports=50)
@@ -300,7 +300,7 @@ def remembered(host):
     return restore(next(iter(host.ovs.find(vswitch.Bridge, "name", "br-int"))).external_ids)
 
 
-def test_a_zone_given_to_somebody_is_empty_and_remembered_only_then():
+def test_zone_is_flushed_before_it_is_recorded():
     host = Host()
     host.run()
     network(host, ports=2)
@@ -325,7 +325,7 @@ def test_a_zone_given_to_somebody_is_empty_and_remembered_only_then():
     assert remembered(host)["p2"] == zones["p1"]
 
 
-def test_a_zone_is_emptied_after_the_rules_of_who_had_it_are_gone():
+def test_zone_is_flushed_after_the_flows_of_its_old_owner_are_gone():
     host = Host()
     host.run()
     network(host, ports=1)
@@ -336,7 +336,7 @@ def test_a_zone_is_emptied_after_the_rules_of_who_had_it_are_gone():
     assert last < kinds.index(CtFlushZone) < len(kinds) - 1 - kinds[::-1].index(BarrierRequest)
 
 
-def test_connections_end_with_what_let_them_through():
+def test_connections_are_flushed_with_their_acl_or_backend():
     host = Host()
     host.run()
     network(host)
@@ -362,7 +362,7 @@ def test_connections_end_with_what_let_them_through():
     assert forgotten == {CtFlush(labels=(3 << 80, 0xFFFF << 80)), CtFlush(4, 6, original=vip, reply=gone)}
 
 
-def test_a_changed_meter_is_told_to_a_switch_that_has_it():
+def test_meter_changes_are_sent_to_the_switch():
     host = Host()
     host.run()
     network(host)
@@ -388,7 +388,7 @@ def test_a_changed_meter_is_told_to_a_switch_that_has_it():
     assert [message.command for message in host.switch.heard] == [MeterCommand.DELETE]
 
 
-def test_the_number_of_a_meter_that_is_gone_is_given_again():
+def test_meter_id_is_reused():
     host = Host()
     host.run()
     network(host)
@@ -426,7 +426,7 @@ def test_a_tunnel_to_every_other_host() -> None:
     assert not list(host.ovs.find(vswitch.Port, "name", "ovn-hv2-0"))
 
 
-def test_leaving_takes_the_tunnels_and_leaves_physical_networks_connected() -> None:
+def test_cleanup_removes_tunnels_and_keeps_patch_ports() -> None:
     host = Host()
     host.run()
     host.network(
@@ -446,7 +446,7 @@ def test_leaving_takes_the_tunnels_and_leaves_physical_networks_connected() -> N
     assert [row.other_config for row in host.ovs.rows(vswitch.OpenvSwitch).values()] == [{"vlan-limit": "0"}]
 
 
-def test_leaving_takes_the_host_out_of_the_network() -> None:
+def test_cleanup_removes_the_chassis() -> None:
     host = Host()
     host.run()
     network(host)
@@ -460,7 +460,7 @@ def test_leaving_takes_the_host_out_of_the_network() -> None:
     assert port(host).chassis is None
 
 
-def test_an_answer_to_a_packet_counts_as_something_said() -> None:
+def test_reply_to_a_packet_in_is_flushed_to_the_switch() -> None:
     host = Host()
     host.run()
     before = host.agent.activity_count
@@ -471,7 +471,7 @@ def test_an_answer_to_a_packet_counts_as_something_said() -> None:
     assert any(isinstance(message, Resume) for message in host.switch.heard)
 
 
-def test_what_a_packet_taught_is_written_again_if_the_southbound_session_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_learned_binding_is_written_again_after_a_reconnect(monkeypatch: pytest.MonkeyPatch) -> None:
     host = Host()
     host.run()
     network(host)
@@ -502,7 +502,7 @@ def gateway(host: Host) -> sb.PortBinding:
     return port(host, "cr")
 
 
-def test_a_gateway_takes_over_when_the_one_before_it_dies_and_gives_back() -> None:
+def test_backup_gateway_takes_over_and_gives_back() -> None:
     host = Host()
     host.run()
     ours = next(iter(host.sb.rows(sb.Chassis)))

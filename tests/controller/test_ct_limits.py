@@ -43,7 +43,7 @@ def test_a_port_has_its_own_limit_or_that_of_its_switch():
     assert limits(host) == {}
 
 
-def test_what_others_say_of_a_zone_stays():
+def test_foreign_zone_limits_are_kept():
     host, _ = running({})
     (switch,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     ours = host.agent.zones.of["p1"]

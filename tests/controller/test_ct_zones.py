@@ -29,7 +29,7 @@ from tests.controller.rows import BRIDGE, OURS, feed, host, uuid
         ({}, {"a": None, "b": None, "c": None}, (5, 6), {"a": 5, "b": 6}),
     ],
 )
-def test_arrange(held, users, span, zones):
+def test_zones_are_assigned_within_the_range(held, users, span, zones):
     assert arrange(held, [User(*user) for user in users.items()], span) == zones
 
 
@@ -45,7 +45,7 @@ def test_arrange(held, users, span, zones):
         ({"r": 7}, {"r": 7, "s": 7}, set()),
     ],
 )
-def test_to_empty(before, after, emptied):
+def test_reassigned_zones_are_flushed(before, after, emptied):
     assert to_empty(before, after) == emptied
 
 
@@ -56,7 +56,7 @@ def test_to_empty(before, after, emptied):
         ({"ct-zone-p1": "seven", "ct-zone-p2": "-1", "ct-zone-p3": "65536"}, {}),
     ],
 )
-def test_restore(external_ids, zones):
+def test_zones_are_restored_from_external_ids(external_ids, zones):
     assert restore(external_ids) == zones
 
 
@@ -65,13 +65,13 @@ def test_restore(external_ids, zones):
     [("10-30", (10, 30), 0), ("10", (10, 65535), 0), ("0-5", (1, 65535), 1), ("9-5", (1, 65535), 1), ("a-b", (1, 65535), 1),
      ("1-65536", (1, 65535), 1), ("", (1, 65535), 0)],
 )  # fmt: skip
-def test_the_range_of_a_host(said, span, complaints, caplog):
+def test_invalid_zone_range_is_logged(said, span, complaints, caplog):
     assert zone_range(host(ct_zone_range=said)) == span
     assert len(caplog.messages) == complaints
 
 
 @given(st.lists(st.dictionaries(st.text("abcdef", min_size=1, max_size=2), st.none() | st.integers(0, 9))))
-def test_only_those_who_ask_share_a_zone(steps):
+def test_zones_are_shared_only_on_request(steps):
     zones = {}
     for asked in steps:
         zones = arrange(zones, [User(*user) for user in asked.items()], (1, 65535))
@@ -82,7 +82,7 @@ def test_only_those_who_ask_share_a_zone(steps):
         assert not set(unasked) & {number for number in asked.values() if number is not None}
 
 
-def test_a_gateway_router_has_the_zone_that_it_asks_for_and_an_old_bridge_is_understood():
+def test_gateway_router_gets_its_requested_zone_and_old_keys_are_read():
     db = host()
     router = uuid(0x20)
     feed(db, sb.DatapathBinding, router, tunnel_key=1, external_ids={"name": "lr", "snat-ct-zone": "0"})

@@ -26,7 +26,7 @@ def check(rules: list[Rule], actions: Actions, cookie: int = 0) -> None:
         assert (content.actions, content.cookie) == (actions, cookie)
 
 
-def test_one_rule_stands_alone() -> None:
+def test_single_flow_is_installed_unchanged() -> None:
     check([rule(resubmit(9), cookie=7)], (resubmit(9),), 7)
 
 
@@ -35,11 +35,11 @@ def test_parts_of_conjunctions_are_joined() -> None:
     check([rule(second), rule(first)], (first, second))
 
 
-def test_a_rule_that_acts_beats_a_part() -> None:
+def test_flow_with_actions_overrides_a_conjunction_part() -> None:
     check([rule(Conjunction(1, 1, 2)), rule(resubmit(9), cookie=3)], (resubmit(9),), 3)
 
 
-def test_of_several_that_act_the_first_stays_while_it_is_wanted() -> None:
+def test_first_of_conflicting_flows_stays() -> None:
     desired, rules = Desired(), [rule(resubmit(9), cookie=5), rule(resubmit(10), cookie=4), rule(resubmit(11), cookie=6)]
     for one in rules:
         update(desired, [one], ())
@@ -48,7 +48,7 @@ def test_of_several_that_act_the_first_stays_while_it_is_wanted() -> None:
     assert content_of(desired, PLACE) == Content((resubmit(10),), 4)
 
 
-def test_what_went_is_gone() -> None:
+def test_removed_flow_is_deleted() -> None:
     desired = Desired()
     one = rule(resubmit(9))
     update(desired, [one], ())
@@ -59,7 +59,7 @@ def test_what_went_is_gone() -> None:
     assert take_changed(desired) == {}
 
 
-def test_what_two_rows_give_stays_until_both_have_gone() -> None:
+def test_flow_of_two_rows_stays_until_both_are_gone() -> None:
     desired, one = Desired(), rule(resubmit(9))
     update(desired, [one, one], ())
     update(desired, (), [one])

@@ -17,7 +17,7 @@ def names(db: Engine) -> list[str]:
     return [str(each.row["name"]) for each in tunnel_operations(db) if isinstance(each, Insert) and each.table is vswitch.Port]
 
 
-def test_one_to_each_other_host_and_none_to_oneself() -> None:
+def test_tunnels_go_to_every_other_host() -> None:
     db = host()
     chassis(db, 0x10, "hv2", "192.0.2.2")
     chassis(db, 0x20, "50583630-5cf9", "192.0.2.3")
@@ -29,20 +29,20 @@ def test_one_to_each_other_host_and_none_to_oneself() -> None:
     ("ours", "theirs", "joined"),
     [("", (), True), ("a", (), False), ("", ("a",), False), ("a,b", ("b", "c"), True), ("a", ("b",), False)],
 )
-def test_only_within_a_transport_zone(ours: str, theirs: tuple[str, ...], joined: bool) -> None:
+def test_tunnels_stay_within_a_transport_zone(ours: str, theirs: tuple[str, ...], joined: bool) -> None:
     db = host(ovn_transport_zones=ours)
     chassis(db, 0x10, "hv2", "192.0.2.2", zones=theirs)
     assert bool(db.items(MISSING)) is joined
 
 
-def test_only_of_a_type_that_both_have() -> None:
+def test_tunnel_needs_a_common_type() -> None:
     db = host()
     chassis(db, 0x10, "hv2", "192.0.2.2", type="vxlan")
     assert not db.items(MISSING)
     assert [problem.text for problem in db.take(PROBLEMS).gained] == ["No common tunnel type with chassis hv2"]
 
 
-def test_options() -> None:
+def test_tunnel_has_the_expected_options() -> None:
     db = host(ovn_encap_tos="inherit")
     chassis(db, 0x10, "hv2", "192.0.2.2")
     (wanted,) = db.items(MISSING)
@@ -58,7 +58,7 @@ def test_a_tunnel_that_is_right_is_left_alone() -> None:
     assert tunnel_operations(db) == []
 
 
-def test_a_tunnel_that_nobody_wants_goes_and_a_wrong_one_is_changed() -> None:
+def test_unwanted_tunnel_is_deleted_and_a_wrong_one_updated() -> None:
     db = host()
     tunnel(db, 0x20, "hv2", "192.0.2.2", 5)
     assert list(db.items(SURPLUS)) == [uuid(0x20)]
@@ -82,7 +82,7 @@ def test_a_tunnel_that_an_older_release_made_is_renamed_and_kept() -> None:
     assert change.mutations[-1].value == {"ovn-chassis-id": "hv2@192.0.2.2%192.0.2.1"}
 
 
-def test_tunnels_that_shall_be_encrypted_say_so_to_the_host_s_ike_daemon() -> None:
+def test_ipsec_tunnels_have_the_options_for_the_ike_daemon() -> None:
     db = host()
     chassis(db, 0x10, "hv2", "192.0.2.2")
     feed(db, sb.SBGlobal, uuid(0x30), ipsec=True, options={"ipsec_forceencaps": "true", "ipsec_encapsulation": "false"})
@@ -92,7 +92,7 @@ def test_tunnels_that_shall_be_encrypted_say_so_to_the_host_s_ike_daemon() -> No
     }  # fmt: skip
 
 
-def test_a_tunnel_to_a_vtep_gateway_is_marked_and_keeps_what_others_set() -> None:
+def test_vtep_tunnel_is_marked_and_keeps_foreign_keys() -> None:
     db = host()
     chassis(db, 0x10, "hv2", "192.0.2.2")
     tunnel(db, 0x20, "hv2", "192.0.2.2", 5)
@@ -109,7 +109,7 @@ def test_a_tunnel_to_a_vtep_gateway_is_marked_and_keeps_what_others_set() -> Non
 
 
 @pytest.mark.parametrize(("name", "stays"), [("ovn-hv3-0", False), ("ovn0-hv3-0", True)])
-def test_tunnels_leave_a_bridge_that_was_the_integration_bridge_before_unless_they_are_another_agents(name: str, stays: bool) -> None:
+def test_tunnels_are_removed_from_the_former_integration_bridge(name: str, stays: bool) -> None:
     db = host()
     known = {"external_ids": {"system-id": "hv1"}, "other_config": {"ovn-chassis-idx-hv1": ""}}
     feed(db, vswitch.OpenvSwitch, uuid(0xA), bridges=(BRIDGE, uuid(9)), **known)

@@ -74,7 +74,7 @@ def test_the_address_for_a_vni_takes_precedence() -> None:
     assert sorted(wrong) == [f"'{text}' in ovn-evpn-local-ip is neither IP nor VNI-IP" for text in ("16777216-192.0.2.3", "nonsense")]
 
 
-def test_port_keys_stay_and_are_given_again() -> None:
+def test_port_keys_are_stable_and_reused() -> None:
     db = fabric(ovn_evpn_local_ip="192.0.2.1")
     keys = PortKeys(db)
 
@@ -134,7 +134,7 @@ def test_addresses_learned_on_local_vms_and_localnet_ports_are_advertised() -> N
     assert advertised() == ["02:00:00:00:01:03"]
 
 
-def test_what_the_management_commands_show() -> None:
+def test_evpn_commands_list_the_learned_state() -> None:
     db = fabric(ovn_evpn_local_ip="192.0.2.1")
     receive(db, "192.0.2.10")
     receive(db, "192.0.2.10", mac=MAC)

@@ -26,7 +26,7 @@ def test_both_families_are_looked_up_by_prefix():
     assert (tables(host).uuid, tables(host).prefixes) == (made.uuid, made.prefixes)
 
 
-def test_an_older_database_takes_three():
+def test_old_schema_allows_three_prefixes():
     host = Host()
     host.run()
     known = host.agent.db.get(HostDatabase, HOST_DATABASE)

@@ -15,14 +15,14 @@ from pyovn.schemas import sb
 from tests.controller.rows import feed, host, uuid
 
 
-def test_the_same_thing_has_the_same_number() -> None:
+def test_equal_meters_share_an_id() -> None:
     allocators = Allocators()
     assert [number_of(allocators.meters, name) for name in ("a", "b", "a")] == [1, 2, 1]
     assert allocators.meters.things == {1: "a", 2: "b"}
 
 
 @pytest.mark.parametrize(("hash_fields", "method", "terms"), [("", "dp_hash", 0), ("ip_src,tcp_dst,udp_dst,sctp_dst", "hash", 4)])
-def test_a_select_group(hash_fields: str, method: str, terms: int) -> None:
+def test_select_group_has_the_expected_buckets(hash_fields: str, method: str, terms: int) -> None:
     allocators = Allocators()
     spec = GroupSpec((Bucket((resubmit(9),), 50, 3),), hash_fields)
     made = group_mod(allocators, number_of(allocators.groups, spec))
@@ -30,7 +30,7 @@ def test_a_select_group(hash_fields: str, method: str, terms: int) -> None:
     assert [(bucket.actions, bucket.weight, bucket.bucket_id) for bucket in made.buckets] == [((resubmit(9),), 50, 3)]
 
 
-def test_a_meter_of_a_row() -> None:
+def test_meter_follows_its_row() -> None:
     db, allocators = host(), Allocators()
     feed(db, sb.MeterBand, uuid(0x31), rate=100, burst_size=20, action="drop")
     feed(db, sb.Meter, uuid(0x30), name="acl", unit="pktps", bands=(uuid(0x31),))
@@ -39,14 +39,14 @@ def test_a_meter_of_a_row() -> None:
     assert [(band.rate, band.burst) for band in made.bands] == [(100, 20)]
 
 
-def test_a_meter_that_a_flow_describes() -> None:
+def test_meter_follows_the_action_of_a_flow() -> None:
     db, allocators = host(), Allocators()
     made = meter_mod(db, allocators, number_of(allocators.meters, "__string: kbps burst stats bands=type=drop rate=7 burst_size=3"))
     assert made.flags == MeterFlag.KBPS | MeterFlag.BURST | MeterFlag.STATS
     assert [(band.rate, band.burst) for band in made.bands] == [(7, 3)]
 
 
-def test_a_group_that_fits_into_no_message_is_sent_in_parts() -> None:
+def test_large_group_is_sent_in_parts() -> None:
     allocators = Allocators()
     buckets = tuple(Bucket(bucket_id=number, weight=100, actions=(resubmit(9),) * 8) for number in range(600))
     group = group_mod(allocators, number_of(allocators.groups, GroupSpec(buckets=buckets, hash_fields="")))

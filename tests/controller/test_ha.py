@@ -49,13 +49,13 @@ def peers(state: str, third: str) -> Engine:
     ],
     ids=["alone", "first", "second", "second, first is dead", "first, second is dead", "cut off"],
 )
-def test_who_leads(ours: int, theirs: int | None, second: str, third: str, led: bool) -> None:
+def test_highest_live_chassis_is_active(ours: int, theirs: int | None, second: str, third: str, led: bool) -> None:
     db = peers(second, third)
     group(db, ours, theirs, (uuid(0x20),))
     assert leads(db, GROUP) is led
 
 
-def test_members_watch_each_other_and_those_who_send_to_them() -> None:
+def test_bfd_runs_between_members_and_to_their_senders() -> None:
     db = peers("down", "down")
     group(db, 20, 10, (uuid(0x20),))
     assert SESSIONS(db, uuid(0x10)) == (GROUP,)
@@ -63,7 +63,7 @@ def test_members_watch_each_other_and_those_who_send_to_them() -> None:
     assert len(bfd_operations(db)) == 2
 
 
-def test_a_gateway_starts_sessions_that_attract_traffic_only_with_the_rows_of_a_router() -> None:
+def test_gateway_starts_bfd_only_after_its_router_rows_have_arrived() -> None:
     db, router = peers("down", "down"), uuid(0xD0)
     db.feed([Fact(Conditional, CONDITIONAL, None, Conditional())])
     group(db, 20, 10, (uuid(0x20),))

@@ -47,7 +47,7 @@ def test_a_chassis_s_own_setting_wins() -> None:
     assert bridge_name(host({"system-id": "b", "ovn-bridge-a": "br1"})) == "br-int"
 
 
-def test_every_type_at_every_address() -> None:
+def test_each_encap_type_is_offered_at_each_address() -> None:
     db = host({"system-id": "a", "ovn-encap-type": "geneve,vxlan,stt", "ovn-encap-ip": "192.0.2.1,192.0.2.2", "ovn-encap-csum": "false"})
     assert [(encap.type, encap.ip) for encap in encapsulations(db)] == [
         ("geneve", "192.0.2.1"), ("geneve", "192.0.2.2"), ("vxlan", "192.0.2.1"), ("vxlan", "192.0.2.2"),
@@ -60,17 +60,17 @@ def test_every_type_at_every_address() -> None:
     ("text", "pairs"),
     [("phys:br0", (("phys", "br0"),)), ("a:b, c:d", (("a", "b"), ("c", "d"))), ("a,b:,:c", ()), ("", ())],
 )
-def test_bridge_mappings(text: str, pairs: tuple[tuple[str, str], ...]) -> None:
+def test_bridge_mappings_are_parsed(text: str, pairs: tuple[tuple[str, str], ...]) -> None:
     assert bridge_mappings(host({"ovn-bridge-mappings": text})) == pairs
 
 
 @pytest.mark.parametrize(("text", "elements"), [(None, ()), ("a,,b , a", ("a", "b"))])
-def test_listed(text: str | None, elements: tuple[str, ...]) -> None:
+def test_comma_separated_lists_are_parsed(text: str | None, elements: tuple[str, ...]) -> None:
     assert listed(text) == elements
 
 
 @pytest.mark.parametrize(("text", "value"), [("true", True), ("TRUE", True), ("1", False), (None, False)])
-def test_is_true(text: str | None, value: bool) -> None:
+def test_boolean_settings_are_parsed(text: str | None, value: bool) -> None:
     assert is_true(text) is value
 
 

@@ -189,7 +189,7 @@ TABLES = [
 
 
 @pytest.mark.parametrize(("module", "table"), TABLES, ids=lambda value: getattr(value, "__table__", ""))
-def test_no_value_in_any_column_is_more_than_one_row_s_misfortune(module, table, host):
+def test_bad_value_affects_only_its_own_row(module, table, host):
     """`PYOVN_SEEDS` says how many times as much is tried; the test's `ear` hears of whatever fails."""
     for _ in hostility(host, module, table, Random(table.__table__)):
         host.run(0.5)
@@ -245,7 +245,7 @@ def asked_of_the_desk(host):
 
 
 @pytest.mark.parametrize("opcode", Opcode, ids=lambda opcode: opcode.name)
-def test_no_packet_is_more_than_its_own_misfortune(opcode, host):
+def test_bad_packet_affects_no_other_packet(opcode, host):
     random = Random(opcode.name)
     payloads, frames = asked_of_the_desk(host)[opcode], list(sane_frames())
     keys = [row.tunnel_key for row in host.sb.rows(sb.DatapathBinding).values()]

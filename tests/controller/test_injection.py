@@ -13,7 +13,7 @@ from tests.controller.test_commands import running
 TO = "eth.src == 02:00:00:00:00:01 && eth.dst == 02:00:00:00:00:02 && ip4.src == 10.0.0.1 && ip4.dst == 10.0.0.2 && ip.ttl == 64"
 
 
-def test_it_enters_by_the_ports_interface() -> None:
+def test_injected_packet_enters_by_its_interface() -> None:
     message = injected(running().agent.db, f'inport == "p1" && {TO} && udp.dst == 53')
     flow = parse_flow(message.data)
     assert (message.in_port, flow[slot.NW_DST], flow[slot.TP_DST], flow[slot.NW_TTL]) == (5, 0x0A000002, 53, 64)
@@ -28,6 +28,6 @@ def test_it_enters_by_the_ports_interface() -> None:
         ("nonsense", "nonsense"),
     ],
 )
-def test_what_cannot_be_sent(microflow: str, reason: str) -> None:
+def test_invalid_microflow_is_refused(microflow: str, reason: str) -> None:
     with pytest.raises(LogicalError, match=reason):
         injected(running().agent.db, microflow)

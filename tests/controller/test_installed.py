@@ -94,7 +94,7 @@ def synced(*rules: Rule) -> Bench:
     return bench
 
 
-def test_the_tunnel_option_is_made_known_once() -> None:
+def test_tlv_mapping_is_sent_once() -> None:
     bench = Bench()
     bench.step()
     assert any(isinstance(message, TlvTableMod) for message in bench.step())
@@ -103,7 +103,7 @@ def test_the_tunnel_option_is_made_known_once() -> None:
     assert not any(isinstance(message, TlvTableMod) for message in again.step())
 
 
-def test_everything_is_replaced_at_first_then_only_what_changes() -> None:
+def test_first_update_replaces_all_flows_and_later_ones_send_differences() -> None:
     bench = Bench()
     bench.switch.want([rule(1), rule(2)], ())
     bench.step()
@@ -113,7 +113,7 @@ def test_everything_is_replaced_at_first_then_only_what_changes() -> None:
     assert bench.step() == []
 
 
-def test_what_comes_and_goes_unseen_is_never_said() -> None:
+def test_short_lived_flow_is_never_sent() -> None:
     bench = synced(rule(1))
     bench.switch.want([rule(2)], ())
     bench.switch.want((), [rule(2)])
@@ -125,7 +125,7 @@ def test_an_update_is_confirmed_by_its_barrier() -> None:
     assert bench.switch.confirmed == bench.switch.mark()
 
 
-def test_a_rule_that_is_refused_is_left_out_and_the_rest_said_again() -> None:
+def test_refused_flow_is_skipped_and_the_rest_is_resent() -> None:
     bench = Bench()
     bench.switch.want([rule(1), rule(2)], ())
     bench.step()
@@ -165,7 +165,7 @@ def test_a_meter_that_is_gone_leaves_the_switch_though_rules_name_it():
     assert told == [MeterCommand.DELETE, MeterCommand.ADD, MeterCommand.MODIFY]
 
 
-def test_a_refused_rule_comes_back_when_it_says_something_else():
+def test_refused_flow_is_retried_when_it_changes():
     bench = Bench()
     bench.switch.want([rule(1), rule(2)], ())
     bench.step()
@@ -175,13 +175,13 @@ def test_a_refused_rule_comes_back_when_it_says_something_else():
     assert flows(bench.step()) == [(FlowCommand.ADD, 1)]
 
 
-def test_a_refusal_of_something_else_costs_no_rule():
+def test_unrelated_error_skips_no_flow():
     bench = synced(rule(1))
     bench.peer.send(Error(4, 9), bench.switch.channel.send(PacketOut(b"", ())))
     assert [message for message in bench.step() if not isinstance(message, PacketOut)] == []
 
 
-def test_a_refusal_counts_when_the_next_bundle_has_been_sent_already():
+def test_late_error_is_applied_after_the_next_bundle():
     bench = synced(rule(1))
     bench.switch.want([rule(2), rule(3), rule(4, Group(5))], ())
     bench.switch.flush(0.0)
@@ -194,7 +194,7 @@ def test_a_refusal_counts_when_the_next_bundle_has_been_sent_already():
     assert bench.switch.confirmed >= update
 
 
-def test_learned_flows_are_deleted_when_something_else_is_to_be_learned():
+def test_learned_flows_are_deleted_when_the_learn_action_changes():
     old, new = ([rule(number, Learn(69, (), priority, cookie=9, flags=DELETE_LEARNED)) for number in (1, 2)] for priority in (7, 8))
     bench = synced(*old)
     bench.switch.want(new, old)

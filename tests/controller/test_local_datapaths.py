@@ -42,13 +42,13 @@ def plug(db: Engine, plugged: bool) -> None:
         ("l3gateway", "hv1", True, {LS1, R, LS2}),
     ],
 )
-def test_what_can_be_reached_matters(kind: str, chassis: str, plugged: bool, local: set[str]) -> None:
+def test_reachable_datapaths_are_local(kind: str, chassis: str, plugged: bool, local: set[str]) -> None:
     db = network(kind, chassis)
     plug(db, plugged)
     assert local_datapaths(db) == local
 
 
-def test_what_begins_to_matter_is_no_news_to_others() -> None:
+def test_new_local_datapath_does_not_affect_others() -> None:
     db = network()
     plug(db, True)
     assert (is_local(db, LS2), is_local(db, ALONE)) == (True, False)
@@ -56,7 +56,7 @@ def test_what_begins_to_matter_is_no_news_to_others() -> None:
     assert (is_local(db, LS2), is_local(db, ALONE)) == (False, False)
 
 
-def test_a_router_joined_to_a_gateway_router_is_there_with_it() -> None:
+def test_router_peered_with_a_gateway_router_is_local_with_it() -> None:
     """Without a switch between them: the gateway's packets need the other one, whose own need a tunnel elsewhere."""
     db = host()
     for key, ref in ((1, R), (2, LS2)):

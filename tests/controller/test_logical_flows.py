@@ -20,7 +20,7 @@ GROUPS = [
 
 
 @pytest.mark.parametrize(("groups", "members"), GROUPS)
-def test_a_port_group_is_what_this_host_has_of_it(groups: dict[str, tuple[str, ...]], members: tuple[str, ...] | None) -> None:
+def test_port_group_has_only_local_members(groups: dict[str, tuple[str, ...]], members: tuple[str, ...] | None) -> None:
     db = host()
     feed(db, sb.DatapathBinding, uuid(0x50), tunnel_key=7)
     feed(db, sb.PortBinding, uuid(0x51), logical_port="vm", datapath=uuid(0x50), tunnel_key=1, chassis=OURS)
@@ -42,7 +42,7 @@ def test_a_forwarding_group_watches_the_tunnel_to_each_port():
     assert [tunnel_port(db, name) for name in ("there", "here", "nowhere", "nothing")] == [5, None, None, None]
 
 
-def test_a_standby_host_of_an_external_port_has_the_flows_that_keep_it_silent():
+def test_standby_host_of_an_external_port_has_its_drop_flows():
     db = host()
     feed(db, sb.HAChassis, uuid(0x20), chassis=OURS, priority=1)
     feed(db, sb.HAChassis, uuid(0x21), chassis=chassis(db, 0x10, "hv2", "192.0.2.2"), priority=2)

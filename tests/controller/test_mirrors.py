@@ -63,14 +63,14 @@ def test_a_mirror_follows_its_row() -> None:
     assert "ovn-probe" not in {row.name for row in made.ovs.rows(vswitch.Port).values()}
 
 
-def test_a_mirror_goes_with_the_last_port_that_it_watches() -> None:
+def test_mirror_is_removed_with_its_last_port() -> None:
     made, port, _ = host(mirror("probe", "gre", "192.0.2.99"))
     made.network(Update(sb.PortBinding, by_uuid(port), {"mirror_rules": ()}))
     made.run()
     assert shown(made) == {}
 
 
-def test_copies_leave_by_the_interface_that_calls_itself_the_sink() -> None:
+def test_local_mirror_uses_the_interface_with_its_mirror_id() -> None:
     made, _, (ref,) = host(mirror("watch", "local", "ids", "from-lport"))
     assert shown(made) == {}
     interface = made.plug("probe", "", 9)
@@ -83,7 +83,7 @@ def test_copies_leave_by_the_interface_that_calls_itself_the_sink() -> None:
     assert "probe" in {row.name for row in made.ovs.rows(vswitch.Port).values()}
 
 
-def test_mirrors_of_others_are_left_alone() -> None:
+def test_foreign_mirrors_are_kept() -> None:
     made, _, _ = host()
     bridge = next(iter(made.ovs.find(vswitch.Bridge, "name", "br-int")))
     made.configure(

@@ -103,7 +103,7 @@ def far() -> Iterator[Far]:
     yield made
 
 
-def test_a_host_copies_the_flows_of_its_own_datapaths_alone(far: Far) -> None:
+def test_host_monitors_only_the_flows_of_its_datapaths(far: Far) -> None:
     assert far.copied == set()
     far.near.plug("tap1", "vm-b", 5)
     far.run()
@@ -112,7 +112,7 @@ def test_a_host_copies_the_flows_of_its_own_datapaths_alone(far: Far) -> None:
     assert any(place[1] == 2 for place in far.switch.rules)
 
 
-def test_a_host_that_is_told_to_copies_everything(far: Far) -> None:
+def test_ovn_monitor_all_fetches_everything(far: Far) -> None:
     (top,) = far.near.ovs.rows(vswitch.OpenvSwitch).values()
     far.near.configure(Update(vswitch.OpenvSwitch, by_uuid(top.uuid), {"external_ids": {**top.external_ids, "ovn-monitor-all": "true"}}))
     far.run()
@@ -131,7 +131,7 @@ def test_a_port_is_up_and_a_configuration_acknowledged_only_with_all_rules(far: 
     assert (True, False) not in seen
 
 
-def test_a_host_that_only_asks_for_other_rows_has_said_something(far: Far) -> None:
+def test_condition_change_is_flushed_before_the_loop_sleeps(far: Far) -> None:
     """Else its process sleeps before the question has left it."""
     far.near.plug("tap1", "vm-b", 5)
     far.run()
@@ -499,7 +499,7 @@ def omniscient(host):
 
 
 @pytest.mark.parametrize(("name", "seed"), CASES)
-def test_a_host_with_conditions_does_exactly_what_one_with_all_rows_does(name, seed, monkeypatch):
+def test_conditional_monitoring_gives_the_same_flows_as_full_monitoring(name, seed, monkeypatch):
     if seed % 2:
         monkeypatch.setattr("pyovn.controller.needs.MANY", 1)
     central, random = differential.followed(differential.recorded(name)[0]), Random(f"{name} {seed}")

@@ -43,7 +43,7 @@ def serves(host: Host) -> bool:
 
 @given(seed=st.integers(0, 2**32), sizes=st.lists(st.integers(1, 60), min_size=1, max_size=3))
 @settings(max_examples=60, deadline=None, suppress_health_check=list(HealthCheck))
-def test_whatever_the_southbound_holds_the_sane_part_of_it_works(seed: int, sizes: list[int]) -> None:
+def test_invalid_southbound_rows_do_not_affect_valid_ones(seed: int, sizes: list[int]) -> None:
     random, host = Random(seed), Host()
     host.run()
     draws = Nonsense(schema_of(sb), random, SOUTHBOUND)
@@ -57,7 +57,7 @@ def test_whatever_the_southbound_holds_the_sane_part_of_it_works(seed: int, size
 
 @given(seed=st.integers(0, 2**32), sizes=st.lists(st.integers(1, 60), min_size=1, max_size=3))
 @settings(max_examples=60, deadline=None, suppress_health_check=list(HealthCheck))
-def test_nothing_that_the_databases_hold_raises(seed: int, sizes: list[int]) -> None:
+def test_random_database_contents_raise_no_exception(seed: int, sizes: list[int]) -> None:
     random = Random(seed)
     host = Host()
     host.run()
@@ -71,7 +71,7 @@ def test_nothing_that_the_databases_hold_raises(seed: int, sizes: list[int]) -> 
         host.run(1.0)
 
 
-def test_ports_that_hold_each_other_are_nowhere() -> None:
+def test_ports_with_cyclic_parents_are_not_bound() -> None:
     host = Host()
     host.run()
     row = {"datapath": Named("d"), "logical_port": "a", "tunnel_key": 1, "parent_port": "b"}
@@ -85,7 +85,7 @@ def test_ports_that_hold_each_other_are_nowhere() -> None:
     assert [binding.chassis for binding in host.sb.rows(sb.PortBinding).values()] == [None] * 3
 
 
-def test_a_sane_network_is_served() -> None:
+def test_valid_network_is_served() -> None:
     host = Host()
     host.run()
     sane_network(host)

@@ -88,7 +88,7 @@ def test_a_machine_that_was_cut_off_gets_its_chassis_back(first):
     assert status(second).startswith("failed: ") and (status(first), ips(first), is_bound(first)) == ("ready", [FIRST], True)
 
 
-def test_the_key_of_a_dead_agent_wins_nothing(first):
+def test_election_key_of_a_dead_agent_is_ignored(first):
     first.network(Update(sb.ChassisPrivate, [], {"external_ids": {"ovn-candidate-1": "0-0 gone"}}))
     run(2 * ELECTION_S, first)
     assert (status(first), keys(first)) == ("ready", [])

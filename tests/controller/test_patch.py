@@ -31,7 +31,7 @@ def plug(db: Engine) -> None:
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_type="system", ports=(uuid(0x60),))
 
 
-def test_a_patch_has_two_halves() -> None:
+def test_patch_port_pair_is_created() -> None:
     db = network(ovn_bridge_mappings="phys:br-ex")
     plug(db)
     assert {(half.name, half.peer, half.bridge) for half in db.items(MISSING)} == {
@@ -40,7 +40,7 @@ def test_a_patch_has_two_halves() -> None:
     }
 
 
-def test_none_where_the_network_does_not_matter_or_is_not_known() -> None:
+def test_unused_or_unmapped_network_gets_no_patch_ports() -> None:
     assert patch_operations(network(ovn_bridge_mappings="phys:br-ex")) == []
     db = network(ovn_bridge_mappings="other:br-ex")
     plug(db)
@@ -48,14 +48,14 @@ def test_none_where_the_network_does_not_matter_or_is_not_known() -> None:
 
 
 @pytest.mark.parametrize("mark", ["ovn-localnet-port", "ovn-logical-patch-port"])
-def test_a_patch_that_nobody_wants_goes(mark: str) -> None:
+def test_unwanted_patch_port_is_deleted(mark: str) -> None:
     db = network()
     feed(db, vswitch.Port, uuid(0x70), name="patch-ln-to-br-int", external_ids={mark: "ln"})
     feed(db, vswitch.Bridge, OUTER, name="br-ex", ports=(uuid(0x70),))
     assert len(patch_operations(db)) == 1
 
 
-def test_a_patch_of_another_integration_bridge_is_its_agents_business() -> None:
+def test_patch_port_of_another_integration_bridge_is_kept() -> None:
     db = network()
     feed(db, vswitch.Bridge, uuid(0x51), name="br-other", ports=(uuid(0x72),))
     outer, inner = "patch-ln-to-br-other", "patch-br-other-to-ln"
@@ -75,7 +75,7 @@ def test_a_patch_follows_its_network_to_another_bridge() -> None:
     assert moved == [uuid(0x51), BRIDGE, OUTER]
 
 
-def test_a_patch_that_somebody_made_is_used() -> None:
+def test_existing_patch_port_is_reused() -> None:
     db = network(ovn_bridge_mappings="phys:br-ex")
     plug(db)
     feed(db, vswitch.Port, uuid(0x70), name="patch-ln-to-br-int")

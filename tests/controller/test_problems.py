@@ -30,7 +30,7 @@ SENSELESS = 'Open_vSwitch: external_ids:ovn-monitor-all "yes" is neither true no
         ({"vm_backup": "x"}, []),
     ],
 )
-def test_settings(settings, texts):
+def test_invalid_settings_are_reported(settings, texts):
     db = host(**settings)
     chassis(db, 0x50, "hv2", "192.0.2.2")
     assert [problem.text for problem in db.take(PROBLEMS).gained] == texts
@@ -43,7 +43,7 @@ def test_settings(settings, texts):
         ({"network_name": "phys"}, "bridge not found for localnet port 'ln' with network name 'phys'"),
     ],
 )
-def test_a_localnet_port_of_a_network_that_the_host_is_not_on(options, text):
+def test_missing_bridge_mapping_is_reported(options, text):
     db = host()
     feed(db, sb.DatapathBinding, uuid(0x20), tunnel_key=1, external_ids={"name": "ls"})
     feed(db, sb.PortBinding, uuid(0x21), logical_port="ln", datapath=uuid(0x20), type="localnet", tunnel_key=1, options=options)
@@ -54,7 +54,7 @@ def test_a_localnet_port_of_a_network_that_the_host_is_not_on(options, text):
 
 
 @pytest.mark.parametrize(("shared", "problems"), [("true", 1), ("false", 0)])
-def test_gateways_do_not_hear_each_other_through_one_tunnel(shared, problems):
+def test_gateways_without_bfd_contact_are_reported(shared, problems):
     db = host(ovn_enable_flow_based_tunnels=shared)
     other = chassis(db, 0x50, "hv2", "192.0.2.2")
     for number, ref in ((0x61, OURS), (0x62, other)):
@@ -76,7 +76,7 @@ def set_ips(host, ips):
     host.run()
 
 
-def test_an_address_of_another_host_is_left_out_and_the_row_says_so(caplog):
+def test_duplicate_encap_ip_is_skipped_and_reported(caplog):
     one = Host()
     one.run()
     one.network(
@@ -98,7 +98,7 @@ def test_an_address_of_another_host_is_left_out_and_the_row_says_so(caplog):
     assert [row.external_ids for row in rows(one, sb.ChassisPrivate)] == [{}]
 
 
-def test_what_a_host_cannot_do_is_told_in_the_northbound_while_it_lasts():
+def test_host_problems_appear_in_ovn_nbctl_problems_while_they_last():
     net = Network()
     net.node("n1", "192.168.0.1", central=True)
     net.overlay()
@@ -112,7 +112,7 @@ def test_what_a_host_cannot_do_is_told_in_the_northbound_while_it_lasts():
     assert "Chassis" not in net.must("n1", "ovn-nbctl problems")
 
 
-def test_traffic_that_nobody_encrypts_is_told_loudly():
+def test_unencrypted_ipsec_traffic_is_reported():
     made = Host()
     made.network(Insert(sb.SBGlobal, {"ipsec": True}))
     made.run()

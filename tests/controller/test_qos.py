@@ -44,7 +44,7 @@ def shown(made: Host) -> dict[str, tuple[dict[str, str], dict[int, dict[str, str
     return {name: (row.other_config, limits[row.uuid]) for name, row in ports.items()}
 
 
-def test_a_port_has_its_queue_where_its_network_leaves() -> None:
+def test_port_gets_a_queue_on_the_egress_interface() -> None:
     card = {"link_speed": 10**9, "status": {"driver_name": "e1000"}}
     for interfaces, device, speed in (
         ([{}], "eth0", FAST), ([{"type": "internal"}, {}], "eth1", FAST), ([card], "eth0", {"max-rate": "1000000000"}),
@@ -70,7 +70,7 @@ def test_queues_follow_their_ports() -> None:
     assert shown(made) == {} and not made.ovs.rows(vswitch.Queue)
 
 
-def test_who_shapes_a_device_himself_is_left_alone() -> None:
+def test_foreign_qos_is_kept() -> None:
     made, _ = host()
     made.configure(
         Insert(vswitch.QoS, {"type": "linux-noop"}, uuid_name="o"), Insert(vswitch.Interface, {"name": "eth0"}, uuid_name="i"),

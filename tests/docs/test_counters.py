@@ -15,14 +15,14 @@ def listed(heading, column=1):
     return {name for row in rows if len(row) > column for name in re.findall("`(.*?)`", row[column])}
 
 
-def test_counters():
+def test_counters_page_matches_the_code():
     lines = (line for file in (ROOT / "pyovn").rglob("*.py") for line in file.read_text().splitlines())
     declared = {name for line in lines if re.search(r"\bcounter\(|Reason\.\w+: \(", line) for name in re.findall(r'"(\w+)"', line)}
     assert listed("Counters of") and listed("Counters of") <= declared
     assert listed("Missing counters") and [name for pattern in listed("Missing counters") for name in matching(declared, pattern)] == []
 
 
-def test_stopwatches():
+def test_stopwatches_page_matches_the_code():
     declared = {each.name for each in (*of_agent.ALL, *of_compiler.ALL)}
     assert listed("Stopwatches", 2) == declared | {"flow-generation", "ovn-northd-loop"}
     assert declared.isdisjoint(listed("Missing stopwatches"))

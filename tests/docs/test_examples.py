@@ -31,7 +31,7 @@ def net():
     return made
 
 
-def test_the_answer_below_the_picture(net):
+def test_readme_shows_the_real_why_output(net):
     ((command, shown),) = console("README.md", "pyovn")
     printed = net.sh("node1", command).out
     assert matches(shown, printed), printed
@@ -44,7 +44,7 @@ def test_the_make_targets_exist():
     assert done.returncode == 0
 
 
-def test_the_network_in_one_process(capsys):
+def test_readme_lab_example_works(capsys):
     (code,) = blocks("README.md", "Test networks in one process, without root", language="python")
     exec(code, {})
     received, why = capsys.readouterr().out.splitlines()
@@ -58,7 +58,7 @@ def test_the_diagnosis_changes_nothing(net):
     assert (why.startswith("yes: "), problems, "lost" in preview, net.nbctl("show")) == (True, "", True, before)
 
 
-def test_the_troubleshooting_guide(net):
+def test_troubleshooting_guide_shows_real_output(net):
     net.nbctl("acl-add", "db", "to-lport", "900", 'outport == "db1" && tcp.dts == 22', "drop")
     net.nbctl("set", "Logical_Switch", "web", "other_config:mcast_snop=true")
     net.nbctl("--wait=hv", "lsp-add", "db", "vm7")

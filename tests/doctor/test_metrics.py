@@ -32,7 +32,7 @@ def values(system, **options):
     return {name: float(value) for name, _, value in (line.rpartition(" ") for line in lines if not line.startswith("#"))}
 
 
-def test_healthy_host(system):
+def test_healthy_host_exports_no_chassis_metrics(system):
     found = values(system)
     assert {value for name, value in found.items() if name.startswith(("ovn_collector", "ovn_controller", "ovn_database"))} == {1}
     assert found['ovn_daemon_up{daemon="ovn-controller"}'] == 1 and found['ovn_daemon_refused_rows{daemon="ovn-controller"}'] == 0

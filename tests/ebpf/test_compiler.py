@@ -106,7 +106,7 @@ def module_of(source, folder):
 
 
 @pytest.mark.parametrize("seed", range(int(os.environ.get("PYOVN_SEEDS", "30"))))
-def test_random_program(seed, maps, tmp_path):
+def test_random_programs_match_python(seed, maps, tmp_path):
     dice = random.Random(seed)
     module = module_of("".join(Author(dice, level).function() for level in range(3)) + MAIN, tmp_path)
     program, shared = maps.load(compile_program(module["main"], FAILED)), maps.array(module["DATA"])
@@ -137,7 +137,7 @@ def test_a_loop_ends_the_program_if_it_passes_the_end_of_an_array(count, verdict
 @pytest.mark.parametrize(
     "line", ["while frame.length: pass", "x = [1]", "x = frame.length or 2", "x = frame.length / 2", "print(1)", "frame.no = 1"]
 )
-def test_what_is_not_in_the_subset_is_refused_with_its_line(line, tmp_path):
+def test_unsupported_syntax_is_refused_with_its_line(line, tmp_path):
     with pytest.raises(CompileError, match=rf"source\.py:{LINE}"):
         compile_program(module_of(f"def main(frame: Frame):\n    {line}", tmp_path)["main"], FAILED)
 

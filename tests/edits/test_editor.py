@@ -45,7 +45,7 @@ def world():
     return World()
 
 
-def test_a_refused_edit_is_named_holds_up_no_other_and_lands_when_it_can(world, caplog):
+def test_refused_edit_is_logged_blocks_no_other_and_is_retried(world, caplog):
     world.ask(taken="taken", a="a1", b="b1", wrong="taken", c="c1")
     world.editor.tick(0.0)
     assert world.names == {"taken", "a1", "b1", "wrong", "c1"}
@@ -60,7 +60,7 @@ def test_a_refused_edit_is_named_holds_up_no_other_and_lands_when_it_can(world, 
     assert "wrong" not in world.names and world.editor.left_out == [] and world.editor.due() == NEVER
 
 
-def test_what_was_refused_is_decided_anew(world, monkeypatch):
+def test_refused_edit_is_computed_again(world, monkeypatch):
     world.ask(a="a1", b="b1")
     pending = Pending()
     monkeypatch.setattr(world.store, "transact", lambda operations: pending)

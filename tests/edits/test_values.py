@@ -38,23 +38,23 @@ def after(*edits: Edit) -> tuple[list[nb.LogicalSwitch], list[str]]:
         (Put(nb.LogicalSwitch, SWITCH, "ports", (new(nb.LogicalSwitchPort, name="q"),)), "sw", {"a": "1"}, ["q"]),
     ],
 )
-def test_one(edit: Edit, name: str, config: dict[str, str], ports: list[str]) -> None:
+def test_single_edit_changes_its_row(edit: Edit, name: str, config: dict[str, str], ports: list[str]) -> None:
     (row,), names = after(edit)
     assert (row.name, row.other_config, names) == (name, config, ports)
 
 
-def test_a_row_that_goes_and_one_that_comes() -> None:
+def test_row_is_replaced_in_one_transaction() -> None:
     (row,), names = after(Remove(nb.LogicalSwitch, SWITCH), new(nb.LogicalSwitch, name="new", other_config={"c": "3"}))
     assert (row.name, row.other_config, names) == ("new", {"c": "3"}, [])
 
 
-def test_a_row_that_is_to_be_alone_is_not_made_beside_another() -> None:
+def test_singleton_row_is_not_inserted_twice() -> None:
     store = Local(new_database(ic_sb))
     wanted = [new(ic_sb.DatapathBinding, ("tunnel_key",), transit_switch=name, tunnel_key=7) for name in ("a", "b")]
     assert [store.transact(list(operations([edit]))).error is None for edit in wanted] == [True, False]
 
 
-def test_only_what_differs_is_to_be_done() -> None:
+def test_only_differences_become_edits() -> None:
     assert list(differing(HELD, name="sw", ports=(PORT,))) == []
     assert list(differing(HELD, name="x", other_config={})) == [
         Put(nb.LogicalSwitch, SWITCH, "name", "x"), Put(nb.LogicalSwitch, SWITCH, "other_config", ()),

@@ -51,7 +51,7 @@ def names_of(store):
     return {row.name for row in store.rows(sb.Meter).values()}
 
 
-def test_all_but_the_refused_row_is_written_and_that_is_said_once(store, caplog):
+def test_other_rows_are_written_and_the_refusal_is_logged_once(store, caplog):
     writer = writer_of(store)
     run(writer, store, 0.0, *"abcdefgh")
     assert names_of(store) == {"taken", "gone", *"abcdefgh"}
@@ -67,7 +67,7 @@ def test_all_but_the_refused_row_is_written_and_that_is_said_once(store, caplog)
     assert writer.due(1.0) == 3.0
 
 
-def test_a_row_that_is_refused_for_another_reason_is_said_again(store, caplog):
+def test_new_refusal_reason_is_logged_again(store, caplog):
     writer = writer_of(store)
     wrong = uuid_of(store, "gone")
     for now, column, value in ((0.0, "name", "taken"), (10.0, "name", "taken"), (20.0, "unit", "bananas")):
@@ -77,7 +77,7 @@ def test_a_row_that_is_refused_for_another_reason_is_said_again(store, caplog):
     assert ["multiple rows" in text for text in caplog.messages] == [True, False]
 
 
-def test_a_row_that_has_become_right_is_written_with_the_others(store):
+def test_corrected_row_is_written_with_the_others(store):
     writer = writer_of(store)
     run(writer, store, 0.0)
     store.transact([Update(sb.Meter, by_uuid(uuid_of(store, "taken")), {"name": "moved"})])
@@ -95,7 +95,7 @@ class Deaf:
         return Pending(done=True, error=OvsdbError("disconnected", "connection closed"))
 
 
-def test_nobody_is_blamed_for_a_database_that_is_away():
+def test_disconnect_marks_no_row_as_refused():
     writer = writer_of(Deaf())
     assert writer.send([meter("a"), meter("b")], 0.0)
     assert not writer.ready(0.0)
@@ -104,7 +104,7 @@ def test_nobody_is_blamed_for_a_database_that_is_away():
     assert writer.count == 1
 
 
-def test_a_database_that_goes_away_is_told_of_once(store, caplog):
+def test_disconnect_is_logged_once(store, caplog):
     class Reachable(Deaf):
         connected = True
 
@@ -119,7 +119,7 @@ def test_a_database_that_goes_away_is_told_of_once(store, caplog):
     assert caplog.messages[0].startswith("OVNSB commit failed")
 
 
-def test_what_is_refused_of_a_row_holds_up_nothing_else_of_it(store):
+def test_refused_column_does_not_block_other_columns(store):
     writer = writer_of(store)
     row = by_uuid(uuid_of(store, "gone"))
     for now, unit in ((0.0, "pktps"), (0.5, "kbps")):

@@ -18,7 +18,7 @@ from tests.histories.seeds import seeds
 
 
 @pytest.mark.parametrize("seed", seeds(6))
-def test_a_history(seed):
+def test_seeded_history_keeps_the_invariants(seed):
     HISTORIES.check(seed)
 
 
@@ -38,11 +38,11 @@ FOUND = {
 
 
 @pytest.mark.parametrize("name", FOUND)
-def test_what_was_found(name):
+def test_past_failures_stay_fixed(name):
     play(*FOUND[name])
 
 
-def test_a_history_whose_daemons_do_very_little_in_a_turn(monkeypatch):
+def test_history_passes_with_tiny_work_slices(monkeypatch):
     start()
     monkeypatch.setattr(controller, "CHANGES_A_TURN", 3)
     monkeypatch.setattr(dispatch, "MAX_STEPS", 7)

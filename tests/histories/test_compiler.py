@@ -17,11 +17,11 @@ FOUND = (282, 358, 816, 899)
 
 
 @pytest.mark.parametrize("seed", [*seeds(72), *FOUND])
-def test_a_history(seed):
+def test_seeded_history_keeps_the_invariants(seed):
     HISTORIES.check(seed)
 
 
-def test_each_recorded_release_is_a_start():
+def test_every_recorded_release_is_a_starting_point():
     assert {release for release, _ in STARTS} == set(VERSIONS)
 
 
@@ -36,7 +36,7 @@ SHORT = {
 
 
 @pytest.mark.parametrize("name", SHORT)
-def test_a_short_history(name):
+def test_short_histories_keep_the_invariants(name):
     assert HISTORIES.failure(*SHORT[name]) is None
 
 

@@ -14,7 +14,7 @@ from tests.histories.seeds import seeds
 
 
 @pytest.mark.parametrize("seed", seeds(200))
-def test_a_seeded_history(seed):
+def test_seeded_history_keeps_the_invariants(seed):
     HISTORIES.check(seed)
 
 
@@ -49,7 +49,7 @@ KNOWN = {
 
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("name", KNOWN)
-def test_a_known_history(name, seed):
+def test_past_failures_stay_fixed(name, seed):
     # The first step lets all connect.
     error = HISTORIES.failure(seed, [["start", "source", 5], *KNOWN[name]])
     if error is not None:

@@ -46,7 +46,7 @@ def names(replica):
     return sorted(row.name for row in replica.rows(nb.LogicalSwitch).values())
 
 
-def test_what_is_sent_during_a_stall_arrives_after_it():
+def test_data_sent_during_a_stall_arrives_after_it():
     site = Site()
     _, replica = site.client("a")
     site.wires.path("a", "central").stalled = True
@@ -57,7 +57,7 @@ def test_what_is_sent_during_a_stall_arrives_after_it():
     assert names(replica) == ["x" * 200_000]
 
 
-def test_a_cut_loses_what_is_under_way():
+def test_cut_loses_data_in_flight():
     site = Site()
     _, replica = site.client("a")
     pending = replica.transact([Insert(nb.LogicalSwitch, {"name": "lost"})])
@@ -89,7 +89,7 @@ def test_the_lock_of_a_frozen_client_passes_on():
     assert site.simulation.run(11, until=lambda: second.has_lock)
 
 
-def test_steps_shrink_to_those_that_matter():
+def test_shrinking_keeps_only_the_failing_steps():
     assert shrunk(list(range(40)), lambda steps: {3, 17, 18} <= set(steps)) == [3, 17, 18]
 
 

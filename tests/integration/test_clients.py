@@ -63,7 +63,7 @@ def done(result: subprocess.CompletedProcess[str]) -> str:
     return result.stdout
 
 
-def test_ovsdbapp_writes_and_is_told(central: Place, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ovsdbapp_writes_and_gets_events(central: Place, monkeypatch: pytest.MonkeyPatch) -> None:
     from ovsdbapp.backend.ovs_idl import connection, event
     from ovsdbapp.schema.ovn_northbound import impl_idl
 
@@ -97,7 +97,7 @@ def test_ovsdbapp_writes_and_is_told(central: Place, monkeypatch: pytest.MonkeyP
         handler.shutdown()
 
 
-def test_the_idl_follows(central: Place) -> None:
+def test_python_ovs_idl_reads_and_writes(central: Place) -> None:
     import ovs.db.idl
     import ovs.poller
 
@@ -127,7 +127,7 @@ def test_the_idl_follows(central: Place) -> None:
         idl.close()
 
 
-def test_debians_commands(central: Place) -> None:
+def test_debians_tools_work_with_our_server(central: Place) -> None:
     need(NBCTL, "ovn-common")
     need(CLIENT, "openvswitch-common")
     remote = f"unix:{central.folder}/ovnnb_db.sock"
@@ -148,7 +148,7 @@ def test_debians_commands(central: Place) -> None:
     assert "sw0" in done(central.run("ovsdb-tool", "query", str(backup), ask))
 
 
-def test_ours_on_debians_server(theirs: Place) -> None:
+def test_our_tools_work_with_debians_server(theirs: Place) -> None:
     assert theirs.start("ovn-northd").returncode == 0
     done(theirs.run("ovn-nbctl", "--wait=sb", "--timeout=120", "ls-add", "sw0", "--", "lsp-add", "sw0", "p0"))
     assert done(theirs.run("ovn-sbctl", "--bare", "--columns=logical_port", "list", "Port_Binding")) == "p0\n"

@@ -108,7 +108,7 @@ class Writer:
         return {row.name for row in self.replica.rows(nb.LogicalSwitch).values()}
 
 
-def test_the_death_of_a_leader(place: Place) -> None:
+def test_acknowledged_writes_survive_the_death_of_the_leader(place: Place) -> None:
     assert "vm1" in make_cluster(place)
     writer = Writer(place.folder)
     writer.write(50)

@@ -66,7 +66,7 @@ def runtime(own_namespace, tmp_path):
     made.sh(f"ip netns del {made.a}; ip netns del {made.b}; ovn-ctl stop_controller; ovs-ctl stop; ovn-ctl stop_northd")
 
 
-def test_containers_reach_each_other_and_check_sees_what_the_kernel_has(runtime):
+def test_containers_connect_and_check_reads_the_kernel_state(runtime):
     a, b = runtime.a, runtime.b
     runtime.sh("ip link add up0 mtu 4000 type veth; ip address add 192.0.2.1/24 dev up0; ovn-ctl join --encap-ip=192.0.2.1")
     first, _ = runtime.cni("ADD", a), runtime.cni("ADD", b)
@@ -87,7 +87,7 @@ def test_containers_reach_each_other_and_check_sees_what_the_kernel_has(runtime)
     assert [runtime.cni("ADD", a, file)["code"] for file in ("/proc/self/ns/net", "/proc/self/ns/uts", "/dev/null", "/none")] == [4] * 4
 
 
-def test_an_add_that_is_killed_at_any_step_leaves_nothing_that_del_does_not_remove(runtime):
+def test_del_cleans_up_after_a_killed_add(runtime):
     for step in count():
         words = [sys.executable, "-c", KILLED_AT, str(step), runtime.a, str(PATIENCE_S)]
         added = subprocess.run(words, env=runtime.env, capture_output=True, text=True)
@@ -120,7 +120,7 @@ def test_endless_input_is_refused():
     assert json.loads(done.stdout)["msg"] == "the configuration is longer than 1048576 bytes"
 
 
-def test_a_database_that_stands_still_is_named(runtime):
+def test_frozen_database_is_named_in_the_error(runtime):
     server = int((runtime.place.folder / "ovnnb_db.pid").read_text())
     os.kill(server, signal.SIGSTOP)
     answer = runtime.cni("ADD", runtime.a, timeout=1)

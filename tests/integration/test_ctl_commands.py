@@ -65,7 +65,7 @@ def test_a_server_in_the_foreground_is_demoted_and_promoted(place, role, name):
         server.wait()
 
 
-def test_a_host(place):
+def test_host_daemons_start_and_stop(place):
     def vsctl(*words):
         return place.must("ovs-vsctl", "--no-wait", *words).strip()
 
@@ -83,7 +83,7 @@ def test_a_host(place):
     assert place.run("ovs-ctl", "status").returncode == 1
 
 
-def test_commands_without_daemons(place):
+def test_commands_work_without_daemons(place):
     assert place.must("ovs-ctl", "version").startswith("ovsdb-server ")
     assert place.must("ovs-ctl", "load-kmod") == "No kernel module is needed.\n"
     assert f"Wrote {place.folder}/ovn-host.service." in place.ovn("install-units", str(place.folder))

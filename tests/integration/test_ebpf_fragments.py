@@ -87,7 +87,7 @@ def warm(ends, family=4):
 
 
 @pytest.mark.parametrize("family", [4, 6])
-def test_datagrams_of_any_size_and_order_are_translated_and_cut_without_a_daemon(hosts, ends, family):  # noqa: F811
+def test_fragments_of_any_size_and_order_are_translated_in_the_kernel(hosts, ends, family):  # noqa: F811
     ip, backend = ("ip", "10.0.0.9") if family == 4 else ("ipv6", "[fd00::9]")
     balance = f"table=1,{ip},nw_proto=17,nw_frag=no,udp_dst=53 actions=ct(commit,zone=1,nat(dst={backend}:54)),output:p2,output:p3"
     set_flows(hosts, "a", [f"{ip} actions=ct(zone=1,table=1)", balance])
@@ -127,7 +127,7 @@ def test_wrong_fragments_are_dropped_and_counted(hosts, ends):  # noqa: F811
     assert "num frag: 2\n" in status and "v4 frags overlapped: 1\n" in status and "v4 frags completed: 4\n" in status
 
 
-def test_the_settings_for_fragments_hold(hosts, ends):  # noqa: F811
+def test_fragment_settings_take_effect(hosts, ends):  # noqa: F811
     set_flows(hosts, "a", PLAIN)
     warm(ends)
     appctl(hosts, "a", "dpctl/ipf-set-min-frag", "v4", "1000")
@@ -141,7 +141,7 @@ def test_the_settings_for_fragments_hold(hosts, ends):  # noqa: F811
     )
 
 
-def test_two_processors_fill_the_same_datagrams(hosts, ends):  # noqa: F811
+def test_two_processors_reassemble_the_same_datagrams(hosts, ends):  # noqa: F811
     """A processor gives a fragment up if the other one stands still with the lock, as in a virtual machine."""
     set_flows(hosts, "a", PLAIN)
     warm(ends)
@@ -186,7 +186,7 @@ def test_a_flood_of_one_port_leaves_the_fragments_of_another(hosts, ends):  # no
 
 
 @pytest.mark.parametrize("family", [4, 6])
-def test_each_copy_of_a_flooded_datagram_is_gathered_in_its_zone(hosts, ends, family):  # noqa: F811
+def test_each_copy_of_a_flooded_datagram_is_reassembled_in_its_zone(hosts, ends, family):  # noqa: F811
     """As with ACLs at each port. The first copy is complete while the second still needs the last fragment."""
     ip = "ip" if family == 4 else "ipv6"
     copies = (f"clone(ct(commit,zone={number}),output:p{number})" for number in (2, 3))
@@ -207,7 +207,7 @@ def test_the_daemon_gets_whole_packets_and_returns_their_slots(hosts, ends):  # 
     eventually(lambda: counter(hosts, "ebpf_upcall_miss") > 2 * DATAGRAMS.length)
 
 
-def test_a_transport_header_behind_the_head_is_seen(hosts, ends):  # noqa: F811
+def test_transport_header_outside_the_linear_area_is_parsed(hosts, ends):  # noqa: F811
     flows = "table=1,priority=2,udp6,udp_dst=53 actions=output:p2", "table=1,priority=1 actions=output:p3"
     set_flows(hosts, "a", ["ipv6 actions=ct(zone=1,table=1)", *flows])
     options = bytes((UDP, 174)) + bytes(1398)

@@ -60,7 +60,7 @@ def kill(veths: Veths, daemon: str) -> None:  # noqa: F811
         os.kill(pid, signal.SIGKILL)
 
 
-def test_rules_count_what_the_kernel_carries(pair):
+def test_flow_counters_include_packets_forwarded_in_the_kernel(pair):
     before = carried(pair)
     send_bulk(pair, "g1", "m2", "10.0.0.2")
     assert to_daemon(pair, "a") < FEW
@@ -216,7 +216,7 @@ def test_an_update_from_layout_6_keeps_the_connections(pair, provider):
     eventually(lambda: sorted(ask(pair, "dpctl/dump-conntrack", "-m").splitlines()) == expected)
 
 
-def test_devices_of_its_own_are_repaired(pair):
+def test_damaged_internal_devices_are_repaired(pair):
     add_second_host(pair)
     for number, host in enumerate("ab", 1):
         ip(pair, host, f"addr add 192.0.2.{number}/24 dev wire", "link set wire up")
@@ -267,7 +267,7 @@ def test_a_tunnel_works_once_its_udp_port_is_free(pair, fast):
     eventually(lambda: ":4789" in pair.run("ss", "-4lun", host="a") and "error" not in pair.vsctl("a", "show"))
 
 
-def test_a_final_end_leaves_nothing_behind(pair):
+def test_exit_cleanup_leaves_nothing_behind(pair):
     ask(pair, "exit", "--cleanup")
     eventually(lambda: "ovs" not in pair.run("ip", "-brief", "link", host="a"))
     assert "m2" not in pair.run("ip", "-brief", "link", host="a")
@@ -282,7 +282,7 @@ def add_second_host(pair):
     pair.run("ip", "link", "add", "wire", "type", "veth", "peer", "name", "wire", "netns", f"{pair.name}-b", host="a")
 
 
-def test_all_tunnels_are_the_kernels(pair):
+def test_all_tunnel_types_run_in_the_kernel(pair):
     add_second_host(pair)
     for number, host in enumerate("ab", 1):
         addresses = f"ip addr add 192.0.2.{number}/24 dev wire && ip addr add fd00::{number}/64 dev wire nodad"
@@ -299,7 +299,7 @@ def test_all_tunnels_are_the_kernels(pair):
         assert to_daemon(pair, "a") + to_daemon(pair, "b") - before < FEW, (kind, network)
 
 
-def test_a_daemon_without_the_fast_path_removes_that_of_the_last(pair):
+def test_daemon_without_ebpf_removes_the_previous_programs(pair):
     with traffic.datagrams(f"{pair.name}-g1", f"{pair.name}-m2", "10.0.0.2") as (near, far):
         assert traffic.answered(near, far, PATIENCE_S)
         kill(pair, "ovs-vswitchd")
@@ -312,7 +312,7 @@ def test_a_daemon_without_the_fast_path_removes_that_of_the_last(pair):
     assert "ovs-uplink" not in pair.run("ip", "-brief", "link", host="a")
 
 
-def test_ports_and_fast_path_go_over_with_the_lock(pair):
+def test_ports_and_programs_pass_to_the_daemon_with_the_lock(pair):
     """The database restarts, and a second daemon gets the lock before the first one has noticed."""
     folder, first = pair.folder / "a", pid_of(pair, "ovs-vswitchd")
     os.kill(first, signal.SIGSTOP)

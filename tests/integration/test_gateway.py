@@ -33,14 +33,14 @@ def check_balanced(printed: str) -> None:
         assert heard == {f"{client} heard: i am vm1", f"{client} heard: i am vm3"}, balanced
 
 
-def test_every_program_is_ours(tmp_path: Path) -> None:
+def test_gateway_works_with_only_our_programs(tmp_path: Path) -> None:
     need("curl")
     printed = run_script(tmp_path, AFTER=str(HERE / "gateway.sh"))
     check_routed(printed)
     check_balanced(printed)
 
 
-def test_the_agent_is_ours(tmp_path: Path) -> None:
+def test_gateway_works_with_our_controller(tmp_path: Path) -> None:
     need("curl")
     programs = mixed(tmp_path, ("ovn-controller",))
     printed = run_script(tmp_path, programs, DATAPATH="netdev", AFTER=str(HERE / "gateway.sh"))

@@ -67,7 +67,7 @@ def test_a_load_balancer_carries_tcp_between_the_hosts_also_after_restarts_and_w
     run(hosts, FIRST, f"ovn-nbctl --wait=hv sync; ip netns exec vm1 ping -c 1 -w {PATIENCE_S} 10.0.0.3")
 
 
-def test_on_the_module_also_with_open_vswitch_on_the_second_host(hosts):
+def test_guide_works_on_the_module_with_open_vswitch_as_peer(hosts):
     if subprocess.run("modprobe -qa openvswitch geneve", shell=True, capture_output=True).returncode:
         pytest.skip("needs the openvswitch module: see docs/reference/datapath.md")
     needs.need(needs.OPEN_VSWITCH)

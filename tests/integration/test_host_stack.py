@@ -65,7 +65,7 @@ def answered(end, mac: int) -> set[str]:
 
 @pytest.mark.parametrize("kind", ["veth", "card"])
 @pytest.mark.parametrize("fast", ["true", "false"])
-def test_the_host_hears_nothing_of_a_port(veths, fast, kind):
+def test_host_stack_receives_no_frames_of_a_port(veths, fast, kind):
     veths.vsctl("a", "set", "open_vswitch", ".", f"other_config:fast-path={fast}")
     end = machine(veths, kind)
     mac = int(veths.run("ip", "-br", "link", "show", "nic", host="a").split()[2].replace(":", ""), 16)
@@ -89,7 +89,7 @@ def test_the_host_hears_nothing_of_a_port(veths, fast, kind):
         end.close()
 
 
-def test_either_way_of_carrying_packets_keeps_them_from_the_host(veths):
+def test_both_datapaths_keep_frames_from_the_host_stack(veths):
     """Changed while the switch runs, and back."""
     end = machine(veths, "veth")
     mac = int(veths.run("ip", "-br", "link", "show", "nic", host="a").split()[2].replace(":", ""), 16)

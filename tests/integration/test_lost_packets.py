@@ -46,7 +46,7 @@ def counted(veths):
     [("true", 1, FLOOD), ("true", MAX_TICKETS // BUDGET + 1, BUDGET), ("false", 1, FLOOD)],
     ids=["a port's budget", "all tickets", "a packet socket"],
 )
-def test_frames_of_ports(veths, fast, ports, frames):
+def test_lost_frames_of_ports_are_counted(veths, fast, ports, frames):
     need_fast_path(veths)
     veths.vsctl("a", "set", "open_vswitch", ".", f"other_config:fast-path={fast}")
     veths.program("ovs_ofctl", "add-flow", "br0", "actions=drop", host="a")
@@ -66,7 +66,7 @@ def test_frames_of_ports(veths, fast, ports, frames):
     assert fast == "false" or received == min(ports * BUDGET, MAX_TICKETS)
 
 
-def test_datagrams_of_tunnels(veths):
+def test_lost_tunnel_datagrams_are_counted(veths):
     tunnel(veths, "a", "127.0.0.1")
     with inside(f"{veths.name}-a"), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as peer, stalled(veths):
         for _ in range(FLOOD):

@@ -48,7 +48,7 @@ def test_a_database_with_an_old_schema_is_converted_and_kept(place):
     assert place.run("ovsdb-tool", "db-version", "ovnnb_db.db.backup7.0.0").stdout == "7.0.0\n"
 
 
-def test_a_damaged_database_is_named_and_stays(place):
+def test_damaged_database_is_reported_and_kept(place):
     (place.folder / "ovnnb_db.db").write_text("not a database")
     started = place.run("ovn-ctl", "start_nb_ovsdb")
     assert started.returncode == 1
@@ -77,7 +77,7 @@ def test_a_database_that_is_not_reached_is_named(place):
     assert "it has no connection to the southbound database" in status.stdout
 
 
-def test_enable_reports_after_the_daemons_have_connected(place, monkeypatch, capsys):
+def test_enable_waits_until_the_daemons_have_connected(place, monkeypatch, capsys):
     """In the place of systemd, the compiler is started at once, and its databases only when it has been asked for them."""
     ask, started = service.ask, []
 
@@ -110,7 +110,7 @@ def test_a_log_is_rotated_without_losing_a_line(place):
     assert numbers == list(range(numbers[0], numbers[-1] + 1))
 
 
-def test_a_backup_says_what_it_is(place):
+def test_status_shows_the_role_of_a_backup(place):
     place.run("ovn-ctl", "start_nb_ovsdb", "--db-nb-sync-from-proto=unix", "--db-nb-sync-from-addr=nobody")
     assert place.run("ovn-ctl", "status_ovnnb").stdout == "running/backup\n"
     place.run("ovn-ctl", "promote_ovnnb")
@@ -150,7 +150,7 @@ def test_a_cluster_begins_with_the_rows_of_a_standalone_file_and_the_current_sch
     assert (place.folder / "ovnnb_db.db.standalone").read_bytes() == before
 
 
-def test_daemons_accept_a_cluster_that_was_made_anew_when_told_to(place):
+def test_cluster_state_reset_accepts_a_recreated_cluster(place):
     place.run("ovn-ctl", "start_northd", *member("sb"))
     place.run("ovs-ctl", "start", "--no-ovs-vswitchd", "--system-id=h1", f"--external-id=ovn-remote=unix:{place.folder}/ovnsb_db.sock")
     place.run("ovn-ctl", "start_controller")
@@ -186,7 +186,7 @@ def test_a_row_that_the_southbound_database_refuses_is_named_and_holds_up_no_oth
     assert name in (place.folder / "ovn-northd.log").read_text()
 
 
-def test_status_northd_is_about_the_compiler_alone(place):
+def test_status_northd_reports_only_ovn_northd(place):
     place.run("ovn-ctl", "start_northd")
     eventually(lambda: place.run("ovn-ctl", "status_northd").stdout.count("\n") == 1)
     healthy = place.run("ovn-ctl", "status_northd", "--db-nb-pidfile=elsewhere", "--db-nb-file=elsewhere")
@@ -238,7 +238,7 @@ echo "$*" >>"${0%/*}/changes"
         ("--protocol=udp --sport=65536", 1, ""),
     ],
 )
-def test_a_protocol_is_enabled_unless_it_has_a_rule(tmp_path, monkeypatch, options, status, changes):
+def test_enable_protocol_adds_a_missing_iptables_rule(tmp_path, monkeypatch, options, status, changes):
     monkeypatch.setenv("PATH", str(tmp_path))
     words = [*options.split(), "enable-protocol"]
     assert ovs_ctl.run(words, {}) == status

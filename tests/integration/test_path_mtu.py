@@ -46,7 +46,7 @@ def test_tcp_finds_the_mtu_of_a_tunnel(veths, fast, version, kind):
 
 
 @pytest.mark.parametrize(("version", "kind"), [(4, "geneve"), (6, "vxlan")])
-def test_a_narrow_link_within_the_underlay_is_learned_from_the_kernels_datagrams(veths, version, kind):
+def test_path_mtu_of_the_underlay_is_learned_in_the_kernel(veths, version, kind):
     """The connection is in the kernel before its first long datagram."""
     need_fast_path(veths)
     second_host(veths)
@@ -85,7 +85,7 @@ def test_a_route_changes_with_its_nexthop_object(veths):
         assert routes.changed() and routes.find(remote).mtu == 1300
 
 
-def test_what_the_kernel_refuses_is_counted_as_dropped_and_not_as_sent(veths):
+def test_refused_packet_counts_as_dropped_and_not_as_sent(veths):
     connect(veths)
     ip(veths, "g1", "neigh add 10.0.0.9 lladdr 02:00:00:00:00:09 dev eth0")
     veths.program("ovs_ofctl", "add-flow", "br0", "priority=1,actions=drop", host="a")

@@ -84,13 +84,13 @@ def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Network]:
         yield net
 
 
-def test_a_gre_tunnel_stands_once_the_right_end_has_begun(guarded: Network) -> None:
+def test_gre_passes_after_the_allowed_end_has_sent(guarded: Network) -> None:
     assert heard(guarded, "vm2", ADDRESSES["vm1"], GRE, KEEPALIVE, patience_s=1.0) == "nothing"
     assert heard(guarded, "vm1", ADDRESSES["vm2"], GRE, KEEPALIVE) == KEEPALIVE
     assert heard(guarded, "vm2", ADDRESSES["vm1"], GRE, KEEPALIVE) == KEEPALIVE
 
 
-def test_a_router_is_elected(guarded: Network) -> None:
+def test_vrrp_advertisements_follow_the_acls(guarded: Network) -> None:
     assert heard(guarded, "vm1", ALL_VRRP_ROUTERS, VRRP, ADVERTISEMENT) == ADVERTISEMENT
     assert heard(guarded, "vm2", ALL_VRRP_ROUTERS, VRRP, ADVERTISEMENT, patience_s=1.0) == "nothing"
 

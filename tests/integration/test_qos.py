@@ -62,7 +62,7 @@ def classes(shown):
     return {name: ((rate, ceiling), int(sent)) for name, rate, ceiling, sent in found}
 
 
-def test_queues_of_a_port(veths):
+def test_port_and_queue_rates_are_enforced(veths):
     """A port's rate holds for all of its queues together, a queue's own for whoever is given to it; other ports know nothing of them."""
     for number in (1, 2, 3, 4):
         veths.guest("a", f"g{number}", f"10.0.0.{number}")
@@ -90,7 +90,7 @@ def test_queues_of_a_port(veths):
     eventually(lambda: "htb" not in veths.run("tc", "qdisc", "show", "dev", "g4", host="a"))
 
 
-def test_queues_of_the_device_below_a_tunnel(veths):
+def test_tunnel_traffic_uses_the_queues_of_the_egress_device(veths):
     """What a tunnel carries has its queue at the device where the tunnel's packets leave."""
     veths.namespace("b")
     veths.run("ip", "link", "add", "wire", "type", "veth", "peer", "name", "wire", "netns", f"{veths.name}-b", host="a")
@@ -111,7 +111,7 @@ def test_queues_of_the_device_below_a_tunnel(veths):
     assert classes(veths.run("tc", "-s", "class", "show", "dev", "wire", host="a"))["1:6"][1] > 1092
 
 
-def test_policing(veths):
+def test_policing_drops_traffic_beyond_the_rate(veths):
     """What an interface sends beyond its rate is dropped, established connections and all."""
     for number in (1, 2):
         veths.guest("a", f"g{number}", f"10.0.0.{number}")

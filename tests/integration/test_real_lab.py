@@ -37,7 +37,7 @@ def test_vms_reach_each_other_and_the_outside(topology):
     assert "0 received" in done.stdout
 
 
-def test_nothing_stays_when_it_is_killed(topology):
+def test_killed_lab_leaves_no_process(topology):
     command = [*LAB, "-y", "-c", "node1 echo up", "-c", "wait 600", str(topology)]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as lab:
         try:
@@ -51,7 +51,7 @@ def test_nothing_stays_when_it_is_killed(topology):
         assert processes.end_by_themselves()
 
 
-def test_a_page_has_real_programs_and_cannot_write_here(topology, tmp_path):
+def test_page_runs_real_programs_on_a_read_only_file_system(topology, tmp_path):
     page = tmp_path / "page.txt"
     page.write_text(
         "box:~$ sudo apt-get install ovn-host && systemctl is-active ovn-host | grep -x active\n"
@@ -65,14 +65,14 @@ def test_a_page_has_real_programs_and_cannot_write_here(topology, tmp_path):
 
 
 @pytest.mark.skipif("PYOVN_IMAGE" not in os.environ, reason="PYOVN_IMAGE names no container image with sh and ping")
-def test_a_container_is_a_vm(topology):
+def test_container_can_act_as_a_vm(topology):
     topology.write_text(f'{topology.read_text()}[vm.b]\nimage = "{os.environ["PYOVN_IMAGE"]}"\n')
     command = [*LAB, "-y", "-c", "pingall", "-c", f"b test ! -e {topology}", str(topology)]
     done = subprocess.run(command, capture_output=True, text=True, timeout=ENOUGH_S, check=False)
     assert done.returncode == 0 and "2 of 2 pairs" in done.stdout, done
 
 
-def test_nobody_is_surprised(topology):
+def test_real_lab_asks_for_confirmation(topology):
     done = subprocess.run([*LAB, str(topology)], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=ENOUGH_S, check=False)
     assert done.returncode == 1
     assert "  node1# ovn-nbctl ls-add web\n" in done.stderr and "namespaces for each of: node1, outside." in done.stderr

@@ -90,7 +90,7 @@ def start_waiting(veths, seconds):
     start_with(veths, f"import {takeover.__name__} as module; module.MAX_WAIT_S = {seconds}")
 
 
-def test_old_connections_last_until_there_are_flows_and_then_obey_them(veths, connection):
+def test_old_connections_pass_until_flows_arrive_and_then_follow_them(veths, connection):
     start_waiting(veths, 3600)
     assert traffic.answered(*connection, PATIENCE_S)
     veths.program("ovs_ofctl", "add-flow", "br0", "actions=drop", host="a")

@@ -71,7 +71,7 @@ def compilers(place: Any) -> Iterator[str]:
         yield f"n{number}"
 
 
-def test_one_takes_over_from_another_and_rewrites_nothing(place: Any) -> None:
+def test_standby_takes_over_without_rewriting_rows(place: Any) -> None:
     client = connect(f"unix:{place.folder}/db.sock")
     transact(client, "OVN_Northbound", {"op": "insert", "table": "NB_Global", "row": {}})
     names = compilers(place)

@@ -71,7 +71,7 @@ def manager(tmp_path):
     ("unit", "pidfile"),
     [("ovsdb-server", "ovsdb-server"), ("ovn-ovsdb-server-sb", "ovnsb_db"), ("ovn-northd", "ovn-northd")],
 )
-def test_a_unit_runs_one_daemon_whose_process_and_life_it_is_told(manager, unit, pidfile):
+def test_unit_runs_one_daemon_that_reports_its_pid_and_readiness(manager, unit, pidfile):
     assert manager.run(unit, "ExecCondition") == 0
     pids = []
     for key in ("ExecStart", "ExecReload"):
@@ -106,7 +106,7 @@ def test_the_units_of_databases_are_skipped_where_the_compiler_runs_alone(manage
     assert manager.run("ovn-northd", "ExecCondition", "--ovn-manage-ovsdb=no") == 0
 
 
-def test_a_daemon_in_the_foreground_says_when_it_is_ready_and_logs_where_the_watchdog_found_it(manager):
+def test_foreground_daemon_reports_readiness_and_logs_a_watchdog_traceback(manager):
     words = [*command("ovsdb-server"), "--no-dbs", "--log-file", "--pidfile", "-vconsole:off"]
     log = manager.place.folder / "ovsdb-server.log"
     with subprocess.Popen(["sh", "-c", 'ulimit -c 0; exec "$@"', "sh", *words], env=manager.env) as daemon:
@@ -120,7 +120,7 @@ def test_a_daemon_in_the_foreground_says_when_it_is_ready_and_logs_where_the_wat
 
 
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="needs systemd-analyze")
-def test_systemd_has_no_complaint(tmp_path):
+def test_systemd_analyze_accepts_the_units(tmp_path):
     assert Place(tmp_path).program([str(PROGRAMS / "ovn-ctl"), "install-units", str(tmp_path)]).returncode == 0
     done = subprocess.run(["systemd-analyze", "verify", *tmp_path.glob("*.service")], capture_output=True, text=True, check=False)
     assert (done.returncode, [line for line in done.stderr.splitlines() if "ovn" in line or "ovs" in line]) == (0, [])
@@ -185,7 +185,7 @@ def test_a_whole_network_runs_as_another_user():
     assert found == {**servers, "ovn-controller": ("65534", 0x1000), "ovs-vswitchd": ("65534", 0x203400)}
 
 
-def test_a_user_who_cannot_read_the_programs_is_told_so(tmp_path):
+def test_unreadable_programs_give_the_user_a_clear_error(tmp_path):
     need()
     if not closed_folders():
         pytest.skip("everybody can read this Python")

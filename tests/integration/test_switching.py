@@ -92,7 +92,7 @@ def test_tagged_networks_stay_apart(veths):
 
 
 @pytest.mark.parametrize("mode", ["active-backup", "balance-slb"])
-def test_a_bond_outlives_a_cable(veths, mode):
+def test_bond_survives_a_cable_failure(veths, mode):
     """Two cables to a switch of the outside, where another machine is."""
     veths.namespace("lan")
     veths.run("ip", "link", "add", "lan", "type", "bridge", host="lan")
@@ -142,7 +142,7 @@ def is_answered(pinging):
     return printed.count(b"bytes from") >= 3
 
 
-def test_a_patch_port_changes_nothing_for_its_neighbors(veths):
+def test_patch_port_does_not_alter_the_frames_of_other_ports(veths):
     """The bridge behind it gives the frame another sender and a tag; whoever is on the same bridge gets it as it was."""
     veths.vsctl("a", "add-br", "br1")
     for name, peer, bridge in (("m-to0", "m-to1", "br1"), ("m-to1", "m-to0", "br0")):

@@ -137,7 +137,7 @@ def interface(veths, name, column):
 
 
 @pytest.mark.parametrize("fast", ["true", "false"])
-def test_devices_that_go_and_come_again(veths, fast):
+def test_devices_are_reopened_when_they_return(veths, fast):
     veths.vsctl("a", "set", "open_vswitch", ".", f"other_config:fast-path={fast}")
     veths.guest("a", "g1", "10.0.0.1")
     veths.guest("a", "g2", "10.0.0.2")
@@ -169,7 +169,7 @@ def processor_s(pid):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def test_what_is_asked_of_devices_later(veths):
+def test_later_device_settings_are_applied(veths):
     veths.machine("a", "m1", "10.0.0.1")
     veths.guest("a", "g2", "10.0.0.2")
     veths.vsctl("a", "set", "interface", "g2", "mtu_request=1400")
@@ -208,7 +208,7 @@ def test_ipv6_tunnels_take_datagrams_without_checksum(veths):
     eventually(lambda: "rx_packets=1" in interface(veths, "tun", "statistics"))
 
 
-def test_ports_that_cannot_be_had_say_why_and_the_others_go_on(veths):
+def test_unavailable_ports_report_an_error_and_others_work(veths):
     veths.run("ip", "link", "add", "lan", "type", "bridge", host="a")
     veths.run("ip", "link", "add", "taken", "type", "veth", "peer", "name", "end", host="a")
     veths.run("ip", "link", "set", "taken", "master", "lan", host="a")
@@ -230,7 +230,7 @@ def test_ports_that_cannot_be_had_say_why_and_the_others_go_on(veths):
     eventually(lambda: interface(veths, "taken", "error") == '"network device taken is part of lan, too"')
 
 
-def test_a_tunnel_to_nowhere_says_so(veths):
+def test_tunnel_without_a_route_reports_an_error(veths):
     veths.vsctl("a", "add-port", "br0", "tun", "--", "set", "interface", "tun", "type=geneve", "options:remote_ip=198.51.100.1")
     eventually(lambda: "there is no route to remote_ip 198.51.100.1 (Network is unreachable)" in interface(veths, "tun", "error"))
     veths.run("ip", "route", "add", "198.51.100.0/24", "dev", "lo", host="a")
@@ -238,7 +238,7 @@ def test_a_tunnel_to_nowhere_says_so(veths):
     assert interface(veths, "tun", "error") == "[]"
 
 
-def test_what_a_device_tells(veths):
+def test_device_status_is_reported(veths):
     veths.guest("a", "g1", "10.0.0.1")
     eventually(lambda: "driver_name=veth" in interface(veths, "g1", "status"))
     assert interface(veths, "g1", "link_speed") == "10000000000" and interface(veths, "g1", "duplex") == "full"

@@ -66,12 +66,12 @@ def check(printed: str) -> None:
     assert all(f"bound to 10.0.0.{host}" in printed for host in (11, 12, 13))
 
 
-def test_every_program_is_ours(tmp_path: Path) -> None:
+def test_network_works_with_only_our_programs(tmp_path: Path) -> None:
     need()
     check(run_script(tmp_path))
 
 
-def test_open_vswitch_is_the_switch(tmp_path: Path) -> None:
+def test_network_works_with_open_vswitch(tmp_path: Path) -> None:
     need(OPEN_VSWITCH)
     check(run_script(tmp_path, VSWITCHD=OPEN_VSWITCH, DATAPATH="netdev"))
 
@@ -82,14 +82,14 @@ SWAPPED = [("ovn-northd",), ("ovn-controller",), ("ovs-vswitchd",), ("ovsdb-serv
 
 @pytest.mark.parametrize("ours", SWAPPED, ids=lambda names: names[0])
 @pytest.mark.reference
-def test_one_program_of_the_reference_is_ours(tmp_path: Path, ours: tuple[str, ...]) -> None:
+def test_each_of_our_programs_works_among_the_references(tmp_path: Path, ours: tuple[str, ...]) -> None:
     """Swappable: everything is the reference's but one program."""
     need()
     check(run_script(tmp_path, mixed(tmp_path, ours), DATAPATH="netdev"))
 
 
 @pytest.mark.reference
-def test_agents_relieve_each_other_under_traffic(tmp_path: Path) -> None:
+def test_controllers_replace_each_other_under_traffic(tmp_path: Path) -> None:
     """The reference's agents give way to ours, and ours to them: no packet is lost, and ours change no rule.
 
     The reference's gives connection tracking zones anew whenever it starts, after itself, too.

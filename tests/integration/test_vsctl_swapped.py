@@ -58,7 +58,7 @@ def run(vsctl: Path, remote: str, words: str) -> str:
     return "\n".join(sorted(nameless.splitlines()))
 
 
-def test_each_command_line_edits_the_others_database(tmp_path: Path) -> None:
+def test_vsctl_works_with_the_other_implementations_server(tmp_path: Path) -> None:
     server, vsctl = THEIRS[0] / "ovsdb-server", THEIRS[1] / "ovs-vsctl"
     if not (server.exists() and vsctl.exists()):
         pytest.skip("needs Debian's openvswitch-switch")

@@ -217,6 +217,12 @@ def differences(lines: Sequence[str]) -> Iterator[str]:
                 return
 
 
+def is_there() -> bool:
+    """Whether all that is needed of the reference is at hand."""
+    programs = ("ovsdb-tool", "ovsdb-server", "ovsdb-client", "ovn-northd", "ovn-ic", "ovn-nbctl", "ovn-sbctl", "ovn-ic-nbctl")
+    return all(map(program, programs)) and all(map(schema, ("ovn-nb.ovsschema", "ovn-ic-nb.ovsschema", "ovn-ic-sb.ovsschema")))
+
+
 if __name__ == "__main__":
     draw = Random(int(sys.argv[1]))
     played = [*START, *(random_line(draw) for _ in range(int(sys.argv[2]) if len(sys.argv) > 2 else 30))]

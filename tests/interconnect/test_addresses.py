@@ -15,7 +15,7 @@ from pyovn.interconnect.addresses import PortAddresses, Prefix, is_next_hop, par
         ("discard", None), ("", None),
     ],
 )  # fmt: skip
-def test_a_prefix(text: str, shown: str | None) -> None:
+def test_prefixes_are_parsed(text: str, shown: str | None) -> None:
     found = parse_prefix(text)
     assert (None if found is None else str(found)) == shown
 
@@ -35,7 +35,7 @@ def prefix(text: str) -> Prefix:
         ("2005:1234::/21", "2005:1834:5678::1/50", False),
     ],
 )  # fmt: skip
-def test_one_prefix_within_another(outer: str, inner: str, holds: bool) -> None:
+def test_prefix_containment(outer: str, inner: str, holds: bool) -> None:
     assert prefix(outer).holds(prefix(inner)) is holds
 
 
@@ -43,16 +43,16 @@ def test_one_prefix_within_another(outer: str, inner: str, holds: bool) -> None:
     ("text", "beyond"),
     [("169.254.3.0/24", False), ("169.0.0.0/8", True), ("fe80:10::/64", False), ("fec0::/16", True), ("10.0.0.0/8", True)],
 )
-def test_a_prefix_of_use_beyond_a_link(text: str, beyond: bool) -> None:
+def test_link_local_prefixes_are_recognized(text: str, beyond: bool) -> None:
     assert prefix(text).is_link_local is not beyond
 
 
 @pytest.mark.parametrize(("text", "usable"), [("169.254.0.1", True), ("fe80::1", False), ("fe80:10::2", True), ("fd00::1", True)])
-def test_a_next_hop(text: str, usable: bool) -> None:
+def test_usable_next_hops_are_recognized(text: str, usable: bool) -> None:
     assert is_next_hop(prefix(text)) is usable
 
 
-def test_of_a_list_what_is_a_prefix_counts() -> None:
+def test_invalid_entries_of_a_prefix_list_are_skipped() -> None:
     assert [str(found) for found in parse_prefixes(" 10.0.0.0/8,nope, fd00::/64 ,")] == ["10.0.0.0/8", "fd00::/64"]
 
 
@@ -67,7 +67,7 @@ def test_of_a_list_what_is_a_prefix_counts() -> None:
         ("", None),
     ],
 )
-def test_who_is_at_a_port(text: str, home: PortAddresses | None) -> None:
+def test_port_addresses_are_parsed(text: str, home: PortAddresses | None) -> None:
     assert parse_port_addresses(text) == home
 
 
@@ -78,6 +78,6 @@ def test_who_is_at_a_port(text: str, home: PortAddresses | None) -> None:
         ("^vip:^port", None), ("10.0.0.0/24", None),
     ],
 )  # fmt: skip
-def test_a_vip(text: str, shown: str | None) -> None:
+def test_vip_address_is_parsed(text: str, shown: str | None) -> None:
     found = parse_vip(text)
     assert (None if found is None else str(found)) == shown

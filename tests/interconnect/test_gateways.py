@@ -44,14 +44,14 @@ CASES = [
 
 
 @pytest.mark.parametrize(("lines", "expected", "encaps"), [case[1:] for case in CASES], ids=[case[0] for case in CASES])
-def test_the_other_zone_has(lines: tuple[str, ...], expected: list[object], encaps: list[object]) -> None:
+def test_gateway_appears_as_a_chassis_in_the_other_zone(lines: tuple[str, ...], expected: list[object], encaps: list[object]) -> None:
     zones = Zones("az1", "az2")
     zones.run(*lines)
     assert zones.said("az2", sb.Chassis, "name", "hostname", "other_config") == expected
     assert zones.said("az2", sb.Encap, "ip", "chassis_name", "type") == encaps
 
 
-def test_two_gateways_of_one_name_are_that_of_the_first() -> None:
+def test_first_zone_keeps_a_duplicate_gateway_name() -> None:
     zones = Zones("az1", "az2")
     zones.run(*HERE)
     zones.zones["az2"].ic.paused = True

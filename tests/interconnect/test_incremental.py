@@ -21,7 +21,7 @@ LINES = 60
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_nothing_is_left_to_do(seed: int) -> None:
+def test_fresh_daemon_writes_nothing_after_random_changes(seed: int) -> None:
     random, zones, played = Random(seed), Zones(*ZONES), list(START)
     zones.run(*START)
     for _ in range(LINES):
@@ -48,7 +48,7 @@ def add_routes(zones: Zones, first: int, count: int) -> None:
     zones.settle()
 
 
-def test_one_more_route_is_looked_at_alone() -> None:
+def test_cost_of_a_new_route_is_constant() -> None:
     zones, runs = start("az1", "az2"), Counter[int]()
     for total in (50, 200):
         add_routes(zones, sum((50, 200)[: (50, 200).index(total)]), total)

@@ -116,7 +116,7 @@ VIPS: list[tuple[str, tuple[str, ...], list[str]]] = [
 
 
 @pytest.mark.parametrize(("lines", "expected"), [case[1:] for case in CASES + VIPS], ids=[case[0] for case in CASES + VIPS])
-def test_the_other_zone_learns(lines: tuple[str, ...], expected: list[str]) -> None:
+def test_routes_are_learned_by_the_other_zone(lines: tuple[str, ...], expected: list[str]) -> None:
     zones = start("az1", "az2")
     for line in lines:
         if "add Load_Balancer_Group g load_balancer lb1" in line:
@@ -126,7 +126,7 @@ def test_the_other_zone_learns(lines: tuple[str, ...], expected: list[str]) -> N
     assert learned(zones, "az1") == []
 
 
-def test_of_one_destination_every_way_is_learned() -> None:
+def test_all_routes_to_one_destination_are_learned() -> None:
     zones = start("az1", "az2", "az3")
     zones.run(STATIC, "az2: ovn-nbctl --ecmp lr-route-add lr2 10.2.0.0/24 10.9.0.9")
     assert learned(zones, "az3") == [THERE, "10.2.0.0/24 10.9.0.2 - static"]
@@ -157,7 +157,7 @@ def test_a_route_of_an_earlier_version_is_learned_in_other_zones_only() -> None:
     assert learned(zones, "az1") == [] and learned(zones, "az2") == []
 
 
-def test_what_routing_protocols_taught_is_offered_and_comes_before_what_other_zones_tell() -> None:
+def test_dynamically_learned_routes_are_advertised_and_take_precedence() -> None:
     zones = start("az1", "az2")
     for number in (1, 2):
         zones.run(
@@ -179,7 +179,7 @@ def test_what_routing_protocols_taught_is_offered_and_comes_before_what_other_zo
     assert learned(zones, "az2") == ["10.1.1.1/24 10.9.0.1 - connected"]
 
 
-def test_a_second_reason_for_a_route_is_told() -> None:
+def test_duplicate_advertisement_is_logged() -> None:
     zones = start("az1", "az2")
     zones.run(NET, "az1: ovn-nbctl lrp-add lr1 in2 00:00:00:00:00:02 10.1.0.1/24")
     assert learned(zones, "az2") == [CONNECTED]
@@ -187,7 +187,7 @@ def test_a_second_reason_for_a_route_is_told() -> None:
     assert complaint.startswith("Duplicate connected route advertisement was suppressed! NB lrp uuid: ")
 
 
-def test_routes_go_with_the_transit_switch() -> None:
+def test_routes_are_removed_with_the_transit_switch() -> None:
     zones = start("az1", "az2")
     zones.run(NET, "az1: ovn-ic-nbctl ts-del ts1")
     assert learned(zones, "az2") == [] and zones.rows("az1", ic_sb.Route) == []

@@ -40,7 +40,7 @@ SWITCHES = [
 
 
 @pytest.mark.parametrize(("lines", "expected"), [case[1:] for case in SWITCHES], ids=[case[0] for case in SWITCHES])
-def test_every_zone_has_its_part_of_a_transit_switch(lines: tuple[str, ...], expected: list[object]) -> None:
+def test_transit_switch_is_created_in_every_zone(lines: tuple[str, ...], expected: list[object]) -> None:
     zones = Zones("az1", "az2")
     zones.run(*lines)
     for name in ("az1", "az2"):
@@ -48,7 +48,7 @@ def test_every_zone_has_its_part_of_a_transit_switch(lines: tuple[str, ...], exp
     assert len(zones.rows("az1", ic_sb.DatapathBinding)) == len(expected)
 
 
-def test_every_zone_has_its_part_of_a_transit_router() -> None:
+def test_transit_router_is_created_in_every_zone() -> None:
     zones = Zones("az1", "az2")
     zones.run("az1: ovn-ic-nbctl tr-add tr1 -- ts-add ts1")
     for name in ("az1", "az2"):
@@ -62,7 +62,7 @@ def test_every_zone_has_its_part_of_a_transit_router() -> None:
     assert zones.said("az2", ic_sb.DatapathBinding, "transit_switch") == [("ts1",)]
 
 
-def test_a_port_here_stays_the_same_when_what_was_told_of_it_is_lost() -> None:
+def test_local_port_survives_the_loss_of_its_interconnection_row() -> None:
     zones = Zones("az1", "az2")
     zones.run(*chassis("gw1", "az1", "192.0.2.1"), *chassis("gw2", "az2", "192.0.2.2"), f"az1: ovn-ic-nbctl {PORT}gw1")
     (before,) = [row.uuid for row in zones.rows("az1", nb.LogicalRouterPort)]

@@ -11,12 +11,12 @@ def names(zones: Zones) -> list[tuple[object, ...]]:
     return zones.said("az1", ic_sb.AvailabilityZone, "name")
 
 
-def test_every_zone_with_a_name_is_known() -> None:
+def test_every_named_zone_is_registered() -> None:
     zones = Zones("az1", "az2")
     assert names(zones) == [("az1",), ("az2",)]
 
 
-def test_a_zone_that_gets_another_name_stays_the_same() -> None:
+def test_renamed_zone_keeps_its_rows() -> None:
     zones = Zones("az1", "az2")
     zones.run(*chassis("gw1", "az1", "192.0.2.1"))
     before = {row.uuid for row in zones.rows("az1", ic_sb.AvailabilityZone)}
@@ -26,7 +26,7 @@ def test_a_zone_that_gets_another_name_stays_the_same() -> None:
     assert zones.said("az2", ic_sb.Gateway, "name") == [("gw1",)]
 
 
-def test_a_zone_without_a_name_takes_no_part_and_takes_along_what_it_told() -> None:
+def test_zone_without_a_name_withdraws_its_rows() -> None:
     zones = Zones("az1", "az2")
     zones.run(*chassis("gw2", "az2", "192.0.2.2"), "az2: ovn-nbctl set NB_Global . 'name=\"\"'")
     assert names(zones) == [("az1",)]
@@ -41,7 +41,7 @@ def test_the_name_of_another_zone_is_not_taken() -> None:
     assert names(zones) == [("az1",), ("az2",)]
 
 
-def test_who_asked_hears_when_all_have_followed() -> None:
+def test_nb_ic_cfg_is_acknowledged_when_all_zones_have_applied_it() -> None:
     zones = Zones("az1", "az2")
     zones.zones["az2"].ic.paused = True
     zones.run("az1: ovn-ic-nbctl set IC_NB_Global . nb_ic_cfg=7")
@@ -53,14 +53,14 @@ def test_who_asked_hears_when_all_have_followed() -> None:
     assert zones.said("az1", ic_sb.ICSBGlobal, "nb_ic_cfg") == [(7,)]
 
 
-def test_how_long_silent_servers_are_left_alone() -> None:
+def test_probe_interval_follows_its_option() -> None:
     zones = Zones("az1")
     zones.run("az1: ovn-ic-nbctl set IC_NB_Global . options:ic_probe_interval=7000")
     assert probe_interval(zones.zones["az1"].ic.db, ic_nb.ICNBGlobal) == "7000"
     assert probe_interval(zones.zones["az1"].ic.db, nb.NBGlobal) == ""
 
 
-def test_a_daemon_that_starts_finds_nothing_to_do() -> None:
+def test_restarted_daemon_writes_nothing() -> None:
     zones = Zones("az1", "az2")
     zones.run(*chassis("gw1", "az1", "192.0.2.1"), "az1: ovn-ic-nbctl ts-add ts1 -- tr-add tr1")
     another = zones.zones["az1"].another(zones)

@@ -23,7 +23,7 @@ def renewed(net):
     return int(net.must("node1", "ovn-sbctl --bare --columns=timestamp find MAC_Binding ip=192.0.2.1"))
 
 
-def test_a_neighbor_in_use_is_known_and_one_that_is_silent_is_forgotten():
+def test_idle_mac_bindings_expire_and_used_ones_stay():
     net = provider_network()
     net.must("node1", f"ovn-nbctl --wait=hv set logical_router r1 options:mac_binding_age_threshold={AGE_S}")
     assert "1 received" in net.sh("out", "ping -c 1 -W 1 10.0.0.1").out
@@ -38,7 +38,7 @@ def test_a_neighbor_in_use_is_known_and_one_that_is_silent_is_forgotten():
     assert known(net) == set()
 
 
-def test_a_neighbor_that_is_only_sent_to_is_asked():
+def test_neighbor_that_only_receives_is_probed():
     net = provider_network()
     net.must("node1", f"ovn-nbctl --wait=hv set logical_router r1 options:mac_binding_age_threshold={AGE_S}")
     net.sh("node1", "ip netns exec vm1 ping -c 1 -W 1 192.0.2.1")
@@ -53,7 +53,7 @@ def test_a_neighbor_that_is_only_sent_to_is_asked():
     assert asked and all(frame[:6] == physical_mac("out", "eth0").to_bytes(6, "big") for frame in asked)
 
 
-def test_a_station_in_use_is_known_and_one_that_is_silent_is_forgotten():
+def test_idle_fdb_entries_expire_and_used_ones_stay():
     net = provider_network()
     net.must("node1", f"ovn-nbctl set logical_switch net other_config:fdb_age_threshold={AGE_S}")
     net.must("node1", "ovn-nbctl lsp-set-addresses p2 unknown")

@@ -114,7 +114,7 @@ def check(plan: Plan, packets: int = PACKETS) -> None:
 
 
 @pytest.mark.parametrize("seed", range(NETWORKS))
-def test_packets_have_the_fate_that_is_foretold(seed: int) -> None:
+def test_packets_behave_as_ovn_trace_predicts(seed: int) -> None:
     check(plan_network(Random(seed)))
 
 

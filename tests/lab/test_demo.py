@@ -7,7 +7,7 @@ import pytest
 from pyovn.programs.subcommands import demo
 
 
-def test_a_tutorial_by_its_sections(monkeypatch, capsys):
+def test_demo_prints_a_tutorial_by_section(monkeypatch, capsys):
     monkeypatch.setattr(demo, "PAGES", ("zones",))
     assert demo.main([]) == 0
     printed = capsys.readouterr().out
@@ -25,5 +25,5 @@ def test_a_difference_is_shown_below_its_section(monkeypatch, capsys):
 
 
 @pytest.mark.parametrize(("words", "status"), [(["--help"], 0), (["--fast"], 2)])
-def test_options(words, status):
+def test_options_set_the_exit_status(words, status):
     assert demo.main(words) == status

@@ -42,7 +42,7 @@ class Server:
 
 
 @pytest.mark.parametrize("node", ["node1", "node2"])
-def test_a_machine_gets_its_address_from_a_server_far_away(node):
+def test_vm_gets_its_address_from_a_relayed_server(node):
     net = provider_network()
     server, vm = Server(net.nodes["node1"]), {"node1": "vm1", "node2": "vm2"}[node]
     net.must("node1", "ovn-nbctl set logical_switch net other_config:dhcp_relay_port=net-r1")

@@ -29,7 +29,7 @@ def test_the_example_runs(tmp_path):
     assert (done.returncode, "4 passed" in done.stdout) == (0, True), done.stdout
 
 
-def test_the_network_with_hosts_built_by_hand(capsys):
+def test_example_with_hand_built_hosts_runs(capsys):
     (code,) = blocks("docs/guides/testing.md", "Building hosts and physical networks yourself", language="python")
     exec(code, {})
     assert "3 packets transmitted, 3 received, 0% packet loss" in capsys.readouterr().out
@@ -39,7 +39,7 @@ def block(begin, fence="```"):
     return re.search(rf"^{fence}{begin}(.*?)^{fence}$", LAB, re.MULTILINE | re.DOTALL)[1]
 
 
-def test_the_session_at_the_prompt():
+def test_prompt_example_matches_the_output():
     prompt = Prompt(load(SMALL), read(SMALL))
     session = "".join(blocks("docs/tutorials/lab.md", language=""))
     for line, *expected in map(str.splitlines, session.split("lab> ")[1:]):
@@ -47,18 +47,18 @@ def test_the_session_at_the_prompt():
         assert matches(tuple(expected), outcome.out + outcome.err), outcome
 
 
-def test_the_topology_files(capsys):
+def test_topology_examples_load(capsys):
     assert (main(["--example"]), capsys.readouterr().out) == (0, block("toml\n"))
     assert "time=20." in load(block("yaml\n")).vms["vm1"].ping("10.0.1.50").text
 
 
-def test_the_page_for_the_lab(tmp_path, capsys):
+def test_example_page_plays_as_written(tmp_path, capsys):
     (tmp_path / "page.md").write_text(block("markdown\n", "````"))
     assert main([str(tmp_path / "page.md")]) == 0
     assert "3 commands on 2 hosts, all as written" in capsys.readouterr().out
 
 
-def test_the_tables_name_what_there_is():
+def test_guide_lists_every_prompt_command():
     table = LAB.partition("| Kind | Programs |")[2].partition("\n\n")[0]
     assert set(re.findall(r"`(\w[\w-]*)`", table)) - (known_programs() - ELSEWHERE) == set()
     assert all(f"`{name}" in LAB for name in COMMANDS)

@@ -51,7 +51,7 @@ def network() -> tuple[Network, list[tuple[str, str]]]:
     return net, ways
 
 
-def test_each_interface_has_its_own_way() -> None:
+def test_each_interface_uses_its_own_encap_ip() -> None:
     net, ways = network()
     for sender in (11, 12):
         for receiver in (21, 22):
@@ -62,7 +62,7 @@ def test_each_interface_has_its_own_way() -> None:
             assert ways == [there, there[::-1]]
 
 
-def test_an_address_that_goes_away_is_no_way_any_more() -> None:
+def test_removed_encap_ip_is_no_longer_used() -> None:
     net, ways = network()
     net.must("node2", "ovs-vsctl set open_vswitch . external_ids:ovn-encap-ip=192.168.0.2")
     net.must("node1", "ovn-nbctl --wait=hv sync")

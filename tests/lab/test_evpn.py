@@ -48,7 +48,7 @@ class Lab:
         return set(self.net.nodes[f"node{number}"].agent.db.items(TABLES))
 
 
-def test_packets_find_their_way_through_the_fabric() -> None:
+def test_packets_cross_the_evpn_fabric() -> None:
     lab = Lab()
     assert not lab.ping()
     for number in (1, 2):
@@ -65,7 +65,7 @@ def test_packets_find_their_way_through_the_fabric() -> None:
     assert lab.known() == []
 
 
-def test_which_addresses_are_advertised() -> None:
+def test_configured_addresses_are_advertised() -> None:
     lab = Lab()
     bare = {Table(Family.FDB, "vxlan-10", ()), Table(Family.FDB, "advertise-10", ()), Table(Family.IPV4, "bridge-10", ()),
             Table(Family.IPV6, "bridge-10", ())}  # fmt: skip

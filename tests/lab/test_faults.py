@@ -29,7 +29,7 @@ def test_loss_is_the_same_in_every_run() -> None:
     assert runs[0] == runs[1]
 
 
-def test_delay_and_rate(ends: Ends) -> None:
+def test_delay_and_rate_limits_take_effect(ends: Ends) -> None:
     net, client, server = ends
     client.ping(THERE)
     client.link.delay = 0.02

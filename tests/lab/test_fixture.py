@@ -14,7 +14,7 @@ from pyovn.lab.ping import Options
 from tests.waiting import PATIENCE_S, eventually
 
 
-def test_two_hosts_wait_for_switches(ovn):
+def test_default_fixture_has_two_hosts_and_no_switches(ovn):
     web = ovn.switch("web", "10.0.0.0/24")
     vm1, vm2 = ovn.vm("vm1", web), ovn.vm("vm2", web)
     assert vm1.host != vm2.host
@@ -22,7 +22,7 @@ def test_two_hosts_wait_for_switches(ovn):
 
 
 @pytest.mark.ovn('hosts = 1\n[switch.web]\nsubnet = "10.0.0.0/24"\nvms = ["a", "b"]')
-def test_a_marker_gives_another_network(ovn):
+def test_marker_selects_another_topology(ovn):
     assert list(ovn.nodes) == ["node1"]
     assert ovn.vms["a"].ping("10.0.0.3")
 

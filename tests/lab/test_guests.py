@@ -21,7 +21,7 @@ FAMILIES = pytest.mark.parametrize(("there", "router"), [("10.0.2.1", "10.0.1.25
 
 
 @FAMILIES
-def test_ping(ends: Ends, there: str, router: str) -> None:
+def test_ping_reaches_guests_and_routers(ends: Ends, there: str, router: str) -> None:
     ping = ends[0].ping(there, count=3)
     assert (ping.received, ping.why) == (3, "")
     assert {answer.ttl for answer in ping.answers} == {63}
@@ -38,7 +38,7 @@ def test_what_exceeds_the_mtu_arrives_in_fragments(ends: Ends, there: str, route
 
 
 @FAMILIES
-def test_who_has_no_neighbor_says_why(ends: Ends, there: str, router: str) -> None:
+def test_ping_reports_an_unreachable_neighbor(ends: Ends, there: str, router: str) -> None:
     nobody = there.removesuffix("2.1").removesuffix("2::1") + ("1.77" if "." in there else "1::77")
     ping = ends[0].ping(nobody)
     assert not ping.received and ("Destination Host Unreachable" in ping.why or "Address unreachable" in ping.why)
@@ -49,7 +49,7 @@ def test_who_has_no_neighbor_says_why(ends: Ends, there: str, router: str) -> No
 
 
 @FAMILIES
-def test_tcp(ends: Ends, there: str, router: str) -> None:
+def test_tcp_carries_a_request_and_a_reply(ends: Ends, there: str, router: str) -> None:
     client, server = ends
     assert client.tcp_connect(there, 81).state is State.REFUSED
     server.serve_tcp(80, lambda said: said * 1000 if said.endswith(b".") else None)
@@ -58,7 +58,7 @@ def test_tcp(ends: Ends, there: str, router: str) -> None:
 
 
 @FAMILIES
-def test_udp(ends: Ends, there: str, router: str) -> None:
+def test_udp_gets_a_reply_only_from_an_open_port(ends: Ends, there: str, router: str) -> None:
     client, server = ends
     port = 53 if "." in there else 54
     server.serve_udp(port, lambda datagram: datagram.payload.upper())
@@ -68,7 +68,7 @@ def test_udp(ends: Ends, there: str, router: str) -> None:
 
 
 @FAMILIES
-def test_the_way_there(ends: Ends, there: str, router: str) -> None:
+def test_traceroute_lists_the_routers(ends: Ends, there: str, router: str) -> None:
     hops = ends[0].trace(there)
     assert [(str(hop.router), hop.reached) for hop in hops] == [(router, False), (there, True)]
 
@@ -81,7 +81,7 @@ def test_a_guest_reaches_itself(ends: Ends) -> None:
         assert guest.tcp_connect(own, 90, b"?").received == b"me"
 
 
-def test_a_router_tells_prefix_mtu_and_route() -> None:
+def test_router_advertisement_sets_prefix_mtu_and_route() -> None:
     net, guest, _ = routed(options="ipv6_ra_configs:address_mode=slaac ipv6_ra_configs:mtu=1400")
     guest.up = False
     guest.up = True
@@ -91,7 +91,7 @@ def test_a_router_tells_prefix_mtu_and_route() -> None:
     assert guest.stack.path_mtu(guest.addresses[-1].ip, net.world.now) == 1400
 
 
-def test_an_address_by_dhcpv6() -> None:
+def test_dhcpv6_assigns_an_address() -> None:
     net, guest, _ = routed(options="ipv6_ra_configs:address_mode=dhcpv6_stateful")
     dhcp = "--id=@o create DHCP_Options cidr='\"fd00:1::/64\"' options:server_id=02:00:00:00:01:01"
     net.must("node1", f"ovn-nbctl {dhcp} -- set Logical_Switch_Port p1 dhcpv6_options=@o")

@@ -77,7 +77,7 @@ def test_a_route_is_used_while_its_next_hop_answers() -> None:
     assert (status(), is_routed()) == ({"up"}, True)
 
 
-def test_machines_are_told_of_their_router_unasked() -> None:
+def test_vms_receive_periodic_router_advertisements() -> None:
     net = two_hosts()
     net.must("node1", "ovn-nbctl lrp-del r0-net0 -- lrp-add r0 r0-net0 02:00:00:00:00:fe 10.0.0.254/24 fd00::1/64")
     heard: list[str] = []

@@ -11,7 +11,7 @@ from pyovn.schemas import nb, sb
 pytestmark = pytest.mark.ovn("switch: {web: {subnet: [10.0.0.0/24, 'fd00::/64'], vms: [a, b, c]}}")
 
 
-def test_a_failure_says_why(ovn):
+def test_failed_ping_gives_the_reason(ovn):
     a, b, c = ovn.vms.values()
     assert (a.ping(b).why, a.ping("fd00::3").received) == ("", 1)
     assert a.ping("10.9.0.1").why == "ping: connect: Network is unreachable"

@@ -150,7 +150,7 @@ ovs-ctl --delete-bridges start
 
 @pytest.mark.skipif(not shutil.which("bash"), reason="needs bash")
 @pytest.mark.parametrize("line", ALIKE)
-def test_alike(line, tmp_path):
+def test_output_equals_that_of_bash(line, tmp_path):
     environment = {"PATH": os.defpath, "LC_ALL": "C"}
     real = subprocess.run(["bash", "-c", line], cwd=tmp_path, env=environment, input="", capture_output=True, text=True)
     ours = host_shell("host", (clock := [0.0]).append, lambda: sum(clock)).run(line)
@@ -158,7 +158,7 @@ def test_alike(line, tmp_path):
 
 
 @pytest.mark.parametrize("line", REFUSED)
-def test_refused(line):
+def test_unsupported_syntax_gets_one_error_line(line):
     outcome = load("hosts = 1").sh("node1", line)
     assert (outcome.out, outcome.err.count("\n"), bool(outcome.status)) == ("", 1, True), outcome
 
@@ -190,7 +190,7 @@ def net():
         ("arping -c1 -s 10.0.1.9 10.0.1.3", "arp.op == 1 && arp.spa == 10.0.1.9"), ("arping -A -c1 10.0.1.9", "arp.op == 2"),
     ],
 )  # fmt: skip
-def test_options_that_change_packets(net, line, match):
+def test_tool_options_change_the_packets(net, line, match):
     with net.vms["a"].capture(match) as frames:
         net.sh("a", line)
     assert len(frames) == 1
@@ -203,20 +203,20 @@ def test_a_server_listens_at_its_address_only(net, server):
     assert "10.0.1.9:80" in net.must("a", "ss -ltn")
 
 
-def test_the_request_of_curl(net):
+def test_curl_sends_the_given_method_and_headers(net):
     net.must("a", "nc -l 80 > got &")
     assert net.sh("b", "curl -s -m1 -w '%{http_code}' -X PUT -H 'Host: shop' -A test -d a=1 10.0.1.2").out == "000"
     request = net.must("a", "kill %1; cat got").split("\r\n")
     assert request[:3] + request[-1:] == ["PUT / HTTP/1.0", "Host: shop", "User-Agent: test", "a=1"]
 
 
-def test_filters_of_ip(net):
+def test_ip_applies_its_filters(net):
     routes = "ip route add 10.8.0.0/16 via 10.0.1.3; ip route add 10.9.0.0/16 via 10.0.1.3; ip route flush cache"
     assert net.must("a", f"{routes}; ip route flush 10.8.0.0/16; ip route | grep -o '10.[89].0.0'") == "10.9.0.0\n"
     assert net.must("a", "ip -o address show scope link | grep -o 'inet6*'") == "inet6\n"
 
 
-def test_the_states_of_services(net):
+def test_systemctl_reports_service_states(net):
     lines = "systemctl mask --now ovn-host; systemctl is-enabled ovn-host; systemctl -q is-active ovn-host || systemctl start ovn-host"
     outcome = net.sh("node1", lines)
     assert (outcome.out, outcome.status, "is masked" in outcome.err) == ("masked\n", 1, True)

@@ -43,7 +43,7 @@ def chassis(net: Network, name: str) -> str:
     return net.must("node1", f"ovn-sbctl --bare --columns=_uuid find Chassis name={name}").strip()
 
 
-def test_both_hosts_say_that_they_have_the_port() -> None:
+def test_both_hosts_bind_a_migrating_port() -> None:
     net, _ = network()
     net.must("node1", "ovn-nbctl --wait=hv lsp-set-options p1 requested-chassis=node1,node2")
     assert row(net, "chassis", "additional_chassis") == [chassis(net, "node1"), chassis(net, "node2")]

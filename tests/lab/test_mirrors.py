@@ -42,7 +42,7 @@ def watch(net: Network, node: str, device: str) -> Counter[int]:
 
 
 @pytest.mark.parametrize("which", FILTERS)
-def test_copies_to_another_logical_port(which: str) -> None:
+def test_mirror_copies_to_another_logical_port(which: str) -> None:
     net = network()
     heard = watch(net, "node3", "vm3")
     net.must("node1", f"ovn-nbctl --wait=hv mirror-add m lport {which} p3 -- lsp-attach-mirror p2 m")
@@ -53,7 +53,7 @@ def test_copies_to_another_logical_port(which: str) -> None:
 
 
 @pytest.mark.parametrize("which", FILTERS)
-def test_copies_to_an_interface_of_the_host(which: str) -> None:
+def test_mirror_copies_to_a_host_interface(which: str) -> None:
     net = network()
     net.must("node2", "ovs-vsctl add-port br-int ids -- set Interface ids type=internal external_ids:mirror-id=watcher")
     heard = watch(net, "node2", "ids")
@@ -67,7 +67,7 @@ def test_copies_to_an_interface_of_the_host(which: str) -> None:
 
 
 @pytest.mark.parametrize("kind", ["gre", "erspan"])
-def test_copies_through_a_tunnel_to_a_machine_elsewhere(kind: str) -> None:
+def test_mirror_copies_through_a_tunnel(kind: str) -> None:
     net = network()
     net.must("node3", f"ovs-vsctl add-br br-mon -- add-port br-mon t0 -- set Interface t0 type={kind} options:remote_ip=flow options:key=7")
     net.must("node3", "ovs-vsctl add-port br-mon probe -- set Interface probe type=internal")

@@ -53,7 +53,7 @@ def groups(net: Network) -> set[str]:
     return set(net.must("node1", "ovn-sbctl --bare --columns=address find IGMP_Group protocol!='\"\"'").split())
 
 
-def test_who_joins_hears_and_who_leaves_does_not() -> None:
+def test_only_group_members_receive_multicast() -> None:
     net, log = three_machines()
     assert hearers(net, log) == set()
     say(net, 2, "node2", igmp.REPORT_V2)
@@ -68,7 +68,7 @@ def test_who_joins_hears_and_who_leaves_does_not() -> None:
     assert (groups(net), hearers(net, log)) == (set(), set())
 
 
-def test_a_switch_asks_its_own_machines_by_itself() -> None:
+def test_switch_sends_its_own_igmp_queries() -> None:
     net, log = three_machines()
     log.clear()
     net.world.run(61)

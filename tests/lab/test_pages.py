@@ -85,7 +85,7 @@ def test_endless_nesting_is_left_to_the_shell() -> None:
     assert len(steps_of("$ echo " + "$(" * 3000)) == 1
 
 
-def test_a_hash_is_a_prompt_or_begins_a_comment() -> None:
+def test_hash_is_recognized_as_a_prompt_or_a_comment() -> None:
     assert commands("```\n# ovn-nbctl ls-add a\n# #ovn-nbctl ls-add b\n# ovn-nbctl ls-list\n1 (a)\n```") == [
         ("", "ovn-nbctl ls-add a", ()),
         ("", "ovn-nbctl ls-list", ("1 (a)",)),
@@ -93,13 +93,13 @@ def test_a_hash_is_a_prompt_or_begins_a_comment() -> None:
     assert commands("```\n# ovn-nbctl makes a switch\novn-nbctl ls-add a\n#ovn-nbctl ls-add b\n```") == [("", "ovn-nbctl ls-add a", ())]
 
 
-def test_typeset_quotes_and_dashes_are_those_of_a_shell() -> None:
+def test_typographic_quotes_and_dashes_are_normalized() -> None:
     assert commands("```\n$ ovn-nbctl –wait=hv lsp-set-addresses p “00:00:00:00:00:01 10.0.0.1”\n```")[0][1] == (
         'ovn-nbctl --wait=hv lsp-set-addresses p "00:00:00:00:00:01 10.0.0.1"'
     )
 
 
-def test_hosts_addresses_and_cards_are_those_of_the_page() -> None:
+def test_hosts_addresses_and_nics_are_inferred_from_the_page() -> None:
     text = """
 * node1 192.168.5.11/24 is the central node
 * node2 192.168.5.12/24
@@ -137,7 +137,7 @@ On node2:
         ("a (b) [c]", "a (b) [c]\n", True),
     ],
 )
-def test_output_of_pages_for_the_lab(expected: str, printed: str, same: bool) -> None:
+def test_lab_pages_match_output_exactly(expected: str, printed: str, same: bool) -> None:
     assert matches(tuple(expected.splitlines()), printed) is same
 
 
@@ -153,6 +153,6 @@ def test_output_of_pages_for_the_lab(expected: str, printed: str, same: bool) ->
         ("TYPE  IP", "TYPE  MATCH  IP", "TYPE  IP", "TYPE  MATCH  IP", "the lab's table has more columns"),
     ],
 )
-def test_output_of_other_pages(expected: str, printed: str, missing: str, added: str, why: str) -> None:
+def test_other_pages_ignore_varying_output(expected: str, printed: str, missing: str, added: str, why: str) -> None:
     difference = compare(tuple(expected.splitlines()), printed)
     assert ("\n".join(difference.missing), "\n".join(difference.added), difference.why) == (missing, added, why)

@@ -7,7 +7,7 @@ from pyovn.lab.guest.packets import address
 from pyovn.lab.net_tools.ping import report
 
 
-def test_a_run_with_a_loss_and_an_error() -> None:
+def test_ping_counts_losses_and_errors() -> None:
     ping = Ping(address("10.0.0.9"), count=3, sent={1: 0.0, 2: 1.0, 3: 2.0}, finished=2.025)
     ping.answers = [
         Answer(1, "10.0.0.9", 63, 0.00197),
@@ -27,7 +27,7 @@ def test_a_run_with_a_loss_and_an_error() -> None:
     assert (ping.received, ping.lost, ping.why) == (2, 1, "")
 
 
-def test_a_run_without_an_answer() -> None:
+def test_ping_without_replies_gives_a_reason() -> None:
     ping = Ping(address("fd00::9"), sent={1: 0.0}, finished=10.0)
     assert report(ping, "fd00::9") == (
         "PING fd00::9(fd00::9) 56 data bytes\n\n--- fd00::9 ping statistics ---\n"

@@ -60,7 +60,7 @@ def write(folder: Path, data: bytes, name: str = "page.md") -> str:
     return str(file)
 
 
-def test_a_page_is_played_and_judged(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_page_is_played_and_compared(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     assert main(["--json", write(tmp_path, PAGE.encode())]) == 1
     (page,) = json.loads(capsys.readouterr().out)
     assert page["hosts"] == ["node1", "node2"]
@@ -101,7 +101,7 @@ JUDGED = {
 
 
 @pytest.mark.parametrize("name", JUDGED)
-def test_only_what_is_checked_passes(name, tmp_path, capsys):
+def test_only_verified_output_passes(name, tmp_path, capsys):
     block, status, text = JUDGED[name]
     found, printed = main(["-q", write(tmp_path, f"```\n{block}\n```\n".encode())]), capsys.readouterr().out
     assert (found, text in printed) == (status, True), printed
@@ -163,7 +163,7 @@ def test_a_file_without_commands_fails(data: bytes, message: str, tmp_path: Path
     assert message in printed.out + printed.err
 
 
-def test_what_would_run_for_ever_is_stopped(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_endless_commands_are_stopped(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     page = "```\nnode1# while true; do echo a; done\nnode1# x=aaaa; while :; do x=$x$x; done\nnode1# sleep infinity\n```"
     assert main(["-q", write(tmp_path, page.encode())]) == 1
     assert capsys.readouterr().out.count("stopped:") >= 3
@@ -172,7 +172,7 @@ def test_what_would_run_for_ever_is_stopped(tmp_path: Path, capsys: pytest.Captu
 @pytest.mark.parametrize(
     ("name", "size"), [("zones.md", "19 commands on 2"), ("functions.html", "13 commands on 2"), ("router.txt", "19 commands on 1")]
 )
-def test_pages_in_the_styles_of_the_web(name, size, capsys):
+def test_common_web_page_formats_are_read(name, size, capsys):
     status, printed = main(["-q", str(Path(__file__).with_name("pages") / name)]), capsys.readouterr().out
     assert status == 0 and size in printed and "all as written" in printed, printed
 
@@ -184,7 +184,7 @@ def test_pages_in_the_styles_of_the_web(name, size, capsys):
         ("모든 노드에서 실행합니다", "cp949"), ("на каждом узле установите", "cp1251 koi8_r"), ("Führe „dies“ aus", "cp1252"),
     ],
 )  # fmt: skip
-def test_encodings_that_nothing_declares(text, encodings):
+def test_undeclared_encodings_are_detected(text, encodings):
     page = f"{text}\n# ovn-nbctl show\n"
     assert {decode(page.encode(encoding)) for encoding in encodings.split()} == {page}
 

@@ -67,7 +67,7 @@ def test_ports_get_prefixes_and_keep_them(gateway):
     assert kinds[:2] == [1, 3] and set(kinds[2:]) == {5} and len(kinds) >= 6
 
 
-def test_a_gateway_that_takes_over_asks_for_the_same():
+def test_new_gateway_requests_the_same_prefix():
     net = provider_network()
     servers = {node: Server(net, node) for node in net.nodes}
     net.must("node1", "ovn-nbctl lrp-set-gateway-chassis r1-up node2 10 -- lrp-set-gateway-chassis r1-up node1 20")

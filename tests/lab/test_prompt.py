@@ -26,7 +26,7 @@ def test_vms_ping_by_name(prompt):
     assert "PING 10.0.2.3" in outcome.out and "2 received" in outcome.out
 
 
-def test_saved_networks_come_back(prompt):
+def test_saved_network_loads_again(prompt):
     assert prompt.run("pingall").out.endswith("12 of 12 pairs reach each other\n")
     prompt.run("""node1 ovn-nbctl acl-add web to-lport 1001 'outport == "vm2"' drop""")
     table = prompt.run("pingall")
@@ -37,17 +37,17 @@ def test_saved_networks_come_back(prompt):
     assert Prompt(simulated(again), again).run("pingall") == table
 
 
-def test_a_name_without_a_name_server(prompt):
+def test_name_lookup_fails_without_a_name_server(prompt):
     assert prompt.run("vm1 ping -c 1 example.com").status == 2
 
 
-def test_what_is_not_there_is_named(prompt):
+def test_invalid_commands_get_a_specific_error(prompt):
     assert prompt.run("vm9 ping vm1").err.startswith("vm9: not a host, VM or command; the hosts and VMs are node1, node2, outside, vm1")
     assert prompt.run("vm1").err == "vm1: a command is required, for example `vm1 ip addr`\n"
     assert prompt.run("wait long").err == "wait takes a number of seconds, at most a day\n"
 
 
-def test_hosts_and_cables_fail(prompt):
+def test_hosts_and_cables_can_be_made_to_fail(prompt):
     assert prompt.run("links db2 loss=100%").out == "db2: up loss=100%\n"
     assert "0 received" in prompt.run("vm1 ping -c 1 db2").out
     assert "db2: up loss=100% (" in prompt.run("links").out
@@ -60,7 +60,7 @@ def test_hosts_and_cables_fail(prompt):
     assert prompt.run("links db2 loss=200%").err.startswith("loss=200%: not a valid cable setting; use loss=5%")
 
 
-def test_tab(prompt):
+def test_tab_completes_commands(prompt):
     assert prompt.complete("vm") == ["vm1", "vm2"]
     assert prompt.complete("vm1 pi") == ["ping"]
     assert prompt.complete("vm1 ping d") == ["db1", "db2"]
@@ -90,13 +90,13 @@ def test_a_terminal_has_history_and_tab(tmp_path):
     assert (tmp_path / ".pyovn_history").read_text().splitlines()[-2:] == ["vm1 ping db1", "exit"]
 
 
-def test_names_are_addresses_only_for_clients(prompt):
+def test_vm_names_resolve_only_in_client_commands(prompt):
     assert "link/ether" in prompt.run("db1 ip link show db1").out
     prompt.run("db1 echo db1 > index.html; python3 -m http.server 80")
     assert prompt.run("vm1 curl http://db1/").out == "db1\n"
 
 
-def test_files_leave_the_lab_and_are_saved_again(tmp_path, monkeypatch, capsys):
+def test_files_can_be_exported_from_the_lab(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "a.toml").write_text("hosts = 1\n[switch.web]\nsubnet = '10.0.0.0/24'\nvms = ['a', 'b']\n[switch.bare]")
     assert main(["a.toml", "-c", "ovn-nbctl ls-add one", "-c", "links a delay=7ms", "-c", "save b.yaml"]) == 0

@@ -33,7 +33,7 @@ def question(frame):
     ],
     ids=["IPv4 by IPv4", "IPv6 by IPv6", "IPv4 by IPv6", "IPv6 by IPv4"],
 )
-def test_a_next_hop_of_either_family_is_asked_for_in_its_own_way_and_gets_the_packet(route, packet, next_hop):
+def test_next_hop_of_either_family_is_resolved_and_gets_the_packet(route, packet, next_hop):
     net = provider_network()
     net.must("node1", f"ovn-nbctl lr-route-add r1 {route}")
     settle(net)
@@ -64,7 +64,7 @@ def is_advertisement(frame):
 
 
 @pytest.mark.parametrize("gateway", ["port", "router"])
-def test_the_physical_network_hears_advertisements_of_the_gateway_s_host_alone(gateway):
+def test_only_the_gateway_host_sends_advertisements_to_the_physical_network(gateway):
     net = provider_network()
     if gateway == "router":
         net.must("node1", "ovn-nbctl clear logical_router_port r1-up gateway_chassis -- set logical_router r1 options:chassis=node1")
@@ -90,7 +90,7 @@ def test_a_standby_gateway_does_not_answer_solicitations_of_the_physical_network
 
 @pytest.mark.parametrize("name", ["aaa", "zzz"])
 @pytest.mark.parametrize("addresses", ["02:00:00:00:00:01 10.0.0.99", "02:00:00:00:00:0d 10.0.0.1"], ids=["MAC", "IP"])
-def test_a_running_machine_stays_though_another_port_is_given_its_address(name, addresses):
+def test_running_vm_keeps_its_traffic_when_another_port_gets_its_address(name, addresses):
     net = provider_network()
     for other in range(4):
         # Rows with other uuids.

@@ -49,7 +49,7 @@ class Lab:
         return self.net.must("node1", "ovn-sbctl --bare --columns=ip_prefix,nexthop list learned_route").split()
 
 
-def test_what_is_announced_where() -> None:
+def test_routes_are_announced_on_the_right_hosts() -> None:
     lab = Lab()
     assert lab.announced() == {"192.0.2.0/24": 1000, "198.51.100.0/24": 1000}
     assert not lab.net.nodes["node2"].agent.db.items(TABLES)
@@ -65,7 +65,7 @@ def test_what_is_announced_where() -> None:
     assert lab.announced() == {"192.0.2.1": 100, "192.0.2.20": 100, "198.51.100.0/24": 1000}
 
 
-def test_what_is_learned() -> None:
+def test_kernel_routes_are_learned() -> None:
     lab = Lab()
     route, other = KernelRoute("233.252.0.0/24", "192.168.10.10", "lo"), KernelRoute("233.253.0.1", "192.168.20.20", "eth1")
     assert lab.learned(route) == ["233.252.0.0/24", "192.168.10.10"]

@@ -65,7 +65,7 @@ def test_postponed_claim_is_retried_if_the_vm_still_has_the_address(holder: int,
     assert net.must("node1", "ovn-sbctl get Port_Binding vip virtual_parent") == f"{parent}\n"
 
 
-def test_a_virtual_port_is_where_somebody_speaks_for_it() -> None:
+def test_virtual_port_follows_the_vm_that_announces_its_address() -> None:
     net = with_virtual_port()
 
     def place() -> list[str]:
@@ -77,7 +77,7 @@ def test_a_virtual_port_is_where_somebody_speaks_for_it() -> None:
         assert place() == [f"p{number}", "true"]
 
 
-def test_a_balancer_without_backends_is_told() -> None:
+def test_load_balancer_without_backends_creates_an_event() -> None:
     net = two_machines()
     net.must("node1", "ovn-nbctl lb-add lb0 10.9.9.9:80 '' -- set Load_Balancer lb0 options:event=true -- ls-lb-add net0 lb0")
     net.must("node1", "ovn-nbctl --wait=hv set NB_Global . options:controller_event=true")
@@ -89,7 +89,7 @@ def test_a_balancer_without_backends_is_told() -> None:
     assert 'vip="10.9.9.9:80"' in events and events.count("event_type") == 1
 
 
-def test_a_template_means_something_else_on_each_host() -> None:
+def test_template_variables_differ_by_host() -> None:
     net = two_machines()
     for number in (1, 2):
         web = f"mkdir /tmp/www && cd /tmp/www && echo 'i am vm{number}' > index.html"

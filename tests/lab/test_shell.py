@@ -50,7 +50,7 @@ PRINTED = [
 
 
 @pytest.mark.parametrize(("line", "printed"), PRINTED)
-def test_lines(line: str, printed: str) -> None:
+def test_command_lines_print_the_expected_output(line: str, printed: str) -> None:
     shell = Network().machine("host").shell
     assert (shell.run(line).out, shell.run("true").status) == (printed, 0)
 
@@ -79,7 +79,7 @@ def test_a_line_that_cannot_run_has_one_message(line: str, status: int, message:
 @pytest.mark.parametrize(
     "text", ["echo 'a", 'x="$(echo a', "echo a \\", "cat <<END\na", "for i in 1 2; do", "if true; then echo", "a &&", "a |", "f() {"]
 )
-def test_more_lines_belong_to_it(text: str) -> None:
+def test_incomplete_input_asks_for_more_lines(text: str) -> None:
     with pytest.raises(Incomplete):
         parse(text)
 

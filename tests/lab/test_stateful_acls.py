@@ -53,20 +53,20 @@ def guarded() -> Guarded:
 
 
 @pytest.mark.parametrize("protocol", [GRE, ESP, AH, OSPF, 0, 4, 41, 255])
-def test_answers_come_back_to_whoever_began(guarded: Guarded, protocol: int) -> None:
+def test_replies_reach_the_initiator(guarded: Guarded, protocol: int) -> None:
     assert not guarded.arrives(2, protocol)
     assert guarded.arrives(1, protocol)
     assert guarded.arrives(2, protocol)
 
 
 @pytest.mark.parametrize(("protocol", "group"), [(VRRP, ALL_VRRP_ROUTERS), (OSPF, ALL_OSPF_ROUTERS)])
-def test_routers_find_each_other(guarded: Guarded, protocol: int, group: int) -> None:
+def test_routing_protocol_multicast_follows_the_acls(guarded: Guarded, protocol: int, group: int) -> None:
     assert guarded.arrives(1, protocol, group)
     assert not guarded.arrives(2, protocol, group)
 
 
 @pytest.mark.parametrize("tier", [0, 1, 3])
-def test_a_connection_ends_with_the_acl_that_ends_it_whatever_its_tier(tier: int) -> None:
+def test_connection_ends_when_an_acl_of_any_tier_blocks_it(tier: int) -> None:
     net, icmp = provider_network(), "'outport == \"p2\" && icmp4'"
     net.must("node1", f"ovn-nbctl --wait=hv acl-add net to-lport 1000 {icmp} allow-related")
     ping = Ping(address("10.0.0.2"), count=40, interval=0.25)

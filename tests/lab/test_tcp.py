@@ -63,7 +63,7 @@ def ask(wire: Wire, data: bytes, port: int = PORT) -> TcpSocket:
 
 
 @pytest.mark.parametrize("size", [1, 1400, 1401, 100_000])
-def test_a_request_has_its_answer(size: int) -> None:
+def test_request_gets_its_reply(size: int) -> None:
     data = b"x" * (size - 1) + b"."
     connection = ask(Wire(), data)
     assert connection.received == data * 3 and connection.peer_done
@@ -71,20 +71,20 @@ def test_a_request_has_its_answer(size: int) -> None:
 
 @given(st.lists(st.booleans(), max_size=12))
 @example([True] * 5 + [False] + [True] * 5)
-def test_what_is_lost_is_sent_again(lost: list[bool]) -> None:
+def test_lost_segments_are_retransmitted(lost: list[bool]) -> None:
     connection = ask(Wire(lost=lost), b"hello.")
     assert connection.state is State.LOST or connection.received == b"hello." * 3
 
 
-def test_nobody_at_the_port_refuses() -> None:
+def test_closed_port_refuses_the_connection() -> None:
     assert ask(Wire(), b"hello.", port=81).state is State.REFUSED
 
 
-def test_a_silent_peer_is_given_up() -> None:
+def test_connection_to_a_silent_peer_times_out() -> None:
     assert ask(Wire(lost=[True] * 100), b"hello.").state is State.LOST
 
 
-def test_both_have_said_all_and_nothing_is_kept() -> None:
+def test_closed_connection_leaves_no_state() -> None:
     wire = Wire()
     connection = ask(wire, b"hello.")
     connection.close(wire.now)

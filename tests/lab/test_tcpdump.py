@@ -78,7 +78,7 @@ def variety() -> Iterator[bytes]:
 
 @pytest.mark.skipif(shutil.which("tcpdump") is None, reason="needs tcpdump")
 @pytest.mark.parametrize("flags", [[], ["-e"]])
-def test_the_text_is_tcpdump_s(tmp_path: Path, flags: list[str]) -> None:
+def test_output_equals_that_of_tcpdump(tmp_path: Path, flags: list[str]) -> None:
     net, client, server = routed()
     captured = [client.capture(), net.nodes["node1"].uplink.capture()]
     for address in ("10.0.2.1", "fd00:2::1", "10.0.1.77"):
@@ -106,7 +106,7 @@ def test_the_text_is_tcpdump_s(tmp_path: Path, flags: list[str]) -> None:
         ("!ip && !ip6", 4), ("src or dst port 3784", 1), ("portrange 1-52", 5), ("net 10.0", 36), ("", 53),
     ],
 )  # fmt: skip
-def test_filters(text: str, count: int) -> None:
+def test_filters_select_the_same_frames_as_tcpdump(text: str, count: int) -> None:
     """As many as tcpdump finds, and the tagged one: Linux takes tags off before a capture sees the frame."""
     wanted = compile_filter(text.split())
     assert sum(map(wanted, variety())) == count

@@ -36,7 +36,7 @@ CASES = [
 
 
 @pytest.mark.parametrize(("line", "printed"), CASES)
-def test_pipes(line: str, printed: str) -> None:
+def test_text_tools_work_in_pipes(line: str, printed: str) -> None:
     shell = host_shell()
     shell.files.write("/tmp/addresses", ADDRESSES)
     assert shell.run(f"grep '' /tmp/addresses | {line}").out == printed
@@ -61,7 +61,7 @@ def test_the_leftmost_longest_match_is_found(pattern: str, text: str, found: tup
     assert (match and (match.start(), match.end())) == found
 
 
-def test_no_pattern_takes_for_ever() -> None:
+def test_pathological_pattern_ends_quickly() -> None:
     assert compile_regex("(a*)*(a|aa)*(a+)+$").search("a" * 2000 + "b") is None
     with pytest.raises(TooMuch):
         compile_regex("((a{100}){100}){100}")
@@ -81,6 +81,6 @@ def test_no_pattern_takes_for_ever() -> None:
         ("grep a /etc/passwd", "grep: /etc/passwd: No such file or directory"),
     ],
 )
-def test_wrong_words_have_one_message(line: str, message: str) -> None:
+def test_invalid_arguments_get_one_message(line: str, message: str) -> None:
     outcome = host_shell().run(line)
     assert (outcome.status, outcome.err) == (2, f"{message}\n")

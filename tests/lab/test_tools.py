@@ -59,7 +59,7 @@ def run(net: Network, vm: int, line: str) -> tuple[int, str]:
         ("tcpdump -i eth9", 1, "tcpdump: eth9: No such device exists"),
     ],
 )
-def test_one_line_of_the_output(net: Network, line: str, status: int, expected: str) -> None:
+def test_tools_print_the_expected_line(net: Network, line: str, status: int, expected: str) -> None:
     got, printed = run(net, 1, line)
     pattern = re.escape(expected).replace("…", "[0-9.]+")
     assert got == status and re.search(f"^{pattern} *$", printed, re.MULTILINE), printed
@@ -73,7 +73,7 @@ def test_names_are_found_where_resolv_conf_says(net: Network) -> None:
     net.must("node1", "echo nothing > /etc/resolv.conf")
 
 
-def test_what_is_captured_is_shown_in_the_end(net: Network) -> None:
+def test_background_capture_prints_its_packets_at_the_end(net: Network) -> None:
     run(net, 1, "tcpdump -n -i vm1 icmp")
     run(net, 1, "ping -c1 10.0.2.1")
     lines = run(net, 1, "fg")[1].splitlines()
@@ -97,7 +97,7 @@ def test_nc_carries_the_input(net: Network, flags: str) -> None:
     assert run(net, 2, "fg") == (0, "hello\n")
 
 
-def test_iperf3_measures_the_slowest_part(net: Network) -> None:
+def test_iperf3_measures_the_bottleneck(net: Network) -> None:
     run(net, 2, "iperf3 -s")
     run(net, 1, "tc qdisc add dev vm1 root netem delay 1ms rate 4mbit")
     printed = run(net, 1, "iperf3 -c 10.0.2.1 -t 2")[1]

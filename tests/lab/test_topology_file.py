@@ -34,13 +34,13 @@ host = "right"
 """
 
 
-def test_the_small_network_reaches_everybody():
+def test_all_vms_of_the_default_network_reach_each_other():
     vms = simulated(read(SMALL)).vms
     assert {vm.host for vm in vms.values()} == {"node1", "node2"}
     assert all(vm.ping(other) for vm in vms.values() for other in [*vms.values(), "172.16.0.1"] if other is not vm)
 
 
-def test_a_network_is_as_its_file_says():
+def test_network_matches_its_topology_file():
     net = simulated(read(OWN))
     a, b, c, d = (net.vms[name] for name in "abcd")
     assert (b.host, b.address, b.mac, c.host) == ("left", "10.1.0.99", "02:00:00:00:00:99", "right")
@@ -80,7 +80,7 @@ MISTAKES = {
 
 
 @pytest.mark.parametrize("text", MISTAKES)
-def test_a_mistake_gets_its_line(text):
+def test_error_names_its_line(text):
     with pytest.raises(TopologyFileError) as caught:
         read(text)
     assert str(caught.value).startswith(MISTAKES[text])
@@ -91,7 +91,7 @@ def test_named_addresses_are_not_given_to_others():
     assert (a.address, b.address, b.mac) == ("10.0.0.3", "10.0.0.2", "52:54:00:12:34:56")
 
 
-def test_yaml_may_have_its_directive_merges_and_words():
+def test_yaml_directives_merges_and_plain_words_are_accepted():
     text = """\
 %YAML 1.2
 ---

@@ -40,7 +40,7 @@ def test_a_machine_is_ticked_when_it_is_due() -> None:
     assert world.now == 10
 
 
-def test_a_bell_wakes_a_machine_that_had_nothing_planned() -> None:
+def test_wakeup_runs_an_idle_machine() -> None:
     world, heard = World(), list[object]()
     ticker = Ticker(0)
     bell = world.join(ticker, heard.extend)
@@ -59,7 +59,7 @@ def test_events_of_one_instant_keep_their_order() -> None:
     assert heard == ["a", "b", "c"]
 
 
-def test_waiting_in_vain_names_what_did_not_come() -> None:
+def test_timeout_names_the_awaited_condition() -> None:
     world = World()
     world.after(20, lambda: None)
     with pytest.raises(Stalled, match="the ship: did not come within 10 s"):

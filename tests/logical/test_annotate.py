@@ -21,7 +21,7 @@ def read(text: str, scope: Scope = SCOPE) -> str:
 
 
 @parametrize("annotate.txt")
-def test_annotate(text: str, expected: list[str]) -> None:
+def test_annotation_equals_the_recording(text: str, expected: list[str]) -> None:
     assert [read(text)] == expected
 
 
@@ -38,11 +38,11 @@ HEAD = "Error parsing expression `{}' encountered as prerequisite or predicate o
         ("left == 1", HEAD.format("right != 0") + HEAD.format("left != 0") + "Recursive expansion of symbol `left'."),
     ],
 )
-def test_symbols_that_cannot_be_expanded(text: str, error: str) -> None:
+def test_unexpandable_symbols_give_errors(text: str, error: str) -> None:
     assert read(text, Scope(symbols=SYMBOLS_THAT_FAIL)) == error
 
 
-def test_what_a_field_needs() -> None:
+def test_field_prerequisites_are_found() -> None:
     needs = field_needs(SYMBOLS["ip4.src"])
     assert needs is not None and format_expression(needs) == "eth.type == 0x800"
     assert field_needs(SYMBOLS["reg0"]) is None

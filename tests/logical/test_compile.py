@@ -46,18 +46,18 @@ def lines(compiled: Compiled) -> list[str]:
 
 
 @parametrize("flows.txt")
-def test_flows(text: str, expected: list[str]) -> None:
+def test_flows_equal_the_recording(text: str, expected: list[str]) -> None:
     assert lines(compile_match(text, RECORDED)) == expected
 
 
 @settings(deadline=None)
 @given(expressions(), packets())
-def test_rules_select_what_the_expression_says(text: str, flow: Flow) -> None:
+def test_compiled_flows_select_the_same_packets_as_the_expression(text: str, flow: Flow) -> None:
     compiled = compile_match(text, Lookups(PORTS.get, lambda port: True, NETWORK))
     assert selects(compiled, flow) == evaluate(parse_match(text, NETWORK), flow, PORTS.get)
 
 
-def test_conjunctions_are_numbered_by_their_user() -> None:
+def test_caller_assigns_the_conjunction_ids() -> None:
     compiled = compile_match("ip4.src == {10.0.0.1, 10.0.0.2} && ip4.dst == {10.0.0.3, 10.0.0.4}", Lookups())
     assert compiled.conjunctions == 1
     numbered = [number_rule(rule, 40) for rule in compiled.rules]
@@ -70,7 +70,7 @@ def test_a_wrong_match_is_refused() -> None:
         compile_match("nosuch == 1", Lookups())
 
 
-def test_a_complement_costs_what_its_rules_do() -> None:
+def test_cost_of_a_complement_is_proportional_to_its_flows() -> None:
     draw = random.Random(5)
     text = "ip4 && ip4.src != {" + ", ".join(".".join(str(draw.randrange(256)) for _ in range(4)) for _ in range(500)) + "}"
     rules: list[int] = []

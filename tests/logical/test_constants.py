@@ -17,20 +17,20 @@ WIDTHS = [
 
 
 @pytest.mark.parametrize(("text", "bits"), WIDTHS)
-def test_width(text: str, bits: int) -> None:
+def test_constants_have_the_expected_width(text: str, bits: int) -> None:
     assert parse_constant(text).width == bits
 
 
 @settings(deadline=None)
 @given(st.integers(0, (1 << 128) - 1))
-def test_ipv6(value: int) -> None:
+def test_ipv6_constants_round_trip(value: int) -> None:
     assert parse_ipv6(str(ipaddress.IPv6Address(value))) == value
     assert parse_ipv6(format_ipv6(value)) == value
 
 
 @settings(deadline=None)
 @given(st.integers(0, (1 << 32) - 1), st.integers(0, 32))
-def test_ipv4_networks(value: int, length: int) -> None:
+def test_ipv4_networks_round_trip(value: int, length: int) -> None:
     network = ipaddress.IPv4Network((value, length), strict=False)
     constant = parse_constant(f"{ipaddress.IPv4Address(value)}/{length}")
     assert constant == Constant(int(network.network_address), int(network.netmask), Format.IPV4)
@@ -39,7 +39,7 @@ def test_ipv4_networks(value: int, length: int) -> None:
 
 @settings(deadline=None)
 @given(st.text("0123456789abcdefx:./", min_size=1))
-def test_what_is_no_number_is_refused(text: str) -> None:
+def test_invalid_numbers_are_refused(text: str) -> None:
     try:
         constant = parse_constant(text)
     except BadConstant as error:

@@ -12,12 +12,12 @@ from pyovn.packet.flow import Flow
 from tests.logical.expressions import NETWORK, PORTS, expressions, packets
 
 
-def test_nothing_and_everything() -> None:
+def test_empty_conjunction_is_true_and_empty_disjunction_false() -> None:
     assert conjoin(()) == TRUE
     assert disjoin(()) == FALSE
 
 
-def test_nested_conjunctions_are_taken_apart() -> None:
+def test_nested_conjunctions_are_flattened() -> None:
     one, two, three = (parse(f"reg0 == {n}") for n in (1, 2, 3))
     assert conjoin((one, conjoin((two, three)))) == And((one, two, three))
     assert format_expression(disjoin((one, conjoin((two, three))))) == "reg0 == 0x1 || (reg0 == 0x2 && reg0 == 0x3)"

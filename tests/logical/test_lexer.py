@@ -11,13 +11,13 @@ from tests.logical.recorded import parametrize
 
 
 @parametrize("lexer.txt")
-def test_tokens(text: str, expected: list[str]) -> None:
+def test_tokens_equal_the_recording(text: str, expected: list[str]) -> None:
     assert [" ".join(format_token(token) for token in tokenize(text)[:-1])] == expected
 
 
 @settings(deadline=None)
 @given(st.text())
-def test_any_text_is_tokens(text: str) -> None:
+def test_any_text_can_be_tokenized(text: str) -> None:
     assert tokenize(text)[-1].kind == ""
 
 
@@ -28,7 +28,7 @@ def test_a_string_is_read_as_it_was_written(text: str) -> None:
     assert (token.kind, token.name) == ("string", text)
 
 
-def test_a_cursor_says_where_it_stands() -> None:
+def test_cursor_matches_tokens_in_order() -> None:
     cursor = Cursor("a , b")
     assert cursor.match_id("a") and cursor.match(",")
     with pytest.raises(LogicalError, match=r"Syntax error at `b' expecting `;'\."):

@@ -45,7 +45,7 @@ def drawn() -> list[str]:
 
 
 @pytest.mark.parametrize("needs", [None, "ip4", "tcp"])
-def test_the_same_as_the_long_way(needs: str | None) -> None:
+def test_cached_compilation_equals_a_full_one(needs: str | None) -> None:
     needed = parse(needs) if needs else None
     filled = 0
     for text in [*drawn(), *(text for text, _ in cases("flows.txt"))]:
@@ -62,14 +62,14 @@ def test_the_same_as_the_long_way(needs: str | None) -> None:
     assert filled > 800
 
 
-def test_what_is_asked_besides() -> None:
+def test_extra_conditions_are_added_to_cached_flows() -> None:
     besides = ((slot.METADATA, 7, (1 << 64) - 1),)
     alike = compile_alike("ip4.dst == 10.0.0.8", None, LOOKUPS, besides)
     assert alike is not None
     assert [rule.match.at(slot.METADATA) for rule in alike.rules] == [7]
 
 
-def test_needs_are_told_apart() -> None:
+def test_prerequisites_are_part_of_the_cache_key() -> None:
     """What one flow's actions need is not asked of another's packets."""
     text = "reg0 == 5"
     kinds = [compile_alike(text, needs, LOOKUPS) for needs in (None, parse("ip4"), parse("ip6"), conjoin([parse("ip4"), parse("tcp")]))]

@@ -32,12 +32,12 @@ FAULTS = [
 
 
 @pytest.mark.parametrize(("text", "expected"), PACKETS)
-def test_packet(text: str, expected: str) -> None:
+def test_microflow_describes_a_packet(text: str, expected: str) -> None:
     assert format_flow(parse_microflow(text, NO_SCOPE, {"p": 1, "q": 2}.get)) == expected
 
 
 @pytest.mark.parametrize(("text", "expected"), FAULTS)
-def test_fault(text: str, expected: str) -> None:
+def test_invalid_microflow_gets_an_error(text: str, expected: str) -> None:
     with pytest.raises(LogicalError) as caught:
         parse_microflow(text, NO_SCOPE, {"p": 1, "q": 2}.get)
     assert str(caught.value) == expected

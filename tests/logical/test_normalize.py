@@ -33,19 +33,19 @@ CASES = [
 
 
 @pytest.mark.parametrize(("text", "expected"), CASES)
-def test_normal_form(text: str, expected: str) -> None:
+def test_normal_form_equals_the_recording(text: str, expected: str) -> None:
     assert format_expression(clause_expression(form(text))) == expected
 
 
 @settings(deadline=None)
 @given(expressions(), packets())
-def test_the_meaning_stays(text: str, flow: Flow) -> None:
+def test_normalization_preserves_the_meaning(text: str, flow: Flow) -> None:
     expression = annotate(parse(text, NETWORK), NETWORK)
     assert evaluate(clause_expression(form(text)), flow, PORTS.get) == evaluate(expression, flow, PORTS.get)
 
 
 @settings(deadline=None)
 @given(expressions())
-def test_what_decides_other_fields_has_one_value(text: str) -> None:
+def test_prerequisite_fields_have_one_value_in_each_clause(text: str) -> None:
     for clause in form(text):
         assert all(len(values) == 1 for symbol, values in clause.items() if symbol.crossed)

@@ -20,13 +20,13 @@ def read(text: str) -> str:
 
 
 @parametrize("parse.txt")
-def test_parse(text: str, expected: list[str]) -> None:
+def test_expressions_parse_as_recorded(text: str, expected: list[str]) -> None:
     assert [read(text)] == (expected or [""])
 
 
 @settings(deadline=None)
 @given(expressions())
-def test_what_is_printed_is_read_again(text: str) -> None:
+def test_printed_expressions_parse_back(text: str) -> None:
     printed = format_expression(parse(text, NETWORK))
     assert format_expression(parse(printed, NETWORK)) == printed
 

@@ -65,13 +65,13 @@ RECEIVES = [
 
 
 @pytest.mark.parametrize(("entry", "packet", "expected"), SENDS)
-def test_sending(entry: str, packet: str, expected: bool) -> None:
+def test_ingress_check_admits_the_right_packets(entry: str, packet: str, expected: bool) -> None:
     flow = parse_microflow(packet, NO_SCOPE, lambda name: None)
     assert admits([entry] if entry else [], flow) == expected
 
 
 @pytest.mark.parametrize(("entry", "packet", "expected"), RECEIVES)
-def test_receiving(entry: str, packet: str, expected: bool) -> None:
+def test_egress_check_delivers_the_right_packets(entry: str, packet: str, expected: bool) -> None:
     flow = parse_microflow(packet, NO_SCOPE, lambda name: None)
     assert delivers([entry] if entry else [], flow) == expected
 
@@ -86,7 +86,7 @@ def test_receiving(entry: str, packet: str, expected: bool) -> None:
         ("VRRPv3 0:0:0:0:0:2 10.0.0.1", 2, ["10.0.0.1/32"]),
     ],
 )
-def test_entries(text: str, mac: int, addresses: list[str]) -> None:
+def test_entries_are_parsed(text: str, mac: int, addresses: list[str]) -> None:
     entry = parse_entry(text)
     assert entry is not None
     assert entry.mac == mac
@@ -101,11 +101,11 @@ def test_entries(text: str, mac: int, addresses: list[str]) -> None:
         "VRRPv3 00:00:00:00:00:01 00:00:5e:00:01:01/47", "00:00:00:00:00:01 00:00:5e:00:01:01",
     ],
 )  # fmt: skip
-def test_what_cannot_be_read_is_no_entry(text: str) -> None:
+def test_invalid_entry_gives_none(text: str) -> None:
     assert parse_entry(text) is None
 
 
-def test_link_local() -> None:
+def test_link_local_address_follows_from_the_mac() -> None:
     assert IPv6Address(link_local(0x000000000701)) == IPv6Address("fe80::200:ff:fe00:701")
 
 

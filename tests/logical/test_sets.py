@@ -28,19 +28,19 @@ def within(found: Sequence[tuple[int, int]]) -> set[int]:
 
 @settings(deadline=None)
 @given(cubes)
-def test_absorbing_changes_nothing(found: list[Cube]) -> None:
+def test_absorption_preserves_the_members(found: list[Cube]) -> None:
     assert members(absorb(found)) == members(found)
 
 
 @settings(deadline=None)
 @given(cubes, cubes)
-def test_intersection(left: list[Cube], right: list[Cube]) -> None:
+def test_intersection_has_the_common_members(left: list[Cube], right: list[Cube]) -> None:
     assert members(intersect(left, right)) == members(left) & members(right)
 
 
 @settings(deadline=None)
 @given(ranges, ranges)
-def test_ranges(left: tuple[tuple[int, int], ...], right: tuple[tuple[int, int], ...]) -> None:
+def test_ranges_round_trip_through_cubes(left: tuple[tuple[int, int], ...], right: tuple[tuple[int, int], ...]) -> None:
     assert within(common(left, right)) == within(left) & within(right)
     assert within(complement(left, BITS)) == set(ALL) - within(left)
     assert members(to_cubes(left, BITS)) == within(left)
@@ -49,17 +49,17 @@ def test_ranges(left: tuple[tuple[int, int], ...], right: tuple[tuple[int, int],
 
 @settings(deadline=None)
 @given(numbers, numbers)
-def test_all_but_one_cube(value: int, mask: int) -> None:
+def test_complement_of_a_cube_has_disjoint_parts(value: int, mask: int) -> None:
     found = except_cube(value & mask, mask)
     assert members(found) == set(ALL) - members([(value & mask, mask)])
     assert sum(len(members([cube])) for cube in found) == len(members(found))
 
 
-def test_top_of_a_mask() -> None:
+def test_top_bit_of_a_contiguous_mask_is_found() -> None:
     assert [top_of(mask) for mask in (0b1, 0b1100, 0b1010, 0xFF)] == [1, 4, -1, 8]
 
 
-def test_large_sets_are_crossed_as_ranges() -> None:
+def test_large_sets_are_intersected_as_ranges() -> None:
     draw = random.Random(7)
     left, right = ([(draw.getrandbits(32), 0xFFFFFFFF) for _ in range(5000)] for _ in range(2))
     assert intersect(left, [*right, left[0]])[0][1]

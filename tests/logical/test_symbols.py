@@ -26,7 +26,7 @@ def comparisons(expression: Expression) -> Iterator[Compare]:
 
 
 @pytest.mark.parametrize(("name", "definition"), DEFINITIONS.items())
-def test_definition(name: str, definition: str) -> None:
+def test_symbol_definitions_equal_the_recording(name: str, definition: str) -> None:
     assert symbol_definition(SYMBOLS[name]) == definition
 
 
@@ -37,11 +37,11 @@ def test_a_predicate_is_nominal_if_it_compares_something_nominal(symbol: Symbol)
 
 
 @pytest.mark.parametrize("symbol", [s for s in SYMBOLS.values() if s.needs], ids=lambda s: s.name)
-def test_what_a_symbol_needs_can_be_parsed(symbol: Symbol) -> None:
+def test_symbol_prerequisites_parse(symbol: Symbol) -> None:
     assert list(comparisons(parse(symbol.needs)))
 
 
-def test_views_lie_within_their_registers() -> None:
+def test_subfields_lie_within_their_registers() -> None:
     for symbol in SYMBOLS.values():
         if symbol.parent is not None:
             assert symbol.offset + symbol.bits <= symbol.base.bits

@@ -19,15 +19,15 @@ VARIABLES = {"vip": "10.0.0.9", "port": "80", "backends": "10.0.0.2:80,10.0.0.3:
 
 
 @pytest.mark.parametrize(("text", "expected"), CASES)
-def test_expansion(text: str, expected: str) -> None:
+def test_templates_are_expanded(text: str, expected: str) -> None:
     assert expand_templates(text, VARIABLES) == expected
 
 
-def test_names() -> None:
+def test_template_names_are_found() -> None:
     assert template_names('ip4.dst == ^vip && inport == "^no"') == {"vip"}
 
 
-def test_what_is_not_expanded_does_not_parse() -> None:
+def test_unexpanded_template_does_not_parse() -> None:
     for read in (parse, parse_actions):
         with pytest.raises(LogicalError, match="Unexpanded template"):
             read("ip4.dst == ^vip" if read is parse else "ct_lb_mark(backends=^backends);")

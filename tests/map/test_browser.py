@@ -76,7 +76,7 @@ def test_a_cloud_is_shown_in_parts(page):
         page.open("about:blank")
 
 
-def test_a_person_chooses_two_machines(served, page):
+def test_user_can_pick_two_vms_in_the_browser(served, page):
     network, loop, address = served
     page.open(address)
     page.wait("document.querySelector('#status')?.className === 'live'")

@@ -58,7 +58,7 @@ def site(network):
     return Site(view, ask, lambda: metrics({"OVN_Northbound": network.nb, "OVN_Southbound": network.sb}, view.seen()), ["ovn.example.org"])
 
 
-def test_the_page_and_its_files(site):
+def test_page_and_its_files_are_served(site):
     browser = Browser(site)
     status, page = browser.get("/")
     assert status == 200
@@ -81,7 +81,7 @@ def test_the_state_follows_the_databases(site, network):
     assert problem["text"].startswith("Logical_Switch web: other_config:mcast_snop has no effect")
 
 
-def test_a_question_is_answered_with_the_places_on_the_way(site, network):
+def test_answer_lists_the_places_on_the_path(site, network):
     found = json.loads(Browser(site).get("/why?from=vm1&to=vm2&traffic=icmp")[1])
     assert not found["reached"]
     assert "vm2" in found["sentence"]
@@ -107,7 +107,7 @@ def test_a_question_is_answered_with_the_places_on_the_way(site, network):
         ({"Origin": "null"}, 403),
     ],
 )
-def test_who_gets_something(site, fields, status):
+def test_foreign_hosts_and_origins_get_no_data(site, fields, status):
     for path in ("/", "/state", "/metrics", "/why?from=vm1&to=vm2", "/none", "/events"):
         found, body = Browser(site).get(path, **fields)
         assert found == (404 if status == 200 and path == "/none" else status)
@@ -146,7 +146,7 @@ def test_a_target_may_be_absolute_and_follow_empty_lines(site, start, statuses):
     assert [said.split()[1] for said in Browser(site).send(f"{start} HTTP/1.1\r\nHost: localhost\r\n\r\n")] == statuses
 
 
-def test_head_and_the_end_of_a_connection(site):
+def test_head_works_and_oversized_requests_close_the_connection(site):
     (head,) = Browser(site).send("HEAD /page.js HTTP/1.1\r\nHost: localhost\r\n\r\n")
     assert head.endswith(b"\r\n\r\n") and b"Content-Length: " in head
     for text in ("GET / HTTP/1.0\r\nHost: localhost\r\n\r\n", "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"):
@@ -164,7 +164,7 @@ def test_requests_may_come_in_pieces_and_several_at_once(site):
     assert [data.split()[1] for data in answers] == [b"200", b"200"]
 
 
-def test_watchers_hear_of_changes_and_silent_browsers_are_left(site, network):
+def test_watchers_get_changes_and_idle_connections_are_closed(site, network):
     watcher, silent = Browser(site), Browser(site, 2)
     (head,) = watcher.send("GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
     assert b"text/event-stream" in head
@@ -182,7 +182,7 @@ def test_watchers_hear_of_changes_and_silent_browsers_are_left(site, network):
     assert site.due() == NEVER
 
 
-def test_figures_have_the_form_of_prometheus(site, network):
+def test_metrics_have_the_prometheus_format(site, network):
     text = Browser(site).get("/metrics")[1].decode()
     assert 'ovn_chassis_ports{chassis="hv1"} 1\n' in text
     assert 'ovn_ports{state="up"} 1\n' in text

@@ -56,11 +56,11 @@ def test_without_conntrack_an_acl_is_one_flow(action: str, verdict: str) -> None
         ("allow-stateless", ["1001 (tcp) -> reg8[16] = 1; next;", "1001 tcp -> reg0[16] = 1; next;"]),
     ],
 )
-def test_with_conntrack_the_hints_choose(action: str, expected: list[str]) -> None:
+def test_stateful_acl_matches_on_the_conntrack_hints(action: str, expected: list[str]) -> None:
     assert of_acl(acl("a", action), TRACKS) == expected
 
 
-def test_a_tier_is_asked_after_those_before_it() -> None:
+def test_tiers_are_evaluated_in_order() -> None:
     second = acl("a", "drop", tier=1)
     assert of_acl(second) == ["1001 reg8[30..31] == 1 && (tcp) -> reg8[17] = 1; next;"]
     again = f"reg8[30..31] = 1; next(pipeline=ingress,table={EVAL.number});"
@@ -76,7 +76,7 @@ def test_a_tier_is_asked_after_those_before_it() -> None:
         ({"meter": "fair"}, 'log(severity=info, verdict=drop, meter="fair__a"); '),
     ],
 )
-def test_logs(columns: dict[str, object], log: str) -> None:
+def test_logged_acl_has_a_log_action(columns: dict[str, object], log: str) -> None:
     rows = [*with_acls(acl("a", "drop", log=True, **columns)), Meter("fair", name="fair", fair=True)]
     check_among(rows, EVAL, f"1001 (tcp) -> {log}reg8[17] = 1; next;")
 
@@ -97,7 +97,7 @@ def test_samples_carry_point_and_collector() -> None:
     check_among(rows, Stage.LS_IN_ACL_SAMPLE, f"900 ip && reg8[0..7] == 1 && reg8[19..20] == 0 -> flags.pkt_sampled = 1; {sample} next;")
 
 
-def test_refusals_may_be_metered() -> None:
+def test_reject_can_be_metered() -> None:
     rows = [*with_acls(acl("a", "drop"), copp="cp"), Copp("cp", name="cp", meters={"reject": "m"}), Meter("m", name="m")]
     metered = {flow.match for _, flow in engine(rows).items(COMMON_FLOWS) if flow.meter == "m"}
     assert metered == {"reg8[18] == 1"}
@@ -108,7 +108,7 @@ def test_an_acl_of_a_group_is_on_every_switch_of_its_members() -> None:
     check_among(rows, EVAL, "1001 (tcp) -> reg8[17] = 1; next;", "0 1 -> next;")
 
 
-def test_a_changed_acl_runs_its_own_unit_only() -> None:
+def test_changed_acl_recomputes_only_its_own_flows() -> None:
     first, second = acl("a", "drop"), acl("b", "drop")
     db = engine(with_acls(first, second))
     db.take(FLOWS)
@@ -121,7 +121,7 @@ def test_a_changed_acl_runs_its_own_unit_only() -> None:
     assert not {"hints", "evaluation", "verdicts"} & {name for name, _ in ran}
 
 
-def test_ports_may_be_matched_as_conntrack_knows_them() -> None:
+def test_acl_can_match_ports_from_conntrack() -> None:
     asked = NBGlobal("global", options={"acl_ct_translation": "true"})
     rows = [asked, *with_acls(TRACKS, acl("stops", "drop", priority=2), acl("passes", "pass", priority=3))]
     tracked = {flow.hint for _, flow in engine(rows).items(FLOWS) if flow.tracked}

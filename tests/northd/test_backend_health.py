@@ -38,7 +38,7 @@ def checked(mapping: str, **options: str) -> list[Table]:
         ("vm", None),
     ],
 )
-def test_mappings(mapping: str, expected: Probe | None) -> None:
+def test_ip_port_mapping_selects_the_probe(mapping: str, expected: Probe | None) -> None:
     db = engine(checked(mapping))
     found = balancer(db, "lb")
     assert found is not None and probe_of(db, found, found.vips[0], BACKEND) == expected
@@ -54,7 +54,7 @@ def test_mappings(mapping: str, expected: Probe | None) -> None:
         ("missing:10.0.0.8", None, ""),
     ],
 )
-def test_who_gets_new_connections(mapping: str, status: str | None, expected: str) -> None:
+def test_only_online_backends_get_new_connections(mapping: str, status: str | None, expected: str) -> None:
     name = mapping.partition(":")[0]
     heard = ServiceMonitor("m", logical_port=name, ip="10.0.0.2", port=80, protocol="tcp", status=status)
     db = engine([*checked(mapping), heard])

@@ -9,7 +9,7 @@ from pyovn.schemas.nb import LoadBalancer, LogicalSwitch
 from tests.northd.compiled import engine, port, router, switch
 
 
-def test_every_generator_says_what_it_is_for() -> None:
+def test_every_generator_has_a_docstring() -> None:
     for generator in (*SWITCHING, *FILTERING, *SWITCH, *SWITCH_PORT, *ROUTING, *ROUTER, *ROUTER_PORT):
         assert generator.__doc__
 
@@ -19,7 +19,7 @@ def test_flows_belong_to_their_rows_datapath() -> None:
     assert {(item.where, item.flow.stage.name[:2]) for item in placed} == {("sw", "LS"), ("lr", "LR")}
 
 
-def test_a_changed_port_runs_its_own_unit_only() -> None:
+def test_changed_port_recomputes_only_its_own_flows() -> None:
     vm = port("vm", "00:00:00:00:00:01")
     db = engine(switch(vm, port("other")))
     db.take(FLOWS)

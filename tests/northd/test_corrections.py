@@ -37,19 +37,21 @@ def said(before: dict[str, Any], wanted: dict[str, Any]) -> list[Operation]:
     ],
     ids=["most comes", "a small set", "one comes", "one goes", "one comes for another"],
 )  # fmt: skip
-def test_sets(before: tuple[str, ...], wanted: tuple[str, ...], whole: object, mutations: list[Mutation]) -> None:
+def test_sets_are_corrected_by_mutations(
+    before: tuple[str, ...], wanted: tuple[str, ...], whole: object, mutations: list[Mutation]
+) -> None:
     update = [] if whole is None else [Update(sb.AddressSet, by_uuid(ROW), {"addresses": whole})]
     assert said({"addresses": before}, {"addresses": wanted}) == update + (
         [Mutate(sb.AddressSet, by_uuid(ROW), mutations)] if mutations else []
     )
 
 
-def test_of_several_columns_each_is_said_in_its_way() -> None:
+def test_columns_are_corrected_by_mutation_or_update() -> None:
     found = said({"name": "a", "addresses": MANY}, {"name": "b", "addresses": (*MANY, "2.0.0.1")})
     assert [type(operation) for operation in found] == [Mutate, Update]
 
 
-def test_what_does_not_differ_is_not_said() -> None:
+def test_equal_rows_need_no_operation() -> None:
     assert said({}, {}) == []
 
 
@@ -57,7 +59,7 @@ addresses = st.sets(st.integers(1, 60).map(lambda number: f"10.0.0.{number}")).m
 
 
 @given(before=addresses, wanted=addresses)
-def test_the_row_is_what_is_wanted(before: tuple[str, ...], wanted: tuple[str, ...]) -> None:
+def test_corrections_produce_the_wanted_row(before: tuple[str, ...], wanted: tuple[str, ...]) -> None:
     database = Database(schema_of(sb), tables_of(sb), lambda: ROW)
     database.transact([Insert(sb.AddressSet, {"name": "a", "addresses": before}, uuid=ROW)])
     database.transact(said({"addresses": before}, {"addresses": wanted}))

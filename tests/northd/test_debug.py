@@ -17,7 +17,7 @@ from pyovn.programs.ovn_debug import main
         ([], 1, "ovn-debug: expected a command and its argument; use --help for help\n"),
     ],
 )
-def test_it_translates(words, status, said, capsys):
+def test_ovn_debug_translates_stage_names_and_uuids(words, status, said, capsys):
     assert main(words) == status
     out = capsys.readouterr()
     assert out.out + out.err == said

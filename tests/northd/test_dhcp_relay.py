@@ -29,7 +29,7 @@ def test_a_clients_message_goes_to_the_router() -> None:
     check_among(rows(), Stage.LS_IN_L2_LKUP, f"100 {asks} -> {onwards}")
 
 
-def test_the_router_relays_what_it_has_checked() -> None:
+def test_router_relays_checked_requests_and_replies() -> None:
     asks = f'inport == "lrp" && {BROADCAST} && reg9[7]'
     check(
         rows(),
@@ -47,5 +47,5 @@ def test_the_router_relays_what_it_has_checked() -> None:
 
 
 @pytest.mark.parametrize("idle", [rows(servers=None), rows(servers="nonsense"), rows(relaying=None)])
-def test_without_a_server_or_a_switch_that_asks_nothing_is_relayed(idle: list[Table]) -> None:
+def test_relay_needs_a_server_and_a_switch_option(idle: list[Table]) -> None:
     check(idle, Stage.LR_IN_DHCP_RELAY_REQ)

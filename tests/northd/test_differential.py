@@ -172,7 +172,7 @@ def written(node: Central) -> Dump:
         "vpn",
     ],
 )
-def test_taking_over_from_the_reference_writes_nothing_but_what_it_has_wrong(name: str) -> None:
+def test_takeover_from_the_reference_rewrites_only_deliberate_differences(name: str) -> None:
     with central() as node:
         for command in commands(name):
             node.shell(command)

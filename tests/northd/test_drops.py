@@ -21,7 +21,7 @@ def sample(domain: int) -> str:
     return f"sample(probability=65535,collector_set=7,obs_domain={domain},obs_point=$cookie); /* drop */"
 
 
-def test_every_flow_that_drops_samples() -> None:
+def test_every_drop_flow_samples() -> None:
     check_among(rows(ASKED), Stage.LS_IN_L2_UNKNOWN, f'50 outport == "none" -> {sample(9)}')
     forget = "reg8[16] = 0; reg8[17] = 0; reg8[18] = 0; "
     check_among(rows(ASKED), Stage.LS_OUT_ACL_ACTION, f"1000 reg8[17] == 1 -> {forget}{sample(9)}")
@@ -35,5 +35,5 @@ def test_an_application_has_its_own_domain() -> None:
 @pytest.mark.parametrize(
     "options", [{}, {"debug_drop_collector_set": "0"}, {"debug_drop_collector_set": "x"}, {**ASKED, "debug_drop_domain_id": "255"}]
 )
-def test_nobody_asked(options: dict[str, str]) -> None:
+def test_drops_are_not_sampled_by_default(options: dict[str, str]) -> None:
     check_among(rows(options), Stage.LS_IN_L2_UNKNOWN, '50 outport == "none" -> drop;')

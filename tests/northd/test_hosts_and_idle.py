@@ -39,7 +39,7 @@ def found(commands: str) -> dict[str, tuple[str, str]]:
         ("ovn-nbctl lsp-set-addresses vm1 '02:00:00:00:01:01 10.9.1.10'", "Logical_Switch_Port vm1", "routers (10.0.1.0/24)"),
     ],
 )
-def test_what_is_missing_is_named(commands, row, fact):
+def test_missing_configuration_is_reported(commands, row, fact):
     ((name, (said, remedy)),) = found(commands).items()
     assert name == row
     assert fact in said
@@ -56,11 +56,11 @@ def test_what_is_missing_is_named(commands, row, fact):
         "ovn-nbctl lsp-add web child vm1 5",
     ],
 )
-def test_what_a_cloud_system_leaves_and_what_works_is_not(commands):
+def test_working_and_cloud_managed_rows_are_not_reported(commands):
     assert found(commands) == {}
 
 
-def test_without_hosts_none_are_missed():
+def test_network_without_hosts_reports_no_unbound_ports():
     made = Databases("ovn-nbctl ls-add web -- lsp-add web vm1 -- set Logical_Switch_Port vm1 options:requested-chassis=hv1")
     assert shown([*made.nb.take_changes(), *made.sb.take_changes()]) == []
 

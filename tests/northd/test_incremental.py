@@ -71,7 +71,7 @@ def learn(pair: Pair, random: Random) -> None:
 
 
 @pytest.mark.parametrize("seed", range(max(1, TRANSACTIONS // IN_ONE)))
-def test_each_transaction_leaves_what_a_new_start_would_make(seed: int) -> None:
+def test_incremental_result_equals_a_full_compilation(seed: int) -> None:
     pair = started()
     rows = RandomRows(seed, pair.nb_database)
     for _ in range(IN_ONE):

@@ -32,16 +32,16 @@ def check(config: dict[str, str], ports: dict[str, str], expected: dict[str, str
     assert given_out(rows) == expected
 
 
-def test_the_first_address_is_the_routers() -> None:
+def test_first_address_is_reserved_for_the_router() -> None:
     check({"subnet": "10.0.0.0/24"}, {"a": f"{MAC} dynamic"}, {"a": f"{MAC} 10.0.0.2"})
 
 
-def test_what_is_excluded_or_static_is_not_given() -> None:
+def test_excluded_and_static_addresses_are_not_assigned() -> None:
     config = {"subnet": "10.0.0.0/24", "exclude_ips": "10.0.0.1..10.0.0.9 10.0.0.11"}
     check(config, {"a": f"{MAC} dynamic", "b": "00:00:00:00:00:02 10.0.0.10"}, {"a": f"{MAC} 10.0.0.12", "b": None})
 
 
-def test_a_mac_is_made_of_the_address() -> None:
+def test_mac_is_derived_from_the_address() -> None:
     check({"subnet": "10.0.0.0/24"}, {"a": "dynamic"}, {"a": "0a:00:00:00:00:03 10.0.0.2"})
     check({"mac_only": "true"}, {"a": "dynamic"}, {"a": "0a:00:00:00:00:01"})
 
@@ -57,22 +57,22 @@ def test_ipv6_follows_the_mac() -> None:
     check({"ipv6_prefix": "fd05::"}, {"a": f"{MAC} dynamic"}, {"a": f"{MAC} fd05::200:ff:fe00:1"})
 
 
-def test_who_insists_comes_first() -> None:
+def test_requested_address_is_assigned_first() -> None:
     ports = {"a": f"{MAC} dynamic", "b": "dynamic 10.0.0.2"}
     check({"subnet": "10.0.0.0/24"}, ports, {"a": f"{MAC} 10.0.0.3", "b": "0a:00:00:00:00:03 10.0.0.2"})
 
 
-def test_who_insists_where_there_is_no_subnet_gets_a_mac() -> None:
+def test_requested_address_without_a_subnet_gets_only_a_mac() -> None:
     check({"mac_only": "true"}, {"a": "dynamic 10.0.0.9"}, {"a": "0a:00:00:00:00:0a"})
 
 
-def test_who_insists_on_what_is_not_offered_takes_any() -> None:
+def test_unavailable_requested_address_falls_back_to_any() -> None:
     config = {"subnet": "10.0.0.0/24", "exclude_ips": "10.0.0.9"}
     check(config, {"a": f"{MAC} dynamic 10.0.1.9"}, {"a": f"{MAC} 10.0.0.2"})
     check(config, {"a": "dynamic 10.0.0.9"}, {"a": "0a:00:00:00:00:0a 10.0.0.2"})
 
 
-def test_a_mac_alone_is_given_only_where_there_is_no_subnet() -> None:
+def test_mac_only_applies_only_without_a_subnet() -> None:
     check({"mac_only": "true", "subnet": "10.0.0.0/24"}, {"a": f"{MAC} dynamic"}, {"a": f"{MAC} 10.0.0.2"})
 
 
@@ -84,7 +84,7 @@ def test_a_mac_alone_is_given_only_where_there_is_no_subnet() -> None:
     ],
     ids=str,
 )  # fmt: skip
-def test_without_anything_to_give_nothing_is_given(config: dict[str, str]) -> None:
+def test_switch_without_a_subnet_assigns_nothing(config: dict[str, str]) -> None:
     check(config, {"a": "dynamic"}, {"a": None})
 
 
@@ -108,7 +108,7 @@ def test_without_anything_to_give_nothing_is_given(config: dict[str, str]) -> No
         ("10.0.0.0/31", "", ""),
     ],
 )
-def test_which_addresses_a_subnet_has_to_give(subnet: str, excluded: str, given: str) -> None:
+def test_subnet_offers_only_its_host_addresses(subnet: str, excluded: str, given: str) -> None:
     ports = {str(number): f"00:00:00:00:00:0{number} dynamic" for number in range(6)}
     config = {"subnet": subnet, "exclude_ips": excluded}
     rest = [f" 10.0.0.{number}" for number in given.split()] + [""] * 6
@@ -120,7 +120,7 @@ def test_a_prefix_has_64_bits() -> None:
         check({"ipv6_prefix": text}, {"a": f"{MAC} dynamic"}, {"a": f"{MAC} fd05::200:ff:fe00:1"})
 
 
-def test_where_none_is_left_the_rest_is_given_until_one_is_free() -> None:
+def test_full_subnet_assigns_the_other_parts_until_an_address_is_free() -> None:
     pair = Pair()
     pair.load([GLOBAL, *switch(port("a", "dynamic"), port("b", f"{MAC} dynamic"), other_config={"subnet": "10.0.0.0/30"})])
     given = {row.name: row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)}
@@ -131,14 +131,14 @@ def test_where_none_is_left_the_rest_is_given_until_one_is_free() -> None:
     assert not pair.northd.problems
 
 
-def test_a_mac_of_ones_own_is_not_kept() -> None:
+def test_static_mac_is_dropped_when_the_port_becomes_dynamic() -> None:
     pair = Pair()
     pair.load([GLOBAL, *switch(port("a", f"{MAC} dynamic"), other_config={"subnet": "10.0.0.0/24"})])
     pair.say(Update(nb.LogicalSwitchPort, by_uuid("a"), {"addresses": ("dynamic",)}))
     assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == ["0a:00:00:00:00:03 10.0.0.2"]
 
 
-def test_addresses_outlive_the_compiler() -> None:
+def test_addresses_survive_a_restart() -> None:
     pair = Pair()
     pair.load([GLOBAL, *switch(port("a", "dynamic"), port("b", "dynamic"), other_config={"subnet": "10.0.0.0/24"})])
     pair.say(Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "delete", ("a",))]))

@@ -18,7 +18,7 @@ def nothing_known(request: KeyRequest) -> int | None:
     return None
 
 
-def test_a_ports_key_is_not_at_once_anothers() -> None:
+def test_port_key_is_not_reused_at_once() -> None:
     keys = Keys(nothing_known)
     assert allot(keys, ask("a"), ask("b")) == {"a": 1, "b": 2}
     assert list(keys.release((ask("b"),))) == [ask("b")]
@@ -54,24 +54,24 @@ def test_a_deleted_ports_key_comes_last_also_after_the_keys_have_wrapped() -> No
     assert allot(keys, ask("more", scope="elsewhere"), highest=5) == {"more": 2}
 
 
-def test_keys_that_are_there_stay() -> None:
+def test_existing_keys_are_kept() -> None:
     keys = Keys(lambda request: 5 if request.owner == "old" else None)
     assert allot(keys, ask("new"), ask("old")) == {"old": 5, "new": 6}
 
 
-def test_a_key_asked_for_comes_first_and_a_taken_one_is_a_problem() -> None:
+def test_requested_key_comes_first_and_a_conflict_is_reported() -> None:
     keys = Keys(nothing_known)
     assert allot(keys, ask("a"), ask("b", 1), ask("c", 1)) == {"b": 1, "a": 2, "c": 3}
     assert [problem.row for problem in keys.problems.values()] == ["c"]
 
 
-def test_a_datapath_may_ask_for_more_than_is_handed_out_but_not_for_what_no_tunnel_carries() -> None:
+def test_requested_datapath_key_must_fit_the_tunnel() -> None:
     keys = Keys(nothing_known, lowest=True)
     assert allot(keys, ask("transit", 16711683, scope=""), ask("sw", 1 << 24, scope="")) == {"transit": 16711683, "sw": 1}
     assert [problem.row for problem in keys.problems.values()] == ["sw"]
 
 
-def test_who_asks_for_a_key_moves_one_aside_that_does_not() -> None:
+def test_requested_key_displaces_an_assigned_one() -> None:
     keys = Keys(nothing_known)
     allot(keys, ask("a"), ask("b"), ask("c"))
     list(keys.release((ask("a"),)))
@@ -81,13 +81,13 @@ def test_who_asks_for_a_key_moves_one_aside_that_does_not() -> None:
     assert [problem.row for problem in keys.problems.values()] == ["b"]
 
 
-def test_who_was_moved_aside_may_find_no_other_key() -> None:
+def test_displaced_port_gets_no_key_if_none_is_free() -> None:
     keys = Keys(nothing_known)
     assert allot(keys, ask("a"), highest=1) == {"a": 1}
     assert allot(keys, ask("b", 1), highest=1) == {"b": 1, "a": None}
 
 
-def test_a_key_that_was_refused_comes_with_the_end_of_who_had_it() -> None:
+def test_refused_key_is_granted_when_its_holder_is_deleted() -> None:
     keys = Keys(nothing_known)
     assert allot(keys, ask("a", 1), ask("b", 1), ask("c", 1)) == {"a": 1, "b": 2, "c": 3}
     list(keys.release((ask("a", 1),)))
@@ -95,29 +95,29 @@ def test_a_key_that_was_refused_comes_with_the_end_of_who_had_it() -> None:
     assert [problem.row for problem in keys.problems.values()] == ["c"]
 
 
-def test_of_two_that_ask_for_a_key_the_one_that_has_it_keeps_it() -> None:
+def test_holder_keeps_a_key_that_two_rows_request() -> None:
     keys = Keys(lambda request: {"a": 2, "b": 1}[request.owner])
     assert allot(keys, ask("a", 1), ask("b", 1)) == {"b": 1, "a": 2}
 
 
-def test_who_was_refused_a_key_keeps_the_other_one() -> None:
+def test_row_with_a_refused_request_keeps_its_current_key() -> None:
     keys = Keys(lambda request: {"a": 1, "b": 5}[request.owner])
     assert allot(keys, ask("a", 1), ask("b", 1)) == {"a": 1, "b": 5}
     assert [problem.row for problem in keys.problems.values()] == ["b"]
 
 
-def test_a_gateway_port_comes_before_its_other_half() -> None:
+def test_gateway_port_gets_its_key_before_its_chassisredirect_port() -> None:
     assert allot(Keys(nothing_known), ask("cr-out"), ask("out"), ask("z")) == {"out": 1, "cr-out": 2, "z": 3}
 
 
-def test_scopes_are_apart_and_end() -> None:
+def test_each_scope_has_its_own_limited_keys() -> None:
     keys = Keys(nothing_known)
     assert allot(keys, ask("a", scope="x"), ask("b", scope="y"), highest=1) == {"a": 1, "b": 1}
     assert allot(keys, ask("c", scope="x"), highest=1) == {"c": None}
     assert "all keys exhausted: 1 are taken" in keys.problems["x", "c"].fact
 
 
-def test_who_got_no_key_gets_the_next_that_is_free() -> None:
+def test_waiting_row_gets_the_next_free_key() -> None:
     keys = Keys(nothing_known)
     assert allot(keys, ask("a"), ask("b"), ask("c"), highest=1) == {"a": 1, "b": None, "c": None}
     assert allot(keys, highest=1) == {}
@@ -134,12 +134,12 @@ def test_switches_come_before_routers() -> None:
     assert allot(Keys(nothing_known, lowest=True), router, ask("b", scope="")) == {"b": 1, "a": 2}
 
 
-def test_where_copies_leave_comes_last() -> None:
+def test_mirror_ports_get_their_keys_last() -> None:
     copies = KeyRequest("sw", "a", 0, fleeting=True)
     assert allot(Keys(nothing_known), copies, ask("b")) == {"b": 1, "a": 2}
 
 
-def test_who_is_patient_waits_for_a_round() -> None:
+def test_deferred_request_waits_one_round() -> None:
     keys = Keys(nothing_known, lowest=True, patient=True)
     assert allot(keys, ask("a")) == {"a": 1}
     list(keys.release((ask("a"),)))
@@ -153,7 +153,7 @@ def test_a_key_above_the_limit_stays_with_its_owner() -> None:
     assert not keys.problems
 
 
-def test_of_two_ports_with_one_name_the_one_with_a_key_counts_until_it_goes() -> None:
+def test_duplicate_port_name_gets_the_key_when_the_first_is_deleted() -> None:
     keys, here, there = Keys(lambda request: 5 if request.scope == "y" else None), ask("p", scope="x"), ask("p", scope="y")
     assert list(keys.allot((here, there), 9)) == [(there, 5)]
     assert list(keys.release((there,))) == [there]

@@ -34,7 +34,7 @@ NETWORK: list[Table] = [
 
 
 @pytest.mark.parametrize("name", ["sw", "lr"])
-def test_nothing_is_made_of_it(name: str) -> None:
+def test_row_without_a_key_gets_no_southbound_rows(name: str) -> None:
     rows: list[Any] = [*NETWORK, LeftOut(name)]
     db = engine(rows)
     assert not [placed for collection in COLLECTIONS for placed in db.items(collection) if placed.where == name]
@@ -42,7 +42,7 @@ def test_nothing_is_made_of_it(name: str) -> None:
     assert not [row for row in db.items(ROWS) if f"'{name}'" in repr(row)]
 
 
-def test_it_is_there_as_soon_as_there_is_a_key() -> None:
+def test_row_appears_when_a_key_becomes_free() -> None:
     pair = Pair()
     config = {"ic-vxlan_mode": "true"}
     names = [f"{number:08}-0000-0000-0000-000000000000" for number in range(MAX_VXLAN_TUNNEL_ID_OF_ZONE + 1)]

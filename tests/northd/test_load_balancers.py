@@ -26,7 +26,7 @@ WEB = {"10.0.0.10:80": "10.0.0.2:8080,10.0.0.3:8080"}
         ("", None),
     ],
 )
-def test_endpoints(text: str, expected: Endpoint | None) -> None:
+def test_endpoints_are_parsed(text: str, expected: Endpoint | None) -> None:
     assert parse_endpoint(text) == expected
 
 
@@ -34,7 +34,7 @@ def test_endpoints(text: str, expected: Endpoint | None) -> None:
     ("vip", "backends"),
     [("x", "10.0.0.1"), ("10.0.0.1", "x"), ("10.0.0.1", "fd00::1"), ("10.0.0.1", "10.0.0.2:80"), ("10.0.0.1:80", "10.0.0.2")],
 )
-def test_what_is_no_vip(vip: str, backends: str) -> None:
+def test_invalid_vips_are_refused(vip: str, backends: str) -> None:
     assert parse_vip(vip, backends) is None
 
 
@@ -49,7 +49,7 @@ def test_what_is_no_vip(vip: str, backends: str) -> None:
         ("", "", None, []),
     ],
 )
-def test_templates(vip: str, backends: str, seen: Endpoint | None, behind: list[Endpoint]) -> None:
+def test_template_vips_are_parsed(vip: str, backends: str, seen: Endpoint | None, behind: list[Endpoint]) -> None:
     found = parse_template(vip, backends, ipv6=True)
     assert (found.seen if found else None) == seen and (list(found.backends) if found else []) == behind
 
@@ -83,11 +83,11 @@ TO_WEB = "ct.new && ip4.dst == 10.0.0.10 && reg1[16..23] == 6 && reg1[0..15] == 
         ),
     ],
 )  # fmt: skip
-def test_new_connections_on_a_switch(vips: dict[str, str], columns: dict[str, object], expected: str) -> None:
+def test_switch_balances_new_connections(vips: dict[str, str], columns: dict[str, object], expected: str) -> None:
     check(balanced(vips, **columns), Stage.LS_IN_LB, *FRAGMENTS, expected)
 
 
-def test_a_vip_is_kept_before_conntrack_translates_it() -> None:
+def test_vip_is_saved_before_conntrack_translates_it() -> None:
     kept = "120 reg0[2] == 1 && ip4.dst == 10.0.0.10 && tcp.dst == 80 -> reg4 = 10.0.0.10; reg2[0..15] = 80; ct_lb_mark;"
     check_among(balanced(WEB), Stage.LS_IN_PRE_STATEFUL, kept)
 
@@ -113,7 +113,7 @@ LENT = "110 ct.new && ip4.dst == 10.0.0.10 -> reg4 = 10.0.0.10; ct_lb_mark(backe
 
 
 @pytest.mark.parametrize(("wish", "new"), [("true", [LENT]), ("false", [])])
-def test_switches_have_what_the_routers_around_them_lend(wish: str, new: list[str]) -> None:
+def test_switch_gets_the_load_balancers_of_its_routers(wish: str, new: list[str]) -> None:
     rows = [*on_router(gateway=False), *switch(towards("side", "end")), NBGlobal("global", options={"install_ls_lb_from_router": wish})]
     check(rows, Stage.LS_IN_LB, *new)
 
@@ -137,7 +137,7 @@ NEW = "110 ct.new && !ct.rel && ip4 && ip4.dst == 10.0.0.10"
         (True, {}, f'{NEW} && is_chassis_resident("cr-end") -> ct_lb_mark(backends=10.0.0.2);'),
     ],
 )
-def test_new_connections_on_a_router(gateway: bool, options: dict[str, str], expected: str) -> None:
+def test_router_balances_new_connections(gateway: bool, options: dict[str, str], expected: str) -> None:
     check_among(on_router(gateway=gateway, **options), Stage.LR_IN_DNAT, expected)
 
 

@@ -39,7 +39,7 @@ def serves(pair: Pair) -> bool:
 
 @given(seed=st.integers(0, 2**32), sizes=st.lists(st.integers(1, 60), min_size=1, max_size=3))
 @settings(max_examples=60, deadline=None, suppress_health_check=list(HealthCheck))
-def test_whatever_the_northbound_holds_the_sane_part_of_it_works(seed: int, sizes: list[int]) -> None:
+def test_invalid_northbound_rows_do_not_affect_valid_ones(seed: int, sizes: list[int]) -> None:
     pair = Pair()
     draws = Nonsense(schema_of(nb), Random(seed), FAVOURITES)
     for now, size in enumerate(sizes):
@@ -90,7 +90,7 @@ def test_contradictions_leave_the_rest_alone(what: str) -> None:
     assert serves(pair)
 
 
-def test_a_name_that_two_kinds_of_ports_share_is_the_routers() -> None:
+def test_router_port_wins_a_name_shared_with_a_switch_port() -> None:
     pair = Pair()
     transact_json(pair.nb_database, CONTRADICTIONS["a name that two kinds of ports share"], elapsed_ms=0)
     pair.northd.tick(0.0)

@@ -18,7 +18,7 @@ NETWORK = [
 ]
 
 
-def test_the_only_rows_are_made_when_missing() -> None:
+def test_global_rows_are_created_when_missing() -> None:
     pair = Pair()
     pair.northd.tick(0.0)
     (northbound,), (southbound,) = pair.northbound(nb.NBGlobal), pair.southbound(sb.SBGlobal)
@@ -26,7 +26,7 @@ def test_the_only_rows_are_made_when_missing() -> None:
     assert southbound.options.items() >= northbound.options.items()
 
 
-def test_a_tick_without_news_does_nothing() -> None:
+def test_tick_without_changes_writes_nothing() -> None:
     pair = Pair()
     pair.load(NETWORK)
     sent = pair.northd.transactions
@@ -34,7 +34,7 @@ def test_a_tick_without_news_does_nothing() -> None:
     assert pair.northd.transactions == sent
 
 
-def test_only_what_reads_the_change_runs_and_only_what_differs_is_written() -> None:
+def test_change_runs_only_its_readers_and_writes_only_differences() -> None:
     pair = Pair()
     pair.load(NETWORK)
     ran: set[str] = set()
@@ -58,7 +58,7 @@ def test_flows_of_two_switches_share_their_rows() -> None:
     assert {row.logical_dp_group for row in rows} == {None, group.uuid}
 
 
-def test_what_is_gone_is_gone() -> None:
+def test_deleted_rows_leave_no_southbound_rows() -> None:
     pair = Pair()
     pair.load(NETWORK)
     pair.say(Delete(nb.LogicalSwitch, by_uuid("sw")), Delete(nb.LogicalRouter, by_uuid("lr")))
@@ -66,7 +66,7 @@ def test_what_is_gone_is_gone() -> None:
         assert not pair.southbound(table)
 
 
-def test_what_others_learned_about_a_port_goes_with_it() -> None:
+def test_mac_bindings_are_deleted_with_their_port() -> None:
     pair = Pair()
     pair.load(NETWORK)
     datapath = next(row for row in pair.southbound(sb.DatapathBinding) if row.type == "logical-router")
@@ -76,7 +76,7 @@ def test_what_others_learned_about_a_port_goes_with_it() -> None:
     assert not pair.southbound(sb.MACBinding)
 
 
-def test_a_row_that_somebody_else_breaks_is_mended() -> None:
+def test_row_changed_by_another_client_is_repaired() -> None:
     pair = Pair()
     pair.load(NETWORK)
     before = dump_of(pair.sb_database)
@@ -98,7 +98,7 @@ def test_the_standby_takes_over_and_writes_nothing() -> None:
     assert dump_of(pair.sb_database) == before
 
 
-def test_paused_it_only_listens() -> None:
+def test_paused_northd_writes_nothing() -> None:
     pair = Pair()
     pair.northd.paused = True
     pair.load(NETWORK)
@@ -127,7 +127,7 @@ def test_a_database_that_takes_no_writes_is_tried_again_later() -> None:
     assert not pair.northd.left_out
 
 
-def test_a_compiler_that_is_active_again_has_forgotten_what_it_had_assigned() -> None:
+def test_reactivated_northd_rebuilds_its_assignments() -> None:
     def holdings() -> list[object]:
         return [dump_of(pair.nb_database)["Logical_Switch_Port"], dump_of(pair.sb_database)["Port_Binding"]]
 
@@ -163,7 +163,7 @@ def test_the_southbound_remotes_outlast_an_empty_northbound_database() -> None:
     assert pair.southbound(sb.Connection)
 
 
-def test_a_flow_whose_row_somebody_has_changed_is_made_again() -> None:
+def test_flow_changed_by_another_client_is_repaired() -> None:
     pair = Pair()
     pair.load(NETWORK)
     before = sorted(row.actions for row in pair.southbound(sb.LogicalFlow))

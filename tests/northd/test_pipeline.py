@@ -19,9 +19,9 @@ from pyovn.northd.pipeline import Stage
         (Stage.LR_OUT_DELIVERY, "lr_out_delivery", "egress", 6),
     ],
 )
-def test_a_stage_is_its_position(stage: Stage, name: str, pipeline: str, number: int) -> None:
+def test_stage_has_its_name_pipeline_and_number(stage: Stage, name: str, pipeline: str, number: int) -> None:
     assert (stage.stage_name, stage.pipeline, stage.number) == (name, pipeline, number)
 
 
-def test_each_stage_has_its_sentence() -> None:
+def test_each_stage_has_a_description() -> None:
     assert all(stage.value.endswith((".", "?")) for stage in Stage)

@@ -16,7 +16,7 @@ def rows(address: str = "10.0.0.2") -> list[Table]:
     return [nb.NBGlobal("global"), check, *switch(port("vm", f"{MAC} 10.0.0.2 fd00::2", health_checks=("hc",)))]
 
 
-def test_what_lives_there_is_probed_and_the_northbound_told() -> None:
+def test_local_address_is_probed_and_its_status_written_back() -> None:
     pair = Pair()
     pair.load(rows())
     (monitor,) = pair.southbound(sb.ServiceMonitor)
@@ -28,7 +28,7 @@ def test_what_lives_there_is_probed_and_the_northbound_told() -> None:
     assert [check.status for check in pair.northbound(nb.LogicalSwitchPortHealthCheck)] == ["error"]
 
 
-def test_who_does_not_live_there_is_not_probed() -> None:
+def test_foreign_address_is_not_probed() -> None:
     for address in ("10.0.0.3", "", "junk"):
         pair = Pair()
         pair.load(rows(address))

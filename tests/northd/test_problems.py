@@ -98,7 +98,7 @@ def test_a_policy_whose_port_is_still_to_come_is_shown_but_not_logged():
     assert [problem.fact for problem in db.items(SHOWN)] == ['match "inport == "later"" names the port "later", which does not exist']
 
 
-def test_good_rows_have_none() -> None:
+def test_valid_rows_have_no_problems() -> None:
     # A floating address of a machine, translated at the gateway.
     assert not engine(at_a_gateway_port(distributed(external_mac=None))).items(PROBLEMS)
     # The side of a router's port that is still to be made.
@@ -126,7 +126,7 @@ kind = st.sampled_from(["", "router", "localnet", "external", "virtual", "localp
 @settings(max_examples=60, deadline=None)
 @example([("", {"dynamic"}, {})], {"ipv6_prefix": "fd00::/64"}, {}, "", set())
 @given(st.lists(st.tuples(kind, st.sets(junk), options), max_size=4), options, options, junk, st.sets(junk))
-def test_nothing_raises(
+def test_random_rows_raise_no_exception(
     ports: list[tuple[str, set[str], dict[str, str]]], config: dict[str, str], router_options: dict[str, str], mac: str, networks: set[str]
 ) -> None:
     made = [port(f"p{number}", *words, type=type_, options=given_) for number, (type_, words, given_) in enumerate(ports)]
@@ -135,7 +135,7 @@ def test_nothing_raises(
     assert isinstance(pair.northd.problems, list)
 
 
-def test_a_loop_of_switches_is_told_at_each_port_of_it() -> None:
+def test_switch_loop_is_reported_at_each_of_its_ports() -> None:
     names = (("a1", "b1"), ("b2", "c1"), ("c2", "a2"), ("c3", "d1"))
     ends = [port(name, type="switch", peer=other) for one, two in names for name, other in ((one, two), (two, one))]
     switches = [

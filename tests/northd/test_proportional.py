@@ -235,12 +235,12 @@ def _first(pair: Pair, table: type[Table], column: str, value: object) -> str:
 
 
 @pytest.mark.parametrize("news", NEWS)
-def test_the_queries_that_news_of_a_chassis_run_do_not_grow_with_the_network(news: str) -> None:
+def test_cost_of_a_chassis_update_does_not_grow_with_the_network(news: str) -> None:
     assert grown(lambda pair: cost_of_news(pair, NEWS[news](pair))) == {}
 
 
 @pytest.mark.parametrize("table", ROWS, ids=lambda table: table.__table__)
-def test_whatever_changes_in_a_column_the_queries_do_not_grow_with_the_network(table: type[Table]) -> None:
+def test_cost_of_any_column_change_does_not_grow_with_the_network(table: type[Table]) -> None:
     found: dict[tuple[str, str], int] = {}
     for case in cases(networks()[0], table):
         change = update(table, case.row, **{case.column: case.value})
@@ -248,7 +248,7 @@ def test_whatever_changes_in_a_column_the_queries_do_not_grow_with_the_network(t
     assert {each: more for each, more in found.items() if each[1] not in LOOKED_AT.get(each[0], ())} == {}
 
 
-def test_after_all_changes_the_compiler_still_follows() -> None:
+def test_result_is_right_after_all_changes() -> None:
     for pair in networks():
         pair.say(now=5.0)
         assert not differs(pair)

@@ -19,6 +19,6 @@ from tests.northd.compiled import check, switch
         ({}, "next;"),
     ],
 )
-def test_actions(columns: dict[str, object], actions: str) -> None:
+def test_qos_rules_become_flows(columns: dict[str, object], actions: str) -> None:
     rule = QoS("q", priority=5, direction="to-lport", match="ip4", **columns)
     check([*switch(qos_rules=("q",)), rule], Stage.LS_OUT_QOS, f"5 ip4 -> {actions}")

@@ -71,7 +71,7 @@ def of(table):
     return lambda change: change.table is table
 
 
-def test_the_rest_lands_and_the_row_is_named(caplog):
+def test_other_rows_are_written_and_the_refused_row_is_named(caplog):
     pair = Refusing(of(sb.DNS))
     pair.say(*NEW_RECORD, *new_port(BLUE), NEXT_CFG)
     line = f"southbound database: the new DNS {DNS} is left out: constraint violation: row {DNS} is refused"
@@ -92,7 +92,7 @@ def test_a_row_is_tried_again_only_when_something_relevant_changes():
     assert pair.refusals == 2
 
 
-def test_a_row_that_is_not_wanted_any_more_is_no_fault():
+def test_fault_ends_when_its_row_is_no_longer_wanted():
     pair = Refusing(of(sb.DNS))
     pair.say(*NEW_RECORD, NEXT_CFG)
     pair.say(Delete(nb.DNS, EVERY))
@@ -142,7 +142,7 @@ WHOLE_RED = [("red", "1"), ("red", "1")]
     ],
     ids=["a new rule", "a former rule", "an address set", "a port group", "a tunnel key", "a former port", "a flow of no rule"],
 )  # fmt: skip
-def test_what_rules_depend_on_fails_closed(test, change, closed):
+def test_switch_fails_closed_if_its_acl_data_is_refused(test, change, closed):
     pair = Refusing(test)
     pair.say(change, *new_port(BLUE), NEXT_CFG)
     assert pair.northd.left_out
@@ -150,7 +150,7 @@ def test_what_rules_depend_on_fails_closed(test, change, closed):
     pair.relent()
 
 
-def test_nothing_lands_if_a_switch_cannot_be_closed():
+def test_nothing_is_written_if_a_switch_cannot_fail_closed():
     pair = Refusing(lambda change: change.table is sb.AddressSet or REASON in getattr(change.new, "actions", ""))
     pair.say(Update(nb.AddressSet, EVERY, {"addresses": ("10.0.0.9",)}), *new_port(RED))
     assert "everything is left out" in pair.northd.left_out[-1]
@@ -187,7 +187,7 @@ def test_many_faults_of_one_table_are_not_found_one_by_one(monkeypatch):
     assert (len(pair.northd.left_out), pair.refusals, pair.ports()) == (50, faults.MIN_FAULTS + 1, {"vm", "new"})
 
 
-def test_a_refused_write_back_holds_back_only_the_claim_of_progress():
+def test_refused_write_back_delays_only_sb_cfg():
     pair = Refusing(lambda change: getattr(change.new, "dynamic_addresses", None))
     pair.say(*new_port(RED, "dynamic"), NEXT_CFG)
     (line,) = pair.northd.left_out

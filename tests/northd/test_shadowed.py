@@ -42,7 +42,7 @@ def shadowed(*acls):
         (["acl-add db to-lport 9 ip allow"], False),
     ],
 )
-def test_a_drop_below_others(others, is_shadowed):
+def test_shadowed_drop_is_reported(others, is_shadowed):
     network, found = shadowed("""acl-add web to-lport 5 'outport == "vm1" && ip4.src == 10.0.0.0/24 && tcp.dst == 22' drop""", *others)
     assert [each.is_idle for each in found] == [False] * is_shadowed
     for problem in found:
@@ -58,7 +58,7 @@ def test_a_group_s_acl_has_to_be_shadowed_on_all_its_switches():
     assert problem.remedy.endswith(" priority=10")
 
 
-def test_tiers_and_equal_verdicts():
+def test_shadowing_respects_tiers_and_equal_verdicts():
     assert shadowed("--tier=1 acl-add web to-lport 9 udp drop", "acl-add web to-lport 1 ip pass")[1] == []
     (problem,) = shadowed("--tier=1 acl-add web to-lport 9 udp drop", "acl-add web to-lport 1 ip allow")[1]
     assert problem.remedy.endswith(" tier=0 priority=2")
@@ -66,7 +66,7 @@ def test_tiers_and_equal_verdicts():
     assert problem.is_idle and not problem.remedy
 
 
-def test_a_cover_is_found_just_where_every_packet_is_taken():
+def test_acl_is_shadowed_exactly_when_others_cover_all_its_packets():
     random = Random(1)
 
     def match(depth):

@@ -48,7 +48,7 @@ ADD_ROUTER = [Insert(nb.LogicalRouter, {"name": "lr"})]
         ([Update(nb.LogicalSwitchPort, by_uuid("vm"), {"external_ids": {"a": "b"}})], ("sync_to_sb_pb",), ("lflow", "lr_nat")),
     ],
 )
-def test_a_part_counts_rounds_in_which_it_had_something_to_do(said: Sequence[Operation], busy: Sequence[str], idle: Sequence[str]) -> None:
+def test_node_counts_only_rounds_with_work(said: Sequence[Operation], busy: Sequence[str], idle: Sequence[str]) -> None:
     pair, statistics = counting()
     statistics.clear()
     pair.say(*said)
@@ -56,7 +56,7 @@ def test_a_part_counts_rounds_in_which_it_had_something_to_do(said: Sequence[Ope
     assert [numbers(statistics, node) for node in idle] == [("0", "0")] * len(idle)
 
 
-def test_what_chassis_learn_of_routes_is_the_work_of_few() -> None:
+def test_learned_routes_affect_few_nodes() -> None:
     pair, statistics = counting()
     options = {"dynamic-routing": "true", "dynamic-routing-redistribute": "connected"}
     pair.load([nb.NBGlobal("global"), *router(router_port("lrp", "00:00:00:00:00:01", "10.0.0.1/24"), options=options)])
@@ -69,7 +69,7 @@ def test_what_chassis_learn_of_routes_is_the_work_of_few() -> None:
         assert {numbers(statistics, node) for node in ("northd", "routes", "advertised_route_sync")} == {("0", "0")}
 
 
-def test_only_a_round_that_takes_nothing_for_granted_is_a_recomputation() -> None:
+def test_only_a_full_comparison_counts_as_a_recompute() -> None:
     pair, statistics = counting()
     assert {numbers(statistics, node) for node in NODES} == {("1", "0")}
     pair.northd.compare_everything()
@@ -89,7 +89,7 @@ def test_queries_count_their_runs() -> None:
     assert "Node: contents.switch_port_flows\n" in statistics.show([])
 
 
-def test_what_is_shown() -> None:
+def test_statistics_are_formatted() -> None:
     _, statistics = counting()
     shown = ["Node:", "lr_nat", "-", "recompute:", "1", "-", "compute:", "0", "-", "cancel:", "0"]
     assert statistics.show(["lr_nat"]).split() == shown
@@ -98,7 +98,7 @@ def test_what_is_shown() -> None:
         statistics.show(["northd", "nope"])
 
 
-def test_every_node_is_made_of_queries_that_there_are() -> None:
+def test_every_node_names_existing_queries() -> None:
     names = {
         f"{module.name}.{name}" for module in walk_packages(northd.__path__, "pyovn.northd.") for name in vars(import_module(module.name))
     }

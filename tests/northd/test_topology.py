@@ -28,7 +28,7 @@ def test_addresses_are_resolved() -> None:
     assert addresses("sw-lr") == ["00:00:00:00:ff:01 10.0.0.1 fe80::200:ff:fe00:ff01"]
 
 
-def test_ends_find_each_other() -> None:
+def test_peer_ports_are_linked() -> None:
     db = engine(ROWS)  # type: ignore[arg-type]
     side, other = topology.switch_port(db, "sw-lr"), topology.router_port(db, "lr-sw")
     assert side is not None and other is not None
@@ -38,11 +38,11 @@ def test_ends_find_each_other() -> None:
     assert topology.has_other_than_routers(db, "sw")
 
 
-def test_a_port_without_a_switch_is_none() -> None:
+def test_port_without_a_switch_is_ignored() -> None:
     assert topology.switch_port(engine([port("stray")]), "stray") is None
 
 
-def test_what_flows_do_not_depend_on_changes_no_fact() -> None:
+def test_irrelevant_column_change_stops_early() -> None:
     vm = port("vm", MAC)
     holder, _ = rows = switch(vm)
     db = engine(rows)
@@ -56,7 +56,7 @@ def test_what_flows_do_not_depend_on_changes_no_fact() -> None:
     assert sorted(ran) == ["switch", "switch_port"]
 
 
-def test_a_router_that_is_disabled_has_no_ends() -> None:
+def test_disabled_router_has_no_peers() -> None:
     rows = [*switch(towards("side", "end")), *router(router_port("end", MAC, "10.0.0.1/24"), enabled=False)]
     side = topology.switch_port(engine(rows), "side")
     assert side is not None and side.peer is None

@@ -26,7 +26,7 @@ def test_a_port_is_up_when_its_chassis_says_so() -> None:
     assert {row.up for row in pair.northbound(nb.LogicalSwitchPort)} == {True}
 
 
-def test_the_southbound_has_reached_a_state_when_it_is_committed() -> None:
+def test_sb_cfg_is_set_when_the_southbound_transaction_commits() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global")])
     pair.say(Update(nb.NBGlobal, by_uuid("global"), {"nb_cfg": 7}), Insert(nb.LogicalSwitch, {"name": "sw"}))
@@ -34,7 +34,7 @@ def test_the_southbound_has_reached_a_state_when_it_is_committed() -> None:
     assert pair.southbound(sb.SBGlobal)[0].nb_cfg == 7
 
 
-def test_hypervisors_have_reached_what_the_slowest_has() -> None:
+def test_hv_cfg_is_that_of_the_slowest_chassis() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global")])
     pair.hear(*(Insert(sb.ChassisPrivate, {"name": name, "nb_cfg": 0}) for name in ("hv1", "hv2")))
@@ -48,7 +48,7 @@ def test_hypervisors_have_reached_what_the_slowest_has() -> None:
     assert pair.northbound(nb.NBGlobal)[0].hv_cfg_timestamp == 2000
 
 
-def test_stamps_are_of_the_wall_clock() -> None:
+def test_timestamps_use_the_wall_clock() -> None:
     pair = Pair()
     pair.northd.epoch_s = 1_000_000.0
     pair.load([nb.NBGlobal("global")])
@@ -56,14 +56,14 @@ def test_stamps_are_of_the_wall_clock() -> None:
     assert pair.northbound(nb.NBGlobal)[0].sb_cfg_timestamp == 1_000_002_500
 
 
-def test_options_that_the_owner_chose_stay() -> None:
+def test_user_options_are_kept() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global", options={"mac_prefix": "0a:00:00", "mine": "yes"})])
     options = pair.northbound(nb.NBGlobal)[0].options
     assert options["mac_prefix"] == "0a:00:00" and options["mine"] == "yes" and "svc_monitor_mac" in options
 
 
-def test_the_number_of_problems_is_there_while_there_are_some() -> None:
+def test_problem_count_is_published_while_there_are_problems() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global", external_ids={"a": "b"})])
     for number, ids in ((2, {"a": "b", "ovn-problem-count": "2"}), (0, {"a": "b"})):
@@ -73,7 +73,7 @@ def test_the_number_of_problems_is_there_while_there_are_some() -> None:
         assert pair.northbound(nb.NBGlobal)[0].external_ids == ids
 
 
-def test_nobody_waits_for_a_chassis_of_another_zone() -> None:
+def test_hv_cfg_ignores_remote_chassis() -> None:
     pair = Pair()
     encap = Insert(sb.Encap, {"type": "geneve", "ip": "10.0.0.1", "chassis_name": "far"}, "encap")
     chassis = Insert(sb.Chassis, {"name": "far", "encaps": (Named("encap"),), "other_config": {"is-remote": "true"}})

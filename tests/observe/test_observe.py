@@ -93,14 +93,14 @@ def test_a_drop_has_its_cause(net, kind):
     assert seen(net, send(net, packet, to), "--dropped vm1") == [expected]
 
 
-def test_a_forger_is_named_by_its_port(net):
+def test_spoofed_packet_is_attributed_to_its_port(net):
     vm1, vm2 = net.vms["vm1"], net.vms["vm2"]
     net.nbctl("lsp-set-port-security", "vm1", f"{vm1.mac} {vm1.address}")
     expected = f"vm1 → db1  udp/9  dropped  port security on switch web: the sender may not use {vm1.mac} {vm2.address}"
     assert seen(net, send(net, f"ip4.src == {vm2.address} && udp.dst == 9"), "--dropped") == [expected]
 
 
-def test_a_packet_that_is_too_long(net):
+def test_oversized_packet_is_reported_with_the_mtu(net):
     net.must(
         "node1",
         "ovn-nbctl set logical_router_port $(ovn-nbctl --bare --columns=name list logical_router_port | grep db) options:gateway_mtu=1000",
@@ -109,7 +109,7 @@ def test_a_packet_that_is_too_long(net):
     assert line.startswith("vm1 → db1  icmp  dropped  longer than the MTU of 1000, reported by ")
 
 
-def test_a_full_zone(net):
+def test_drop_by_a_full_zone_is_reported(net):
     net.must("node1", "ovn-nbctl acl-add db to-lport 1 ip allow-related -- set logical_switch_port db1 options:ct-zone-limit=1")
     lines = seen(net, lambda: [send(net, f"udp.dst == {port}")() for port in (7, 8)], "vm1 db1 udp")
     assert lines[0] == "vm1 → db1  udp/7  new  out by db1"
@@ -117,7 +117,7 @@ def test_a_full_zone(net):
     assert len(lines) == 2
 
 
-def test_connections_are_told_once_by_each_host_and_with_their_backend(net):
+def test_each_host_reports_a_connection_once_with_its_backend(net):
     vm1, vm2, db1 = (net.vms[name] for name in ("vm1", "vm2", "db1"))
     net.load_balancer("web", "10.96.0.1", 80, db1)
 
@@ -142,7 +142,7 @@ def test_json_names_the_row(net):
     assert "tcp.dst == 5432" in net.nbctl("get", "acl", json.loads(line)["cause"]["row"], "match")
 
 
-def test_filters(net):
+def test_filters_select_events(net):
     net.must("node1", f"ovn-nbctl {DROP_5432}")
     wanted = ("web db", "10.0.1.0/24 any tcp/5000-6000", "--to db1 tcp", "tcp/5432", "any,-vm2", "switch:web")
     others = ("vm2", "any,-web", "--to stranger", "--new", "all except tcp", "internet", "fd00::/8")
@@ -158,7 +158,7 @@ def test_a_wrong_command_line_watches_nothing(net, words, problem):
     assert not net.nodes["node1"].switch.ofproto.observers.by_name
 
 
-def test_what_is_left_out_is_counted_and_hides_no_other_port(net):
+def test_suppressed_events_are_counted_and_hide_no_other_port(net):
     net.must("node1", f"ovn-nbctl {DROP_5432}")
 
     def flood():
@@ -171,7 +171,7 @@ def test_what_is_left_out_is_counted_and_hides_no_other_port(net):
     assert (counts["vm1"] <= 3 * PORT_RATE, counts["db1"]) == (True, 1)
 
 
-def test_no_sample_stays_when_nobody_watches(net):
+def test_samples_are_removed_when_the_observer_ends(net):
     def samples():
         assert net.vms["vm1"].request(net.vms["db1"], 80)
         return net.must("node1", "ovs-dpctl dump-flows").count("observe(")
@@ -185,7 +185,7 @@ def test_no_sample_stays_when_nobody_watches(net):
     assert not samples()
 
 
-def test_without_the_agent_there_are_addresses_and_tables(net):
+def test_output_falls_back_to_addresses_and_cookies_without_ovn_controller(net):
     net.must("node1", f"ovn-nbctl --wait=hv {DROP_5432}")
     net.stop("node1", "ovn-controller")
     net.must("node1", "pyovn observe --dropped &")

@@ -16,7 +16,7 @@ from tests.openflow.samples import ACTIONS, VERSIONS
 
 @settings(max_examples=150)
 @given(ACTIONS, st.sampled_from(VERSIONS))
-def test_what_is_encoded_is_decoded(actions: Actions, version: int) -> None:
+def test_actions_round_trip(actions: Actions, version: int) -> None:
     once = decode_actions(encode_actions(actions, version), version)
     # OpenFlow 1.0 sets most fields by loading them, so the first round may change the words; the second changes nothing.
     assert decode_actions(encode_actions(once, version), version) == once
@@ -26,7 +26,7 @@ def test_what_is_encoded_is_decoded(actions: Actions, version: int) -> None:
 
 @settings(max_examples=150)
 @given(ACTIONS, st.sampled_from(VERSIONS), st.data())
-def test_garbage_is_one_error(actions: Actions, version: int, data: st.DataObject) -> None:
+def test_garbage_raises_only_openflow_errors(actions: Actions, version: int, data: st.DataObject) -> None:
     encoded = bytearray(encode_actions(actions, version))
     if encoded:
         encoded[data.draw(st.integers(0, len(encoded) - 1))] = data.draw(st.integers(0, 255))
@@ -47,12 +47,12 @@ INSTRUCTIONS: list[tuple[Actions, int, str]] = [
 
 
 @pytest.mark.parametrize(("actions", "version", "data"), INSTRUCTIONS)
-def test_instructions(actions: Actions, version: int, data: str) -> None:
+def test_instructions_are_decoded(actions: Actions, version: int, data: str) -> None:
     assert encode_instructions(actions, version).hex() == data
     assert decode_instructions(bytes.fromhex(data), version) == actions
 
 
-def test_a_queue_is_named_or_set_used_and_forgotten() -> None:
+def test_enqueue_becomes_set_queue_output_and_pop_queue() -> None:
     (enqueue,) = parse_actions("enqueue:2:5")
     assert encode_actions((enqueue,), OF10).hex() == "000b0010000200000000000000000005"
     assert decode_actions(encode_actions((enqueue,), OF10), OF10) == (enqueue,)
@@ -76,13 +76,13 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("data", "fault"), REFUSED)
-def test_refused(data: str, fault: Fault) -> None:
+def test_invalid_actions_are_refused(data: str, fault: Fault) -> None:
     with pytest.raises(OpenFlowError) as caught:
         decode_actions(bytes.fromhex(data), OF13)
     assert caught.value.fault is fault
 
 
-def test_a_tag_is_added_before_it_is_set_but_in_the_first_version() -> None:
+def test_set_vlan_pushes_a_tag_after_openflow_1_0() -> None:
     assert encode_actions((SetVlanVid(5),), OF10).hex() == "0001000800050000"
     assert encode_actions((SetVlanVid(5),), OF15).hex() == "00110008810000000019001080000c021005000000000000"
 
@@ -91,6 +91,6 @@ def test_a_tag_is_added_before_it_is_set_but_in_the_first_version() -> None:
     ("set_tunnel:5", "set_field:5->tun_id"), ("set_tunnel64:5", "set_field:5->tun_id"), ("mod_nw_tos:16", "set_field:4->ip_dscp"),
     ("set_mpls_label(7)", "set_field:7->mpls_label"), ("set_mpls_ttl(7)", "set_mpls_ttl(7)"), ("strip_vlan", "pop_vlan"),
 ])  # fmt: skip
-def test_an_action_of_the_first_version_in_a_later_one(old: str, new: str) -> None:
+def test_openflow_1_0_actions_are_converted_for_later_versions(old: str, new: str) -> None:
     for version, expected in ((OF10, old), (OF13, new)):
         assert decode_actions(encode_actions(parse_actions(old), version), version) == parse_actions(expected)

@@ -14,7 +14,7 @@ from tests.openflow.samples import ACTIONS, RECORDED, Recorded
 
 
 @pytest.mark.parametrize("recorded", RECORDED, ids=lambda r: f"{r.version}-{r.actions[:40]}")
-def test_as_the_reference_prints(recorded: Recorded) -> None:
+def test_actions_print_like_the_reference(recorded: Recorded) -> None:
     message = decode(recorded.data)[2]
     assert isinstance(message, FlowMod)
     assert parse_actions(recorded.actions) == message.actions
@@ -23,7 +23,7 @@ def test_as_the_reference_prints(recorded: Recorded) -> None:
 
 @settings(max_examples=100)
 @given(ACTIONS)
-def test_text_says_it_all(actions: Actions) -> None:
+def test_action_text_round_trips(actions: Actions) -> None:
     text = format_actions(actions)
     assert format_actions(parse_actions(text)) == text
 
@@ -43,7 +43,7 @@ WRONG = [
 
 
 @pytest.mark.parametrize(("text", "fact"), WRONG)
-def test_wrong(text: str, fact: str) -> None:
+def test_invalid_action_text_is_refused(text: str, fact: str) -> None:
     with pytest.raises(ValueError, match=fact):
         parse_actions(text)
 

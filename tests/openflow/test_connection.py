@@ -39,7 +39,7 @@ def session(ours: tuple[int, ...], theirs: tuple[int, ...], size: int = 4096) ->
     ("ours", "theirs", "agreed"),
     [((OF10, OF13, OF15), (OF15,), OF15), ((OF10, OF13, OF15), (OF10, OF13), OF13), ((OF13,), (OF15,), 0)],
 )
-def test_the_highest_version_that_both_speak(ours: tuple[int, ...], theirs: tuple[int, ...], agreed: int) -> None:
+def test_highest_common_version_is_negotiated(ours: tuple[int, ...], theirs: tuple[int, ...], agreed: int) -> None:
     switch, agent = session(ours, theirs)
     assert switch.version == agent.version == agreed
     assert switch.channel.connected == agent.channel.connected == bool(agreed)
@@ -65,7 +65,7 @@ def test_long_replies_come_in_parts() -> None:
     assert tuple(flow for part in parts for flow in part.flows) == flows
 
 
-def test_silence_is_probed_and_then_ends_the_session() -> None:
+def test_idle_session_is_probed_and_then_closed() -> None:
     switch, agent = session((OF15,), (OF15,))
     assert agent.due() == 5.0
     agent.tick(5.0)
@@ -80,7 +80,7 @@ def test_silence_is_probed_and_then_ends_the_session() -> None:
     assert agent.take() == [Open("unix:br-int.mgmt")]
 
 
-def test_a_peer_that_says_no_hello_is_left_and_tried_again() -> None:
+def test_peer_without_hello_is_closed_and_retried() -> None:
     agent = Connection.dialling("unix:br-int.mgmt", 0.0)
     agent.tick(0.0)
     agent.take()
@@ -111,7 +111,7 @@ def test_a_new_session_has_a_new_epoch() -> None:
     assert agent.channel.take() == []
 
 
-def test_what_is_not_understood_is_answered_with_an_error() -> None:
+def test_unknown_message_is_answered_with_an_error() -> None:
     switch, _agent = session((OF15,), (OF15,))
     request = bytes([OF15, 99, 0, 8, 0, 0, 0, 42])
     switch.receive(None, request, 0.0)
@@ -149,7 +149,7 @@ def test_packet_ins_come_in_the_form_asked_for() -> None:
     assert decode(data)[2] == packet
 
 
-def test_a_channel_within_one_process() -> None:
+def test_local_channel_connects_both_ends() -> None:
     one, other = channel_pair()
     xid = one.send(m.BarrierRequest())
     assert other.take() == [(xid, m.BarrierRequest())]

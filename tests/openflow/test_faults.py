@@ -37,7 +37,7 @@ def check(data: bytes) -> None:
 
 
 @pytest.mark.parametrize("part", range(4))
-def test_a_length_that_lies(part: int) -> None:
+def test_wrong_length_fields_are_handled(part: int) -> None:
     """Whatever 16 bits are a length: none, one, one less, one more, half of all, all."""
     for data in ENCODED[part::4]:
         for at in range(8, len(data) - 1, 2):
@@ -47,7 +47,7 @@ def test_a_length_that_lies(part: int) -> None:
 
 
 @pytest.mark.parametrize("part", range(4))
-def test_a_value_that_means_nothing(part: int) -> None:
+def test_undefined_enum_values_are_handled(part: int) -> None:
     """Whatever byte is an enumeration: values that nobody has defined."""
     for data in ENCODED[part::4]:
         for at in range(len(data)):

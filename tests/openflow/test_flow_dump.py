@@ -30,12 +30,12 @@ def check(flows: list[FlowStats], version: int, stats: bool) -> None:
 
 @settings(max_examples=80)
 @given(matches(), ACTIONS, st.lists(st.integers(0, 3), min_size=13, max_size=13), st.sampled_from(VERSIONS), st.booleans())
-def test_random_flows(match: Match, actions: Actions, numbers: list[int], version: int, stats: bool) -> None:
+def test_fast_printer_agrees_on_random_flows(match: Match, actions: Actions, numbers: list[int], version: int, stats: bool) -> None:
     check([FlowStats(match, actions, *numbers), FLOW], version, stats)
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_recorded_flows(version: int) -> None:
+def test_fast_printer_agrees_on_recorded_flows(version: int) -> None:
     sent = [decode(recorded.data)[2] for recorded in RECORDED]
     check([FlowStats(flow.match, flow.actions, priority=flow.priority, idle_s=0) for flow in sent], version, True)
 

@@ -26,18 +26,18 @@ SAME = [
 
 
 @pytest.mark.parametrize(("one", "other"), SAME)
-def test_spellings_of_one_question(one: str, other: str) -> None:
+def test_equivalent_spellings_give_equal_matches(one: str, other: str) -> None:
     assert parse_match(one) == parse_match(other)
     assert hash(parse_match(one)) == hash(parse_match(other))
 
 
 @given(matches())
-def test_fields_make_the_match_again(match: Match) -> None:
+def test_match_round_trips_through_its_fields(match: Match) -> None:
     assert Match.of(dict(match.items())) == match
 
 
 @given(matches())
-def test_a_match_fits_a_packet_that_has_what_it_asks(match: Match) -> None:
+def test_match_selects_the_right_packets(match: Match) -> None:
     flow = empty_flow()
     for field, (value, _) in match.items():
         write(flow, field, value)
@@ -49,7 +49,7 @@ def test_a_match_fits_a_packet_that_has_what_it_asks(match: Match) -> None:
         write(flow, field, value)
 
 
-def test_wide_registers_are_their_parts() -> None:
+def test_wide_registers_overlay_the_narrow_ones() -> None:
     flow = empty_flow()
     write(flow, FIELDS["xxreg0"], 0x11111111_22222222_33333333_44444444)
     assert [read(flow, FIELDS[f"reg{n}"]) for n in range(4)] == [0x11111111, 0x22222222, 0x33333333, 0x44444444]
@@ -75,11 +75,11 @@ NEEDS = [
 
 
 @pytest.mark.parametrize(("text", "need", "met"), NEEDS)
-def test_prerequisites(text: str, need: Need, met: bool) -> None:
+def test_prerequisites_are_checked(text: str, need: Need, met: bool) -> None:
     assert meets(parse_match(text), need) is met
 
 
-def test_later_questions_replace_earlier_ones() -> None:
+def test_later_fields_replace_earlier_ones() -> None:
     assert Match.of({"reg0": 5}).with_fields({"reg0": (0, 1)}) == Match.of({"reg0": 4})
     assert Match.of({}) == ANY
     assert not ANY

@@ -14,7 +14,7 @@ from tests.openflow.samples import RECORDED, Recorded, matches
 
 
 @pytest.mark.parametrize("recorded", RECORDED, ids=lambda r: f"{r.version}-{r.match[:40]}")
-def test_as_the_reference_prints(recorded: Recorded) -> None:
+def test_matches_print_like_the_reference(recorded: Recorded) -> None:
     message = decode(recorded.data)[2]
     assert isinstance(message, FlowMod)
     assert format_match(message.match, message.priority) == recorded.match
@@ -43,12 +43,12 @@ PRINTED = [  # what was asked, and how the reference says it
 
 
 @pytest.mark.parametrize(("text", "printed"), PRINTED)
-def test_printed(text: str, printed: str) -> None:
+def test_matches_print_in_canonical_form(text: str, printed: str) -> None:
     assert format_match(parse_match(text)) == printed
 
 
 @given(matches())
-def test_text_says_it_all(match: Match) -> None:
+def test_match_text_round_trips(match: Match) -> None:
     assert parse_match(format_match(match)) == match
 
 
@@ -74,7 +74,7 @@ FRAMES = [  # frames, and what `ovs-ofctl parse-packet` says of them
 
 
 @pytest.mark.parametrize(("frame", "text"), FRAMES)
-def test_flows(frame: str, text: str) -> None:
+def test_frames_print_as_flows(frame: str, text: str) -> None:
     assert format_flow(parse_flow(bytes.fromhex(frame), vlan_limit=2)) == text
 
 
@@ -91,6 +91,6 @@ WRONG = [
 
 
 @pytest.mark.parametrize(("text", "fact"), WRONG)
-def test_wrong(text: str, fact: str) -> None:
+def test_invalid_match_text_is_refused(text: str, fact: str) -> None:
     with pytest.raises(ValueError, match=fact):
         parse_match(text)

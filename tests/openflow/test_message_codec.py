@@ -201,7 +201,7 @@ def check(message: Message, version: int) -> bytes:
 @pytest.mark.parametrize(
     ("message", "version"), CASES, ids=lambda value: type(value).__name__ if not isinstance(value, int) else str(value)
 )
-def test_what_is_encoded_is_decoded_and_no_cut_is_worse_than_an_error(message: Message, version: int) -> None:
+def test_messages_round_trip_and_truncation_raises_only_openflow_errors(message: Message, version: int) -> None:
     data = check(message, version)
     for end in range(len(data)):
         short = data[:2] + end.to_bytes(2, "big") + data[4:end] if end >= 4 else data[:end]
@@ -212,14 +212,14 @@ def test_what_is_encoded_is_decoded_and_no_cut_is_worse_than_an_error(message: M
                 assert error.fault in Fault
 
 
-def test_every_message_is_tried() -> None:
+def test_every_message_type_has_a_test_case() -> None:
     tried = {type(message) for message, _ in CASES}
     assert tried == FORMS.keys()
 
 
 @settings(max_examples=100)
 @given(matches(), ACTIONS, st.integers(0, 4), st.integers(0, 254), st.integers(0, 0xFFFF))
-def test_flow_mods(match: Match, actions: tuple[()], command: int, table: int, priority: int) -> None:
+def test_flow_mods_round_trip(match: Match, actions: tuple[()], command: int, table: int, priority: int) -> None:
     check(m.FlowMod(match, actions, m.FlowCommand(command), table, priority, 0x123456789), OF15)
 
 
@@ -234,7 +234,7 @@ def test_a_flipped_byte_is_one_error_or_another_message(case: tuple[Message, int
         assert error.fault in Fault
 
 
-def test_what_ovs_ofctl_sends_means_the_same_when_sent_back() -> None:
+def test_messages_of_ovs_ofctl_round_trip() -> None:
     for recorded in RECORDED:
         version, xid, message = decode(recorded.data)
         again = encode(message, version, xid)
@@ -253,7 +253,7 @@ REFUSED: list[tuple[Message, int]] = [
 
 
 @pytest.mark.parametrize(("message", "version"), REFUSED)
-def test_what_a_version_cannot_say(message: Message, version: int) -> None:
+def test_message_that_a_version_lacks_is_refused(message: Message, version: int) -> None:
     with pytest.raises(OpenFlowError):
         encode(message, version, 1)
 

@@ -35,7 +35,7 @@ SAID = [
 
 
 @pytest.mark.parametrize(("meant", "said"), SAID)
-def test_what_it_cannot_say_is_left_out_or_said_otherwise(meant: str, said: str) -> None:
+def test_unsupported_actions_are_omitted_or_converted(meant: str, said: str) -> None:
     assert format_actions(decode_actions(encode_actions(parse_actions(meant), 1), 1)) == said
 
 
@@ -53,14 +53,14 @@ def talk(*messages: Message) -> list[Message]:
     return [message for _, message in session.channel.take()]
 
 
-def test_rules_of_any_table_are_meant_unless_tables_are_named() -> None:
+def test_flow_mod_applies_to_all_tables_without_the_table_id_extension() -> None:
     delete = FlowMod(command=FlowCommand.DELETE, table=0)
     assert [message.table for message in talk(delete, FlowMod(table=0))] == [ALL_TABLES, 0]
     named = talk(FlowModTableId(True), delete, FlowMod(table=ALL_TABLES), FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES))
     assert [message.table for message in named] == [0, 0, ALL_TABLES]
 
 
-def test_a_modification_of_nothing_adds() -> None:
+def test_modify_adds_a_missing_flow() -> None:
     board = make_board("p1")
     (heard,) = talk(FlowMod(parse_match("ip"), command=FlowCommand.MODIFY))
     board.ask(parse_rule("table=3,ip actions=output:1"), heard)
@@ -70,7 +70,7 @@ def test_a_modification_of_nothing_adds() -> None:
     assert 0 in board.switch.ofproto.bridges["br0"].tables
 
 
-def test_who_asks_without_extensions_is_answered_without() -> None:
+def test_standard_request_gets_a_standard_reply() -> None:
     flow = FlowStats(parse_match("tcp,tp_dst=80,reg0=5,nw_src=10.0.0.0/8"), parse_actions("output:1"), 3, packets=7)
     data = encode(FlowStatsReply((flow,), is_plain=True), 1, 9)
     assert data[8:10] == b"\0\1" and len(data) == 12 + 88 + 8
@@ -80,6 +80,6 @@ def test_who_asks_without_extensions_is_answered_without() -> None:
 @pytest.mark.parametrize("fault", [
     Fault.OFPBMC_BAD_PREREQ, Fault.OFPBAC_BAD_SET_ARGUMENT, Fault.OFPGMFC_UNKNOWN_GROUP, Fault.OFPFMFC_OVERLAP,
 ])  # fmt: skip
-def test_errors_come_back_as_what_they_were(fault: Fault) -> None:
+def test_errors_round_trip(fault: Fault) -> None:
     kind, code, experimenter = fault.value
     assert decode(encode(Error(kind, code, b"", experimenter), 1, 1))[2] == Error(kind, code, b"", experimenter)

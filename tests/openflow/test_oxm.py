@@ -16,12 +16,12 @@ from tests.openflow.samples import PLAIN, matches
 
 @settings(max_examples=200)
 @given(matches(), st.booleans())
-def test_what_is_encoded_is_decoded(match: Match, oxm: bool) -> None:
+def test_fields_round_trip(match: Match, oxm: bool) -> None:
     assert decode_fields(encode_fields(match, oxm=oxm)) == match
 
 
 @given(matches(), st.data())
-def test_garbage_is_one_error(match: Match, data: st.DataObject) -> None:
+def test_garbage_raises_only_openflow_errors(match: Match, data: st.DataObject) -> None:
     encoded = bytearray(encode_match(match))
     encoded[data.draw(st.integers(0, len(encoded) - 1))] = data.draw(st.integers(0, 255))
     try:
@@ -46,11 +46,11 @@ BYTES = [
 
 
 @pytest.mark.parametrize(("text", "oxm", "data"), BYTES)
-def test_bytes(text: str, oxm: bool, data: str) -> None:
+def test_fields_have_the_expected_bytes(text: str, oxm: bool, data: str) -> None:
     assert encode_fields(parse_match(text), oxm=oxm).hex() == data
 
 
-def test_an_option_without_its_leading_zeros_is_all_of_it() -> None:
+def test_short_tunnel_option_is_padded_with_zeros() -> None:
     assert decode_fields(bytes.fromhex("0001500103")) == parse_match("tun_metadata0=3")
 
 
@@ -67,13 +67,13 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("data", "fault"), REFUSED)
-def test_refused(data: str, fault: Fault) -> None:
+def test_invalid_fields_are_refused(data: str, fault: Fault) -> None:
     with pytest.raises(OpenFlowError) as caught:
         decode_fields(bytes.fromhex(data))
     assert caught.value.fault is fault
 
 
-def test_what_is_not_known_can_be_skipped() -> None:
+def test_loose_decoding_skips_unknown_fields() -> None:
     assert decode_fields(bytes.fromhex("777700040000000000010004000000058000140106"), loose=True) == Match.of({"reg0": 5, "nw_proto": 6})
 
 

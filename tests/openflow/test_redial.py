@@ -14,7 +14,7 @@ FAULTS = {
 
 
 @pytest.mark.parametrize("said", FAULTS.values(), ids=FAULTS)
-def test_it_dials_again_without_probes(said):
+def test_session_reconnects_without_probes(said):
     session = Connection.dialling(REMOTE, probe_interval_s=0.0, versions=(6,))
     session.tick(0.0)
     assert session.take() == [Open(REMOTE)]

@@ -18,7 +18,7 @@ def test_an_earlier_time_replaces_a_later_one() -> None:
 
 
 @given(st.lists(st.tuples(st.integers(0, 5), st.none() | st.integers(0, 9))))
-def test_it_is_a_dictionary_of_the_earliest(steps: list[tuple[int, int | None]]) -> None:
+def test_agenda_keeps_the_earliest_time_of_each_key(steps: list[tuple[int, int | None]]) -> None:
     agenda, expected = Agenda(), dict[int, float]()
     for number, due in steps:
         if due is None:

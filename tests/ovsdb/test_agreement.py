@@ -92,7 +92,7 @@ SELECT_ALL = [{"op": "select", "table": table, "where": [], "columns": ["_uuid",
 
 
 @pytest.mark.parametrize("number", ROUNDS)
-def test_random_transactions(number: int, tmp_path: Path) -> None:
+def test_random_transactions_agree_with_the_reference(number: int, tmp_path: Path) -> None:
     tool = program("ovsdb-tool")
     ours = new_file(tmp_path)
     (tmp_path / "schema").write_text(json.dumps(sample_schema().to_json()))

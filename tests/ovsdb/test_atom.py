@@ -33,7 +33,7 @@ INTEGER, REAL, BOOLEAN, STRING, UUID = (BaseType(kind) for kind in ("integer", "
         (BaseType("string", enum=("a", "b")), "b", "b"),
     ],
 )
-def test_from_json(base: BaseType, json: Any, atom: Any) -> None:
+def test_atoms_are_read_from_json(base: BaseType, json: Any, atom: Any) -> None:
     read = atom_reader(base)(json, lambda name: f"<{name}>")
     assert read == atom
     assert type(read) is type(atom)
@@ -61,7 +61,7 @@ def test_from_json(base: BaseType, json: Any, atom: Any) -> None:
         (BaseType("integer", enum=(1, 6)), 2, "constraint violation: 2 is not one of the allowed values ([1, 6])"),
     ],
 )
-def test_refused_json(base: BaseType, json: Any, complaint: str) -> None:
+def test_invalid_json_atoms_are_refused(base: BaseType, json: Any, complaint: str) -> None:
     with pytest.raises(OvsdbError) as refusal:
         atom_reader(base)(json, None)
     assert str(refusal.value) == complaint
@@ -76,7 +76,7 @@ def test_a_name_must_be_an_identifier() -> None:
     ("kind", "atom", "json"),
     [("real", 1.0, 1), ("real", 0.5, 0.5), ("uuid", ID, ["uuid", ID]), ("uuid", Named("x"), ["named-uuid", "x"]), ("string", "a", "a")],
 )
-def test_to_json(kind: str, atom: Any, json: Any) -> None:
+def test_atoms_are_written_as_json(kind: str, atom: Any, json: Any) -> None:
     assert atom_to_json(kind, atom) == json
 
 
@@ -98,7 +98,7 @@ def test_to_json(kind: str, atom: Any, json: Any) -> None:
         ("uuid", ID, ID),
     ],
 )
-def test_text(kind: str, atom: Any, text: str) -> None:
+def test_atoms_round_trip_through_text(kind: str, atom: Any, text: str) -> None:
     assert format_atom(kind, atom) == text
     assert parse_atom(BaseType(kind), text) == atom
 
@@ -107,7 +107,7 @@ def test_text(kind: str, atom: Any, text: str) -> None:
     ("kind", "text", "atom"),
     [("boolean", "yes", True), ("boolean", "0", False), ("integer", "+7", 7), ("real", ".5", 0.5), ("string", "un quoted", "un quoted")],
 )
-def test_other_ways_to_write_it(kind: str, text: str, atom: Any) -> None:
+def test_alternative_spellings_are_parsed(kind: str, text: str, atom: Any) -> None:
     assert parse_atom(BaseType(kind), text) == atom
 
 
@@ -128,7 +128,7 @@ def test_other_ways_to_write_it(kind: str, text: str, atom: Any) -> None:
         ("uuid", "@x", '"@x" is not a valid UUID'),
     ],
 )
-def test_refused_text(kind: str, text: str, complaint: str) -> None:
+def test_invalid_text_atoms_are_refused(kind: str, text: str, complaint: str) -> None:
     with pytest.raises(OvsdbError) as refusal:
         parse_atom(BaseType(kind), text)
     assert str(refusal.value) == complaint

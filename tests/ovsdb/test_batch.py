@@ -69,7 +69,7 @@ FLAWS = [
 
 
 @pytest.mark.parametrize("flaw", FLAWS, ids=str)
-def test_a_long_transaction_has_the_results_of_its_operations_one_by_one(flaw):
+def test_batched_transaction_equals_single_operations(flaw):
     operations = [operation_to_json(each) for each in insertions()]
     operations[50] |= flaw
     operations.append({"op": "select", "table": "Datapath_Binding", "where": [], "columns": ["tunnel_key"]})
@@ -78,7 +78,7 @@ def test_a_long_transaction_has_the_results_of_its_operations_one_by_one(flaw):
     assert contents(batched.tables) == contents(plain.tables)
 
 
-def test_a_file_gives_back_the_rows():
+def test_batched_rows_load_from_a_file():
     database = empty_database(sb)
     assert database.transact(list(insertions())).error is None
     records = decode(snapshot(database, 0, ""), "file", members=msgspec.Raw)
@@ -99,7 +99,7 @@ def test_a_relay_gets_the_rows_and_later_only_what_differs():
 
 
 @pytest.mark.parametrize("case", ["long update", "short update", "other server", "changed by the same transaction"])
-def test_copies_get_the_rows_and_the_sender_is_not_told_its_own(case, monkeypatch):
+def test_replicas_get_the_rows_and_the_sender_gets_no_echo(case, monkeypatch):
     if case == "short update":
         monkeypatch.setattr(replica, "LARGE", 1 << 30)
     if case == "other server":
@@ -153,7 +153,7 @@ def test_long_messages_are_framed_wherever_they_are_cut(seed, guesses, monkeypat
     assert list(map(json.loads, frames)) == values
 
 
-def test_a_long_message_that_is_no_json_ends_where_its_braces_do():
+def test_long_invalid_json_is_framed_by_its_braces():
     message = b'{"a":[%b nonsense]}' % (b"{}," * 100_000)
     assert Framer().feed(message + b"{}") == [message, b"{}"]
 

@@ -9,7 +9,7 @@ import pytest
 from pyovn.ovsdb.bulk import gc_paused
 
 
-def test_the_collector_goes_on_afterwards_whatever_happens() -> None:
+def test_collector_is_enabled_again_after_an_exception() -> None:
     assert gc.isenabled()
     with pytest.raises(ValueError), gc_paused():
         assert not gc.isenabled()

@@ -39,7 +39,7 @@ def first(storage: MemoryStorage, made: World, transaction: Any) -> bytes:
     return storage.read("c")
 
 
-def test_a_first_server_begins_with_the_database() -> None:
+def test_new_cluster_file_holds_the_database() -> None:
     made, storage = world()
     header = read_header(first(storage, made, switch("a")), "c")
     assert header["name"] == nb.SCHEMA and header["local_address"] == "tcp:1.2.3.4:5"
@@ -47,7 +47,7 @@ def test_a_first_server_begins_with_the_database() -> None:
     assert header["prev_data"][1] == switch("a") and (header["prev_term"], header["prev_index"]) == (1, 1)
 
 
-def test_of_a_cluster_nothing_is_forgotten_and_its_elections_are_held_when_wanted() -> None:
+def test_election_timer_is_stored_in_the_log() -> None:
     made, storage = world()
     columns = {"lasting": {"type": "string"}, "passing": {"type": "string", "ephemeral": True}}
     schema = {"name": "s", "tables": {"t": {"columns": columns}}}
@@ -58,7 +58,7 @@ def test_of_a_cluster_nothing_is_forgotten_and_its_elections_are_held_when_wante
 
 
 @pytest.mark.parametrize("cluster", ["", ROW])
-def test_a_server_that_joins_knows_whom_to_ask(cluster: str) -> None:
+def test_joining_server_stores_the_remote_addresses(cluster: str) -> None:
     made, storage = world()
     join_cluster(made, "j", nb.SCHEMA, "unix:y", remotes=["unix:x", "unix:z"], cluster=cluster)
     header = read_header(storage.read("j"), "j")
@@ -88,7 +88,7 @@ LOGS: list[tuple[list[bytes], list[str]]] = [
 
 
 @pytest.mark.parametrize(("more", "expected"), LOGS)
-def test_a_standalone_file_has_what_the_log_comes_to(more: list[bytes], expected: list[str]) -> None:
+def test_cluster_log_converts_to_a_standalone_file(more: list[bytes], expected: list[str]) -> None:
     made, storage = world()
     data = standalone_file(made, first(storage, made, switch("a")) + b"".join(more), "c")
     assert names(data) == expected

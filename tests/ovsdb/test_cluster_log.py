@@ -33,7 +33,7 @@ def entry(term, index, eid="e"):
         ([{**entry(1, 2), "data": [1]}], "record 1 has an invalid member 'data'"),
     ],
 )
-def test_a_log_that_contradicts_itself(records, problem):
+def test_inconsistent_log_is_refused(records, problem):
     with pytest.raises(OvsdbError, match=f"a.db: {problem}"):
         ClusterLog(file_of("aaaa", *records), "a.db")
 
@@ -57,6 +57,6 @@ COMMITTED = [{"term": 2, "leader": "aaaa"}, entry(2, 2), {"commit_index": 2}, en
     ],
     ids=range(10),
 )
-def test_two_logs(other, problems):
+def test_contradictions_between_two_logs_are_reported(other, problems):
     logs = [ClusterLog(file_of("aaaa", *COMMITTED), "a"), ClusterLog(other, "b")]
     assert list(contradictions(logs)) == [f"a and b {problem}" for problem in problems]

@@ -47,7 +47,7 @@ ROOM = Room(B, number=3, label=None, ports=(1, 2))
         (ROOM, ["ports", "excludes", ["set", [3, 4]]], True),
     ],
 )
-def test_a_row_meets_it_or_not(row: Any, json: Any, holds: bool) -> None:
+def test_conditions_are_evaluated(row: Any, json: Any, holds: bool) -> None:
     assert conditions.test_of(type(row), condition_from_json(type(row), json))(row) is holds
 
 
@@ -69,7 +69,7 @@ def test_a_row_meets_it_or_not(row: Any, json: Any, holds: bool) -> None:
         ),
     ],
 )
-def test_refused(json: Any, complaint: str) -> None:
+def test_invalid_conditions_are_refused(json: Any, complaint: str) -> None:
     with pytest.raises(OvsdbError) as refusal:
         condition_from_json(House, json)
     assert str(refusal.value) == complaint
@@ -87,10 +87,10 @@ def test_refused(json: Any, complaint: str) -> None:
         (NEVER, False),
     ],
 )
-def test_conditions_of_this_process_are_settled(condition: Condition, holds: bool) -> None:
+def test_local_conditions_are_normalized(condition: Condition, holds: bool) -> None:
     assert conditions.test_of(House, settle_condition(House, condition, None))(HOUSE) is holds
 
 
-def test_a_column_that_is_not_there() -> None:
+def test_unknown_column_is_refused() -> None:
     with pytest.raises(OvsdbError, match="No column nme in table House"):
         settle_condition(House, Condition("nme", "==", 1), None)

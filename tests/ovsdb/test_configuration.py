@@ -57,11 +57,11 @@ def parse(given: Any) -> tuple[Configuration | None, list[str]]:
         return None, lines
 
 
-def test_all_that_can_be_said_is_read() -> None:
+def test_all_settings_are_parsed() -> None:
     assert parse(COMPLEX) == (READ, [])
 
 
-def test_what_is_written_is_read_as_the_same() -> None:
+def test_configuration_round_trips() -> None:
     assert parse(configuration_to_json(READ)) == (READ, [])
 
 
@@ -94,7 +94,7 @@ REFUSED: list[tuple[Any, list[str]]] = [
 
 
 @pytest.mark.parametrize(("given", "lines"), REFUSED)
-def test_what_is_wrong_is_said_in_the_references_words(given: Any, lines: list[str]) -> None:
+def test_errors_have_the_wording_of_the_reference(given: Any, lines: list[str]) -> None:
     assert parse(given) == (None, lines)
 
 
@@ -108,7 +108,7 @@ def test_options_that_do_not_fit_are_left_out() -> None:
     ]
 
 
-def test_words_of_command_lines() -> None:
+def test_command_line_values_are_parsed() -> None:
     assert relay_operand("relay:OVN:tcp:1.2.3.4:5") == ("OVN", DatabaseConfig("relay", "tcp:1.2.3.4:5"))
     assert relay_operand("nb.db") is None and relay_operand("relay:OVN") is None
     assert excluded_tables("a:x,a:y,b:z") == {"a": frozenset({"x", "y"}), "b": frozenset({"z"})}

@@ -40,7 +40,7 @@ STEPS: list[tuple[str, Any, Any]] = [
 ]
 
 
-def test_updates_in_each_form() -> None:
+def test_each_update_format_is_applied() -> None:
     copy = a_copy()
     for form, update, row in STEPS:
         before = copy.tables[SWITCH].rows.get(U)
@@ -49,7 +49,7 @@ def test_updates_in_each_form() -> None:
         assert [change.old for change in changes] == ([before] if before is not None or row is not None else [])
 
 
-def test_a_complete_set_changes_only_what_differs() -> None:
+def test_full_snapshot_reports_only_differences() -> None:
     copy = a_copy()
     other = U[:-1] + "b"
     rows = {uuid: {"initial": {"name": name}} for uuid, name in ((U, "a"), (other, "b"))}
@@ -74,7 +74,7 @@ REQUESTS: list[tuple[Interest, Any]] = [
 
 
 @pytest.mark.parametrize(("interest", "request_"), REQUESTS)
-def test_only_what_the_server_has_is_asked_for(interest: Interest, request_: Any) -> None:
+def test_only_columns_that_the_server_has_are_requested(interest: Interest, request_: Any) -> None:
     theirs = schema_of(nb).tables[SWITCH]
     older = type(theirs)(SWITCH, {name: column for name, column in theirs.columns.items() if name != "acls"})
     schema = DatabaseSchema(nb.SCHEMA, "1.0.0", "", {SWITCH: older})
@@ -82,7 +82,7 @@ def test_only_what_the_server_has_is_asked_for(interest: Interest, request_: Any
     assert Copy("OVN_Northbound", tables_of(nb), {"ACL": EVERYTHING}).requests(schema, conditional=True) == {}
 
 
-def test_references_told_again_and_again_are_one_object() -> None:
+def test_equal_references_are_interned() -> None:
     copy = Copy("OVN_Southbound", tables_of(sb), dict.fromkeys(tables_of(sb), EVERYTHING))
     rows = {
         f"{number:08x}-0000-4000-8000-000000000000": {"initial": {"logical_datapath": ["uuid", "D" * 8 + "-0000-4000-8000-000000000001"]}}
@@ -108,7 +108,7 @@ TOLD: list[tuple[str, dict[str, Any]]] = [
 
 
 @pytest.mark.parametrize("table, told", TOLD)
-def test_a_first_copy_is_the_same_from_its_json(table: str, told: dict[str, Any]) -> None:
+def test_fast_initial_load_equals_the_generic_one(table: str, told: dict[str, Any]) -> None:
     updates = {table: {f"0000000{number}-0000-4000-8000-000000000000": {"initial": told} for number in range(2)}}
     found = []
     for given in (updates, msgspec.Raw(msgspec.json.encode(updates))):
@@ -126,7 +126,7 @@ def test_a_first_copy_is_the_same_from_its_json(table: str, told: dict[str, Any]
         {"external_ids": ["map", [["a", 5]]]}, {"external_ids": ["map", [["a"]]]}, {"external_ids": ["map", [["a", "b"], ["a", "c"]]]},
     ],
 )  # fmt: skip
-def test_what_fits_no_column_is_refused(told: dict[str, Any]) -> None:
+def test_invalid_value_is_refused(told: dict[str, Any]) -> None:
     copy = Copy("OVN_Southbound", tables_of(sb), dict.fromkeys(tables_of(sb), EVERYTHING))
     updates = {"Logical_Flow": {"00000000-0000-4000-8000-000000000000": {"initial": told}}}
     with pytest.raises(OvsdbError):

@@ -15,7 +15,7 @@ from pyovn.ovsdb.protocol.wire import transact_json
 from tests.ovsdb.sample import House, Room, check_integrity, contents, run, sample_database
 
 
-def test_a_failed_transaction_changes_nothing_and_nulls_what_did_not_run() -> None:
+def test_failed_transaction_changes_nothing_and_has_null_for_the_rest() -> None:
     database = sample_database()
     run(database, {"op": "insert", "table": "House", "row": {"name": "a"}})
     before = contents(database)
@@ -32,7 +32,7 @@ def test_a_failed_transaction_changes_nothing_and_nulls_what_did_not_run() -> No
     check_integrity(database)
 
 
-def test_an_error_at_commit_is_one_element_more() -> None:
+def test_commit_error_is_an_extra_result() -> None:
     database = sample_database()
     mill = {"op": "insert", "table": "House", "row": {"name": "mill"}}
     results = run(database, mill, mill)
@@ -40,7 +40,7 @@ def test_an_error_at_commit_is_one_element_more() -> None:
     assert contents(database) == {"House": {}, "Room": {}, "Guest": {}}
 
 
-def test_a_commit_is_journalled_then_told() -> None:
+def test_commit_is_journaled_before_listeners_run() -> None:
     database = sample_database()
     heard: list[tuple[str, Committed]] = []
     database.journal = lambda committed: heard.append(("journal", committed))
@@ -71,7 +71,7 @@ def test_a_journal_that_fails_undoes_the_transaction() -> None:
     assert not database.tables["House"].rows
 
 
-def test_commits_made_while_told_of_one_are_told_in_order() -> None:
+def test_nested_commits_are_reported_in_order() -> None:
     database = sample_database()
     first: list[str] = []
     second: list[str] = []
@@ -98,7 +98,7 @@ def test_commits_made_while_told_of_one_are_told_in_order() -> None:
         (0, 0, False, '"where" clause test failed'),
     ],
 )
-def test_wait(timeout_ms: int | None, elapsed_ms: float, waits: bool, details: str) -> None:
+def test_wait_times_out_with_details(timeout_ms: int | None, elapsed_ms: float, waits: bool, details: str) -> None:
     database = sample_database()
     wait = Wait(House, [], ["name"], [{"name": "a"}], "==", timeout_ms)
     outcome = database.transact([Insert(House, {"name": "b"}), wait], elapsed_ms=elapsed_ms)
@@ -109,7 +109,7 @@ def test_wait(timeout_ms: int | None, elapsed_ms: float, waits: bool, details: s
         assert (outcome.error.tag, outcome.error.details) == ("timed out", details)
 
 
-def test_assert_asks_who_holds_the_lock() -> None:
+def test_assert_checks_the_lock_owner() -> None:
     database = sample_database()
     outcome = database.transact([Assert("l")])
     assert outcome is not None and outcome.error is not None
@@ -118,7 +118,7 @@ def test_assert_asks_who_holds_the_lock() -> None:
     assert held is not None and held.error is None
 
 
-def test_apply_refuses_what_has_no_integrity() -> None:
+def test_apply_refuses_integrity_violations() -> None:
     database = sample_database()
     data = database.tables["House"]
     with pytest.raises(OvsdbError, match="references nonexistent row"):
@@ -184,7 +184,7 @@ def operations(draw: st.DrawFn) -> dict[str, Any]:
 
 @settings(deadline=None, max_examples=150)
 @given(st.lists(st.lists(operations(), min_size=1, max_size=4), max_size=6))
-def test_integrity_holds_whatever_comes(transactions: list[list[dict[str, Any]]]) -> None:
+def test_random_transactions_keep_integrity(transactions: list[list[dict[str, Any]]]) -> None:
     database = sample_database()
     database.tables["House"].find("height", 0.0)
     for transaction in transactions:

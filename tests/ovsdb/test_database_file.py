@@ -44,7 +44,7 @@ def kept(database: Database) -> dict[str, Any]:
     return held
 
 
-def test_what_is_written() -> None:
+def test_records_have_the_expected_contents() -> None:
     world, storage = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE, {"op": "comment", "comment": "build"})
@@ -61,7 +61,7 @@ def test_what_is_written() -> None:
     ]
 
 
-def test_a_record_begins_with_its_stamps() -> None:
+def test_record_begins_with_date_and_diff_flag() -> None:
     world, storage = new_world()
     file = open_file(world, "db")
     before = len(storage.files["db"])
@@ -71,7 +71,7 @@ def test_a_record_begins_with_its_stamps() -> None:
     assert body.startswith(b'{"_date":1700000000000,"_is_diff":true,"')
 
 
-def test_files_of_old_write_whole_values() -> None:
+def test_old_files_with_whole_values_are_read() -> None:
     world, storage = new_world()
     uuid = "00000000-0000-0000-0000-0000000000aa"
     storage.files["db"] += encode({"House": {uuid: {"name": "a", "options": ["map", [["a", "1"]]]}}})
@@ -98,7 +98,7 @@ def test_a_torn_record_is_dropped_and_the_next_one_takes_its_place() -> None:
     assert [row["name"] for row in contents(database)["House"].values()] == ["hut"]
 
 
-def test_a_last_record_that_no_server_can_have_acknowledged_is_dropped_likewise() -> None:
+def test_invalid_unacknowledged_last_record_is_dropped() -> None:
     world, storage = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE)
@@ -114,7 +114,7 @@ def test_a_last_record_that_no_server_can_have_acknowledged_is_dropped_likewise(
     assert (contents_.warning, [row["name"] for row in contents(database)["House"].values()]) == (None, ["hut"])
 
 
-def test_a_record_of_no_table_that_others_follow_is_refused() -> None:
+def test_unknown_table_in_an_inner_record_is_refused() -> None:
     world, storage = new_world()
     storage.files["db"] += encode({"Castle": {}}) + encode({"House": {}})
     with pytest.raises(OvsdbError, match=r"syntax error: db: record 1: unknown table: No table named Castle\."):
@@ -135,7 +135,7 @@ def test_a_record_of_no_table_that_others_follow_is_refused() -> None:
         ),
     ],
 )
-def test_refused_records(record: Any, complaint: str) -> None:
+def test_invalid_records_are_refused(record: Any, complaint: str) -> None:
     world, storage = new_world()
     storage.files["db"] += encode(record)
     before = bytes(storage.files["db"])
@@ -155,7 +155,7 @@ def test_a_file_has_one_writer() -> None:
     open_file(world, "db").close()
 
 
-def test_errors_of_the_file_system() -> None:
+def test_file_system_errors_are_reported() -> None:
     world, _ = new_world()
     with pytest.raises(OvsdbError, match=r"I/O error: db: create failed \(File exists\)"):
         create_file(world, "db", sample_schema())
@@ -163,7 +163,7 @@ def test_errors_of_the_file_system() -> None:
         open_file(world, "none")
 
 
-def test_compaction() -> None:
+def test_compaction_keeps_the_rows() -> None:
     world, storage = new_world()
     file = open_file(world, "db")
     for name in "abc":
@@ -191,7 +191,7 @@ def test_a_compaction_that_fails_leaves_the_file_in_use(failure: str) -> None:
     assert kept(load(world, "db")[0]) == kept(file.database)
 
 
-def test_conversion_keeps_what_fits() -> None:
+def test_conversion_keeps_the_columns_of_the_new_schema() -> None:
     world, _ = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE)
@@ -207,7 +207,7 @@ def test_conversion_keeps_what_fits() -> None:
 
 @settings(deadline=None, max_examples=60)
 @given(st.lists(st.lists(operations(), min_size=1, max_size=4), max_size=6))
-def test_replaying_the_log_gives_what_is_in_memory(transactions: list[list[dict[str, Any]]]) -> None:
+def test_replayed_log_equals_the_database_in_memory(transactions: list[list[dict[str, Any]]]) -> None:
     world, _ = new_world()
     file = open_file(world, "db")
     for transaction in transactions:
@@ -242,7 +242,7 @@ def test_a_compacted_file_that_is_cut_off_is_not_an_empty_database():
 
 
 @pytest.mark.parametrize("work", ["compact", "convert", "create"])
-def test_a_file_that_cannot_be_written_does_not_stay(work):
+def test_file_that_cannot_be_written_is_removed(work):
     world, storage = new_world()
     file = open_file(world, "db")
     storage.fail_append = (10, OSError(errno.ENOSPC, "No space left on device"))
@@ -253,7 +253,7 @@ def test_a_file_that_cannot_be_written_does_not_stay(work):
 
 
 @pytest.mark.parametrize("steps", range(7))
-def test_a_compaction_ends_with_its_file(steps):
+def test_closing_the_file_ends_a_compaction(steps):
     world, storage = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE)
@@ -268,7 +268,7 @@ def test_a_compaction_ends_with_its_file(steps):
     assert not load(world, "db")[0].tables["House"].rows
 
 
-def test_a_durable_transaction_that_changes_nothing_makes_what_it_found_durable():
+def test_empty_durable_transaction_syncs_earlier_commits():
     world, storage = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE)

@@ -26,7 +26,7 @@ MAP = Type(BaseType("string"), BaseType("string"), 0, None)
         (MAP, {"c": "d", "e": "f"}, {"c": "x"}, {"c": "x", "e": "f"}),
     ],
 )
-def test_difference(type_: Type, old: Any, new: Any, diff: Any) -> None:
+def test_difference_is_applied(type_: Type, old: Any, new: Any, diff: Any) -> None:
     assert difference(type_, old, new) == diff
     assert patched(type_, old, diff) == new
 
@@ -41,6 +41,6 @@ MAPS = st.dictionaries(st.sampled_from("abc"), st.sampled_from("xyz")).map(lambd
 
 
 @given(SETS, SETS, MAPS, MAPS)
-def test_what_differs_makes_the_new_of_the_old(a: Any, b: Any, c: Any, d: Any) -> None:
+def test_applying_a_difference_gives_the_new_value(a: Any, b: Any, c: Any, d: Any) -> None:
     assert patched(SET, a, difference(SET, a, b)) == b
     assert patched(MAP, c, difference(MAP, c, d)) == d

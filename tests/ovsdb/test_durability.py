@@ -67,7 +67,7 @@ def opened(data: bytes) -> tuple[DatabaseFile | None, OvsdbError | None, MemoryS
         return None, error, storage
 
 
-def test_a_file_cut_anywhere_serves_all_that_is_whole_and_goes_on_behind_it() -> None:
+def test_truncated_file_keeps_its_complete_records_and_stays_writable() -> None:
     data, starts = recorded()
     for cut in range(len(data) + 1):
         file, error, storage = opened(data[:cut])
@@ -189,7 +189,7 @@ def test_the_process_may_be_killed_anywhere(fault: Fault) -> None:
             assert history.sure <= survivors(disk) <= set(history.asked), where
 
 
-def test_what_survives_is_a_beginning_of_what_happened() -> None:
+def test_surviving_commits_are_a_prefix_of_the_history() -> None:
     for storage, history in faults(Fault.KILL_WITHIN):
         for disk in storage.after_power_cut():
             found = survivors(disk)
@@ -216,7 +216,7 @@ def steps_of(act: Callable[[CrashStorage], object]) -> list[str]:
     return storage.steps
 
 
-def test_a_new_file_is_there_for_certain() -> None:
+def test_new_file_is_synced() -> None:
     assert steps_of(lambda storage: create_file(new_world(storage), "new", sample_schema())) == [
         "create", "append", "sync", "close", "sync_folder",
     ]  # fmt: skip

@@ -27,7 +27,7 @@ from pyovn.ovsdb.errors import OvsdbError, error_from_json
         ),
     ],
 )
-def test_line_and_json(error: OvsdbError, line: str, json: dict[str, Any]) -> None:
+def test_errors_round_trip_through_json_and_print_one_line(error: OvsdbError, line: str, json: dict[str, Any]) -> None:
     assert str(error) == line
     assert error.to_json() == json
     assert error_from_json(json).to_json() == json

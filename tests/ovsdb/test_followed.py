@@ -36,7 +36,7 @@ STEPS: list[list[Operation]] = [
 ]
 
 
-def test_each_commit_is_followed_under_its_id() -> None:
+def test_relay_keeps_the_transaction_ids() -> None:
     source, copy = empty_database(), empty_database()
     copy.transact([Insert(SWITCH, {"name": "of old"})])
     wire = wired(source, copy)
@@ -49,7 +49,7 @@ def test_each_commit_is_followed_under_its_id() -> None:
         assert copy.last_transaction_id == source.last_transaction_id
 
 
-def test_what_was_missed_is_followed_after_a_break() -> None:
+def test_relay_catches_up_after_a_disconnect() -> None:
     source, copy = empty_database(), empty_database()
     source.transact(STEPS[0])
     wire = wired(source, copy)
@@ -64,7 +64,7 @@ def test_what_was_missed_is_followed_after_a_break() -> None:
     assert heard == [2]
 
 
-def test_tables_left_out_stay_as_they_are() -> None:
+def test_excluded_tables_are_not_replicated() -> None:
     source, copy = empty_database(), empty_database()
     copy.transact([Insert(nb.AddressSet, {"name": "own"})])
     source.transact([Insert(nb.AddressSet, {"name": "other"}), *STEPS[0]])
@@ -83,7 +83,7 @@ def test_a_server_does_not_follow_itself() -> None:
     assert not contents(copy)
 
 
-def test_another_schema_is_followed_if_it_has_no_more() -> None:
+def test_source_with_a_smaller_schema_is_accepted() -> None:
     ours, said = schema_of(nb), schema_of(nb).to_json()
     del said["tables"]["Mirror"], said["tables"]["Logical_Switch"]["columns"]["copp"]
     said["tables"]["Logical_Switch_Port"]["columns"].pop("mirror_rules")
@@ -94,7 +94,7 @@ def test_another_schema_is_followed_if_it_has_no_more() -> None:
         check_replicable(nb.SCHEMA, less, ours)
 
 
-def test_a_source_with_more_is_refused() -> None:
+def test_source_with_a_larger_schema_is_refused() -> None:
     said = schema_of(nb).to_json()
     said["tables"]["Logical_Switch"]["columns"]["more"] = {"type": "string"}
     said["version"] = "99.0.0"

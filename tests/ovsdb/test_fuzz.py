@@ -15,10 +15,10 @@ REGRESSIONS = [
 
 
 @pytest.mark.parametrize("target", TARGETS)
-def test_a_beginning(target: str) -> None:
+def test_seeded_fuzz_inputs_raise_no_exception(target: str) -> None:
     fuzz(target, 0, COUNT)
 
 
 @pytest.mark.parametrize(("target", "number", "what"), REGRESSIONS)
-def test_it_goes_wrong_no_more(target: str, number: int, what: str) -> None:
+def test_past_fuzz_failures_stay_fixed(target: str, number: int, what: str) -> None:
     fuzz(target, number, 1)

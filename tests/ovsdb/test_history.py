@@ -41,7 +41,7 @@ MERGES: list[tuple[list[Step], list[Step]]] = [
 ]
 
 
-def test_commits_come_to_their_net_change() -> None:
+def test_commits_merge_into_their_net_change() -> None:
     for steps, net in MERGES:
         commits = [commit(str(number), step) for number, step in enumerate(steps)]
         assert [(change.old, change.new) for change in merged(commits)] == net

@@ -10,7 +10,7 @@ from pyovn.ovsdb.row import replace
 from tests.ovsdb.sample import House
 
 
-def test_one_and_many() -> None:
+def test_index_holds_one_or_many_rows_per_key() -> None:
     index = Index(keys_of_columns(("name", "height")))
     one, two = House("u1", name="a"), House("u2", name="a")
     index.add(one)
@@ -23,7 +23,7 @@ def test_one_and_many() -> None:
     assert set(index.buckets) == {("b", 0.0)}
 
 
-def test_maps_as_keys() -> None:
+def test_maps_can_be_index_keys() -> None:
     assert hashable({"a": 1}) == (("a", 1),)
     index = Index(keys_of_columns(("options",)))
     index.add(House("u1", options={"a": "b"}))
@@ -31,7 +31,7 @@ def test_maps_as_keys() -> None:
 
 
 @given(st.lists(st.tuples(st.integers(0, 4), st.none() | st.sampled_from("abc"))))
-def test_replacements(steps: list[tuple[int, str | None]]) -> None:
+def test_index_follows_replaced_rows(steps: list[tuple[int, str | None]]) -> None:
     index = Index(keys_of_columns(("name",)))
     rows: dict[str, House] = {}
     for number, name in steps:

@@ -51,7 +51,7 @@ GUEST = [insert("House", "h", name="h"), insert("Guest", "g", first="f", last="l
         ([[insert("House", "h", name="h", friends=["set", [named("h"), NOWHERE]])]], {"House": 1}),
     ],
 )
-def test_what_is_left(transactions: list[list[Any]], left: dict[str, int]) -> None:
+def test_unreferenced_rows_are_collected(transactions: list[list[Any]], left: dict[str, int]) -> None:
     database = sample_database()
     for transaction in transactions:
         assert not any("error" in result for result in run(database, *transaction))
@@ -95,7 +95,7 @@ def test_weak_references_vanish_with_their_row() -> None:
          r'transaction causes "Guest" table to contain 4 rows, greater than the schema-defined limit of 3 row\(s\)'),
     ],
 )  # fmt: skip
-def test_refused(before: list[Any], transaction: list[Any], details: str) -> None:
+def test_integrity_violations_are_refused(before: list[Any], transaction: list[Any], details: str) -> None:
     database = sample_database()
     run(database, *before)
     rows = {name: dict(data.rows) for name, data in database.tables.items()}

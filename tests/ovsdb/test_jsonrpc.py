@@ -33,7 +33,7 @@ def test_any_cut_gives_the_same_messages(objects: list[dict[str, Any]], data: st
     assert framer.pending <= len(blank)
 
 
-def test_byte_by_byte() -> None:
+def test_message_is_framed_byte_by_byte() -> None:
     message = rb'{"id":1,"method":"echo","params":["a\\\"}{",{"b":[]}]}'
     framer = Framer()
     frames = [frame for byte in message for frame in framer.feed(bytes([byte]))]
@@ -48,13 +48,13 @@ def test_a_stream_is_a_sequence_of_objects(stream: bytes) -> None:
 
 @pytest.mark.parametrize(("text", "refused"), [(rb"a\u0000b", True), (rb"\\\u0000", True), (rb"\\u0000", False), (rb"\u0001", False)])
 @pytest.mark.parametrize("read", [decode, decode_long])
-def test_no_string_has_a_zero(text: bytes, refused: bool, read: Callable[[Any], object]) -> None:
+def test_null_bytes_in_strings_are_refused(text: bytes, refused: bool, read: Callable[[Any], object]) -> None:
     (frame,) = Framer().take(b'{"id":1,"method":"transact","params":["' + text + b'"]}')
     with pytest.raises(ProtocolError, match="null bytes") if refused else nullcontext():
         read(frame if isinstance(frame, bytes) or read is decode else encode_json(frame))
 
 
-def test_a_message_has_a_largest_size() -> None:
+def test_oversized_message_is_refused() -> None:
     framer = Framer(largest=100)
     framer.feed(b'{"a":"' + b"x" * 90)
     with pytest.raises(ProtocolError):
@@ -75,7 +75,7 @@ def test_framing_is_linear(piece: bytes) -> None:
 
 
 @pytest.mark.parametrize("piece", [b"[" * 4096, b'{"":' * 1024, b"[1," * 1365])
-def test_what_is_nested_too_deeply_is_refused_before_its_end(piece):
+def test_deep_nesting_is_refused_early(piece):
     with pytest.raises(ProtocolError, match="nesting depth"):
         check_linear(piece, 20)
 
@@ -90,7 +90,7 @@ ROUND_TRIPS = [
 
 
 @pytest.mark.parametrize("message", ROUND_TRIPS)
-def test_messages_come_back(message: Request | Notify | Reply) -> None:
+def test_messages_round_trip(message: Request | Notify | Reply) -> None:
     assert decode(encode(message)) == message
 
 
@@ -109,7 +109,7 @@ NO_MESSAGES = [
 
 
 @pytest.mark.parametrize("frame", NO_MESSAGES, ids=lambda frame: repr(frame[:30]))
-def test_what_is_no_message_is_refused(frame: bytes) -> None:
+def test_invalid_messages_are_refused(frame: bytes) -> None:
     with pytest.raises(ProtocolError):
         decode(frame)
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pyovn.ovsdb.engine.lock import Locks
 
 
-def test_one_owner_then_the_next_in_line() -> None:
+def test_lock_passes_to_the_next_waiter() -> None:
     locks = Locks()
     assert locks.request("l", "a") is None
     assert locks.request("l", "b") is None
@@ -17,7 +17,7 @@ def test_one_owner_then_the_next_in_line() -> None:
     assert (locks.owner("l"), locks.lines) == (None, {})
 
 
-def test_a_thief_goes_to_the_head() -> None:
+def test_steal_takes_the_lock_at_once() -> None:
     locks = Locks()
     locks.request("l", "a")
     locks.request("l", "b")
@@ -25,7 +25,7 @@ def test_a_thief_goes_to_the_head() -> None:
     assert locks.lines["l"] == ["c", "a", "b"]
 
 
-def test_a_session_that_ends_leaves_every_line() -> None:
+def test_closed_session_leaves_every_lock_queue() -> None:
     locks = Locks()
     for name, session in [("l", "a"), ("l", "b"), ("m", "b"), ("m", "a"), ("n", "a")]:
         locks.request(name, session)

@@ -20,7 +20,7 @@ DATA = b"".join(encode(record) for record in RECORDS)
 LAST = DATA.rindex(b"OVSDB JSON")
 
 
-def test_the_format() -> None:
+def test_records_have_the_expected_format() -> None:
     assert encode({"x": 0}) == b'OVSDB JSON 8 1ba3ca340bcf7c975bf730e953aa884f416dd2ec\n{"x":0}\n'
     contents = decode(DATA, "f")
     assert (contents.records, contents.end, contents.warning) == (RECORDS, len(DATA), None)
@@ -100,7 +100,7 @@ def test_a_flipped_bit_anywhere_is_refused_or_harmless() -> None:
         (b'{"name": "x"}', "ovsdb error: f: unexpected file format"),
     ],
 )
-def test_refused(data: bytes, complaint: str) -> None:
+def test_damaged_files_are_refused(data: bytes, complaint: str) -> None:
     with pytest.raises(OvsdbError) as refusal:
         decode(data, "f")
     expected, found = complaint.split("SHA-1 hash")[0], str(refusal.value).split("SHA-1 hash")[0]
@@ -120,7 +120,7 @@ def opened(storage: MemoryStorage) -> Log:
     return Log(storage.open("f"), "f", len(DATA))
 
 
-def test_append_and_sync() -> None:
+def test_appended_records_are_synced() -> None:
     storage = MemoryStorage()
     log = opened(storage)
     log.append({"x": 1}, durable=False)
@@ -143,7 +143,7 @@ def test_a_write_that_fails_leaves_the_file_as_it_was(kept: int) -> None:
     assert decode(bytes(storage.files["f"]), "f").records == [*RECORDS, {"x": 2}]
 
 
-def test_what_could_not_be_cut_off_at_once_is_cut_off_before_the_next_record() -> None:
+def test_failed_truncation_is_repeated_before_the_next_record() -> None:
     storage = MemoryStorage()
     log = opened(storage)
     storage.fail_append = (7, OSError(errno.ENOSPC, "No space left on device"))
@@ -158,7 +158,7 @@ def test_what_could_not_be_cut_off_at_once_is_cut_off_before_the_next_record() -
     assert decode(bytes(storage.files["f"]), "f").records == [*RECORDS, {"x": 3}]
 
 
-def test_after_a_sync_that_failed_nothing_is_promised_any_more() -> None:
+def test_failed_sync_refuses_all_later_writes() -> None:
     storage = MemoryStorage()
     log = opened(storage)
     storage.fail_sync = OSError(errno.EIO, "Input/output error")
@@ -170,11 +170,11 @@ def test_after_a_sync_that_failed_nothing_is_promised_any_more() -> None:
 
 
 @given(st.lists(st.dictionaries(st.text(max_size=3), st.integers() | st.text(max_size=3) | st.none(), max_size=3), min_size=1, max_size=5))
-def test_what_is_encoded_is_decoded(records: list[dict[str, Any]]) -> None:
+def test_records_round_trip(records: list[dict[str, Any]]) -> None:
     assert decode(b"".join(encode(record) for record in records), "f").records == records
 
 
-def test_what_is_less_than_a_record_at_the_end_is_dropped() -> None:
+def test_partial_header_at_the_end_is_dropped() -> None:
     contents = decode(DATA + b"xxx\n", "f")
     assert (contents.records, contents.end) == (decode(DATA, "f").records, len(DATA))
     assert contents.warning == f'syntax error: f: parse error at offset {len(DATA)} in header line "xxx"; dropping its 4 bytes'

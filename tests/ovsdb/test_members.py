@@ -22,7 +22,7 @@ from pyovn.ovsdb.errors import OvsdbError
         ({"a": 1, "c": 2}, """syntax "{"a":1,"c":2}": syntax error: Parsing thing failed: Member 'c' is present but not allowed here."""),
     ],
 )
-def test_members(given: Any, complaint: str | None) -> None:
+def test_missing_and_unknown_members_are_reported(given: Any, complaint: str | None) -> None:
     try:
         check_members(given, "thing", {"a": "integer"}, {"b": "id"})
         found = None

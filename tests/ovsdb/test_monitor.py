@@ -47,7 +47,7 @@ INITIALS: list[tuple[Any, bytes]] = [
 
 
 @pytest.mark.parametrize(("request_", "row"), INITIALS)
-def test_initial_rows(request_: Any, row: bytes) -> None:
+def test_initial_rows_are_encoded(request_: Any, row: bytes) -> None:
     database = empty_database()
     database.transact([Insert(nb.LogicalSwitch, {"name": "a", "external_ids": {"k": "v"}}, uuid=ROW.uuid)])
     told = view_of(database, "update2", {"Logical_Switch": request_}, None).initial()

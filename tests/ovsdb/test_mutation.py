@@ -41,7 +41,7 @@ HIGHEST, LOWEST = 2**63 - 1, -(2**63)
         (MAP, {"a": "2", "b": "1"}, "delete", {"a": "2", "b": "9"}, {"b": "1"}),
     ],
 )
-def test_mutated(type_: Type, held: Any, mutator: str, operand: Any, result: Any) -> None:
+def test_mutations_are_applied(type_: Type, held: Any, mutator: str, operand: Any, result: Any) -> None:
     after = mutated(type_, held, Mutation("c", mutator, operand))
     assert after == result
     assert type(after) is type(result)
@@ -63,7 +63,7 @@ def test_mutated(type_: Type, held: Any, mutator: str, operand: Any, result: Any
         (MAYBE, 1, "insert", (2,), "constraint violation: Attempted to store 2 elements in set of up to 1 integers."),
     ],
 )
-def test_refused(type_: Type, held: Any, mutator: str, operand: Any, complaint: str) -> None:
+def test_invalid_mutations_are_refused(type_: Type, held: Any, mutator: str, operand: Any, complaint: str) -> None:
     with pytest.raises(OvsdbError) as refusal:
         mutated(type_, held, Mutation("c", mutator, operand))
     assert str(refusal.value) == complaint
@@ -79,7 +79,7 @@ def test_refused(type_: Type, held: Any, mutator: str, operand: Any, complaint: 
         (["options", "delete", "a"], Mutation("options", "delete", ("a",))),
     ],
 )
-def test_from_json(json: Any, mutation: Mutation) -> None:
+def test_mutations_are_read_from_json(json: Any, mutation: Mutation) -> None:
     assert mutation_from_json(House, json) == mutation
 
 
@@ -97,7 +97,7 @@ def test_from_json(json: Any, mutation: Mutation) -> None:
         ),
     ],
 )
-def test_refused_json(json: Any, complaint: str) -> None:
+def test_invalid_json_mutations_are_refused(json: Any, complaint: str) -> None:
     with pytest.raises(OvsdbError) as refusal:
         mutation_from_json(Room, json)
     assert str(refusal.value) == complaint
@@ -111,9 +111,9 @@ def test_refused_json(json: Any, complaint: str) -> None:
         (Mutation("ports", "+=", 3), Mutation("ports", "+=", 3)),
     ],
 )
-def test_mutations_of_this_process_are_settled(mutation: Mutation, settled: Mutation) -> None:
+def test_local_mutations_are_normalized(mutation: Mutation, settled: Mutation) -> None:
     assert settle_mutation(Room, mutation, None) == settled
 
 
-def test_pairs_to_delete() -> None:
+def test_map_delete_accepts_pairs() -> None:
     assert settle_mutation(House, Mutation("options", "delete", {"b": "1"}), None).value == {"b": "1"}

@@ -118,7 +118,7 @@ CASES: list[tuple[dict[str, Any], dict[str, Any], str]] = [
 
 
 @pytest.mark.parametrize(("permission", "operation", "refused"), CASES)
-def test_what_a_role_may_do(permission: dict[str, Any], operation: dict[str, Any], refused: str) -> None:
+def test_role_permissions_are_enforced(permission: dict[str, Any], operation: dict[str, Any], refused: str) -> None:
     server = new_server(colours(**permission))
     client = Client(server, 1)
     server.sessions[1].actor = Actor("alice", "painter")
@@ -165,7 +165,7 @@ OPERATIONS = st.one_of(
 
 
 @given(st.lists(st.lists(OPERATIONS, min_size=1, max_size=4), max_size=6))
-def test_whatever_is_tried_only_what_is_allowed_comes_of_it(transactions: list[list[dict[str, Any]]]) -> None:
+def test_random_operations_change_only_permitted_columns(transactions: list[list[dict[str, Any]]]) -> None:
     database, free = colours(**OWN), colours(**OWN)
     server = new_server(database)
     client = Client(server, 1)

@@ -28,11 +28,11 @@ BACKOFFS = [
 
 
 @pytest.mark.parametrize(("remotes", "made"), BACKOFFS)
-def test_failures_are_spaced_ever_wider(remotes: list[str], made: list[tuple[float, str]]) -> None:
+def test_reconnects_back_off(remotes: list[str], made: list[tuple[float, str]]) -> None:
     assert attempts(Reconnect(remotes), len(made)) == made
 
 
-def test_an_attempt_that_leads_nowhere_is_given_up() -> None:
+def test_stalled_connection_attempt_times_out() -> None:
     life = Reconnect(["a"])
     life.run(0)
     assert life.run(0.9) is None
@@ -40,7 +40,7 @@ def test_an_attempt_that_leads_nowhere_is_given_up() -> None:
 
 
 @pytest.mark.parametrize(("held_s", "pause_s"), [(0.5, 1.0), (100.0, 0.0)])
-def test_a_connection_that_held_is_tried_again_at_once(held_s: float, pause_s: float) -> None:
+def test_long_lived_connection_is_retried_at_once(held_s: float, pause_s: float) -> None:
     life = Reconnect(["a"], probe_interval_s=0)
     life.run(0)
     life.opened(0)
@@ -48,7 +48,7 @@ def test_a_connection_that_held_is_tried_again_at_once(held_s: float, pause_s: f
     assert life.due() == held_s + pause_s
 
 
-def test_silence_is_probed_and_then_ended() -> None:
+def test_idle_connection_is_probed_and_then_closed() -> None:
     life = Reconnect(["a"], probe_interval_s=5)
     life.run(0)
     life.opened(0)
@@ -58,14 +58,14 @@ def test_silence_is_probed_and_then_ended() -> None:
     assert (life.run(12.9), life.run(13), life.run(17.9), life.run(18)) == (None, Action.PROBE, None, Action.DISCONNECT)
 
 
-def test_without_probes_silence_proves_nothing() -> None:
+def test_idle_connection_stays_without_probes() -> None:
     life = Reconnect(["a"], probe_interval_s=0)
     life.run(0)
     life.opened(0)
     assert life.due() == NEVER
 
 
-def test_a_server_that_is_not_the_one_is_skipped() -> None:
+def test_rejected_server_is_skipped() -> None:
     life = Reconnect(["a", "b"])
     life.run(0)
     life.opened(0)
@@ -83,13 +83,13 @@ SETTINGS = [
 
 
 @pytest.mark.parametrize(("remote", "setting", "interval_s"), SETTINGS)
-def test_an_option_says_how_long_silence_is_borne(remote: str, setting: str, interval_s: float) -> None:
+def test_option_sets_the_probe_interval(remote: str, setting: str, interval_s: float) -> None:
     life = Reconnect([remote])
     life.probe_every(setting)
     assert life.probe_interval_s == interval_s
 
 
-def test_a_process_that_has_stood_still_probes_once_more():
+def test_paused_process_probes_once_more():
     life = Reconnect(["tcp:a"])
     life.opened(0.0)
     assert [life.run(now) for now in (5.0, 30.0, 34.0, 60.0)] == [Action.PROBE, Action.PROBE, None, Action.DISCONNECT]

@@ -17,7 +17,7 @@ def test_a_snapshot_is_the_schema_and_one_record_of_every_row() -> None:
     assert [row["name"] for row in rows["House"].values()] == [f"h{number}" for number in range(count)]
 
 
-def test_a_snapshot_is_of_the_moment_when_it_began() -> None:
+def test_snapshot_has_the_state_at_its_start() -> None:
     database, total = sample_database(), Total()
     run(database, {"op": "insert", "table": "House", "row": {"name": "before"}})
     pieces = []
@@ -33,7 +33,7 @@ def test_an_empty_database_has_an_empty_record() -> None:
     assert decode(snapshot(sample_database(), 5, "x"), "f").records[1] == {"_date": 5, "_comment": "x"}
 
 
-def test_only_what_is_kept_is_recorded() -> None:
+def test_ephemeral_columns_are_not_recorded() -> None:
     database = sample_database()
     records: list[bytes] = []
     database.listeners.append(lambda committed: records.append(encode(record_of(database, committed))))

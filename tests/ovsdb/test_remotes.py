@@ -12,7 +12,7 @@ from tests.ovsdb.wires import empty_database
 SPEC = "db:OVN_Southbound,SB_Global,connections"
 
 
-def test_rows_become_methods_with_options() -> None:
+def test_rows_become_remotes_with_options() -> None:
     database = empty_database(sb)
     database.transact([
         Insert(sb.Connection, {"target": "ptcp:1", "inactivity_probe": 0, "read_only": True}, uuid_name="a"),
@@ -43,7 +43,7 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("spec", "text"), REFUSED)
-def test_what_does_not_fit_is_refused(spec: str, text: str) -> None:
+def test_invalid_remote_column_is_refused(spec: str, text: str) -> None:
     with pytest.raises(RemoteSpecError) as caught:
         check_spec(spec, {"OVN_Northbound": empty_database(nb)})
     assert str(caught.value) == text

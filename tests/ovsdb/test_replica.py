@@ -48,7 +48,7 @@ def same(replica: Replica, database: Database) -> bool:
     return True
 
 
-def test_the_first_changes_are_every_row_as_new() -> None:
+def test_initial_rows_arrive_as_inserts() -> None:
     database = empty_database()
     commit(database, *switch_with_port("a"))
     wire = pair(database)
@@ -59,7 +59,7 @@ def test_the_first_changes_are_every_row_as_new() -> None:
     assert same(wire.replica, database)
 
 
-def test_a_commit_arrives_as_the_change_that_it_was() -> None:
+def test_commit_arrives_as_a_change() -> None:
     database = empty_database()
     wire = pair(database)
     commit(database, *switch_with_port("a"))
@@ -91,7 +91,7 @@ def test_a_refused_transaction_says_why() -> None:
     assert pending.done and pending.error is not None and pending.error.tag == "constraint violation"
 
 
-def test_find_goes_by_value() -> None:
+def test_find_selects_by_value() -> None:
     database = empty_database()
     commit(database, *switch_with_port("a"), *[Insert(SWITCH, {"name": "b"})])
     wire = pair(database)
@@ -101,7 +101,7 @@ def test_find_goes_by_value() -> None:
 
 @pytest.mark.parametrize("remembers", [True, False])
 @pytest.mark.parametrize("meanwhile", [0, 1, 3])
-def test_after_a_break_only_what_was_missed_is_heard(meanwhile: int, remembers: bool) -> None:
+def test_reconnect_fetches_only_missed_changes(meanwhile: int, remembers: bool) -> None:
     database = empty_database()
     commit(database, *switch_with_port("a"))
     wire = pair(database, remembers=remembers)
@@ -138,7 +138,7 @@ def test_the_next_remote_is_tried_when_one_is_dead() -> None:
     assert wire.replica.connected
 
 
-def test_without_a_connection_a_transaction_has_failed_at_once() -> None:
+def test_transaction_fails_at_once_without_a_connection() -> None:
     replica = Replica(nb, ["unix:dead"])
     pending = replica.transact([Insert(SWITCH, {"name": "x"})])
     assert pending.done and pending.error is not None
@@ -216,7 +216,7 @@ def test_conditions_choose_rows_and_may_change() -> None:
     assert len(wire.replica.rows(SWITCH)) == 3
 
 
-def test_conditions_that_change_while_away_hold_on_return() -> None:
+def test_conditions_changed_while_disconnected_apply_after_the_reconnect() -> None:
     database = empty_database()
     for name in ("a", "b"):
         commit(database, Insert(SWITCH, {"name": name}))
@@ -276,7 +276,7 @@ def test_columns_not_asked_for_hold_their_defaults() -> None:
     assert not wire.replica.rows(SWITCH)
 
 
-def test_leaders_only() -> None:
+def test_leader_only_client_rejects_a_follower() -> None:
     server, bystander = new_server(empty_database()), empty_database(sb)
     wire = Wire(Replica(nb, ["unix:a"], leader_only=True), {"unix:a": server})
     wire.run()
@@ -293,7 +293,7 @@ def test_leaders_only() -> None:
 @pytest.mark.parametrize(
     ("said", "stays"), [({"leader": False}, True), ({"connected": False}, False), ({"index": 8}, True), ({"index": 6}, False)]
 )
-def test_a_server_that_lags_or_is_cut_off_is_left(said: dict[str, Any], stays: bool) -> None:
+def test_client_leaves_a_stale_or_isolated_server(said: dict[str, Any], stays: bool) -> None:
     server = new_server(empty_database())
     own = server.databases["_Server"].database
     where = [Condition("name", "==", "OVN_Northbound")]
@@ -306,7 +306,7 @@ def test_a_server_that_lags_or_is_cut_off_is_left(said: dict[str, Any], stays: b
     assert wire.replica.connected is stays
 
 
-def test_a_silent_server_is_left() -> None:
+def test_client_leaves_an_unresponsive_server() -> None:
     wire = pair(empty_database())
     wire.servers.clear()
     wire.run(seconds=9.9)
@@ -327,7 +327,7 @@ STEP = st.one_of(
 
 @settings(max_examples=60, deadline=None)
 @given(st.lists(STEP, max_size=12))
-def test_the_copy_is_the_database_whatever_happens(steps: list[tuple[str, Any]]) -> None:
+def test_replica_equals_the_database_after_random_events(steps: list[tuple[str, Any]]) -> None:
     database = empty_database()
     wire = pair(database)
     copy: dict[str, Table] = {}

@@ -30,7 +30,7 @@ def session_of(server, actor=PAINTERS[0], *, read_only=False):
         ("monitor_cond_since", NB, 1, {}, "00000000-0000-0000-0000-000000000000"),
     ],
 )  # fmt: skip
-def test_for_a_role_no_other_database_exists(actor, call):
+def test_role_sees_only_its_own_database(actor, call):
     client = session_of(new_server(colours(**OWN), empty_database()), actor)
     assert client.call(*call)["error"] == "unknown database"
     assert client.call("list_dbs") == ["_Server", "colours"]
@@ -43,7 +43,7 @@ def test_a_role_from_a_file_does_not_open_a_database_without_roles():
 
 
 @pytest.mark.parametrize("method", ["lock", "steal"])
-def test_a_role_has_locks_only_while_its_database_is_alone(method):
+def test_role_can_lock_only_on_a_server_with_one_database(method):
     server = new_server(colours(**OWN))
     client = session_of(server)
     client.call("set_db_change_aware", True)
@@ -70,7 +70,7 @@ class Relayed:
 
 @pytest.mark.parametrize("is_relay", [False, True])
 @pytest.mark.parametrize(("actor", "read_only", "error"), [(Actor(), True, "not allowed"), (PAINTERS[0], False, "permission error")])
-def test_what_is_not_allowed_does_not_wait(is_relay, actor, read_only, error):
+def test_forbidden_transaction_is_refused_before_it_waits(is_relay, actor, read_only, error):
     relay = Relayed(**OWN)
     client = session_of(relay.server if is_relay else new_server(colours(**OWN)), actor, read_only=read_only)
     waited, refused, not_run = client.call("transact", "colours", UNTIL_CAROL, delete(BOTH), delete(MINE))

@@ -32,7 +32,7 @@ def test_replace_makes_another_row_of_the_same_uuid() -> None:
     assert new.options is old.options
 
 
-def test_rows_are_equal_only_to_themselves() -> None:
+def test_rows_compare_by_identity() -> None:
     one, other = House("u1", name="a"), House("u1", name="a")
     assert one != other
     assert len({one, other, one}) == 2

@@ -25,7 +25,7 @@ ID = "550e8400-e29b-41d4-a716-446655440000"
         (Type(BaseType("string"), BaseType("string"), 0, 3), {"key": "string", "value": "string", "min": 0, "max": 3}),
     ],
 )  # fmt: skip
-def test_types(type_: Type, json: Any) -> None:
+def test_types_round_trip_through_json(type_: Type, json: Any) -> None:
     assert type_.to_json() == json
 
 
@@ -45,7 +45,7 @@ def test_a_type_has_one_shape(type_: Type, shapes: str) -> None:
     assert found == [shapes]
 
 
-def test_canonical() -> None:
+def test_canonical_form_is_stable() -> None:
     table = TableSchema("t", {"c": Column("c", Type(BaseType("integer")))}, is_root=True)
     assert canonical(DatabaseSchema("d", "", "", {"t": table})) == '{"name":"d","tables":{"t":{"columns":{"c":{"type":"integer"}}}}}'
     strict = DatabaseSchema("d", "1.0.0", "5 6", {"t": table, "u": TableSchema("u", table.columns, max_rows=1)})

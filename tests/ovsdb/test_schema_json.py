@@ -51,19 +51,19 @@ def column(key: Any, **type_: Any) -> dict[str, Any]:
         (column({"type": "uuid", "refTable": "t", "refType": "x"}), 'refType must be "strong" or "weak" (not "x")'),
     ],
 )
-def test_refused(given: Any, details: str) -> None:
+def test_invalid_schemas_are_refused(given: Any, details: str) -> None:
     with pytest.raises(OvsdbError) as refusal:
         schema_from_json(given)
     assert (refusal.value.tag, refusal.value.details) == ("syntax error", details)
 
 
-def test_where_no_table_is_a_root_all_are() -> None:
+def test_schema_without_root_tables_makes_all_tables_roots() -> None:
     read = schema_from_json({"name": "d", "tables": {"t": {"columns": {"c": {"type": "integer"}}}}})
     assert read.tables["t"].is_root
     assert "isRoot" not in read.to_json()["tables"]["t"]
 
 
-def test_columns_that_cannot_be_what_they_are_said_to_be() -> None:
+def test_contradictory_column_flags_are_corrected() -> None:
     strong, weak = {"type": "uuid", "refTable": "t"}, {"type": "uuid", "refTable": "t", "refType": "weak"}
     given = schema({"s": {"type": {"key": strong, "min": 0}, "ephemeral": True}, "w": {"type": {"key": weak, "min": 0}, "mutable": False}})
     given["tables"]["root"] = {"columns": {"c": {"type": "integer"}}, "isRoot": True}

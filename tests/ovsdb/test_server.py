@@ -69,7 +69,7 @@ ANSWERS: list[tuple[str, list[Any], Any]] = [
 
 
 @pytest.mark.parametrize(("method", "params", "answer"), ANSWERS, ids=[f"{method}-{n}" for n, (method, _, _) in enumerate(ANSWERS)])
-def test_answers(method: str, params: list[Any], answer: Any) -> None:
+def test_requests_get_the_expected_replies(method: str, params: list[Any], answer: Any) -> None:
     assert client().call(method, *params) == answer
 
 
@@ -112,7 +112,7 @@ CHANGES: list[tuple[dict[str, Any], Any, Any]] = [
 
 
 @pytest.mark.parametrize(("change", "old_form", "new_form"), CHANGES)
-def test_how_a_change_is_told(change: dict[str, Any], old_form: Any, new_form: Any) -> None:
+def test_each_monitor_version_formats_a_change(change: dict[str, Any], old_form: Any, new_form: Any) -> None:
     session = client()
     row = {"name": "a", "other_config": ["map", [["x", "1"]]]}
     (inserted,) = session.call("transact", NB, {"op": "insert", "table": "Logical_Switch", "row": row})
@@ -134,7 +134,7 @@ def test_a_row_that_enters_or_leaves_a_condition_is_inserted_or_deleted() -> Non
         assert list(updates["Logical_Switch"].values()) == [told]
 
 
-def test_a_changed_condition_tells_the_difference_under_the_new_id() -> None:
+def test_condition_change_sends_the_difference_under_the_new_id() -> None:
     session = client()
     session.call("transact", NB, INSERT, {**INSERT, "row": {"name": "b"}})
     session.call("monitor_cond", NB, "m", {"Logical_Switch": {"columns": ["name"], "where": [["name", "==", "a"]]}})
@@ -160,7 +160,7 @@ def test_equal_requests_share_one_view() -> None:
 NAMES = {"Logical_Switch": {"columns": ["name"]}}
 
 
-def test_since_a_transaction_only_what_followed_is_told() -> None:
+def test_monitor_cond_since_sends_only_later_changes() -> None:
     session = Client(new_server(empty_database(), remembers=True), 1)
     session.call("transact", NB, INSERT)
     _, last, _ = session.call("monitor_cond_since", NB, "m", NAMES, ZERO)
@@ -169,7 +169,7 @@ def test_since_a_transaction_only_what_followed_is_told() -> None:
     assert found and list(missed["Logical_Switch"].values()) == [{"insert": {"name": "b"}}]
 
 
-def test_of_a_file_of_its_own_a_server_names_no_transaction_and_tells_everything_again() -> None:
+def test_standalone_server_resends_everything_without_keep_history() -> None:
     session = client()
     session.call("transact", NB, INSERT)
     assert session.call("monitor_cond_since", NB, "m", NAMES, ZERO)[:2] == [False, ZERO]
@@ -184,7 +184,7 @@ def test_of_a_file_of_its_own_a_server_names_no_transaction_and_tells_everything
         assert (found, told, len(rows["Logical_Switch"])) == (False, ZERO, 2)
 
 
-def test_what_nobody_may_come_back_to_is_forgotten_once_nobody_lags() -> None:
+def test_history_is_dropped_when_no_client_needs_it() -> None:
     server = new_server(empty_database())
     history = server.databases[NB].history
     writer, slow = Client(server, 1), Client(server, 2)
@@ -242,7 +242,7 @@ def test_a_lock_passes_on_and_may_be_stolen() -> None:
     assert c.updates() == [("locked", ["x"])]
 
 
-def test_a_database_that_goes_cancels_the_monitors_of_those_who_know_and_cuts_off_the_rest() -> None:
+def test_removed_database_cancels_monitors_or_disconnects_unaware_clients() -> None:
     server = new_server(empty_database())
     aware, unaware = Client(server, 1), Client(server, 2)
     aware.call("set_db_change_aware", True)
@@ -255,7 +255,7 @@ def test_a_database_that_goes_cancels_the_monitors_of_those_who_know_and_cuts_of
 
 
 @pytest.mark.parametrize("peer", ["unix#1", "tcp:127.0.0.1:9"])
-def test_the_silent_are_asked_and_left(peer: str) -> None:
+def test_idle_clients_are_probed_and_disconnected(peer: str) -> None:
     session = client(peer=peer)
     for now in (4.9, 5.1, 9.9, 10.2):
         session.server.tick(now)
@@ -275,7 +275,7 @@ def test_an_answer_to_a_probe_is_a_sign_of_life() -> None:
     assert session.closed is None
 
 
-def test_a_client_that_takes_what_is_sent_is_alive():
+def test_client_that_reads_counts_as_alive():
     session = client(peer="tcp:127.0.0.1:9")
     for now in range(1, 40):
         session.server.receive(1, Progress(), float(now))
@@ -285,7 +285,7 @@ def test_a_client_that_takes_what_is_sent_is_alive():
 
 
 @pytest.mark.parametrize("ticks", [(30, 34.9), (5, 30, 34.9)], ids=["before the probe", "after the probe"])
-def test_a_server_that_has_stood_still_gives_its_clients_their_time(ticks):
+def test_paused_server_extends_the_probe_timeout(ticks):
     session = client(peer="tcp:127.0.0.1:9")
     for now in ticks:
         session.server.tick(now)
@@ -296,7 +296,7 @@ def test_a_server_that_has_stood_still_gives_its_clients_their_time(ticks):
     assert session.closed == "no response to inactivity probe after 5 seconds"
 
 
-def test_a_plain_client_that_monitors_a_database_that_goes_is_cut_off_alone():
+def test_only_unaware_clients_of_a_removed_database_are_disconnected():
     server = new_server(empty_database())
     plain, aware = Client(server, 1), Client(server, 2)
     aware.call("set_db_change_aware", True)
@@ -342,7 +342,7 @@ ABUSE = [
 
 
 @pytest.mark.parametrize("data", ABUSE, ids=lambda data: repr(data[:20]))
-def test_who_speaks_no_protocol_is_cut_off_and_nobody_else(data: bytes) -> None:
+def test_protocol_error_disconnects_only_that_client(data: bytes) -> None:
     server = new_server(empty_database())
     good, bad = Client(server, 1), Client(server, 2)
     bad.send(data)
@@ -351,7 +351,7 @@ def test_who_speaks_no_protocol_is_cut_off_and_nobody_else(data: bytes) -> None:
     assert good.call("echo", 1) == [1]
 
 
-def test_half_a_message_keeps_nobody_waiting() -> None:
+def test_partial_message_blocks_no_other_client() -> None:
     server = new_server(empty_database())
     good, half = Client(server, 1), Client(server, 2)
     half.send(b'{"id":1,"method":"echo","params":["')
@@ -361,7 +361,7 @@ def test_half_a_message_keeps_nobody_waiting() -> None:
     assert half.heard == [Reply(1, ["x"])]
 
 
-def test_a_slow_session_is_told_later_and_one_that_lags_beyond_the_history_in_one_update() -> None:
+def test_slow_client_gets_delayed_and_then_merged_updates() -> None:
     server = new_server(empty_database())
     writer, slow = Client(server, 1), Client(server, 2)
     slow.call("monitor_cond", NB, "m", {"Logical_Switch": {"columns": ["name"]}})
@@ -385,7 +385,7 @@ def test_a_slow_session_is_told_later_and_one_that_lags_beyond_the_history_in_on
     assert slow.closed is None
 
 
-def test_one_session_answers_its_share_of_a_turn_and_is_read_no_further_while_more_waits() -> None:
+def test_session_gets_a_share_of_each_turn_and_reading_pauses_for_its_backlog() -> None:
     session = client()
     session.send(b"".join(encode(Request("echo", [number], number)) for number in range(2 * REQUESTS_A_TURN + 1)))
     for answered, reading in ((REQUESTS_A_TURN, [Reading(False)]), (2 * REQUESTS_A_TURN, []), (2 * REQUESTS_A_TURN + 1, [Reading(True)])):
@@ -410,7 +410,7 @@ def test_a_session_that_does_not_take_large_answers_gets_one_at_a_time() -> None
     assert len([effect for _, effect in session.server.take() if isinstance(effect, bytes)]) == 1
 
 
-def test_one_serialisation_serves_all_who_watch_the_same() -> None:
+def test_update_is_serialized_once_for_equal_monitors() -> None:
     database = empty_database()
     server = new_server(database)
     clients = [Client(server, port) for port in range(1, 11)]
@@ -487,7 +487,7 @@ def test_each_client_has_the_rows_that_meet_its_conditions(seed):
     assert server.databases[NB].audience.sessions == {}
 
 
-def test_a_commit_is_looked_at_only_for_the_clients_that_it_concerns():
+def test_commit_is_encoded_only_for_affected_clients():
     server = new_server(empty_database())
     for port in range(1, 101):
         Client(server, port).call("monitor_cond", NB, "m", {"Logical_Switch": [{"where": [["name", "==", str(port)]]}]})

@@ -10,7 +10,7 @@ from pyovn.schemas import nb, server
 from tests.ovsdb.wires import empty_database
 
 
-def test_a_database_is_said_once_and_forgotten() -> None:
+def test_database_row_is_added_once_and_removed() -> None:
     own = empty_database(server)
     for _ in range(2):
         record(own, nb.SCHEMA, empty_database(nb).schema)

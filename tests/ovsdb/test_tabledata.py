@@ -37,13 +37,13 @@ def houses() -> TableData:
         ([Condition("_uuid", "==", "none")], 0),
     ],
 )
-def test_matching(where: list[Any], count: int) -> None:
+def test_conditions_find_the_matching_rows(where: list[Any], count: int) -> None:
     data = houses()
     assert len(data.matching(where)) == count
     assert len(data.matching(where)) == count
 
 
-def test_an_index_made_on_demand_stays_true() -> None:
+def test_index_built_on_demand_stays_correct() -> None:
     database = sample_database()
     data = database.tables["House"]
     assert data.find("height", 1.0) == ()
@@ -53,7 +53,7 @@ def test_an_index_made_on_demand_stays_true() -> None:
     check_integrity(database)
 
 
-def test_a_schema_index_of_several_columns() -> None:
+def test_index_can_have_several_columns() -> None:
     database = sample_database()
     database.transact([Insert(House, {"name": "a"}, "h", "00000000-0000-0000-0000-00000000000a")])
     must = ("00000000-0000-0000-0000-00000000000a",)

@@ -39,7 +39,7 @@ NUMBERED = Type(BaseType("integer"), BaseType("string"), 0, None)
         (Type(BaseType("integer"), min=0), "[]", None),
     ],
 )
-def test_parse(type_: Type, text: str, value: Any) -> None:
+def test_values_are_parsed(type_: Type, text: str, value: Any) -> None:
     assert parse_text(type_, text) == value
 
 
@@ -56,7 +56,7 @@ def test_parse(type_: Type, text: str, value: Any) -> None:
         (Type(BaseType("integer"), BaseType("boolean")), {1: True}, "1=true"),
     ],
 )
-def test_format(type_: Type, value: Any, text: str) -> None:
+def test_values_are_formatted(type_: Type, value: Any, text: str) -> None:
     assert format_text(type_, value) == text
 
 
@@ -89,7 +89,7 @@ def test_format(type_: Type, value: Any, text: str) -> None:
         (Type(BaseType("string", enum=("a", "b"))), "c", "constraint violation: c is not one of the allowed values ([a, b])"),
     ],
 )
-def test_refused(type_: Type, text: str, complaint: str) -> None:
+def test_invalid_text_is_refused(type_: Type, text: str, complaint: str) -> None:
     with pytest.raises(OvsdbError) as refusal:
         parse_text(type_, text)
     assert str(refusal.value) == complaint
@@ -98,12 +98,12 @@ def test_refused(type_: Type, text: str, complaint: str) -> None:
 @pytest.mark.parametrize(
     ("text", "start", "token"), [("a=b", 0, ("a", 1)), ('"x=y"=1', 0, ('"x=y"', 5)), ("a b", 2, ("b", 3)), ("=", 0, ("", 0))]
 )
-def test_tokens(text: str, start: int, token: tuple[str, int]) -> None:
+def test_text_is_split_into_tokens(text: str, start: int, token: tuple[str, int]) -> None:
     assert next_token(text, start) == token
 
 
 @given(typed_values())
-def test_what_is_shown_is_read(typed: tuple[Type, Any]) -> None:
+def test_printed_values_parse_back(typed: tuple[Type, Any]) -> None:
     type_, value = typed
     if type_.key.kind != "real" and (type_.value is None or type_.value.kind != "real"):
         assert parse_text(type_, format_text(type_, value)) == value

@@ -25,7 +25,7 @@ def test_messages_are_shown(message: Message, shown: str, caplog: pytest.LogCapt
     assert caplog.messages == [f"unix:x: send {shown}", f"unix:x: received {shown}"]
 
 
-def test_by_default_nothing_is_said(caplog: pytest.LogCaptureFixture) -> None:
+def test_messages_are_not_logged_by_default(caplog: pytest.LogCaptureFixture) -> None:
     with caplog.at_level(logging.INFO, "jsonrpc"):
         sent("unix:x", Notify("update", []))
     assert not caplog.messages

@@ -53,7 +53,7 @@ DUPLICATE = "This UUID would duplicate a UUID already present within the table o
            "syntax": '{"op":"update","row":{"number":1},"table":"Room","where":[]}'}]),
     ],
 )  # fmt: skip
-def test_operations(operations: list[Any], results: list[Any]) -> None:
+def test_operations_have_the_expected_results(operations: list[Any], results: list[Any]) -> None:
     assert run(sample_database(), *operations) == results
 
 
@@ -74,7 +74,7 @@ FAILED = {"error": "timed out", "details": '"where" clause test failed'}
         (["_uuid"], "==", [{"_uuid": ["uuid", FIRST]}, {"_uuid": ["uuid", SECOND]}], {}),
     ],
 )
-def test_wait(columns: list[str] | None, until: str, rows: list[Any], answer: Any) -> None:
+def test_wait_compares_rows(columns: list[str] | None, until: str, rows: list[Any], answer: Any) -> None:
     wait = {**WAIT, "until": until, "rows": rows} | ({} if columns is None else {"columns": columns})
     assert run(sample_database(), MILL, BARN, wait)[2] == answer
 
@@ -95,7 +95,7 @@ def test_a_selection_may_be_sorted() -> None:
     assert "error" in run(database, {**select, "sort": ["nonsense"]})[0]
 
 
-def test_every_row_of_a_commit_has_a_version_of_its_own_which_changes_with_it() -> None:
+def test_each_changed_row_gets_a_new_version() -> None:
     database = sample_database()
     run(database, *({"op": "insert", "table": "House", "row": {"name": name}} for name in "ab"))
     select = {"op": "select", "table": "House", "where": [], "columns": ["_version"]}
@@ -109,7 +109,7 @@ def test_every_row_of_a_commit_has_a_version_of_its_own_which_changes_with_it() 
     assert run(database, {**select, "where": [["_version", "==", answer["rows"][0]["_version"]]]}) == [answer]
 
 
-def test_finished_rows_are_taken_as_they_are_but_not_twice() -> None:
+def test_prebuilt_rows_are_inserted_only_once() -> None:
     database = sample_database()
     values = tuple({**defaults_of(House), "name": "mill", "options": {"a": "1"}}.values())
     outcome = database.transact([InsertRows(House, [(ID, values)])])
@@ -121,7 +121,7 @@ def test_finished_rows_are_taken_as_they_are_but_not_twice() -> None:
     assert [*database.tables["House"].rows] == [ID]
 
 
-def test_a_finished_row_may_refer_to_no_row_that_is_not_there() -> None:
+def test_prebuilt_row_cannot_have_a_dangling_reference() -> None:
     database = sample_database()
     outcome = database.transact([InsertRows(House, [(ID, tuple({**defaults_of(House), "name": "mill", "rooms": (SECOND,)}.values()))])])
     assert outcome is not None and outcome.error is not None and outcome.error.tag == "referential integrity violation"

@@ -31,7 +31,7 @@ REFUSED = [
 
 
 @pytest.mark.parametrize("frame", FRAMES)
-def test_the_message_is_the_same(frame: bytes) -> None:
+def test_lazy_decoding_gives_the_same_message(frame: bytes) -> None:
     message, wanted = decode_long(frame), decode(frame)
     assert type(message) is type(wanted)
     if isinstance(message, Request) and isinstance(wanted, Request):
@@ -44,7 +44,7 @@ def test_the_message_is_the_same(frame: bytes) -> None:
 
 
 @pytest.mark.parametrize("frame", REFUSED)
-def test_so_is_the_refusal(frame: bytes) -> None:
+def test_lazy_decoding_gives_the_same_error(frame: bytes) -> None:
     with pytest.raises(ProtocolError) as refusal:
         decode_long(frame)
     with pytest.raises(ProtocolError) as wanted:
@@ -52,7 +52,7 @@ def test_so_is_the_refusal(frame: bytes) -> None:
     assert str(refusal.value) == str(wanted.value)
 
 
-def test_parts_are_a_sequence() -> None:
+def test_lazy_parameters_act_as_a_sequence() -> None:
     message = decode_long(FRAMES[0])
     assert isinstance(message, Request) and isinstance(message.params, Undecoded)
     operations = message.params[1:]

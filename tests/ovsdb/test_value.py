@@ -35,14 +35,14 @@ REAL = Type(BaseType("real"))
         (MAP, ["map", []], {}),
     ],
 )
-def test_from_json_and_back(type_: Type, json: Any, value: Any) -> None:
+def test_values_round_trip_through_json(type_: Type, json: Any, value: Any) -> None:
     read = from_json(type_, json)
     assert read == value
     assert from_json(type_, to_json(type_, read)) == value
 
 
 @pytest.mark.parametrize(("type_", "json"), [(ONE, ["set", [5]]), (MAYBE, ["set", [5]]), (SET, ["set", [5]])])
-def test_a_set_of_one_is_its_element(type_: Type, json: Any) -> None:
+def test_set_of_one_is_written_as_its_element(type_: Type, json: Any) -> None:
     assert to_json(type_, from_json(type_, json)) == 5
 
 
@@ -66,7 +66,7 @@ def test_a_set_of_one_is_its_element(type_: Type, json: Any) -> None:
         (MAP, ["map", [["a", 1], ["a", 2]]], "ovsdb error: map contains duplicate key"),
     ],
 )
-def test_refused_json(type_: Type, json: Any, complaint: str) -> None:
+def test_invalid_json_values_are_refused(type_: Type, json: Any, complaint: str) -> None:
     with pytest.raises(OvsdbError) as refusal:
         from_json(type_, json)
     assert str(refusal.value) == complaint
@@ -84,7 +84,7 @@ def test_refused_json(type_: Type, json: Any, complaint: str) -> None:
         (REAL, 3, 3.0),
     ],
 )
-def test_values_of_this_process_are_settled(type_: Type, given: Any, value: Any) -> None:
+def test_local_values_are_normalized(type_: Type, given: Any, value: Any) -> None:
     settled = settler(type_)(given, lambda name: f"<{name}>")
     assert settled == value
     assert list(settled) == list(value) if isinstance(value, dict) else True
@@ -102,7 +102,7 @@ def test_values_of_this_process_are_settled(type_: Type, given: Any, value: Any)
         (Type(BaseType("integer", low=1)), 0, "0 is less than minimum allowed value 1"),
     ],
 )
-def test_refused_values(type_: Type, given: Any, complaint: str) -> None:
+def test_invalid_local_values_are_refused(type_: Type, given: Any, complaint: str) -> None:
     with pytest.raises(OvsdbError, match=complaint):
         settler(type_)(given, None)
 
@@ -118,14 +118,14 @@ def test_refused_values(type_: Type, given: Any, complaint: str) -> None:
         (Type(BaseType("string"), BaseType("string"), 0, None), "map of (string, string) pairs"),
     ],
 )
-def test_types_in_english(type_: Type, words: str) -> None:
+def test_types_are_described_in_english(type_: Type, words: str) -> None:
     assert describe(type_) == words
 
 
 @pytest.mark.parametrize(
     ("type_", "value", "atoms"), [(ONE, 1, [1]), (MAYBE, None, []), (MAYBE, 2, [2]), (SET, (1, 2), [1, 2]), (MAP, {"a": 1}, ["a"])]
 )
-def test_atoms_of(type_: Type, value: Any, atoms: list[Any]) -> None:
+def test_atoms_of_a_value_are_listed(type_: Type, value: Any, atoms: list[Any]) -> None:
     assert list(atoms_of(type_, value)) == atoms
 
 
@@ -155,7 +155,7 @@ def typed_values(draw: st.DrawFn) -> tuple[Type, Any]:
 
 
 @given(typed_values())
-def test_what_is_written_is_read(typed: tuple[Type, Any]) -> None:
+def test_random_values_round_trip(typed: tuple[Type, Any]) -> None:
     type_, value = typed
     assert from_json(type_, to_json(type_, value)) == value
     assert settler(type_)(value, None) == value

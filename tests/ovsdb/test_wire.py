@@ -59,7 +59,7 @@ FAILED = "Parsing ovsdb operation 1 of 1 failed: "
         ({"op": "assert", "lock": "x y"}, FAILED + "Type mismatch for member 'lock'."),
     ],
 )
-def test_refused(json: Any, details: str) -> None:
+def test_invalid_operations_are_refused(json: Any, details: str) -> None:
     (result,) = run(sample_database(), json)
     assert result["details"] == details
 
@@ -122,14 +122,14 @@ def test_rows_inserted_at_once_have_a_result_each() -> None:
 
 
 @pytest.mark.parametrize(("operation", "json"), OPERATIONS)
-def test_written_and_read(operation: Operation, json: Any) -> None:
+def test_operations_round_trip(operation: Operation, json: Any) -> None:
     assert operation_to_json(operation) == json
     read = operation_from_json(sample_database().tables, json, Named, (1, 1))
     assert type(read) is type(operation)
     assert operation_to_json(read) == json
 
 
-def test_values_that_users_write_loosely() -> None:
+def test_loose_values_are_normalized() -> None:
     mutate = Mutate(House, [Condition("rooms", "includes", ID)], [Mutation("rooms", "insert", ID), Mutation("options", "delete", "a")])
     assert operation_to_json(mutate) == {
         "op": "mutate",
@@ -139,7 +139,7 @@ def test_values_that_users_write_loosely() -> None:
     }
 
 
-def test_results() -> None:
+def test_results_round_trip() -> None:
     asked: list[Operation] = [Insert(House, {}), Select(House, [], ("name", "_uuid")), Comment("x"), Delete(House, [])]
     answer = [{"uuid": ["uuid", ID]}, {"rows": [{"name": "a", "_uuid": ["uuid", ID]}]}, {}, {"error": "aborted", "details": "why"}]
     outcome = outcome_from_json(asked, answer)

@@ -45,7 +45,7 @@ class Wire:
         return self.ends[0].state, self.ends[1].state
 
 
-def test_both_ends_come_up_and_confirm_the_faster_pace() -> None:
+def test_both_ends_come_up_and_negotiate_the_faster_interval() -> None:
     wire = Wire()
     wire.run(4)
     assert wire.states == (UP, UP)
@@ -53,7 +53,7 @@ def test_both_ends_come_up_and_confirm_the_faster_pace() -> None:
     assert all(end.remote.min_tx_us == 100_000 and end.diagnostic == NO_DIAGNOSTIC for end in wire.ends)
 
 
-def test_the_pace_is_what_the_receiver_can_take_less_a_quarter_at_most() -> None:
+def test_interval_has_at_most_25_percent_jitter() -> None:
     wire = Wire((Session(1), Session(2, Terms(min_rx_us=300_000))))
     wire.run(10)
     wire.passed.clear()
@@ -64,7 +64,7 @@ def test_the_pace_is_what_the_receiver_can_take_less_a_quarter_at_most() -> None
 
 
 @pytest.mark.parametrize("multiplier", [1, 3, 5])
-def test_a_silent_peer_is_given_up_after_so_many_intervals(multiplier: int) -> None:
+def test_session_goes_down_after_the_detection_time(multiplier: int) -> None:
     wire = Wire((Session(1), Session(2, Terms(multiplier=multiplier))))
     wire.run(5)
     wire.cut = {0, 1}
@@ -75,7 +75,7 @@ def test_a_silent_peer_is_given_up_after_so_many_intervals(multiplier: int) -> N
     assert (wire.ends[0].diagnostic, wire.ends[0].remote.state) == (EXPIRED, DOWN)
 
 
-def test_what_is_lost_one_way_only_is_told_to_the_other_end() -> None:
+def test_one_way_loss_is_signaled_to_the_peer() -> None:
     wire = Wire()
     wire.run(5)
     wire.cut = {1}
@@ -98,7 +98,7 @@ def test_a_restarted_peer_is_noticed_at_once() -> None:
     assert wire.states == (UP, UP)
 
 
-def test_a_path_that_is_down_behind_the_peer_is_no_way_to_send() -> None:
+def test_concatenated_path_down_stops_forwarding() -> None:
     wire = Wire()
     wire.run(5)
     wire.ends[1].offer(Terms(diagnostic=CONCATENATED), wire.now)
@@ -122,13 +122,13 @@ IGNORED = [
 
 
 @pytest.mark.parametrize("packet", IGNORED)
-def test_what_is_not_for_this_session_changes_nothing(packet: Bfd) -> None:
+def test_foreign_packet_changes_nothing(packet: Bfd) -> None:
     session = Session(1)
     session.receive(packet, 0.0)
     assert session.state == DOWN and session.remote.my_discriminator == 0
 
 
-def test_changes_are_told_once_each() -> None:
+def test_each_state_change_is_reported_once() -> None:
     wire, told = Wire(), []
     wire.ends[0].on_change = lambda: told.append(wire.states[0])
     wire.run(10)

@@ -29,7 +29,7 @@ def long_frame(is_ipv6: bool, payload: bytes, *, flags: int = ACK | PSH, size: i
 
 @pytest.mark.parametrize("is_ipv6", [False, True])
 @pytest.mark.parametrize("flags", [ACK, ACK | PSH])
-def test_segments_become_the_long_frame_that_they_were(is_ipv6, flags):
+def test_segments_coalesce_into_the_original_frame(is_ipv6, flags):
     segments = long_frame(is_ipv6, Random(1).randbytes(10_500), flags=flags)
     ((frame, offload),) = coalesce(segments)
     assert offload is not None and len(segments) == 11
@@ -37,7 +37,7 @@ def test_segments_become_the_long_frame_that_they_were(is_ipv6, flags):
 
 
 @pytest.mark.parametrize("seed", range(100))
-def test_nothing_is_lost_changed_or_put_in_another_order(seed):
+def test_coalescing_preserves_data_and_order(seed):
     random = Random(seed)
     segments = []
     for _ in range(random.randrange(1, 4)):

@@ -32,7 +32,7 @@ def described(text: str) -> Flow:
         (f"{PAIR} && vlan.present && vlan.vid == 5 && eth.type == 0x1234", "8100 0005 1234"),
     ],
 )  # fmt: skip
-def test_frames(text: str, frame: str) -> None:
+def test_composed_frames_have_the_expected_bytes(text: str, frame: str) -> None:
     assert compose(described(text)).hex() == MACS + frame.replace(" ", "")
 
 

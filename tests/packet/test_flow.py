@@ -31,7 +31,7 @@ CASES: list[tuple[bytes, dict[int, int]]] = [
 
 
 @pytest.mark.parametrize(("frame", "fields"), CASES)
-def test_fields(frame: bytes, fields: dict[int, int]) -> None:
+def test_fields_are_parsed(frame: bytes, fields: dict[int, int]) -> None:
     flow = parse_flow(frame, in_port=3)
     macs = {slot.ETH_DST: 0x505400000001, slot.ETH_SRC: 0x505400000002} if len(frame) >= 14 and frame[0] else {}
     assert {at: value for at, value in enumerate(flow) if value} == {slot.IN_PORT: 3, **macs, **fields}
@@ -39,7 +39,7 @@ def test_fields(frame: bytes, fields: dict[int, int]) -> None:
 
 @settings(max_examples=300)
 @given(st.sampled_from(FRAMES), st.data())
-def test_nothing_makes_it_fail(frame: bytes, data: st.DataObject) -> None:
+def test_no_frame_raises_an_exception(frame: bytes, data: st.DataObject) -> None:
     broken = bytearray(frame)
     for _ in range(data.draw(st.integers(0, 3))):
         broken[data.draw(st.integers(0, len(broken) - 1))] = data.draw(st.integers(0, 255))
@@ -47,5 +47,5 @@ def test_nothing_makes_it_fail(frame: bytes, data: st.DataObject) -> None:
     assert len(flow) == slot.SLOTS and all(value >= 0 for value in flow)
 
 
-def test_what_follows_a_packet_is_not_part_of_it() -> None:
+def test_trailer_is_ignored() -> None:
     assert parse_flow(ipv6(17, UDP) + b"trailer") == parse_flow(ipv6(17, UDP))

@@ -51,7 +51,7 @@ CASES: list[tuple[Any, bytes, Any, Callable[[Any], bytes]]] = [
 
 
 @pytest.mark.parametrize(("module", "data", "value", "build"), CASES)
-def test_bytes_and_value(module: Any, data: bytes, value: Any, build: Callable[[Any], bytes]) -> None:
+def test_headers_round_trip(module: Any, data: bytes, value: Any, build: Callable[[Any], bytes]) -> None:
     assert module.parse(data) == value
     assert build(value) == data
 
@@ -66,7 +66,7 @@ def test_a_cut_message_is_malformed_or_shorter(module: Any, data: bytes, value: 
             assert str(error).startswith(error.protocol)
 
 
-def test_mac_text() -> None:
+def test_mac_addresses_round_trip_through_text() -> None:
     assert ethernet.mac_text(ethernet.mac_from_text("2:AC:10:ff:00:1")) == "02:ac:10:ff:00:01"
     for wrong in ("", "02:ac:10:ff:00", "02:ac:10:ff:00:zz", "02ac10ff0001"):
         with pytest.raises(ValueError, match=r".*"):

@@ -49,7 +49,7 @@ EVERY = [(version, protocol) for version in (4, 6) for protocol in PROTOCOLS]
 
 
 @pytest.mark.parametrize(("version", "protocol"), EVERY)
-def test_an_open_checksum_is_completed(version, protocol):
+def test_partial_checksum_is_completed(version, protocol):
     assert whole_frames(*unfinished(version, protocol, b"hello")) == [packet_of(version, protocol, b"hello")[0]]
 
 
@@ -96,7 +96,7 @@ CHANGES = [
 
 @settings(max_examples=300)
 @given(st.sampled_from(EVERY), st.sampled_from([0, 7, 30]), st.data())
-def test_a_frame_changed_and_then_finished_is_one_finished_and_then_changed(what, size, data):
+def test_rewriting_commutes_with_finishing_the_offloads(what, size, data):
     """Addresses, ports, tags and labels may change while work is left over."""
     frame, offload = unfinished(*what, b"a payload of some length", size)
     early, late = [Packet(each) for each in whole_frames(frame, offload)], Packet(frame, offload=offload)
@@ -117,13 +117,13 @@ def test_a_frame_changed_and_then_finished_is_one_finished_and_then_changed(what
     assert late.longest == max(len(packet.frame) for packet in early)
 
 
-def test_sctp_is_summed_its_own_way():
+def test_sctp_offload_uses_crc32c():
     right = sctp.build(sctp.Sctp(7, 8, 9, b"chunks"))
     frame = ethernet(0x0800, ipv4.build(ipv4.Ipv4(A, B, 132, right[:8] + bytes(4) + right[12:])))
     assert whole_frames(frame, Offload(34, 8)) == [frame[:34] + right]
 
 
-def test_only_the_transport_s_own_checksum_may_wait():
+def test_only_the_transport_checksum_can_be_deferred():
     frame, offload = unfinished(4, 6, b"hello")
     assert is_of(offload, frame, 6, 34)
     # Completed late, this one would write over the address that a verdict was about.
@@ -132,7 +132,7 @@ def test_only_the_transport_s_own_checksum_may_wait():
 
 
 @pytest.mark.parametrize(("version", "protocol"), EVERY)
-def test_a_header_says_what_is_left(version, protocol):
+def test_virtio_header_describes_the_offloads(version, protocol):
     frame, offload = unfinished(version, protocol, b"hello there", 5)
     header = write_header(frame, offload)
     assert read(header, frame) == (frame, offload)
@@ -144,7 +144,7 @@ def test_a_header_says_what_is_left(version, protocol):
 
 @settings(max_examples=500)
 @given(st.binary(max_size=90), st.sampled_from(["", "0800", "86dd", "8100", "8847"]), st.data())
-def test_nothing_that_a_guest_makes_up_is_an_exception(rest, eth_type, data):
+def test_invalid_offload_header_raises_no_exception(rest, eth_type, data):
     small = st.integers(0, 100)
     header = struct.pack("=BBHHHH", data.draw(st.integers(0, 3)), data.draw(st.integers(0, 6)), 0, *(data.draw(small) for _ in range(3)))
     frame, offload = read(header, bytes(12) + bytes.fromhex(eth_type) + rest)
@@ -153,7 +153,7 @@ def test_nothing_that_a_guest_makes_up_is_an_exception(rest, eth_type, data):
 
 
 @pytest.mark.parametrize(("version", "protocol"), EVERY)
-def test_an_open_checksum_is_recognised_without_a_header(version, protocol):
+def test_partial_checksum_is_recognized_without_a_header(version, protocol):
     frame, offload = unfinished(version, protocol, b"hello")
     assert left_open(frame) == left_open(frame + bytes(9)) == offload
     assert left_open(frame[:12] + b"\x81\x00\x00\x07" + frame[12:]) == offload._replace(start=offload.start + 4)
@@ -164,7 +164,7 @@ def test_an_open_checksum_is_recognised_without_a_header(version, protocol):
 
 
 @pytest.mark.parametrize(("version", "protocol"), EVERY)
-def test_a_finished_checksum_that_looks_open_stays_right(version, protocol):
+def test_complete_checksum_that_looks_partial_stays_right(version, protocol):
     frame, offload = unfinished(version, protocol, bytes(2))
     at = offload.start + offload.offset
     frame, _ = packet_of(version, protocol, checksum(frame[offload.start :] + frame[at : at + 2]).to_bytes(2))
@@ -182,7 +182,7 @@ def test_long_frames_are_recognised_without_a_header(version):
 
 @pytest.mark.parametrize(("version", "protocol"), EVERY)
 @pytest.mark.parametrize("tunnel", ["udp4", "udp6", "gre", "ipip"])
-def test_a_frame_in_the_senders_own_tunnel_is_cut_with_its_outer_headers(version, protocol, tunnel):
+def test_guest_tunnel_frame_is_segmented_with_its_outer_headers(version, protocol, tunnel):
     def wrapped(inner, number):
         if tunnel == "udp6":
             return packet_of(6, 17, bytes(8) + inner)[0]

@@ -63,7 +63,7 @@ BY_KIND = {
 
 @settings(max_examples=300)
 @given(st.sampled_from(sorted(RIGHT)), st.data())
-def test_what_is_set_is_in_the_frame_and_checksums_stay_right(kind: str, data: st.DataObject) -> None:
+def test_set_fields_reach_the_frame_with_valid_checksums(kind: str, data: st.DataObject) -> None:
     packet = Packet(RIGHT[kind], in_port=7)
     fields = SETTABLE | BY_KIND[kind]
     for at in data.draw(st.sets(st.sampled_from(sorted(fields)), min_size=1)):
@@ -105,14 +105,14 @@ def test_arp_becomes_its_reply() -> None:
     assert packet.frame[20:].hex() == "0002aabbccddeeff0a0000025054000000010a000001"
 
 
-def test_a_copy_goes_its_own_way() -> None:
+def test_copy_is_independent() -> None:
     packet = Packet(RIGHT["udp"])
     other = packet.copy()
     other.flow[slot.TP_SRC] = 1
     assert other.frame != packet.frame == RIGHT["udp"]
 
 
-def test_no_checksum_stays_none() -> None:
+def test_zero_udp_checksum_stays_zero() -> None:
     datagram = bytearray(udp.build(udp.Udp(68, 67, b"hello"), A, B))
     datagram[6:8] = bytes(2)
     packet = Packet(over_ipv4(17, bytes(datagram)))
@@ -141,7 +141,7 @@ SUMS = [
 
 
 @pytest.mark.parametrize(("data", "total", "complement"), SUMS)
-def test_sums(data: bytes, total: int, complement: int) -> None:
+def test_checksums_have_known_values(data: bytes, total: int, complement: int) -> None:
     assert (ones_sum(data), checksum(data)) == (total, complement)
 
 

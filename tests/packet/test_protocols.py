@@ -36,7 +36,7 @@ IDS = [f"{type(value).__name__}{number}" for number, (_, value, _) in enumerate(
 
 
 @pytest.mark.parametrize(("parse", "value", "build"), CASES, ids=IDS)
-def test_bytes_and_value(parse: Callable[[bytes], Any], value: Any, build: Callable[[Any], bytes]) -> None:
+def test_protocols_round_trip(parse: Callable[[bytes], Any], value: Any, build: Callable[[Any], bytes]) -> None:
     data = build(value)
     assert parse(data) == value
     for end in range(len(data)):
@@ -48,7 +48,7 @@ def test_bytes_and_value(parse: Callable[[bytes], Any], value: Any, build: Calla
 
 @settings(max_examples=300)
 @given(st.sampled_from(CASES), st.data())
-def test_flipped_bytes(case: tuple[Callable[[bytes], Any], Any, Callable[[Any], bytes]], data: st.DataObject) -> None:
+def test_flipped_bytes_raise_only_malformed(case: tuple[Callable[[bytes], Any], Any, Callable[[Any], bytes]], data: st.DataObject) -> None:
     parse, value, build = case
     encoded = bytearray(build(value))
     for _ in range(data.draw(st.integers(1, 3))):
@@ -64,7 +64,7 @@ def test_an_option_of_length_zero_is_malformed() -> None:
         icmp6.parse_options(b"\1\0" + bytes(6))
 
 
-def test_checksums_are_what_a_receiver_wants() -> None:
+def test_checksums_are_valid() -> None:
     message = icmp6.build(icmp6.Icmp6(icmp6.NEIGHBOR_SOLICIT, 0, 0, bytes(16)), SRC, DST)
     assert icmp6.verify(message, SRC, DST)
     assert not icmp6.verify(message, SRC, SRC)
@@ -73,7 +73,7 @@ def test_checksums_are_what_a_receiver_wants() -> None:
     assert sctp.crc32c(b"123456789") == 0xE3069283
 
 
-def test_dns_answers() -> None:
+def test_dns_answers_have_the_expected_bytes() -> None:
     query = dns.Dns(7, 0x0100, "vm1", dns.A)
     reply = query._replace(flags=dns.RESPONSE | dns.AUTHORITATIVE, answers=(dns.Answer(dns.A, 3600, bytes((10, 0, 0, 5))),))
     assert dns.build(reply).hex() == "00078400000100010000000003766d310000010001c00c0001000100000e1000040a000005"

@@ -20,7 +20,7 @@ def over_ipv6(**changes):
 
 
 @pytest.mark.parametrize(("vlan", "mtu"), [(None, 1442), (7, 1438)])
-def test_fragmentation_needed(vlan, mtu):
+def test_ipv4_gets_fragmentation_needed(vlan, mtu):
     frame = over_ipv4(vlan)
     link = ethernet.parse(too_big(frame, 1456))
     packet = ipv4.parse(link.payload)
@@ -28,7 +28,7 @@ def test_fragmentation_needed(vlan, mtu):
     assert icmp4.parse(packet.payload) == (3, 4, mtu, ethernet.parse(frame).payload[:548])
 
 
-def test_packet_too_big():
+def test_ipv6_gets_packet_too_big():
     frame = over_ipv6()
     packet = ipv6.parse(ethernet.parse(too_big(frame, 1456)).payload)
     assert (packet.src, packet.dst) == (B6, A6) and icmp6.verify(packet.payload, B6, A6)

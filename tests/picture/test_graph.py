@@ -17,7 +17,7 @@ def files(tmp_path):
     return tmp_path
 
 
-def test_it_draws_files(files, capsys):
+def test_graph_draws_database_files(files, capsys):
     assert run(["graph", f"--nb={files}/nb", f"--sb={files}/sb", "hosts"]) == 0
     assert capsys.readouterr().out.startswith("host hv1  geneve 192.0.2.1\n  vm1  10.0.1.10  web\n")
     assert run(["graph", f"--nb={files}/nb", "-o", f"{files}/net.svg"]) == 0
@@ -35,7 +35,7 @@ def test_it_draws_files(files, capsys):
         (["--nb=FILES/nb", "-o", "FILES/no/where"], "pyovn graph: FILES/no/where: No such file or directory"),
     ],
 )
-def test_what_it_refuses(files, capsys, words, said):
+def test_invalid_input_gets_one_line(files, capsys, words, said):
     (files / "text").write_text("hello\n")
     assert run(["graph", *(word.replace("FILES", str(files)) for word in words)]) == 1
     out, err = capsys.readouterr()

@@ -35,7 +35,7 @@ host node2  geneve 192.0.2.2
 """
 
 
-def test_a_network_as_text():
+def test_network_is_drawn_as_text():
     made = Databases(ROUTED)
     (web,) = made.nb.find(LogicalSwitch, "name", "web")
     whole = picture(made.nb, made.sb, [Problem("Logical_Switch", "web", "other_config:mcast_snop has no effect", uuid=web.uuid)])
@@ -44,7 +44,7 @@ def test_a_network_as_text():
     assert "vm1  10.0.1.10\n" in text(picture(made.nb, None))
 
 
-def test_acls_load_balancers_and_whole_names():
+def test_picture_shows_acls_load_balancers_and_full_names():
     name = "kube-system_coredns-5d78c9869d-7x2kq-of-a-deployment-with-a-long-name"
     made = Databases(f"""{ROUTED}ovn-nbctl lsp-add web {name} -- lb-add shop 10.9.9.9:80 10.0.1.10:8080 -- lr-lb-add r1 shop
 ovn-nbctl pg-add g vm3 -- acl-add g to-lport 7 'outport == @g' drop -- acl-add web from-lport 3 udp allow""")

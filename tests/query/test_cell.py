@@ -16,7 +16,7 @@ class Waiting:
         self.pending.append(unit)
 
 
-def test_dirt_next_door_stains_beyond() -> None:
+def test_dirty_cell_invalidates_its_indirect_readers() -> None:
     waiting = Waiting()
     row, near, far = Cell(("row",)), Cell((len,)), Cell((len,), owner=waiting)
     row.add_reader(near)
@@ -27,7 +27,7 @@ def test_dirt_next_door_stains_beyond() -> None:
     assert waiting.pending == [far]
 
 
-def test_a_stained_cell_can_become_dirty() -> None:
+def test_invalidated_cell_can_become_dirty() -> None:
     row, other, near, far = Cell(("row",)), Cell(("other",)), Cell((len,)), Cell((len,))
     row.add_reader(near)
     near.add_reader(far)
@@ -37,7 +37,7 @@ def test_a_stained_cell_can_become_dirty() -> None:
     assert far.state == DIRTY
 
 
-def test_many_readers_come_and_go() -> None:
+def test_readers_are_added_and_removed() -> None:
     row, readers = Cell(("row",)), [Cell((len,)) for _ in range(2 * FEW)]
     for count, reader in enumerate(readers, 1):
         row.add_reader(reader)

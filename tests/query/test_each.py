@@ -85,7 +85,7 @@ def test_differences_come_out_once() -> None:
     assert db.take(FACTS) == ((), ("S has A", "S has B"))
 
 
-def test_what_comes_and_goes_between_two_takes_is_no_difference() -> None:
+def test_item_added_and_removed_between_takes_is_no_difference() -> None:
     db = Engine()
     db.feed(appeared(A, B, S))
     db.take(FACTS)
@@ -95,7 +95,7 @@ def test_what_comes_and_goes_between_two_takes_is_no_difference() -> None:
     assert db.take(FACTS) == ((), ())
 
 
-def test_an_answer_lives_while_one_unit_vouches_for_it() -> None:
+def test_item_stays_while_one_unit_yields_it() -> None:
     db = Engine()
     twin = Switch("t", "S", ("a",))
     db.feed(appeared(A, S, twin))
@@ -106,7 +106,7 @@ def test_an_answer_lives_while_one_unit_vouches_for_it() -> None:
     assert db.take(FACTS) == ((), ("S has A",))
 
 
-def test_values_meet_those_under_the_same_key() -> None:
+def test_cross_pairs_values_with_the_same_key() -> None:
     db = Engine()
     db.feed(appeared(A, B))
     assert db.take(MEETINGS).gained == ("A looks at b",)
@@ -183,7 +183,7 @@ def test_rows_that_fail_a_test_have_no_unit() -> None:
     assert db.sources() == {Port}
 
 
-def test_an_item_for_each_key_of_an_index() -> None:
+def test_index_yields_an_item_for_each_key() -> None:
     db = Engine()
     db.feed(appeared(A))
     assert db.take(LOOKED_AT) == (("B: 1",), ())

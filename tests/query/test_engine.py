@@ -72,7 +72,7 @@ def test_only_readers_run() -> None:
     check(lambda db: port_name(db, "b"), renamed, [], "port-b")
 
 
-def test_an_unchanged_answer_stops_the_wave() -> None:
+def test_unchanged_result_stops_propagation() -> None:
     check(lambda db: title(db, "s"), changed(A, replace(A, noise=1)), ["port_name"], "port-a+port-b")
 
 
@@ -89,12 +89,12 @@ def test_index_buckets_are_read_one_by_one() -> None:
     check(lambda db: naming(db, "b"), changed(A, replace(A, options={})), ["naming"], ())
 
 
-def test_membership_is_not_content() -> None:
+def test_listing_rows_does_not_depend_on_their_contents() -> None:
     check(census, changed(A, replace(A, name="x")), [], 2)
     check(census, gone(A), ["census"], 1)
 
 
-def test_reads_that_end_are_forgotten() -> None:
+def test_stale_dependencies_are_dropped() -> None:
     db = Engine()
     db.feed(appeared(A, B, S))
     title(db, "s")
@@ -118,7 +118,7 @@ def labels(db: Engine, port: str) -> Iterator[str]:
 LABELS = each((Port, labels))
 
 
-def test_who_reads_a_projection_hears_only_of_what_it_shows() -> None:
+def test_projection_hides_changes_of_other_columns() -> None:
     db = Engine()
     db.feed(appeared(A, B, S))
     assert db.take(LABELS).gained == ("switch/port-a", "switch/port-b")
@@ -163,7 +163,7 @@ def with_mtu(row, mtu):
     return replace(row, options={"mtu": mtu})
 
 
-def test_what_fails_over_a_row_leaves_out_that_row_until_it_changes(left_out):
+def test_exception_skips_the_row_until_it_changes(left_out):
     db = Engine()
     bad, good = with_mtu(A, "nonsense"), with_mtu(B, "9000")
     db.feed(appeared(bad, good))
@@ -179,7 +179,7 @@ def test_what_fails_over_a_row_leaves_out_that_row_until_it_changes(left_out):
     assert len(left_out) == 2
 
 
-def test_who_asks_from_outside_is_told_and_asks_again_for_nothing(left_out):
+def test_outside_caller_gets_the_cached_exception(left_out):
     db = Engine()
     db.feed(appeared(with_mtu(A, "x")))
     ran = []

@@ -83,7 +83,7 @@ def test_a_message_without_end_is_refused_and_takes_no_more_than_the_limit(serve
     assert server.memory() - before < LARGEST_REQUEST + 64 * MEGABYTE
 
 
-def test_who_asks_and_does_not_read_gets_no_more_answers(server: Flooded) -> None:
+def test_client_that_does_not_read_gets_no_more_replies(server: Flooded) -> None:
     assert server.client.call("transact", ["OVN_Northbound", *[INSERT] * ROWS])
     before = server.memory()
     strangers = [server.stranger() for _ in range(READERS)]

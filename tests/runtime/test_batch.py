@@ -15,7 +15,7 @@ def queued(receiver):
     return receiver.getsockopt(socket.SOL_SOCKET, SO_MEMINFO)
 
 
-def test_messages_come_as_they_were_sent():
+def test_messages_arrive_unchanged():
     near, far = socket.socketpair(socket.AF_UNIX, socket.SOCK_DGRAM)
     with near, far:
         batch = Batch()
@@ -28,7 +28,7 @@ def test_messages_come_as_they_were_sent():
         assert batch.receive(far.fileno(), 2) == [(b"ag", b"ain", b"")]
 
 
-def test_more_than_fit_come_the_next_time():
+def test_messages_beyond_the_batch_arrive_in_the_next_call():
     receiver, sender = (socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(2))
     with receiver, sender:
         receiver.bind(("127.0.0.1", 0))

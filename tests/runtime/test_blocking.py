@@ -27,7 +27,7 @@ def written(*messages: object) -> bytes:
 
 
 @pytest.mark.parametrize("messages", [[ANSWER], [UPDATE, ANSWER], [ECHO, ANSWER], [UPDATE, ECHO, ANSWER]])
-def test_an_answer_is_found_among_what_comes_unasked(messages: list[dict[str, object]]) -> None:
+def test_reply_is_found_among_notifications(messages: list[dict[str, object]]) -> None:
     client, peer = ends()
     peer.sendall(written(*messages))
     assert client.call("x", []) == ANSWER["result"]
@@ -47,7 +47,7 @@ def test_a_long_answer_comes_in_pieces() -> None:
 
 
 @pytest.mark.parametrize("then", [TimeoutError, b""], ids=["silence", "the end"])
-def test_an_answer_whose_pieces_each_look_whole_is_not_waited_for(then):
+def test_reply_split_at_object_boundaries_is_reassembled(then):
     pieces = [b'{"id":0,"error":null,"result":[{"a":{}', b"}", b"]}", then]
     assert BlockingClient(Mock(**{"recv.side_effect": pieces})).call("x", []) == [{"a": {}}]
 
@@ -60,7 +60,7 @@ def test_a_tls_alert_is_the_reason(sending):
         BlockingClient(Mock(**{"recv.side_effect": alert, "sendall.side_effect": sending})).call("x", [])
 
 
-def test_errors_and_ends() -> None:
+def test_errors_and_disconnects_raise() -> None:
     client, peer = ends()
     peer.sendall(written({"id": 0, "result": None, "error": {"error": "x"}}))
     with pytest.raises(CallError) as caught:
@@ -71,7 +71,7 @@ def test_errors_and_ends() -> None:
         client.call("x", [])
 
 
-def test_what_came_with_an_answer_is_there_for_the_next_wait() -> None:
+def test_notifications_before_a_reply_are_kept() -> None:
     client, peer = ends()
     peer.sendall(written(ANSWER, UPDATE))
     client.call("x", [])
@@ -79,7 +79,7 @@ def test_what_came_with_an_answer_is_there_for_the_next_wait() -> None:
     assert client.notifications == [("update2", ["m", {}])]
 
 
-def test_waiting_ends_with_the_time() -> None:
+def test_wait_times_out() -> None:
     client, _peer = ends()
     client.wait(0.001)
     assert client.notifications == []
@@ -96,7 +96,7 @@ UNREACHABLE = [
 
 
 @pytest.mark.parametrize(("remote", "reason"), UNREACHABLE)
-def test_a_failure_has_the_systems_words(remote: str, reason: str) -> None:
+def test_failure_has_the_system_error_text(remote: str, reason: str) -> None:
     with pytest.raises(ConnectError) as caught:
         connect(remote)
     assert str(caught.value) == reason

@@ -36,7 +36,7 @@ def test_sessions_end_with_their_bridge(tmp_path):
         host.end()
 
 
-def test_controllers_may_come_by_themselves_and_speak_what_the_bridge_speaks(tmp_path):
+def test_incoming_controllers_get_the_versions_of_the_bridge(tmp_path):
     host = Host(tmp_path / "a")
     try:
         host.boot()

@@ -25,7 +25,7 @@ def collector() -> Iterator[Collector]:
     gc.enable()
 
 
-def test_cycles_that_nobody_has_any_more_go_and_the_rest_is_not_looked_at_again(collector: Collector) -> None:
+def test_garbage_cycles_are_freed_and_survivors_frozen(collector: Collector) -> None:
     before = gc.get_freeze_count()
     gone, kept = weakref.ref(Ring()), [Ring() for _ in range(YOUNG)]
     collector.turn(0.0)
@@ -33,7 +33,7 @@ def test_cycles_that_nobody_has_any_more_go_and_the_rest_is_not_looked_at_again(
     assert gc.get_freeze_count() >= before + len(kept)
 
 
-def test_it_waits_until_there_is_something_to_look_at(collector: Collector) -> None:
+def test_collector_waits_for_enough_new_objects(collector: Collector) -> None:
     collector.turn(0.0)
     gone = weakref.ref(Ring())
     collector.turn(0.0)

@@ -17,7 +17,7 @@ from tests.ovsdb.reference import program
 from tests.runtime.processes import Place
 
 
-def test_there_is_one_counter_of_a_name() -> None:
+def test_each_name_has_one_counter() -> None:
     assert counter("test_only") is counter("test_only") is ALL.pop("test_only")
 
 
@@ -56,7 +56,7 @@ RATES: list[tuple[list[Rise], float, tuple[str, str, str, int]]] = [
 
 
 @pytest.mark.parametrize(("rises", "end", "shown"), RATES)
-def test_rates(rises: list[Rise], end: float, shown: tuple[str, str, str, int]) -> None:
+def test_rates_are_averaged_over_each_period(rises: list[Rise], end: float, shown: tuple[str, str, str, int]) -> None:
     counters = {name: Counter(name) for name in ("one", "none")}
     coverage = Coverage(0.0, counters)
     for when, count in rises:
@@ -85,7 +85,7 @@ def test_a_server_counts_what_it_does(tmp_path: Path) -> None:
         place.end()
 
 
-def test_the_reference_writes_it_so(tmp_path: Path) -> None:
+def test_output_format_equals_that_of_the_reference(tmp_path: Path) -> None:
     place = Place(tmp_path)
     server = program("ovsdb-server")
     words = ["--detach", "--no-chdir", "--pidfile", "--no-db", "-vconsole:off", "--remote=punix:db.sock"]

@@ -35,12 +35,12 @@ def server(tmp_path: Path) -> Iterator[DatabaseServer]:
     loop.close()
 
 
-def test_a_file_is_offered_once(server: DatabaseServer, tmp_path: Path) -> None:
+def test_file_is_opened_only_once(server: DatabaseServer, tmp_path: Path) -> None:
     with pytest.raises(OvsdbError, match="already open"):
         server.add_file(str(tmp_path / "nb.db"))
 
 
-def test_a_socket_that_cannot_be_had_is_tried_again(server: DatabaseServer, tmp_path: Path) -> None:
+def test_unavailable_socket_is_retried(server: DatabaseServer, tmp_path: Path) -> None:
     server.add_remote("punix:folder/sock")
     endpoint = server.endpoints.open["punix:folder/sock"]
     assert endpoint.error == "No such file or directory" and endpoint.listener is None
@@ -86,7 +86,7 @@ def test_compacting_makes_a_file_small_and_keeps_the_rows(server: DatabaseServer
     assert list(json.loads(lines[3])["Logical_Switch"].values()) == [{"name": "a", "external_ids": ["map", [["n", "99"]]]}]
 
 
-def test_sessions_of_a_remote_that_goes_go_with_it(server: DatabaseServer, tmp_path: Path) -> None:
+def test_removing_a_remote_closes_its_sessions(server: DatabaseServer, tmp_path: Path) -> None:
     loop = server._network.loop
     server.add_remote("punix:sock")
     ear = Ear()
@@ -111,7 +111,7 @@ def ask(place: Place, transaction: str) -> str:
     return place.run("ovsdb-client", "transact", "unix:sock", transaction).stdout
 
 
-def test_a_full_disk_costs_the_transaction_and_nothing_else(tmp_path: Path) -> None:
+def test_full_disk_fails_only_the_transaction(tmp_path: Path) -> None:
     place = Place(tmp_path)
     create_file(disk_world(tables_for), str(tmp_path / "nb.db"), schema_of(nb))
     assert place.start("ovsdb-server", "--remote=punix:sock", "nb.db").returncode == 0
@@ -133,7 +133,7 @@ def test_a_full_disk_costs_the_transaction_and_nothing_else(tmp_path: Path) -> N
     assert {getattr(row, "name", "") for row in database.tables["Logical_Switch"].rows.values()} == {"a", "c"}
 
 
-def test_a_database_takes_another_schema_while_it_is_served(tmp_path: Path) -> None:
+def test_database_is_converted_while_it_is_served(tmp_path: Path) -> None:
     place = Place(tmp_path)
     create_file(disk_world(tables_for), str(tmp_path / "nb.db"), schema_of(nb))
     schema = schema_of(nb).to_json()

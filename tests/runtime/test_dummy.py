@@ -57,7 +57,7 @@ def hosts(tmp_path: Path) -> Iterator[list[Host]]:
             host.end()
 
 
-def test_a_tunnel_between_dummy_hosts(hosts: list[Host]) -> None:
+def test_tunnel_connects_dummy_hosts(hosts: list[Host]) -> None:
     wire = f"unix:{hosts[0].folder}/wire.sock"
     for number, (host, end) in enumerate(zip(hosts, (f"pstream=p{wire}", f"stream={wire}")), 1):
         host.vsctl("add-br", "phys", "--", "add-port", "phys", "wire", "--", "set", "Interface", "wire", f"options:{end}")
@@ -86,7 +86,7 @@ def test_a_tunnel_between_dummy_hosts(hosts: list[Host]) -> None:
     eventually(lambda: hosts[1].seen("vm.pcap")[-2:] == fragments)
 
 
-def test_time_stands_still_and_jumps(hosts: list[Host]) -> None:
+def test_time_stop_and_warp_move_the_clock(hosts: list[Host]) -> None:
     host = hosts[0]
     host.vsctl("add-br", "br0", "--", "add-port", "br0", "p1", "--", "add-port", "br0", "p2")
     host.ask("time/stop")
@@ -111,7 +111,7 @@ WRONG = [
 ]
 
 
-def test_what_devices_are_told(hosts: list[Host]) -> None:
+def test_dummy_device_commands_take_effect(hosts: list[Host]) -> None:
     host = hosts[0]
     host.vsctl("add-br", "br0", "--", "add-port", "br0", "p1", "--", "add-port", "br0", "p2")
     host.vsctl("set", "Interface", "p2", "options:pcap=p2")

@@ -62,7 +62,7 @@ CASES = {
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_fork(case):
+def test_work_in_a_fork_is_isolated(case):
     # The output ends only when the fork, too, is gone.
     done = subprocess.run(
         [sys.executable, "-c", START + textwrap.dedent(CASES[case])], capture_output=True, timeout=PATIENCE_S, check=False

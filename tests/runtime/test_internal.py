@@ -39,7 +39,7 @@ def test_a_pair_stays_until_it_is_removed(ports):
     ports.remove(NAME)
 
 
-def test_the_far_end_is_known_wherever_it_goes_and_whatever_it_is_called(ports):
+def test_internal_port_is_found_after_a_move_or_rename(ports):
     before = ports.state(NAME)
     subprocess.run(["ip", "netns", "add", NAMESPACE], check=True)
     try:
@@ -51,7 +51,7 @@ def test_the_far_end_is_known_wherever_it_goes_and_whatever_it_is_called(ports):
     eventually(lambda: ports.state(NAME) is None)
 
 
-def test_names_that_cannot_be_are_refused(ports):
+def test_invalid_names_are_refused(ports):
     with pytest.raises(NetdevError, match="File exists"):
         ports.make("lo")
     with pytest.raises(NetdevError, match="File name too long"):

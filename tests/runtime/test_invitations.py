@@ -53,7 +53,7 @@ def test_a_host_gets_tls_and_may_write_only_its_own_rows(central, tmp_path):
         redeem(token, tmp_path / "again")
 
 
-def test_of_many_that_try_at_once_one_gets_the_certificate(central, tmp_path):
+def test_only_one_of_concurrent_requests_gets_the_certificate(central, tmp_path):
     token, other, request = central.invite("host1"), central.invite("host2"), request_for(tmp_path, "host1")
     with ThreadPoolExecutor(6) as pool:
         tries = [pool.submit(apply, token, request) for _ in range(6)]

@@ -27,7 +27,7 @@ def written(*tunnels, mark=""):
     return configuration(tunnels, mark).files[f"conf.d/{PREFIX}tunnels.conf"]
 
 
-def test_only_tunnels_that_ask_are_encrypted():
+def test_only_tunnels_with_credentials_are_encrypted():
     assert tunnel() is None and tunnel("patch", psk="x") is None
     assert tunnel(psk="x").credentials.psk == "x"
 
@@ -67,7 +67,7 @@ def test_a_tunnel_with_wrong_settings_is_blocked(options, problem):
 
 
 @pytest.mark.parametrize("key", ["name", "psk", "remote_name", "remote_cert", "local_ip", "remote_ip", "dst_port", "ipsec_esp"])
-def test_no_text_of_the_database_is_written_as_it_is(key):
+def test_database_text_cannot_inject_configuration(key):
     base = {} if key.startswith("remote_") and key != "remote_ip" else {"psk": "x"}
     text = written(tunnel(**base | {key: TEXT}), tunnel(psk="x", remote_ip=f"fe80::1%{TEXT}"), mark=TEXT)
     assert "include" not in text and '"' not in text and text.count("{") == text.count("}")

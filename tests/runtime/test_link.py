@@ -109,7 +109,7 @@ def test_a_probe_is_answered(loop: Loop, remote: str) -> None:
     assert replica.reconnect.state is State.ACTIVE and replica.connected
 
 
-def test_conditions_change_under_way(loop: Loop, remote: str) -> None:
+def test_conditions_change_on_a_live_connection(loop: Loop, remote: str) -> None:
     users = Users(loop, remote)
     writer = users.add()
     written = [writer.transact([Insert(SWITCH, {"name": name})]) for name in ("a", "b")]
@@ -121,7 +121,7 @@ def test_conditions_change_under_way(loop: Loop, remote: str) -> None:
     assert [row.name for row in reader.rows(SWITCH).values()] == ["b"]
 
 
-def test_leaders_only(loop: Loop, remote: str) -> None:
+def test_leader_only_client_connects_to_a_standalone_server(loop: Loop, remote: str) -> None:
     assert Users(loop, remote).add(leader_only=True).connected
 
 

@@ -70,7 +70,7 @@ def test_a_task_that_was_removed_gets_no_turn(loop: Loop) -> None:
     assert rings == []
 
 
-def test_a_descriptor_is_told_of_until_forgotten(loop: Loop) -> None:
+def test_descriptor_is_polled_until_it_is_removed(loop: Loop) -> None:
     reading, writing = os.pipe()
     heard: list[bytes] = []
     loop.watch_read(reading, lambda: heard.append(os.read(reading, 10)))

@@ -47,7 +47,7 @@ def heard(tables, *wanted):
     return {neighbor for neighbor in found.values() if neighbor}, {name for name, neighbor in found.items() if neighbor is None}
 
 
-def test_what_a_routing_daemon_adds_is_heard_once(kernel):
+def test_entries_of_a_routing_daemon_are_reported_once(kernel):
     tables = NeighborTables()
     wanted = VXLAN, BRIDGE4, BRIDGE6
     assert heard(tables, *wanted) == (set(), set())
@@ -77,7 +77,7 @@ def advertised():
     return [line.strip() for line in (*fdb, *ips)]
 
 
-def test_addresses_of_local_ports_are_kept_as_wanted(kernel):
+def test_addresses_of_local_ports_are_installed_and_removed(kernel):
     tables = NeighborTables()
     macs, ips = Table(Family.FDB, "lo-10", (Address(LOCAL),)), BRIDGE4._replace(addresses=(Address(LOCAL, "10.0.0.1"),))
     more = BRIDGE6._replace(addresses=(Address(LOCAL, "fd00::1"),))

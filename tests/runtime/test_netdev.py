@@ -84,7 +84,7 @@ def test_long_frames_cross_whole(tap: Tap) -> None:
     port.close()
 
 
-def test_what_is_not_there_is_refused() -> None:
+def test_missing_device_is_refused() -> None:
     for attempt in (lambda: set_up("pyovn-none"), lambda: set_mtu("pyovn-none", 1400), lambda: open_packet("pyovn-none")):
         with pytest.raises(NetdevError, match="No such device"):
             attempt()

@@ -18,12 +18,12 @@ CASES = [
 
 
 @pytest.mark.parametrize(("env", "program", "folders"), CASES)
-def test_folders(env: dict[str, str], program: str, folders: tuple[str, str, str]) -> None:
+def test_directories_follow_the_environment(env: dict[str, str], program: str, folders: tuple[str, str, str]) -> None:
     found = paths.paths_of(program, env)
     assert (found.rundir, found.dbdir, found.logdir) == folders
 
 
-def test_default_remotes() -> None:
+def test_default_remotes_follow_the_run_directory() -> None:
     env = {"OVN_RUNDIR": "/n", "OVS_RUNDIR": "/v", "OVN_SB_DB": "tcp:1.2.3.4:6642"}
     assert (paths.default_nb_db(env), paths.default_sb_db(env), paths.default_ovs_db(env)) == (
         "unix:/n/ovnnb_db.sock",

@@ -49,7 +49,7 @@ def described(name):
 
 
 @pytest.mark.parametrize("name", ["compute-017.rack4.example.org", 'a long name with $HOME, # and "quotes"'])
-def test_a_name_is_taken_as_it_is(name, authorities, tmp_path, monkeypatch):
+def test_name_is_used_verbatim(name, authorities, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     assert run(["-d", str(authorities), "req+sign", name]) == 0
     assert f"CN={name}\n" in described(name) and f"DNS:{name}\n" in described(name)

@@ -33,7 +33,7 @@ def test_a_detached_daemon_serves_when_its_parent_leaves(place: Place) -> None:
     assert (place.folder / "ovsdb-server.log").read_text().splitlines()[0].endswith(f"|opened log file {place.folder}/ovsdb-server.log")
 
 
-def test_a_second_one_is_refused_by_the_pid_file(place: Place) -> None:
+def test_second_instance_is_refused_by_the_pid_file(place: Place) -> None:
     place.start("ovsdb-server", "--no-dbs")
     pid = int((place.folder / "ovsdb-server.pid").read_text())
     again = place.run("ovsdb-server", "--no-dbs", "--detach", "--pidfile")
@@ -42,7 +42,7 @@ def test_a_second_one_is_refused_by_the_pid_file(place: Place) -> None:
 
 
 @pytest.mark.parametrize("how", ["exit", "SIGTERM"])
-def test_an_end_leaves_nothing_behind(place: Place, how: str) -> None:
+def test_exit_leaves_only_the_log(place: Place, how: str) -> None:
     place.start("ovsdb-server", "--no-dbs", "--remote=punix:db.sock")
     pid = int((place.folder / "ovsdb-server.pid").read_text())
     watched = pidfd_open(pid)
@@ -108,12 +108,12 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("words", "line"), REFUSED)
-def test_what_is_wrong_is_said_in_one_line(place: Place, words: list[str], line: str) -> None:
+def test_startup_error_has_one_line(place: Place, words: list[str], line: str) -> None:
     done = place.run("ovsdb-server", "-vconsole:off", *words)
     assert (done.returncode, done.stderr.splitlines()) == (1, [f"ovsdb-server: {line}"])
 
 
-def test_a_detached_one_fails_with_the_same_line(place: Place) -> None:
+def test_detached_daemon_fails_with_the_same_line(place: Place) -> None:
     done = place.start("ovsdb-server", "nothing.db")
     assert done.returncode == 1
     assert done.stderr.splitlines()[-1] == "ovsdb-server: I/O error: nothing.db: open failed (No such file or directory)"
@@ -121,12 +121,12 @@ def test_a_detached_one_fails_with_the_same_line(place: Place) -> None:
 
 
 @pytest.mark.parametrize(("command", "status"), [("exit 0", 0), ("exit 3", 1), ("kill -9 $$", 1)])
-def test_with_run_it_ends_with_the_command(place: Place, command: str, status: int) -> None:
+def test_run_option_ends_the_server_with_the_command(place: Place, command: str, status: int) -> None:
     done = place.run("ovsdb-server", "--no-dbs", f"--run={command}")
     assert done.returncode == status
 
 
-def test_help_and_version(place: Place) -> None:
+def test_help_and_version_are_printed(place: Place) -> None:
     assert "--remote=REMOTE" in place.run("ovsdb-server", "--help").stdout
     assert place.run("ovsdb-server", "-V").stdout.startswith("ovsdb-server (Open vSwitch) 3.7.0")
 

@@ -25,18 +25,18 @@ BAD = ["", "foo", "foo:bar", "tcp:", "tcp:h:x", "tcp:h:65536", "tcp:h:-1", "tcp:
 
 
 @pytest.mark.parametrize(("text", "remote"), GOOD)
-def test_read(text: str, remote: Remote) -> None:
+def test_remotes_are_parsed(text: str, remote: Remote) -> None:
     assert parse_remote(text) == remote
     assert remote.passive == text.startswith("p")
 
 
 @pytest.mark.parametrize("text", BAD)
-def test_refused(text: str) -> None:
+def test_invalid_remotes_are_refused(text: str) -> None:
     with pytest.raises(RemoteError):
         parse_remote(text)
 
 
-def test_addresses_as_text() -> None:
+def test_addresses_are_formatted() -> None:
     assert [format_address(host, 1) for host in ("10.0.0.1", "::1")] == ["10.0.0.1:1", "[::1]:1"]
 
 
@@ -51,5 +51,5 @@ def test_addresses_as_text() -> None:
         ("unix:/a", "unix:/a"),
     ],
 )
-def test_a_port_written_out(text, full):
+def test_default_port_is_added(text, full):
     assert with_port(text, 6653) == full

@@ -58,7 +58,7 @@ def recorded(folder: Path) -> Recorder:
     return tape
 
 
-def test_what_was_recorded_is_played(tmp_path: Path) -> None:
+def test_recorded_events_are_replayed(tmp_path: Path) -> None:
     began, end = time.monotonic(), recorded(tmp_path).now
     tape, stream = Player(str(tmp_path)), Told()
     tape.asked("listen", OSError)
@@ -73,7 +73,7 @@ def test_what_was_recorded_is_played(tmp_path: Path) -> None:
     tape.close()
 
 
-def test_a_program_that_does_something_else_is_told_so(tmp_path: Path) -> None:
+def test_diverging_program_gets_an_error(tmp_path: Path) -> None:
     recorded(tmp_path)
     tape = Player(str(tmp_path))
     with pytest.raises(TapeError, match="listen was recorded, but the program asks for dial"):
@@ -82,14 +82,14 @@ def test_a_program_that_does_something_else_is_told_so(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("text", "complaint"), [(None, "No such file"), (b"", "not a recording"), (b'["else", 0]\n', "not a recording")])
-def test_no_tape(tmp_path: Path, text: bytes | None, complaint: str) -> None:
+def test_missing_or_invalid_recording_is_refused(tmp_path: Path, text: bytes | None, complaint: str) -> None:
     if text is not None:
         (tmp_path / FILE).write_bytes(text)
     with pytest.raises(TapeError, match=complaint):
         Player(str(tmp_path))
 
 
-def test_a_tape_that_was_cut_short_is_played_to_there(tmp_path: Path) -> None:
+def test_truncated_recording_raises_only_tape_errors(tmp_path: Path) -> None:
     recorded(tmp_path)
     whole = (tmp_path / FILE).read_bytes()
     for end in range(len(whole)):
@@ -135,7 +135,7 @@ def work(place: Place) -> None:
     place.appctl("ovsdb-server/add-remote", "ptcp:0:127.0.0.1")
 
 
-def test_a_server_is_played_without_sockets_and_comes_to_the_same(tmp_path: Path) -> None:
+def test_replayed_server_reaches_the_same_state_without_sockets(tmp_path: Path) -> None:
     place = Place(tmp_path)
     (tmp_path / "nb.ovsschema").write_text(json.dumps(schema_of(nb).to_json()))
     place.run("ovsdb-tool", "create", "nb.db", "nb.ovsschema")
@@ -153,7 +153,7 @@ def test_a_server_is_played_without_sockets_and_comes_to_the_same(tmp_path: Path
     assert not (tmp_path / "db.sock").exists()
 
 
-def test_whom_a_monitor_starts_anew_draws_other_uuids() -> None:
+def test_restarted_daemon_draws_different_uuids() -> None:
     read, write = os.pipe()
     if (pid := os.fork()) == 0:
         os.write(write, new_uuid().encode())
@@ -163,6 +163,6 @@ def test_whom_a_monitor_starts_anew_draws_other_uuids() -> None:
 
 
 @pytest.mark.parametrize("words", [("--record", "--replay"), ("--replay=/nowhere",), ("--record=/nowhere",)])
-def test_complaints(tmp_path: Path, words: tuple[str, ...]) -> None:
+def test_invalid_replay_options_get_an_error(tmp_path: Path, words: tuple[str, ...]) -> None:
     done = Place(tmp_path).run("ovsdb-server", "--no-dbs", *words)
     assert done.returncode == 1 and done.stderr.startswith("ovsdb-server: ")

@@ -46,7 +46,7 @@ def kernel():
 THEIRS = "203.0.113.0/24 via 192.0.2.7 dev eth0 proto static"
 
 
-def test_routes_are_kept_as_wanted_and_others_are_heard(kernel):
+def test_own_routes_are_installed_and_foreign_ones_reported(kernel):
     routes = (Route("10.0.0.0/24", 1000), Route("10.1.0.1/32", 100, "192.0.2.9"), Route("fd00::/64", 1000))
     tables = RouteTables()
     assert tables.follow([Table(1337, "", routes)]) == {1337: KernelTable(())}
@@ -71,7 +71,7 @@ def test_routes_are_kept_as_wanted_and_others_are_heard(kernel):
     tables.close()
 
 
-def test_what_the_kernel_does_not_take_is_said_and_the_rest_goes_on(kernel, caplog):
+def test_refused_route_is_logged_and_others_are_installed(kernel, caplog):
     tables = RouteTables()
     tables.follow([Table(1337, "", (Route("10.0.0.0/24", 1000, "198.51.100.1"), Route("10.1.0.0/24", 1000)))])
     assert caplog.messages[0] == "Add route table_id=1337 dst=10.0.0.0/24 nexthop=198.51.100.1 failed: Network is unreachable"

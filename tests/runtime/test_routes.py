@@ -17,7 +17,7 @@ OWN, NEIGHBOR = socket.inet_aton("198.51.100.1"), socket.inet_aton("198.51.100.2
 NEW_ADDRESS, GET_LINK = 20, 18
 
 
-def test_attributes_are_read_as_they_were_written_and_a_cut_one_ends_them():
+def test_attributes_round_trip_and_stop_at_truncation():
     data = attribute(1, b"abc") + attribute(2, attribute(7, b"") + attribute(8, b"four"))
     (one, first), (two, second) = attributes(data)
     assert (one, first, two, list(attributes(second))) == (1, b"abc", 2, [(7, b""), (8, b"four")])

@@ -19,7 +19,7 @@ class Daemon:
         return self.nb.connected and self.sb.has_lock
 
 
-def test_between_the_northbound_connection_and_the_request_for_the_lock():
+def test_status_is_standby_until_the_lock_is_granted():
     daemon, commands = Daemon(), Commands()
     offer_standby(commands, daemon, "lock", daemon.sb.want_lock, {"nb": daemon.nb, "sb": daemon.sb})
     follow_lock(daemon, "lock", daemon.sb, [daemon.nb])

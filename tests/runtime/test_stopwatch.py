@@ -9,7 +9,7 @@ from pyovn.core.stopwatch import Stopwatch
 from pyovn.daemons.real.stopwatch import offer_stopwatches
 
 
-def test_figures_of_samples() -> None:
+def test_statistics_of_samples_are_printed() -> None:
     watch = Stopwatch("loop")
     for ms in (2.0, 4.0, 1.0):
         watch.sample(ms)
@@ -19,7 +19,7 @@ def test_figures_of_samples() -> None:
     ]  # fmt: skip
 
 
-def test_commands() -> None:
+def test_show_and_reset_commands_work() -> None:
     watch, commands = Stopwatch("loop"), Commands()
     with watch:
         assert watch.clock is None

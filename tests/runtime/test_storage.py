@@ -15,7 +15,7 @@ from pyovn.ovsdb.storage.log import Storage
 from pyovn.runtime.io.storage import Disk, new_uuid
 
 
-def test_append_truncate_read(tmp_path: Path) -> None:
+def test_file_is_appended_truncated_and_read(tmp_path: Path) -> None:
     disk: Storage = Disk()
     path = str(tmp_path / "db")
     file = disk.create(path)
@@ -33,7 +33,7 @@ def test_append_truncate_read(tmp_path: Path) -> None:
         disk.open(str(tmp_path / "none"))
 
 
-def test_replace_and_remove(tmp_path: Path) -> None:
+def test_file_is_replaced_and_removed(tmp_path: Path) -> None:
     disk = Disk()
     path, other = str(tmp_path / "db"), str(tmp_path / "db.tmp")
     for name, data in ((path, b"old"), (other, b"new")):

@@ -80,7 +80,7 @@ def ends(request: pytest.FixtureRequest, loop: Loop, tmp_path: Path) -> tuple[St
     return hall.connect(f"tcp:{'localhost' if kind == 'by name' else address}:{hall.listener.port}")
 
 
-def test_bytes_go_both_ways_and_an_end_is_told(loop: Loop, ends: tuple[Stream, Ear, Stream, Ear]) -> None:
+def test_bytes_pass_both_ways_and_close_is_reported(loop: Loop, ends: tuple[Stream, Ear, Stream, Ear]) -> None:
     near, near_ear, far, far_ear = ends
     near.send(b"hello ")
     near.send(b"there")
@@ -94,7 +94,7 @@ def test_bytes_go_both_ways_and_an_end_is_told(loop: Loop, ends: tuple[Stream, E
     assert near_ear.reason is None
 
 
-def test_who_does_not_read_has_a_backlog(loop: Loop, ends: tuple[Stream, Ear, Stream, Ear]) -> None:
+def test_backlog_grows_while_the_peer_is_not_reading(loop: Loop, ends: tuple[Stream, Ear, Stream, Ear]) -> None:
     near, near_ear, far, _ = ends
     near.want_reading(False)
     for _ in range(10):
@@ -116,7 +116,7 @@ FAILURES = [
 
 
 @pytest.mark.parametrize(("remote", "reason"), FAILURES)
-def test_a_failure_has_the_systems_words(loop: Loop, remote: Remote, reason: str) -> None:
+def test_failure_has_the_system_error_text(loop: Loop, remote: Remote, reason: str) -> None:
     with pytest.raises(RemoteError) as caught:
         if remote.passive:
             listen(loop, remote, lambda stream: None)
@@ -125,7 +125,7 @@ def test_a_failure_has_the_systems_words(loop: Loop, remote: Remote, reason: str
     assert str(caught.value) == reason
 
 
-def test_nobody_there(loop: Loop, reserved_port: int) -> None:
+def test_connection_to_a_closed_port_is_refused(loop: Loop, reserved_port: int) -> None:
     listen(loop, parse_remote(f"ptcp:{reserved_port}:127.0.0.1"), lambda stream: None).close()
     ear = Ear()
     open_stream(loop, Remote("tcp", host="127.0.0.1", port=reserved_port), "x", ear)
@@ -133,7 +133,7 @@ def test_nobody_there(loop: Loop, reserved_port: int) -> None:
     assert (ear.reason, ear.up) == ("Connection refused", False)
 
 
-def test_a_unix_socket_takes_the_place_of_an_old_one_and_goes_with_its_listener(loop: Loop, tmp_path: Path) -> None:
+def test_unix_socket_replaces_a_stale_file_and_is_removed_on_close(loop: Loop, tmp_path: Path) -> None:
     remote = parse_remote(f"punix:{tmp_path}/s")
     listen(loop, remote, lambda stream: None)
     second = listen(loop, remote, lambda stream: None)
@@ -155,7 +155,7 @@ def test_a_host_is_reached_at_any_of_its_addresses(loop, monkeypatch):
     assert ear.up and ear.reason is None
 
 
-def test_an_address_that_is_silent_comes_last_next_time(loop, monkeypatch, reserved_port):
+def test_unresponsive_address_is_tried_last_next_time(loop, monkeypatch, reserved_port):
     port = reserved_port
     with socket.create_server(("127.0.0.8", port), backlog=0):
         known_by(monkeypatch, "127.0.0.8", "127.0.0.1")
@@ -169,7 +169,7 @@ def test_an_address_that_is_silent_comes_last_next_time(loop, monkeypatch, reser
             assert hall.connect(f"tcp:central.example:{port}")[1].up
 
 
-def test_without_any_address_the_last_reason_is_told(loop, monkeypatch):
+def test_last_error_is_reported_if_all_addresses_fail(loop, monkeypatch):
     known_by(monkeypatch, "127.0.0.9", "127.0.0.8")
     ear = Ear()
     open_stream(loop, Remote("tcp", host="central.example", port=1), "x", ear)
@@ -177,7 +177,7 @@ def test_without_any_address_the_last_reason_is_told(loop, monkeypatch):
     assert ear.reason == "Connection refused"
 
 
-def test_who_has_too_many_files_open_says_so_and_accepts_again_later(loop, caplog):
+def test_listener_recovers_from_too_many_open_files(loop, caplog):
     caplog.set_level(logging.WARNING)
     hall = Hall(loop, "ptcp:0:127.0.0.1")
     before = resource.getrlimit(resource.RLIMIT_NOFILE)

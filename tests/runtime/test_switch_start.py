@@ -35,7 +35,7 @@ def kill(host: Host, pidfile: str) -> None:
         daemon.kill()
 
 
-def test_who_started_it_finds_the_bridges_there(host: Host) -> None:
+def test_bridges_exist_when_the_start_returns(host: Host) -> None:
     kill(host, f"{SWITCH}.pid")
     assert host.run(SWITCH, *OTHER).returncode == 0
     assert "bridge br0: added interface p2 on port 2" in (host.folder / "other.log").read_text()
@@ -64,7 +64,7 @@ IMPATIENT = (
 )
 
 
-def test_a_database_that_is_away_holds_up_nobody_for_ever(tmp_path: Path) -> None:
+def test_unavailable_database_delays_the_start_only_briefly(tmp_path: Path) -> None:
     host = Host(tmp_path)
     started = host.program([sys.executable, "-c", IMPATIENT, *OTHER, "unix:nobody.sock"])
     assert started.returncode == 0

@@ -80,7 +80,7 @@ def meets(loop: Loop, server: Tls, client: Tls) -> bool:
     return near.up and far.up and near.reason is None and far.reason is None
 
 
-def test_bytes_cross(loop: Loop, identity: TlsSettings) -> None:
+def test_bytes_pass_over_tls(loop: Loop, identity: TlsSettings) -> None:
     near, far, stream = connect(loop, Tls(identity), Tls(identity))
     assert near.up
     stream.send(b"x" * 1_000_000)
@@ -88,7 +88,7 @@ def test_bytes_cross(loop: Loop, identity: TlsSettings) -> None:
     assert loop.run(until=lambda: len(far.data) == 1_000_000, timeout_s=120)
 
 
-def test_a_stranger_is_refused(loop: Loop, identity: TlsSettings, stranger: TlsSettings) -> None:
+def test_peer_of_another_ca_is_refused(loop: Loop, identity: TlsSettings, stranger: TlsSettings) -> None:
     near, far, _ = connect(loop, Tls(identity), Tls(replace(stranger, ca_cert="none")))
     loop.run(until=lambda: far.reason is not None, timeout_s=120)
     assert far.reason and not far.up
@@ -106,13 +106,13 @@ INCOMPLETE: list[dict[str, str]] = [
 
 
 @pytest.mark.parametrize("without", INCOMPLETE, ids=str)
-def test_what_cannot_be_used_is_no_identity(identity: TlsSettings, without: dict[str, str]) -> None:
+def test_invalid_key_files_give_no_context(identity: TlsSettings, without: dict[str, str]) -> None:
     tls = Tls(replace(identity, **without))
     assert tls.client() is None
     assert tls.server() is None
 
 
-def test_without_an_identity_whoever_comes_is_refused(loop: Loop, identity: TlsSettings) -> None:
+def test_server_without_a_certificate_refuses_all_clients(loop: Loop, identity: TlsSettings) -> None:
     assert not meets(loop, Tls(), Tls(identity))
 
 
@@ -162,7 +162,7 @@ def test_a_deleted_key_is_withdrawn_unless_it_is_renewed_soon(tmp_path: Path, id
     assert client.client() is not None
 
 
-def test_the_first_server_met_is_trusted_from_then_on(loop: Loop, tmp_path: Path, identity: TlsSettings, stranger: TlsSettings) -> None:
+def test_bootstrap_trusts_the_first_server(loop: Loop, tmp_path: Path, identity: TlsSettings, stranger: TlsSettings) -> None:
     learned = tmp_path / "learned.pem"
     client = Tls(replace(identity, ca_cert="", bootstrap_ca_cert=str(learned)))
     assert client.bootstrapping and client.server() is None
@@ -186,7 +186,9 @@ ALLOWED: list[tuple[dict[str, str], dict[str, str], bool]] = [
 
 
 @pytest.mark.parametrize(("server", "client", "met"), ALLOWED)
-def test_versions_and_ciphers(loop: Loop, identity: TlsSettings, server: dict[str, str], client: dict[str, str], met: bool) -> None:
+def test_versions_and_ciphers_are_negotiated(
+    loop: Loop, identity: TlsSettings, server: dict[str, str], client: dict[str, str], met: bool
+) -> None:
     assert meets(loop, Tls(replace(identity, **server)), Tls(replace(identity, **client))) is met
 
 
@@ -199,7 +201,7 @@ RANGES: list[tuple[str, Any]] = [
 
 
 @pytest.mark.parametrize(("text", "versions"), RANGES)
-def test_ranges_of_versions(text: str, versions: Any) -> None:
+def test_version_ranges_are_parsed(text: str, versions: Any) -> None:
     if versions is None:
         with pytest.raises(ValueError, match="protocol not recognized"):
             protocol_range(text)
@@ -207,7 +209,7 @@ def test_ranges_of_versions(text: str, versions: Any) -> None:
         assert protocol_range(text) == versions
 
 
-def test_a_server_is_asked_for_by_name(loop: Loop, identity: TlsSettings) -> None:
+def test_client_sends_the_server_name(loop: Loop, identity: TlsSettings) -> None:
     asked = []
     server = Tls(identity)
     context = server.server()
@@ -218,7 +220,7 @@ def test_a_server_is_asked_for_by_name(loop: Loop, identity: TlsSettings) -> Non
     assert asked == ["central.example", None]
 
 
-def test_nobody_there(loop, identity, reserved_port):
+def test_connection_to_a_closed_port_is_refused(loop, identity, reserved_port):
     listener = listen(loop, Remote("pssl", host="127.0.0.1", port=reserved_port), lambda stream: None, tls=Tls(identity))
     listener.close()
     ear = Ear()
@@ -227,7 +229,7 @@ def test_nobody_there(loop, identity, reserved_port):
     assert (ear.reason, ear.up) == ("Connection refused", False)
 
 
-def test_a_connection_may_take_its_time(loop, identity):
+def test_slow_connect_succeeds(loop, identity):
     """As one to another host does: here the server's queue is full at first."""
     server = socket.create_server(("127.0.0.1", 0), backlog=0)
     server.setblocking(False)
@@ -244,7 +246,7 @@ def test_a_connection_may_take_its_time(loop, identity):
         assert loop.run(until=lambda: near.up and far.up, timeout_s=120)
 
 
-def test_clients_that_reset_harm_nobody(loop, identity):
+def test_client_resets_do_not_affect_the_server(loop, identity):
     """As port scanners and health checks do, at whatever moment."""
     ears = []
 
@@ -266,7 +268,7 @@ def test_clients_that_reset_harm_nobody(loop, identity):
     assert loop.run(until=lambda: near.up and ears[-1].up, timeout_s=120)
 
 
-def test_an_end_is_told_from_a_cut(loop, identity):
+def test_clean_shutdown_sends_close_notify(loop, identity):
     """Whoever hangs up says so (close_notify), to a peer that insists on it."""
     accepted, heard = [], []
 

@@ -26,7 +26,7 @@ def arrived(port):
     return eventually(port.read)
 
 
-def test_both_ends_and_the_ip_header_are_known(ends):
+def test_datagram_reports_its_addresses_tos_and_ttl(ends):
     one, two, address = ends
     assert two.read() == []
     one.send(b"hello", (address, two.port), SendOptions(tos=0x2A, ttl=7))
@@ -34,7 +34,7 @@ def test_both_ends_and_the_ip_header_are_known(ends):
     assert (datagram.payload, datagram.source, datagram.destination, datagram.tos, datagram.ttl) == (b"hello", address, address, 0x2A, 7)
 
 
-def test_datagrams_that_are_alike_travel_in_one_piece(ends):
+def test_equal_sized_datagrams_are_coalesced(ends):
     one, two, address = ends
     parts = [bytes([number]) * 1000 for number in range(40)] + [b"short"]
     one.send(b"".join(parts), (address, two.port), size=1000)
@@ -42,7 +42,7 @@ def test_datagrams_that_are_alike_travel_in_one_piece(ends):
     assert (datagram.payload, datagram.size) == (b"".join(parts), 1000)
 
 
-def test_a_flow_has_a_port_and_others_have_others(ends):
+def test_source_port_is_stable_per_flow_and_differs_between_flows(ends):
     one, two, address = ends
     ports = []
     for flow in (5, 5, 6, 5 + SENDERS):

@@ -63,14 +63,14 @@ REFUSALS = [
 ]
 
 
-def test_commands_are_done(call: Callable[..., object]) -> None:
+def test_commands_are_run(call: Callable[..., object]) -> None:
     assert call("greet", "you") == "hello you"
     listing = "The available commands are:\n  fail                    \n  greet                   NAME [NAME]\n  list-commands           \n"
     assert call("list-commands") == listing
 
 
 @pytest.mark.parametrize(("words", "text"), REFUSALS)
-def test_refusals(call: Callable[..., object], words: list[str], text: str) -> None:
+def test_invalid_commands_get_errors(call: Callable[..., object], words: list[str], text: str) -> None:
     with pytest.raises(CallError) as caught:
         call(*words)
     assert caught.value.error == text
@@ -88,7 +88,7 @@ def test_replies_in_json_when_asked_for() -> None:
 
 
 @pytest.mark.parametrize(("option", "file"), [("none", ""), ("/x/y", "/x/y"), ("y", "/run/y")])
-def test_where_the_socket_is(option: str, file: str) -> None:
+def test_socket_path_follows_the_option(option: str, file: str) -> None:
     assert socket_file("/run", "prog", option) == file
 
 

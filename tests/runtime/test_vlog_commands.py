@@ -40,7 +40,7 @@ def test_a_file_is_closed_and_opened_anew(tmp_path: Path) -> None:
         (["vlog/disable-rate-limit", "nope"], "unknown module"),
     ],
 )  # fmt: skip
-def test_words(words: list[str], refused: str) -> None:
+def test_vlog_commands_accept_their_arguments(words: list[str], refused: str) -> None:
     commands = offered(vlog.Log("prog"))
     if not refused:
         assert commands.call(words[0], words[1:]) == ""
@@ -57,7 +57,7 @@ def test_patterns_are_listed() -> None:
     assert listed[3].split() == ["CONSOLE", "none", "%m"] and listed[4].endswith("|%05N|%c%T|%p|%m")
 
 
-def test_who_has_no_console_says_so() -> None:
+def test_missing_console_is_listed_as_off() -> None:
     log = vlog.Log("prog")
     vlog.close_console(log)
     assert vlog.list_levels(log).splitlines()[2].split()[1:] == ["OFF", "INFO", "INFO"]

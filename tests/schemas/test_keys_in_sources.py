@@ -58,7 +58,7 @@ def spelled_keys(tree):
 
 
 @pytest.mark.parametrize("package", DAEMONS)
-def test_no_key_is_spelled_out(package):
+def test_sources_use_declared_settings_instead_of_key_strings(package):
     files = sorted(set((ROOT / package).rglob("*.py")) - {DHCP})
     found = [f"{file.relative_to(ROOT)}:{key.lineno} {key.value}" for file in files for key in spelled_keys(ast.parse(file.read_text()))]
     assert not found, "declare these in pyovn/schemas/*_settings.py, and use the declarations"
@@ -73,7 +73,7 @@ COMPOSED = re.compile(r"ic_route_(filter|deny)_(adv|learn)|dnat_force_snat_ip")
 """Their readers put the key together."""
 
 
-def test_a_setting_that_nothing_reads_says_so():
+def test_unread_settings_are_marked_as_unsupported():
     sources = (file for file in ROOT.rglob("*.py") if not file.name.endswith("_settings.py"))
     used = {name for file in sources for name in re.findall(r"\.(\w+)", file.read_text())}
     declared = [each for database in SETTINGS for settings in settings_for(database).values() for each in vars(settings).items()]

@@ -24,7 +24,7 @@ def test_the_declared_schema_is_the_canonical_one(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", MODULES)
-def test_every_table_and_column_has_its_sentence(name: str) -> None:
+def test_every_table_and_column_has_a_description(name: str) -> None:
     module = importlib.import_module(f"pyovn.schemas.{name}")
     for table in tables_of(module).values():
         assert table.__doc__ and table.__doc__.endswith("."), table

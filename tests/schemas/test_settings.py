@@ -42,7 +42,7 @@ def test_none_of_the_references_settings_is_missing(column):
 
 
 @pytest.mark.parametrize("settings", [settings for database in SETTINGS for settings in settings_for(database).values()])
-def test_every_setting_has_its_sentence(settings):
+def test_every_setting_has_a_description(settings):
     docs = setting_docs(settings)
     assert docs.keys() == settings.every.keys()
     assert all(sentence.endswith(".") for sentence in docs.values())
@@ -57,7 +57,7 @@ READ = [
 
 
 @pytest.mark.parametrize(("setting", "cases"), READ, ids=[setting for setting, _ in READ])
-def test_a_value_that_makes_no_sense_counts_as_not_set(setting, cases):
+def test_invalid_value_counts_as_unset(setting, cases):
     assert {text: setting({} if text is None else {str(setting): text}) for text in cases} == cases
 
 
@@ -73,7 +73,7 @@ FAULTS = [
 
 
 @pytest.mark.parametrize(("setting", "text", "fault"), FAULTS)
-def test_what_is_wrong_with_a_value_is_said(setting, text, fault):
+def test_invalid_value_gets_a_description(setting, text, fault):
     assert setting.fault(text) == fault
 
 
@@ -84,5 +84,5 @@ SLIPS = {
 
 
 @pytest.mark.parametrize(("key", "meant"), SLIPS.items())
-def test_a_key_that_is_one_slip_from_a_setting_is_told_from_others(key, meant):
+def test_misspelled_key_gets_a_suggestion(key, meant):
     assert nearest(SwitchConfig, key) == meant

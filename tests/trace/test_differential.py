@@ -97,7 +97,7 @@ def test_traces_are_the_reference_s(name: str) -> None:
 @pytest.mark.slow
 @pytest.mark.reference
 @pytest.mark.parametrize("form", FORMS)
-def test_the_rules_of_a_switch_are_shown(form: str) -> None:
+def test_trace_shows_the_openflow_flows(form: str) -> None:
     network = of_hosts.POLICY
     with deployment() as made:
         made.node.shell(network.commands)
@@ -112,7 +112,7 @@ def test_the_rules_of_a_switch_are_shown(form: str) -> None:
     assert "cookie=" in told[0] or form == "--minimal"
 
 
-def test_a_switch_that_cannot_be_asked_is_said_and_the_trace_goes_on(tmp_path: Path) -> None:
+def test_unreachable_switch_is_reported_and_the_trace_continues(tmp_path: Path) -> None:
     out, err = io.StringIO(), io.StringIO()
     argv = [f"--ovs=unix:{tmp_path}/none.mgmt", *cases()[0].argv]
     assert run(argv, {}, out=out, err=err, connect=Recorded().connect, open_switch=open_switch) == 0

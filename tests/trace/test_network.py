@@ -12,7 +12,7 @@ from pyovn.trace.network import Network, UnknownName
 from tests.trace.recorded import Recorded
 
 
-def test_values_of_the_wire() -> None:
+def test_json_values_are_converted() -> None:
     assert plain(["set", [["uuid", "u"], 1]]) == ["u", 1]
     assert plain(["map", [["k", "v"]]]) == {"k": "v"}
     assert plain(["set", []]) == []
@@ -41,13 +41,13 @@ def test_nothing_is_read_twice() -> None:
     assert database.asked.count("Multicast_Group") == 1
 
 
-def test_flows_stand_by_falling_priority() -> None:
+def test_flows_are_sorted_by_descending_priority() -> None:
     network = Network(select_through(Recorded()))
     priorities = [flow.priority for flow in network.flows(network.find_datapath("lr0"), Pipeline.INGRESS, 3)]
     assert priorities == sorted(priorities, reverse=True) and len(priorities) > 5
 
 
-def test_names_that_people_know() -> None:
+def test_friendly_names_replace_long_names() -> None:
     network = Network(select_through(Recorded()))
     assert Names(network).friendly('outport = "longname";') == 'outport = "shorty";'
     assert Names(network).friendly('outport = "6f7b1f7a-1111-4222-8333-94445555aaaa";') == 'outport = "6f7b1f";'

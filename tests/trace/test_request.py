@@ -11,7 +11,7 @@ from tests.trace.recorded import Case, Recorded, cases
 
 
 @pytest.mark.parametrize("case", cases(), ids=lambda case: case.name)
-def test_trace(case: Case) -> None:
+def test_traces_equal_the_recording(case: Case) -> None:
     out, err = io.StringIO(), io.StringIO()
     assert run(case.argv, {}, out=out, err=err, connect=Recorded().connect) == 0
     assert out.getvalue() == case.output
@@ -30,7 +30,7 @@ def test_dhcp_options_of_the_database_are_known(table: str, action: str) -> None
     assert ('example = "abc"' in out.getvalue(), err.getvalue()) == (True, "")
 
 
-def test_only_what_lies_on_the_way_is_read() -> None:
+def test_only_tables_on_the_path_are_read() -> None:
     database = Recorded()
     argv = ["net0", 'inport=="port1" && eth.src==c0:ff:ee:00:00:11 && eth.dst==c0:ff:ee:00:00:12']
     run(argv, {}, out=io.StringIO(), err=io.StringIO(), connect=database.connect)

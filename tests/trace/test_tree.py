@@ -48,7 +48,7 @@ clone {
 """
 
 
-def test_each_form() -> None:
+def test_each_output_format_is_right() -> None:
     assert format_trace(a_trace(), ["detailed"]) == DETAILED
     assert format_trace(a_trace(), ["summary"]) == SUMMARY
     assert format_trace(a_trace(), ["minimal"]) == MINIMAL

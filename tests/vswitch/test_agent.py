@@ -91,7 +91,7 @@ COMMANDS = [
 
 
 @pytest.mark.parametrize(("command", "left"), COMMANDS)
-def test_deletions(command: FlowMod, left: list[int]) -> None:
+def test_delete_removes_the_matching_flows(command: FlowMod, left: list[int]) -> None:
     board = make_board("p1", "p2")
     assert board.ask(*START, command) == []
     assert rules(board) == [EVERYTHING[at] for at in left]
@@ -168,7 +168,7 @@ def test_any_bundle_that_fails_changes_nothing(steps: list[FlowMod | GroupMod], 
     check_rollback(steps, data.draw(st.integers(0, len(steps))))
 
 
-def test_a_bundle_happens_at_once() -> None:
+def test_bundle_takes_effect_atomically() -> None:
     board = make_board("p1", "p2")
     board.ask(*bundle(rule("ip", 10))[:-1])
     assert rules(board) == [] and board.send("p1", FRAME) == []
@@ -176,7 +176,7 @@ def test_a_bundle_happens_at_once() -> None:
     assert board.send("p1", FRAME) == [("p2", FRAME)]
 
 
-def test_rules_end_and_say_so() -> None:
+def test_expired_flows_send_flow_removed() -> None:
     board = make_board("p1", "p2")
     board.ask(SetConfig(0, 128), rule("ip", 10, idle_timeout=10, flags=FlowFlag.SEND_FLOW_REM), rule("arp", 5, hard_timeout=20))
     board.now = 8.0
@@ -210,12 +210,12 @@ def test_a_paused_packet_goes_on_where_it_stopped() -> None:
     assert [(e.interface, e.frame[:6].hex()) for e in board.switch.take()] == [("p2", "000000000009")]  # type: ignore[union-attr]
 
 
-def test_a_pause_that_nobody_knows_is_refused() -> None:
+def test_unknown_continuation_is_refused() -> None:
     board = make_board("p1")
     assert board.ask(Resume(PacketIn(FRAME, continuation=bytes(8)))) == [Error(35, 0, b"", 0x2320)]
 
 
-def test_who_hears_a_packet() -> None:
+def test_packet_in_follows_each_sessions_configuration() -> None:
     board = make_board("p1")
     ears = {name: board.switch.open_channel("br0") for name in ("silent", "default", "third")}
     ears["default"].send(SetConfig(0, 128))
@@ -227,7 +227,7 @@ def test_who_hears_a_packet() -> None:
     assert heard == {"silent": [], "default": [FRAME[:20]], "third": [FRAME]}
 
 
-def test_packets_whose_ttl_ran_out_go_to_whoever_asked() -> None:
+def test_invalid_ttl_packets_go_to_sessions_that_enable_them() -> None:
     board = make_board("p1")
     board.ask(FlowMod(actions=(DecTtl(), Output(2))))
     ear = board.switch.open_channel("br0")
@@ -242,7 +242,7 @@ def test_packets_whose_ttl_ran_out_go_to_whoever_asked() -> None:
         assert [punt.reason for punt in punts if isinstance(punt, PacketIn)] == heard
 
 
-def test_a_packet_from_a_controller_is_not_remembered() -> None:
+def test_packet_out_creates_no_megaflow() -> None:
     board = make_board("p1", "p2")
     board.channel().send(PacketOut(FRAME, (set_field("eth_dst", 5), Output(2)), of.CONTROLLER))
     board.switch.tick(0.0)
@@ -251,7 +251,7 @@ def test_a_packet_from_a_controller_is_not_remembered() -> None:
     assert board.switch.ofproto.hits == board.switch.ofproto.misses == 0
 
 
-def test_packets_of_a_controller_are_sent_some_at_a_time_and_all_of_them_in_order() -> None:
+def test_packet_outs_are_sent_in_slices_and_in_order() -> None:
     board = make_board("p1", "p2")
     channel = board.channel()
     for number in range(3 * MAX_PACKETS):
@@ -269,7 +269,7 @@ def test_packets_of_a_controller_are_sent_some_at_a_time_and_all_of_them_in_orde
     assert [type(message) for _, message in channel.take()] == [BarrierReply]
 
 
-def test_a_meter_drops_what_exceeds_it() -> None:
+def test_meter_drops_excess_packets() -> None:
     board = make_board("p1", "p2")
     board.ask(MeterMod(MeterCommand.ADD, 1, MeterFlag.PKTPS | MeterFlag.BURST, (Band(2, 3),)), FlowMod(actions=(Meter(1), Output(2))))
     assert [len(board.send("p1", FRAME)) for _ in range(5)] == [1, 1, 1, 0, 0]
@@ -277,7 +277,7 @@ def test_a_meter_drops_what_exceeds_it() -> None:
     assert [len(board.send("p1", FRAME)) for _ in range(4)] == [1, 1, 0, 0]
 
 
-def test_a_group_sends_a_connection_one_way_and_many_by_weight() -> None:
+def test_select_group_is_stable_per_connection_and_follows_weights() -> None:
     board = make_board("p1", "p2", "p3")
     buckets = (Bucket((Output(2),), weight=100), Bucket((Output(3),), weight=300))
     board.ask(GroupMod(GroupCommand.ADD, 7, GroupType.SELECT, buckets, selection_method="dp_hash"), FlowMod(actions=(Group(7),)))
@@ -314,7 +314,7 @@ def test_tunnel_options_become_fields() -> None:
     assert datagram.payload[:16].hex() == "0240655800000500" + "0102800100010002" and datagram.remote == 0xC0000202
 
 
-def test_roles() -> None:
+def test_master_role_is_exclusive() -> None:
     board = make_board("p1", "p2")
     other = board.switch.open_channel("br0")
     assert board.ask(RoleRequest(Role.MASTER, 5)) == [RoleReply(Role.MASTER, 5)]
@@ -334,7 +334,7 @@ def test_a_zone_is_flushed() -> None:
     assert board.switch.userspace.conntrack.zone_counts == {6: 1}
 
 
-def test_an_option_has_one_place() -> None:
+def test_tlv_option_can_be_mapped_only_once() -> None:
     board = make_board("p1")
     add = TlvTableMod(TlvCommand.ADD, (TlvMapping(0x102, 0x80, 4, 0),))
     assert board.ask(add) == []

@@ -72,7 +72,7 @@ def test_a_bond_is_one_port(mode: str) -> None:
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_what_the_outside_floods_back_is_not_taken(mode: str) -> None:
+def test_reflected_floods_are_dropped(mode: str) -> None:
     """Whoever is at the other end floods a frame to every member but the one it came by."""
     board = bonded(bond_mode=mode)
     for guest in range(GUEST, GUEST + 20):
@@ -95,7 +95,7 @@ def test_slb_spreads_addresses_and_keeps_each_to_one_member() -> None:
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_when_a_member_fails_another_speaks_for_everybody(mode: str) -> None:
+def test_failover_sends_learning_packets_on_another_member(mode: str) -> None:
     board = bonded(bond_mode=mode)
     board.send("p1", frame(GUEST + 1)[:12] + b"\x81\0\0\5" + frame(GUEST + 1)[12:])
     (way,) = ports(board.send("p1", frame(GUEST))) & set(MEMBERS)
@@ -110,7 +110,7 @@ def test_when_a_member_fails_another_speaks_for_everybody(mode: str) -> None:
     assert ports(board.send("p1", frame(GUEST))) == {"p2", way}
 
 
-def test_links_are_waited_for() -> None:
+def test_updelay_and_downdelay_are_obeyed() -> None:
     board = bonded(bond_updelay=2000, bond_downdelay=500)
     link(board, "m1", False)
     assert "m1" in ports(board.send("p1", frame(GUEST)))
@@ -138,7 +138,7 @@ def test_updelay_ends_when_the_last_enabled_member_fails() -> None:
     assert "\nmember m2: disabled\n" in ask(board, "bond/show")
 
 
-def test_a_moved_machine_is_found_and_our_own_announcements_move_nobody() -> None:
+def test_moved_vm_is_relearned_and_reflected_garps_are_ignored() -> None:
     """An ARP that tells everybody where a machine is comes back from the outside for a moment, or comes because it is there now."""
 
     def announce(guest: int) -> bytes:
@@ -181,7 +181,7 @@ member m3: enabled
 """
 
 
-def test_commands() -> None:
+def test_bond_commands_work() -> None:
     board = bonded(other_config={"bond-primary": "m2"})
     (row,) = (row for row in board.store.rows(db.Port).values() if row.name == "bond0")
     assert ask(board, "bond/show") == ask(board, "bond/show", "bond0") == SHOWN.format(mac=row.bond_active_slave)
@@ -203,7 +203,7 @@ def test_commands() -> None:
             ask(board, *words)
 
 
-def test_an_address_is_given_to_another_member() -> None:
+def test_bond_migrate_moves_a_hash() -> None:
     board = bonded(bond_mode="balance-slb")
     number = ask(board, "bond/hash", GUEST.to_bytes(6, "big").hex(":"))
     for member in MEMBERS:
@@ -212,7 +212,7 @@ def test_an_address_is_given_to_another_member() -> None:
         assert ports(board.send("p1", frame(GUEST, OUTSIDE))) == {"p2", member}
 
 
-def test_with_one_interface_left_it_is_a_port_like_others() -> None:
+def test_bond_with_one_member_is_a_normal_port() -> None:
     board = bonded()
     interfaces = {row.name: row.uuid for row in board.store.rows(db.Interface).values()}
     board.transact(Update(db.Port, [Condition("name", "==", "bond0")], {"interfaces": (interfaces["m3"],)}))

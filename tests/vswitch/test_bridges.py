@@ -37,7 +37,7 @@ def named(name: str) -> list[Condition]:
     return [Condition("name", "==", name)]
 
 
-def test_what_is_written_back() -> None:
+def test_capabilities_are_written_to_the_database() -> None:
     board = make_board("p1", "p2", ("br0", "internal", {}))
     row = interface(board, "p1")
     assert (row.ofport, row.error, row.admin_state, row.link_state, row.mtu, row.ifindex) == (1, None, "up", "up", 1500, 7)
@@ -69,12 +69,12 @@ ERRORS: list[tuple[PortSpec, int, str | None]] = [
 
 
 @pytest.mark.parametrize(("port", "number", "error"), ERRORS)
-def test_ports_that_cannot_be(port: PortSpec, number: int, error: str | None) -> None:
+def test_invalid_ports_get_an_error(port: PortSpec, number: int, error: str | None) -> None:
     row = interface(make_board(port), "x")
     assert (row.ofport, row.error) == (number, error)
 
 
-def test_a_port_whose_options_are_mended_is_there():
+def test_port_appears_when_its_options_are_corrected():
     board = make_board("p1", ("x", "patch", {}), ("y", "geneve", {}))
     board.transact(Update(db.Interface, named("x"), {"options": {"peer": "z"}}), Update(db.Interface, named("y"), {"options": REMOTE}))
     assert (interface(board, "x").ofport, interface(board, "y").ofport, interface(board, "y").error) == (2, 3, None)
@@ -83,7 +83,7 @@ def test_a_port_whose_options_are_mended_is_there():
 REMOTE = {"remote_ip": "192.0.2.1", "key": "5"}
 
 
-def test_no_two_ports_are_the_same_tunnel():
+def test_duplicate_tunnel_is_refused():
     board = make_board(("x", "geneve", REMOTE), ("y", "geneve", REMOTE), ("z", "geneve", {**REMOTE, "key": "6"}), ("v", "vxlan", REMOTE))
     refused = (-1, "could not add network device y to ofproto (File exists): x is the same tunnel")
     assert (interface(board, "y").ofport, interface(board, "y").error) == refused
@@ -140,7 +140,7 @@ IDS = [
 
 
 @pytest.mark.parametrize(("other_config", "expected"), IDS)
-def test_datapath_ids(other_config: dict[str, str], expected: str) -> None:
+def test_datapath_id_follows_the_settings(other_config: dict[str, str], expected: str) -> None:
     board = make_board("p1")
     board.transact(Update(db.Bridge, EVERY, {"other_config": other_config}))
     assert datapath_id(board) == expected
@@ -150,7 +150,7 @@ def datapath_id(board: Board) -> str | None:
     return next(iter(board.store.rows(db.Bridge).values())).datapath_id
 
 
-def test_the_lowest_address_that_its_maker_chose_names_the_bridge() -> None:
+def test_lowest_universal_mac_gives_the_datapath_id() -> None:
     board = make_board("p1", "p2")
     made_up = datapath_id(board)
     assert made_up is not None and int(made_up, 16) >> 40 & 3 == 2
@@ -160,7 +160,7 @@ def test_the_lowest_address_that_its_maker_chose_names_the_bridge() -> None:
     assert datapath_id(board) == "0000001122334455"
 
 
-def test_a_bridge_that_nobody_controls_learns_and_one_that_waits_does_not() -> None:
+def test_standalone_bridge_learns_and_secure_bridge_does_not() -> None:
     alone, secure = make_board("p1", "p2", "p3", fail_mode=None), make_board("p1", "p2", "p3")
     there, back = ethernet(2, 4, 0x88CC, bytes(50)), ethernet(4, 2, 0x88CC, bytes(50))
     assert alone.send("p1", there) == [("p2", there), ("p3", there)]
@@ -169,7 +169,7 @@ def test_a_bridge_that_nobody_controls_learns_and_one_that_waits_does_not() -> N
     assert secure.send("p1", there) == []
 
 
-def test_access_and_trunk_ports() -> None:
+def test_access_and_trunk_ports_tag_frames() -> None:
     board = make_board("p1", "p2", "p3", fail_mode="standalone")
     board.transact(Update(db.Port, named("p1"), {"tag": 5}), Update(db.Port, named("p2"), {"tag": 6}))
     bare = ethernet(2, 0xFFFFFFFFFFFF, 0x88CC, bytes(50))
@@ -188,7 +188,7 @@ def test_patch_ports_join_bridges() -> None:
     assert board.send("q1", ethernet(4, 2, 0x88CC, bytes(50))) == [("p1", ethernet(4, 2, 0x88CC, bytes(50)))]
 
 
-def test_bridges_come_and_go() -> None:
+def test_bridges_are_added_and_removed() -> None:
     board = make_board("p1", ("g1", "geneve", {"remote_ip": "192.0.2.1"}))
     assert OpenBridge("br0") in board.other_effects and OpenUdp(6081) in board.other_effects
     board.transact(Update(db.OpenvSwitch, EVERY, {"bridges": ()}))
@@ -206,7 +206,7 @@ def test_controllers_of_the_database_are_connected() -> None:
     assert isinstance(reply, FlowStatsReply) and reply.flows == ()
 
 
-def test_a_controller_that_leaves_leaves_its_rules() -> None:
+def test_flows_stay_when_the_controller_disconnects() -> None:
     from pyovn.openflow.action import Output
     from pyovn.openflow.message import FlowMod
 
@@ -217,7 +217,7 @@ def test_a_controller_that_leaves_leaves_its_rules() -> None:
     assert board.send("p1", frame) == [("p2", frame)]
 
 
-def test_a_device_that_goes_takes_its_port_along_until_it_is_back():
+def test_port_is_removed_with_its_device_and_returns_with_it():
     board = make_board("p1", "p2")
     board.switch.receive("p2", DeviceFailed("No such device"), 0.0)
     board.switch.tick(0.0)
@@ -228,7 +228,7 @@ def test_a_device_that_goes_takes_its_port_along_until_it_is_back():
     assert (interface(board, "p2").ofport, interface(board, "p2").error) == (2, None)
 
 
-def test_what_a_device_does_not_take_is_said_and_its_port_stays():
+def test_refused_device_setting_is_reported_and_the_port_stays():
     board = make_board("p1")
     board.transact(Update(db.Interface, named("p1"), {"mtu_request": 9000}))
     assert board.other_effects[-1] == SetDevice("p1", mtu=9000)
@@ -238,7 +238,7 @@ def test_what_a_device_does_not_take_is_said_and_its_port_stays():
         assert (interface(board, "p1").ofport, interface(board, "p1").error) == (1, error or None)
 
 
-def test_an_mtu_that_is_asked_for_no_more_is_no_error():
+def test_mtu_error_clears_when_the_request_is_removed():
     board = make_board("p1")
     board.transact(Update(db.Interface, named("p1"), {"mtu_request": 70000}))
     board.switch.receive("p1", DeviceSet("could not set network device p1 to MTU 70000 (Invalid argument)"), 0.0)

@@ -207,7 +207,7 @@ PAIRS: list[tuple[str, dict[str, object]]] = [
 
 
 @pytest.mark.parametrize(("actions", "difference"), PAIRS)
-def test_one_packet_does_not_decide_for_another(actions: str, difference: dict[str, object]) -> None:
+def test_megaflow_of_one_packet_does_not_capture_another(actions: str, difference: dict[str, object]) -> None:
     told = "table=1,priority=1,actions=move:NXM_NX_REG0[0..7]->NXM_OF_ETH_DST[0..7],output:3"
     rules = [parse_rule(f"actions={actions}"), parse_rule(told)]
     other = BASE._replace(**difference)  # type: ignore[arg-type]
@@ -217,11 +217,11 @@ def test_one_packet_does_not_decide_for_another(actions: str, difference: dict[s
 
 @settings(max_examples=50, deadline=None)
 @given(st.lists(rules(), min_size=6, max_size=16), histories())
-def test_a_cached_verdict_is_the_tables_verdict(tables: list[FlowMod], steps: list[object]) -> None:
+def test_cached_result_equals_the_table_lookup(tables: list[FlowMod], steps: list[object]) -> None:
     check(tables, steps)
 
 
-def test_a_scan_of_ports_meets_a_few_megaflows():
+def test_port_scan_creates_few_megaflows():
     board = make_board("p1", "p2")
     rules = ("priority=9,tcp,tp_dst=22 actions=drop", "priority=8,tcp,tp_dst=0x1f90/0xfff0 actions=drop", "priority=1 actions=output:2")
     board.ask(*(parse_rule(rule) for rule in rules))

@@ -130,7 +130,7 @@ def test_a_conjunction_needs_every_clause(packet: str, expected: str) -> None:
     assert found is rules[expected]
 
 
-def test_a_harder_rule_beats_a_conjunction_below_it() -> None:
+def test_higher_priority_flow_beats_a_conjunction() -> None:
     hard = rule("tcp", 200)
     clauses = [rule("ip,ip_src=10.0.0.1", 100, (Conjunction(7, 1, 2),)), rule("tcp,tcp_dst=80", 100, (Conjunction(7, 2, 2),))]
     found, _ = find(table(hard, rule("conj_id=7,ip", 100), *clauses), "tcp,ip_src=10.0.0.1,tcp_dst=80")
@@ -141,12 +141,12 @@ WITHIN = [("", 4), ("ip", 3), ("tcp", 2), ("tcp,tcp_dst=80", 1), ("udp", 0), ("i
 
 
 @pytest.mark.parametrize(("match", "count"), WITHIN)
-def test_a_loose_command_means_what_is_no_wider(match: str, count: int) -> None:
+def test_loose_match_selects_flows_that_are_at_least_as_specific(match: str, count: int) -> None:
     made = table(rule("tcp,tcp_dst=80", 1), rule("tcp", 1), rule("ip", 1), rule("arp", 1))
     assert len(list(filter(None, classifier.within(made, parse_match(match))))) == count
 
 
-def test_overlaps_are_seen() -> None:
+def test_overlaps_are_detected() -> None:
     web, udp = parse_match("tcp,tcp_dst=80"), parse_match("udp")
     assert all(classifier.overlap(each, parse_match("ip,ip_src=10.0.0.1")) for each in (web, udp))
     assert not any(classifier.overlap(each, parse_match("tcp,tcp_dst=81")) for each in (web, udp))
@@ -164,7 +164,7 @@ def matches(draw: st.DrawFn) -> Match:
 
 @settings(max_examples=150, deadline=None)
 @given(st.lists(st.tuples(matches(), st.integers(0, 3)), max_size=12), st.lists(st.integers(0, 3), min_size=4, max_size=4), st.data())
-def test_a_search_equals_a_scan(entries: list[tuple[Match, int]], values: list[int], data: st.DataObject) -> None:
+def test_lookup_equals_a_linear_scan(entries: list[tuple[Match, int]], values: list[int], data: st.DataObject) -> None:
     unique = {(match, priority): Rule(0, match, priority, ()) for match, priority in entries}
     made = table(*unique.values())
     for gone in data.draw(st.lists(st.sampled_from(sorted(unique, key=repr)), unique=True)) if unique else []:

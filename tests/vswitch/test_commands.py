@@ -59,7 +59,7 @@ FLUSHES = [
 
 
 @pytest.mark.parametrize(("words", "left"), FLUSHES)
-def test_only_the_connections_that_are_meant_are_flushed(board: Board, words: tuple[str, ...], left: int) -> None:
+def test_only_matching_connections_are_flushed(board: Board, words: tuple[str, ...], left: int) -> None:
     ask(board, "dpctl/flush-conntrack", *words)
     assert ask(board, "dpctl/ct-get-nconns") == [str(left)]
 
@@ -88,7 +88,7 @@ WRONG = [
 
 
 @pytest.mark.parametrize(("name", "words", "problem"), WRONG)
-def test_what_is_wrong_is_said_and_changes_nothing(board: Board, name: str, words: tuple[str, ...], problem: str) -> None:
+def test_invalid_arguments_get_an_error_and_change_nothing(board: Board, name: str, words: tuple[str, ...], problem: str) -> None:
     with pytest.raises(CommandRefused, match=problem):
         ask(board, name, *words)
     assert ask(board, "dpctl/ct-get-nconns") == ["3"]
@@ -104,7 +104,7 @@ def test_zones_have_limits(board: Board) -> None:
     assert ask(board, "dpctl/ct-get-nconns") == ["4"]
 
 
-def test_the_database_says_how_long_and_how_many(board: Board) -> None:
+def test_database_sets_timeouts_and_zone_limits(board: Board) -> None:
     rows = [
         Insert(db.CTTimeoutPolicy, {"timeouts": {"udp_first": 1, "tcp_syn_sent": 7}}, "policy"),
         Insert(db.CTZone, {"timeout_policy": Named("policy"), "limit": 5}, "zone"),
@@ -121,7 +121,7 @@ def test_the_database_says_how_long_and_how_many(board: Board) -> None:
     assert ask(board, "dpctl/ct-get-limits") == ["default limit=0"]
 
 
-def test_addresses_that_bridges_are_told_stay(board: Board) -> None:
+def test_static_mac_addresses_stay(board: Board) -> None:
     ask(board, "fdb/add", "br0", "p2", "0", "02:00:00:00:00:04")
     assert "    2     0  02:00:00:00:00:04  static" in ask(board, "fdb/show", "br0")
     assert [name for name, _ in board.send("p1", udp("10.0.0.1", "10.0.0.2", 1, 1))] == ["p2"]
@@ -139,7 +139,7 @@ def test_a_tagged_packets_flow_is_shown(board: Board) -> None:
     assert any(line.startswith(f"{known}encap(eth_type(0x0800),ipv4(frag=no)), ") for line in ask(board, "dpctl/dump-flows"))
 
 
-def test_learned_addresses_as_json(board: Board) -> None:
+def test_fdb_show_supports_json(board: Board) -> None:
     assert ANSWERS["fdb/show"].answer(board.switch, ["br0"], 7.0).value == [{"port": 1, "vlan": 0, "mac": "00:00:00:00:00:02", "age": 7}]
 
 

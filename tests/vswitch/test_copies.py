@@ -67,12 +67,12 @@ def together(seed: int, branches: list[str]) -> list[list[tuple[str, bytes]]]:
 
 @pytest.mark.parametrize("seed", range(3))
 @pytest.mark.parametrize("port", ["FLOOD", "ALL", "NORMAL"])
-def test_every_port_gets_what_it_would_get_alone(port: str, seed: int) -> None:
+def test_each_output_is_independent_of_the_others(port: str, seed: int) -> None:
     assert sent(board_of(seed), port) == together(seed, OUTPUTS)
 
 
 @pytest.mark.parametrize("seed", range(8))
-def test_every_branch_does_what_it_would_do_alone(seed: int) -> None:
+def test_each_clone_is_independent_of_the_others(seed: int) -> None:
     chance = random.Random(seed)
     # Each port once: two packets of one connection are not alone.
     ports = chance.sample("1245", 4)
@@ -89,7 +89,7 @@ def with_buckets(seed: int, *buckets: str) -> list[list[tuple[str, bytes]]]:
 
 
 @pytest.mark.parametrize("seed", range(8))
-def test_every_bucket_does_what_it_would_do_alone(seed: int) -> None:
+def test_each_bucket_is_independent_of_the_others(seed: int) -> None:
     chance = random.Random(seed)
     buckets = [",".join((*chance.sample(CHANGES[:8], 2), output)) for output in chance.sample(OUTPUTS, 4)]
     alone = [with_buckets(seed, bucket) for bucket in buckets]
@@ -97,7 +97,7 @@ def test_every_bucket_does_what_it_would_do_alone(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(2))
-def test_who_watches_changes_nothing(seed: int) -> None:
+def test_mirror_does_not_change_forwarding(seed: int) -> None:
     """A mirror whose copies go to another bridge, beside a port whose packets do as well."""
     board = board_of(seed)
     ports = {row.name: row.uuid for row in board.store.rows(db.Port).values()}

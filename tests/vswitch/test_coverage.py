@@ -37,7 +37,7 @@ def test_tunnels_share_a_datapath_port():
         board.transact(Update(db.Bridge, EVERY, {"ports": ()}))
 
 
-def test_life_of_a_megaflow():
+def test_megaflow_events_are_counted():
     board = make_board("p1", "p2", "p3")
     with counting("dpif_flow", "rev_", dpif_flow_put=1):
         board.add("actions=output:2")
@@ -74,7 +74,7 @@ def test_drops_are_counted_by_cause(actions, frame, expected):
         wait(board, 2)
 
 
-def test_life_of_a_learned_address():
+def test_mac_learning_events_are_counted():
     board, frame = make_board("p1", "p2"), ethernet(2, 4, 0x88B5, bytes(46))
     board.add("actions=NORMAL")
     with counting("mac_learning", mac_learning_learned=1):

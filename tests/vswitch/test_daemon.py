@@ -114,7 +114,7 @@ def lab(tmp_path: Path) -> Iterator[Lab]:
         made.stop()
 
 
-def test_two_hosts(lab: Lab) -> None:
+def test_two_daemons_connect_their_hosts(lab: Lab) -> None:
     for host in HOSTS:
         lab.namespace(host)
     ends = [word for host in HOSTS for word in ("wire", "netns", f"{lab.name}-{host}")]

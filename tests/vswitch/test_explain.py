@@ -32,7 +32,7 @@ def board() -> Board:
     return made
 
 
-def test_every_look_up_is_told(board: Board) -> None:
+def test_trace_shows_every_lookup(board: Board) -> None:
     text = ask(board, "ofproto/trace", "br0", "in_port=1,udp,nw_src=10.0.0.1,nw_ttl=64")
     for line in (
         'bridge("br0")', " 0. ip, priority 5, cookie 0x77", "    ct(table=1,zone=5)",
@@ -43,12 +43,12 @@ def test_every_look_up_is_told(board: Board) -> None:
     assert text.splitlines()[-1] == "Datapath actions: ct(commit,zone=5),set(ipv4(ttl=63)),2"
 
 
-def test_the_tracker_may_be_answered_for(board: Board) -> None:
+def test_ct_next_sets_the_conntrack_result(board: Board) -> None:
     text = ask(board, "ofproto/trace", "br0", "in_port=2,udp", "--ct-next=trk,est")
     assert " 1. ct_state=+est+trk,ip, priority 32768" in text and text.splitlines()[-1] == "Datapath actions: drop"
 
 
-def test_nothing_happens(board: Board) -> None:
+def test_trace_has_no_side_effects(board: Board) -> None:
     ask(board, "ofproto/trace", "br0", "in_port=1,udp,nw_ttl=64")
     assert not board.switch.userspace.conntrack.by_key and not board.switch.take()
     assert "n_packets=0" in ask(board, "bridge/dump-flows", "br0")
@@ -67,12 +67,12 @@ WRONG = [
 
 
 @pytest.mark.parametrize(("arguments", "error"), WRONG)
-def test_what_is_wrong_is_named(board: Board, arguments: list[str], error: str) -> None:
+def test_invalid_trace_arguments_get_an_error(board: Board, arguments: list[str], error: str) -> None:
     with pytest.raises(CommandRefused, match=error):
         ask(board, "ofproto/trace", *arguments)
 
 
-def test_what_the_switch_holds_can_be_shown(board: Board) -> None:
+def test_dump_commands_show_the_switch_state(board: Board) -> None:
     board.send("p1", udp("10.0.0.1", "10.0.0.2", 1000, 53))
     assert "udp,orig=(src=10.0.0.1,dst=10.0.0.2,sport=1000,dport=53),reply=(src=10.0.0.2," in ask(board, "dpctl/dump-conntrack", "zone=5")
     assert ask(board, "dpctl/dump-conntrack", "zone=6") == ""

@@ -32,7 +32,7 @@ def ports(board: Board) -> list[str]:
     return sorted(port for port, _ in board.send("p1", FRAME))
 
 
-def test_after_three_probes_it_is_an_ordinary_switch_until_its_controller_comes() -> None:
+def test_standalone_bridge_forwards_after_three_failed_probes() -> None:
     board = controlled("standalone")
     later(board, 5.9)
     assert ports(board) == ["p3"]
@@ -53,20 +53,20 @@ def test_after_three_probes_it_is_an_ordinary_switch_until_its_controller_comes(
     assert ports(board) == []
 
 
-def test_it_wakes_in_time() -> None:
+def test_fail_open_timer_is_scheduled() -> None:
     board = controlled(None)
     assert board.switch.due() <= 6.0
     later(board, 6.0)
     assert ports(board) == ["p2", "p3"]
 
 
-def test_one_that_is_to_wait_waits() -> None:
+def test_secure_bridge_does_not_fail_open() -> None:
     board = controlled("secure")
     later(board, 3600.0)
     assert ports(board) == ["p3"]
 
 
-def test_one_that_has_no_controller_any_more_is_an_ordinary_switch() -> None:
+def test_bridge_without_a_controller_forwards_normally() -> None:
     board = controlled("standalone")
     board.transact(Update(db.Bridge, EVERY, {"controller": ()}), Delete(db.Controller, EVERY))
     later(board, 60.0)

@@ -56,7 +56,7 @@ def handling() -> Board:
 
 
 @pytest.mark.parametrize("seed", range(2))
-def test_one_packet_does_not_decide_for_another(seed: int) -> None:
+def test_megaflow_of_one_packet_does_not_capture_another(seed: int) -> None:
     """What the cache says after any packets is what the tables say."""
     warm, cold = handling(), handling()
     frames = random.Random(seed).sample(VARIED * 2, 2 * len(VARIED))
@@ -81,7 +81,7 @@ LIES = {
 
 
 @pytest.mark.parametrize("what", LIES)
-def test_nobody_has_ports_that_are_not_there(what: str) -> None:
+def test_truncated_packets_match_no_transport_ports(what: str) -> None:
     board = make_board("p1", "p2")
     board.ask(parse_rule("udp,tp_dst=80 actions=output:2"))
     assert board.send("p1", ipv4(17, SECRET)) != []
@@ -101,12 +101,12 @@ def test_three_labels_are_read_and_the_rest_is_left_alone(labels: int) -> None:
 
 
 @pytest.mark.parametrize("size", [0, 2, 31, 255])
-def test_an_option_that_lies_about_its_length_says_nothing(size: int) -> None:
+def test_nd_option_with_a_wrong_length_is_ignored(size: int) -> None:
     flow = parse_flow(neighbor(135, bytes([1, size]) + bytes((0, 1, 2, 3, 4, 5))))
     assert flow[slot.ARP_SHA] == 0
 
 
-def test_a_frame_of_a_control_protocol_is_only_a_frame() -> None:
+def test_control_protocol_frames_have_no_effect_on_a_plain_bridge() -> None:
     """What looks like LLDP, spanning tree, BFD or a tunnel's datagram changes nothing on a port where nobody listens."""
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
@@ -130,7 +130,7 @@ def ladder() -> list[str]:
     return [*rules, "priority=1,actions=output:2"]
 
 
-def test_hostile_packets_do_not_multiply_what_is_looked_at() -> None:
+def test_hostile_packets_do_not_multiply_masks() -> None:
     """A packet is looked up once for each set of bits that some verdict was reached by: those stay few."""
     board = make_board("p1", "p2")
     assert board.ask(*map(parse_rule, ladder())) == []

@@ -224,7 +224,7 @@ def ours(case: Case) -> list[list[tuple[int, bytes]]]:
 
 
 @pytest.mark.parametrize("name", [name for name, case in CASES.items() if case.expected is not None])
-def test_forwarding(name: str) -> None:
+def test_frames_are_forwarded_as_expected(name: str) -> None:
     case = CASES[name]
     assert ours(case) == case.expected
 
@@ -235,7 +235,7 @@ def peer(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reference]:
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_as_the_reference_does(name: str, peer: Reference) -> None:
+def test_forwarding_equals_that_of_the_reference(name: str, peer: Reference) -> None:
     case = CASES[name]
     if name == "translated, then turned round by force":
         need_reference()

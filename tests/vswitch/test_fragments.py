@@ -89,7 +89,7 @@ def count(board: Board) -> int:
         [fragment6(0, 64, behind=(DESTINATION,)), fragment6(64, None, behind=(DESTINATION,))],
     ],
 )  # fmt: skip
-def test_all_leave_when_the_last_has_come(arrivals: list[bytes]) -> None:
+def test_fragments_leave_when_the_last_has_arrived(arrivals: list[bytes]) -> None:
     board = stateful()
     for frame in arrivals[:-1]:
         assert board.send("p1", frame) == []
@@ -108,14 +108,14 @@ def test_all_leave_when_the_last_has_come(arrivals: list[bytes]) -> None:
     ],
     ids=["the first", "the last", "another first", "inside", "another last", "a second end", "behind the end"],
 )  # fmt: skip
-def test_who_overlaps_spoils_the_datagram(wrong: bytes) -> None:
+def test_overlapping_fragments_drop_the_datagram(wrong: bytes) -> None:
     board = stateful()
     for frame in (FIRST, LAST, wrong, SECOND):
         assert board.send("p1", frame) == []
     assert count(board) == 0
 
 
-def test_a_fragment_that_cannot_be_one_is_dropped() -> None:
+def test_invalid_fragment_is_dropped() -> None:
     board = stateful()
     odd, far = fragment(LONG, 64, 127), fragment(LONG, 64, None)
     far = far[:20] + (0x1FFF).to_bytes(2, "big") + far[22:]
@@ -133,7 +133,7 @@ def test_later_tables_see_the_whole_packet() -> None:
     assert joined(board.send("p1", parts[1])) == ("p2", whole(parts))
 
 
-def test_all_have_their_addresses_translated() -> None:
+def test_all_fragments_are_translated() -> None:
     """As a load balancer does it: the port decides, which only the first fragment has."""
     board = stateful(
         "ip,ct_state=-trk actions=ct(table=1,zone=5)",
@@ -159,14 +159,14 @@ def test_a_second_translation_in_the_zone_changes_nothing() -> None:
     assert [frame[26:34] for _, frame in sent] == 2 * [address(A) + address(B)]
 
 
-def test_each_waits_for_its_own() -> None:
+def test_datagrams_are_reassembled_separately() -> None:
     board = stateful()
     for ident in (8, 9):
         assert board.send("p1", fragment(LONG, 64, None, ident=ident)) == []
     assert len(board.send("p1", fragment(LONG, 0, 64, ident=8))) == 2
 
 
-def test_who_waits_too_long_is_dropped() -> None:
+def test_incomplete_datagram_expires() -> None:
     board = stateful()
     assert board.send("p1", LAST) == []
     board.now = LIFE_S
@@ -176,7 +176,7 @@ def test_who_waits_too_long_is_dropped() -> None:
     assert board.send("p1", FIRST) + board.send("p1", SECOND) == []
 
 
-def test_a_flood_takes_no_more_room_than_there_is() -> None:
+def test_fragment_flood_is_bounded() -> None:
     board = stateful("in_port=1,ip actions=ct(table=1,zone=5)", "in_port=2,ip actions=ct(table=1,zone=6)", "table=1,ip actions=output:3")
     assert board.send("p2", FIRST) == []
     for number in range(3 * MAX_WAITING):
@@ -191,7 +191,7 @@ def test_a_flood_takes_no_more_room_than_there_is() -> None:
     assert len(board.send("p2", fragment(LONG, 64, None))) == 2
 
 
-def test_what_became_of_fragments_is_counted_and_their_limits_can_be_set() -> None:
+def test_fragments_are_counted_and_their_limits_can_be_set() -> None:
     board = stateful()
     answers = {command.name.removeprefix("dpctl/ipf-"): command.answer for command in COMMANDS}
     for frame in (FIRST, SECOND, LAST, FIRST, fragment(LONG, 56, 128)):

@@ -28,7 +28,7 @@ HEADERS = [
 
 
 @pytest.mark.parametrize(("kind", "options", "key", "header"), HEADERS, ids=str)
-def test_what_stands_before_a_frame(kind: str, options: dict[str, str], key: int, header: str) -> None:
+def test_headers_have_the_expected_bytes(kind: str, options: dict[str, str], key: int, header: str) -> None:
     made = encode(gre_config(kind, options), key, FRAME, 7, 5.0)
     assert made is not None
     assert (made[: -len(FRAME)].hex(), made[-len(FRAME) :]) == (header, FRAME)
@@ -41,7 +41,7 @@ CONFIGS = st.builds(
 
 
 @given(CONFIGS, st.integers(0, 0x3FF), st.binary(max_size=80), st.integers(0, 0xFFFFFFFF))
-def test_there_and_back(config: GreConfig, key: int, frame: bytes, number: int) -> None:
+def test_packets_round_trip(config: GreConfig, key: int, frame: bytes, number: int) -> None:
     made = encode(config, key, frame, number, 3.0)
     assert made is not None
     assert decode(made) == Carried(key, frame, config.version)
@@ -60,18 +60,18 @@ def test_any_bytes_are_read_or_refused(payload: bytes) -> None:
 
 
 @pytest.mark.parametrize("payload", ["", "000065", "40006558", "00000800" + "45", "80006558" + "00010000" + "00", "100088be" + "00000001"])
-def test_what_holds_no_frame_is_refused(payload: str) -> None:
+def test_packet_without_a_frame_is_refused(payload: str) -> None:
     with pytest.raises(Malformed):
         decode(bytes.fromhex(payload))
 
 
-def test_an_option_out_of_its_range_is_said(caplog: pytest.LogCaptureFixture) -> None:
+def test_option_out_of_range_is_logged(caplog: pytest.LogCaptureFixture) -> None:
     with caplog.at_level(logging.WARNING, "netdev_vport"):
         assert gre_config("erspan", {"erspan_ver": "3", "erspan_idx": "100000", "erspan_dir": "up"}) == GreConfig(version=1)
     assert caplog.messages == ["invalid erspan_ver: 3", "invalid erspan_idx: 100000", "invalid erspan_dir: up"]
 
 
-def test_ports_send_and_hear() -> None:
+def test_gre_ports_send_and_receive() -> None:
     options = {"remote_ip": "192.0.2.2", "key": "9"}
     board = make_board("p1", ("g1", "gre", options), ("e1", "erspan", options))
     numbers = board.numbers()

@@ -71,7 +71,7 @@ def counted(board: Board) -> int:
     return at.rx_packets + at.rx_dropped + at.rx_errors
 
 
-def test_what_is_no_frame_is_an_error_of_its_interface():
+def test_runt_frames_count_as_receive_errors():
     board = make_board("p1", "p2")
     for size in range(14):
         assert board.send("p1", bytes(size)) == []
@@ -82,7 +82,7 @@ def test_what_is_no_frame_is_an_error_of_its_interface():
 
 
 @pytest.mark.parametrize(("long", "size"), [(0, 1), (0, 7), (1, 1), (1, 20)])
-def test_a_frame_is_not_cut_into_crumbs(long, size):
+def test_tiny_segment_size_is_refused(long, size):
     """Each would cost as much as a packet."""
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
@@ -91,7 +91,7 @@ def test_a_frame_is_not_cut_into_crumbs(long, size):
     assert not board.switch.take() and port(board, "p1").rx_errors == 1
 
 
-def test_a_packet_that_something_fails_over_costs_only_itself(monkeypatch, left_out):
+def test_exception_drops_only_its_packet(monkeypatch, left_out):
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
     frame = udp("10.0.0.1", "10.0.0.2", 1, 2)

@@ -48,7 +48,7 @@ UNSPEAKABLE = {
 
 
 @pytest.mark.parametrize("what", UNSPEAKABLE)
-def test_what_cannot_be_answered_is_an_error(what: str) -> None:
+def test_invalid_request_gets_an_error(what: str) -> None:
     board, connection = session(OF10)
     (answer,) = answers(board, connection, bytes.fromhex(UNSPEAKABLE[what]))
     assert isinstance(answer, bytes)
@@ -108,7 +108,7 @@ def test_a_frame_cut_at_any_byte_is_forwarded_or_dropped() -> None:
             board.switch.take()
 
 
-def test_a_geneve_header_may_be_cut_and_its_lengths_may_lie() -> None:
+def test_truncated_geneve_headers_are_handled() -> None:
     board = make_board("p1", ("g1", "geneve", {"remote_ip": "flow", "key": "flow"}))
     datagram = encode_geneve(5, [(0x102, 0x80, bytes(4)), (0x103, 1, bytes(8))], FRAMES[0])
     lies = [datagram[:at] + bytes([value]) + datagram[at + 1 :] for at in (0, 11) for value in range(256)]

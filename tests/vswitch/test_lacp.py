@@ -81,7 +81,7 @@ def test_tags_and_mirrors_are_as_for_one_port():
     assert len(spread(fabric)) == 3
 
 
-def test_a_link_that_works_in_one_direction_is_given_up_by_both():
+def test_unidirectional_link_is_disabled_by_both_ends():
     fabric = two_bridges()
     del fabric.cables["b2"]
     fabric.wait(3.1)
@@ -115,7 +115,7 @@ def test_the_partner_sends_as_often_as_it_is_asked_to(time, pdus):
     assert abs(fabric.carried["b1"] - pdus) <= 1 and "Link Expired: 1" not in fabric.ask("lacp/show-stats")
 
 
-def test_cables_to_another_system_or_back_to_the_bond_carry_nothing():
+def test_links_to_another_system_or_looped_back_are_disabled():
     fabric = two_bridges()
     fabric.bridge("C", "z", other_config={"hwaddr": "02:00:00:00:00:0c"})
     fabric.bond("C", "c", "c1", "c2", lacp="active")
@@ -149,7 +149,7 @@ def test_without_a_partner_a_bond_carries_nothing_unless_it_may_fall_back(near, 
     assert len(spread(fabric)) == 3
 
 
-def test_without_lacp_nothing_of_it_is_left():
+def test_disabling_lacp_clears_its_state():
     fabric = two_bridges()
     fabric.board.transact(Update(db.Port, EVERY, {"lacp": "off"}))
     assert fabric.send("x", BROADCAST) == ["y"] and fabric.board.switch.applied.links_at == NEVER
@@ -169,7 +169,7 @@ def test_markers_are_answered_and_bad_pdus_counted():
 
 
 @given(st.lists(st.binary(min_size=60, max_size=60), max_size=30))
-def test_whatever_arrives_three_lacpdus_leave_in_a_second(bodies):
+def test_at_most_three_lacpdus_are_sent_per_second(bodies):
     aggregator = Aggregator(LacpConfig(2, 1))
     aggregator.configure(aggregator.config, {"a": LinkConfig(1, 1)}, 0.0)
     for number, body in enumerate(bodies):
@@ -185,7 +185,7 @@ def theirs(tmp_path_factory):
 
 
 @pytest.mark.parametrize("far", ["active", "passive"])
-def test_open_vswitch_is_a_partner(theirs, far):
+def test_lacp_works_with_open_vswitch(theirs, far):
     fabric = Fabric()
     fabric.bridge("A", "x", other_config={"hwaddr": "02:00:00:00:00:0a"})
     fabric.bond("A", "a", "a1", "a2", lacp="active", bond_mode="balance-tcp", other_config=FAST)

@@ -83,13 +83,13 @@ UP = {
 }  # fmt: skip
 
 
-def test_the_ends_of_a_tunnel_find_each_other_and_say_so_in_their_databases() -> None:
+def test_bfd_comes_up_and_is_written_to_both_databases() -> None:
     pair = Pair()
     pair.run(5)
     assert (pair.status(0), pair.status(1)) == (UP, UP)
 
 
-def test_a_cut_tunnel_is_noticed_within_three_seconds_and_mended_again() -> None:
+def test_bfd_detects_a_cut_within_three_seconds_and_recovers() -> None:
     pair = Pair()
     pair.run(5)
     pair.cut = True
@@ -114,7 +114,7 @@ def test_without_monitors_the_status_is_empty_and_nothing_is_sent() -> None:
     assert (pair.status(0), pair.sent) == ({}, [])
 
 
-def test_the_frame_of_a_control_packet() -> None:
+def test_control_packet_has_the_expected_fields() -> None:
     pair = Pair()
     pair.run(0.1)
     got = decode_geneve(pair.sent[0].payload)
@@ -145,7 +145,7 @@ TAKEN = [
 
 
 @pytest.mark.parametrize(("column", "frame", "taken"), TAKEN)
-def test_which_frames_are_the_monitors_and_which_go_on(column: dict[str, str], frame: bytes, taken: bool) -> None:
+def test_only_bfd_frames_are_consumed(column: dict[str, str], frame: bytes, taken: bool) -> None:
     board = make_board("p1", "p2")
     board.ask(FlowMod(actions=(Output(2),)))
     configure(board, {"enable": "true", **column}, "p1")
@@ -154,7 +154,7 @@ def test_which_frames_are_the_monitors_and_which_go_on(column: dict[str, str], f
 
 
 @pytest.mark.parametrize(("ttl", "state"), [(255, "init"), (254, "down"), (1, "down")])
-def test_only_a_neighbor_is_heard(ttl: int, state: str) -> None:
+def test_bfd_accepts_only_packets_from_a_direct_neighbor(ttl: int, state: str) -> None:
     board = make_board("p1")
     configure(board, {"enable": "true"}, "p1")
     assert board.send("p1", control(ttl=ttl)) == []
@@ -184,7 +184,7 @@ CONFIGS = [
 
 
 @pytest.mark.parametrize(("column", "config"), CONFIGS)
-def test_configurations(column: dict[str, str], config: Config | None) -> None:
+def test_bfd_settings_are_parsed(column: dict[str, str], config: Config | None) -> None:
     assert read_config(column) == config
 
 
@@ -207,7 +207,7 @@ def test_data_keeps_a_tunnel_forwarding_when_control_packets_are_lost() -> None:
     assert pair.status(0)["forwarding"] == "false"
 
 
-def test_an_idle_tunnel_is_asked_less_often() -> None:
+def test_decay_slows_bfd_on_an_idle_tunnel() -> None:
     pair = Pair((end(0, decay_min_rx="4000"), end(1)))
     pair.run(30)
     pair.sent.clear()
@@ -216,13 +216,13 @@ def test_an_idle_tunnel_is_asked_less_often() -> None:
     assert pair.status(0)["state"] == "up"
 
 
-def test_transmit_on_a_device() -> None:
+def test_bfd_runs_on_a_device_port() -> None:
     board = make_board("p1")
     configure(board, {"enable": "true"}, "p1")
     assert any(isinstance(effect, Transmit) and effect.interface == "p1" for effect in board.other_effects)
 
 
-def test_traffic_takes_the_next_way_when_the_first_is_dead() -> None:
+def test_traffic_fails_over_to_the_next_live_port() -> None:
     pair = Pair()
     board = pair.ends[0]
     numbers = board.numbers()

@@ -11,7 +11,7 @@ from tests.vswitch.board import Board, bridge_operations, new_database
 LOCK = "ovs_vswitchd"
 
 
-def test_the_bridges_go_over_with_the_lock() -> None:
+def test_bridges_pass_to_the_daemon_with_the_lock() -> None:
     database, locks = new_database().database, Locks()
     first, second = (Board(store, Switch(store)) for store in (Local(database, locks, LOCK), Local(database, locks, LOCK)))
     first.transact(*bridge_operations("br0", [("p1", "dummy", {})]))
@@ -26,7 +26,7 @@ def test_the_bridges_go_over_with_the_lock() -> None:
     assert second.numbers() == {"p1": 1}
 
 
-def test_a_database_that_is_away_changes_nothing() -> None:
+def test_database_outage_changes_nothing() -> None:
     store = Local(new_database().database, Locks(), LOCK)
     board = Board(store, Switch(store))
     board.transact(*bridge_operations("br0", [("p1", "dummy", {})]))

@@ -34,7 +34,7 @@ def test_a_long_frame_leaves_whole_and_counts_once():
     assert (port.tx_packets, port.tx_bytes) == (1, len(LONG))
 
 
-def test_what_is_left_to_do_follows_the_headers():
+def test_offload_offsets_follow_header_changes():
     _, (effect,) = effects_of("actions=mod_nw_dst:192.0.2.9,push_vlan:0x8100,set_field:4101->vlan_vid,output:{p2}")
     assert effect.offload == OFFLOAD._replace(start=OFFLOAD.start + 4)
     assert [parse_flow(each)[slot.NW_DST] for each in whole_frames(effect.frame, effect.offload)] == [0xC0000209] * 3
@@ -60,23 +60,23 @@ def test_controllers_get_segments():
     assert [message.data for message in board.ask() if isinstance(message, PacketIn)] == SEGMENTS
 
 
-def test_a_cut_frame_is_the_beginning_of_each_segment():
+def test_truncation_applies_to_each_segment():
     _, effects = effects_of("actions=output(port={p2},max_len=60)")
     assert effects == [Transmit("p2", segment[:60]) for segment in SEGMENTS]
 
 
 @pytest.mark.parametrize(("length", "port"), [(1453, "p2"), (1454, "p3")])
-def test_the_length_that_counts_is_that_of_the_segments(length, port):
+def test_length_check_uses_the_segment_size(length, port):
     rules = "table=0,actions=check_pkt_larger(%d)->NXM_NX_REG0[0],resubmit(,1)\ntable=1,reg0=1,actions=output:{p2}\n%s"
     assert effects_of(rules % (length, "table=1,reg0=0,actions=output:{p3}"))[1] == [Transmit(port, LONG, OFFLOAD)]
 
 
-def test_labelled_frames_are_cut():
+def test_mpls_frames_are_segmented():
     _, effects = effects_of("actions=push_mpls:0x8847,output:{p2}")
     assert [effect.frame[18:] for effect in effects] == [segment[14:] for segment in SEGMENTS]
 
 
-def test_a_checksum_that_would_be_written_elsewhere_is_written_before_the_verdict():
+def test_unusual_checksum_offset_is_completed_before_the_lookup():
     # Summed late, from the Ethernet type on into the address that the packet is for.
     _, effects = effects_of("ip,nw_dst=10.0.0.2,actions=output:{p2}\npriority=1,actions=output:{p3}", offload=Offload(14, 16))
     assert [effect.interface for effect in effects] == ["p3"]

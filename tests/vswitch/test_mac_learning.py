@@ -5,7 +5,7 @@ from __future__ import annotations
 from pyovn.vswitch.model.mac_learning import MacTable, expire, find, forget_port, learn, next_expiry
 
 
-def test_an_address_is_found_where_it_was_last_heard() -> None:
+def test_address_is_found_on_its_latest_port() -> None:
     table = MacTable()
     assert learn(table, 0, 7, 1, now=0.0) == ((0, 7),)
     assert learn(table, 0, 7, 1, now=1.0) == ()
@@ -13,7 +13,7 @@ def test_an_address_is_found_where_it_was_last_heard() -> None:
     assert (find(table, 0, 7), find(table, 5, 7), find(table, 0, 8)) == (2, None, None)
 
 
-def test_silence_forgets() -> None:
+def test_idle_entries_expire() -> None:
     table = MacTable(idle_s=10.0)
     learn(table, 0, 7, 1, now=0.0)
     learn(table, 0, 8, 1, now=5.0)
@@ -22,14 +22,14 @@ def test_silence_forgets() -> None:
     assert (find(table, 0, 7), find(table, 0, 8)) == (None, 1)
 
 
-def test_the_one_silent_longest_makes_room() -> None:
+def test_oldest_entry_is_evicted() -> None:
     table = MacTable(limit=2)
     for now, address in enumerate((7, 8, 7, 9)):
         learn(table, 0, address, 1, now=now)
     assert [address for _, address in table.learned] == [7, 9]
 
 
-def test_a_port_with_very_many_addresses_makes_room_for_them_itself() -> None:
+def test_port_with_the_most_addresses_loses_its_entries_first() -> None:
     table = MacTable(limit=4)
     learn(table, 0, 7, 1, now=0.0)
     for address in range(100, 200):
@@ -38,7 +38,7 @@ def test_a_port_with_very_many_addresses_makes_room_for_them_itself() -> None:
     assert find(table, 0, 7) == 1 and len(table.learned) == 4
 
 
-def test_a_port_that_is_gone_has_nobody_behind_it() -> None:
+def test_entries_are_removed_with_their_port() -> None:
     table = MacTable()
     learn(table, 0, 7, 1, now=0.0)
     assert forget_port(table, 1) and not forget_port(table, 1)

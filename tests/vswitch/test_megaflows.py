@@ -43,14 +43,14 @@ def first_actions(trace: list[str]) -> str:
 
 
 @pytest.mark.parametrize("options", [(), ("-m", "--no-names"), ("--names",)])
-def test_a_pasted_line_is_traced_to_its_actions(board: Board, options: tuple[str, ...]) -> None:
+def test_dumped_megaflow_traces_to_its_actions(board: Board, options: tuple[str, ...]) -> None:
     lines = ask(board, "dpctl/dump-flows", *options)
     assert len(lines) == 4
     for line in lines:
         assert first_actions(ask(board, "ofproto/trace", *options[-1:], line)) == line.partition("actions:")[2]
 
 
-def test_lines_are_pasted_to_and_from_the_reference(board: Board, tmp_path: Path) -> None:
+def test_megaflow_text_is_interchangeable_with_the_reference(board: Board, tmp_path: Path) -> None:
     with contextmanager(reference)(tmp_path) as other:
         other.appctl("time/stop")
         other.run("ovs-vsctl", "add-br", "br0", "--", "set", "bridge", "br0", "datapath_type=dummy", "fail_mode=secure")
@@ -70,7 +70,7 @@ def test_lines_are_pasted_to_and_from_the_reference(board: Board, tmp_path: Path
                 assert first_actions(trace.splitlines()) == line.partition("actions:")[2]
 
 
-def test_a_tunnels_line_finds_its_port_and_option() -> None:
+def test_tunnel_megaflow_traces_to_its_port_and_option() -> None:
     board = make_board("p1", *((f"t{host}", "geneve", {"remote_ip": f"0.0.0.{host}", "key": "flow"}) for host in (5, 6)))
     board.ask(of.TlvTableMod(of.TlvCommand.ADD, (of.TlvMapping(0x102, 0x80, 4, 0),)))
     board.add("in_port={t6},tun_id=3,tun_metadata0=0x10002 actions={p1}".format(**board.numbers()))
@@ -101,7 +101,7 @@ def test_a_dump_follows_the_tables_and_leaves_out_idle_megaflows(board: Board) -
     assert ask(board, "dpctl/dump-flows") == []
 
 
-def test_a_megaflow_by_its_identifier(board: Board) -> None:
+def test_megaflow_is_found_by_its_ufid(board: Board) -> None:
     ufid = ask(board, "dpctl/dump-flows", "-m")[0].partition(",")[0]
     assert ask(board, "dpctl/get-flow", ufid) == ask(board, "dpctl/dump-flows")[:1]
     assert ask(board, "ofproto/detrace", ufid)[0].startswith("cookie=0x7, duration=0s, table=0, n_packets=2,")

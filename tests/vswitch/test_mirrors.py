@@ -103,7 +103,7 @@ def ours(case: Case) -> list[list[tuple[int, bytes]]]:
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_copies(name: str) -> None:
+def test_mirror_copies_the_selected_frames(name: str) -> None:
     assert ours(CASES[name]) == CASES[name].expected
 
 
@@ -139,7 +139,7 @@ def words(case: Case) -> list[str]:
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_the_reference_copies_the_same(name: str, peer: Reference) -> None:
+def test_mirroring_equals_that_of_the_reference(name: str, peer: Reference) -> None:
     case = CASES[name]
     if any(word.startswith("filter=") for word in words(case)):
         need_reference()

@@ -49,7 +49,7 @@ def test_without_a_neighbor_nothing_leaves(board: Board) -> None:
     assert actions(board, "output:{t5}") == "drop"
 
 
-def test_a_tunnels_packet_ends_at_the_bridge_that_has_its_address(board: Board) -> None:
+def test_tunnel_packet_ends_at_the_bridge_with_its_address(board: Board) -> None:
     for target in ("192.168.0.1", "192.168.0.7"):
         board.send("up9", udp("192.168.0.2", target, 1000, 6081, encode_geneve(3, [], udp("10.0.0.1", "10.0.0.2", 1, 2))))
     dump = ask(board, "dpctl/dump-flows", "--names").splitlines()
@@ -57,7 +57,7 @@ def test_a_tunnels_packet_ends_at_the_bridge_that_has_its_address(board: Board) 
     assert found == {"192.168.0.1": "tnl_pop(genev_sys_6081)", "192.168.0.7": "br-phys"}
 
 
-def test_outer_packets_leave_no_verdict_behind(board: Board) -> None:
+def test_outer_packets_create_no_megaflow(board: Board) -> None:
     board.switch.receive("br-phys", Outgoing(udp("192.168.0.1", "192.168.0.2", 1000, 6081)), 0.0)
     assert [effect.interface for effect in board.switch.take()] == ["up9"]  # type: ignore[union-attr]
     assert "br-phys" not in ask(board, "dpctl/dump-flows", "--names")
@@ -72,7 +72,7 @@ def test_the_outer_udp_header_follows_the_settings(board: Board, csum: str) -> N
     assert frame[34:36] == b"\x12\x34" and any(frame[40:42]) == (csum == "true")
 
 
-def test_gre_with_and_without_outer_headers(board: Board) -> None:
+def test_gre_actions_follow_the_native_tunnel_setting(board: Board) -> None:
     board.set(db.Interface, "t5", type="gre")
     assert "gre((flags=0x2000,proto=0x6558),key=0x3)),out_port(br-phys)),up9" in actions(board, "output:{t5}")
     ask(board, "dpif/set-dp-features", "br0", "tnl_push_pop", "false")

@@ -60,7 +60,7 @@ CASES = [
 
 
 @pytest.mark.parametrize(("rules", "frame", "sent", "actions"), CASES, ids=[case[0] for case in CASES])
-def test_frames_and_their_datapath_actions(board: Board, rules: str, frame: bytes, sent: list[bytes], actions: str) -> None:
+def test_actions_produce_the_expected_frames(board: Board, rules: str, frame: bytes, sent: list[bytes], actions: str) -> None:
     board.add(*rules.split(";"))
     assert ask(board, "ofproto/trace", "br0", "in_port=1", frame.hex())[-1] == f"Datapath actions: {actions}"
     assert [board.send("p1", frame) for _ in range(3)] == [[("p2", each) for each in sent]] * 3
@@ -72,7 +72,7 @@ def test_an_expired_ttl_ends_only_the_actions_of_its_flow(board: Board) -> None:
 
 
 @pytest.mark.parametrize(("mode", "ports"), [(0, ["p3"]), (1, []), (3, ["p2"])])
-def test_the_first_fragment_by_mode(board: Board, mode: int, ports: list[str]) -> None:
+def test_first_fragment_follows_the_fragment_mode(board: Board, mode: int, ports: list[str]) -> None:
     board.add("udp,tp_dst=2 actions=2", "priority=1 actions=3")
     assert board.ask(of.SetConfig(mode, 0), of.GetConfigRequest()) == [of.GetConfigReply(mode, 0)]
     assert [port for port, _ in board.send("p1", FRAME[:20] + b"\x20" + FRAME[21:])] == ports
@@ -86,7 +86,7 @@ def test_learn_tells_whether_its_limit_is_reached(board: Board) -> None:
     assert [len(board.send("p1", frame)) for frame in frames[1:]] == [1, 0]
 
 
-def test_normal_with_provider_tags_priority_tags_and_protected_ports(board: Board) -> None:
+def test_normal_handles_provider_tags_priority_tags_and_protected_ports(board: Board) -> None:
     board.add("actions=NORMAL")
     board.set(db.Port, "p1", vlan_mode="dot1q-tunnel", tag=9, cvlans=(5,), protected=True)
     board.set(db.Port, "p3", tag=9, other_config={"priority-tags": "if-nonzero"}, protected=True)

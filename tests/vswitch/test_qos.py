@@ -31,7 +31,7 @@ def queues(board: Board, frame: bytes = FRAME) -> list[tuple[str, int]]:
         ("set_queue:7,enqueue:2:5,output:3", [("p2", 5), ("p3", 7)]),
     ],
 )
-def test_packets_leave_by_the_queue_that_rules_name(actions: str, left: list[tuple[str, int]]) -> None:
+def test_packets_use_the_queue_of_their_flow(actions: str, left: list[tuple[str, int]]) -> None:
     board = make_board("p1", "p2", "p3")
     assert board.ask(parse_rule(f"actions={actions}")) == []
     assert queues(board) == left
@@ -39,7 +39,7 @@ def test_packets_leave_by_the_queue_that_rules_name(actions: str, left: list[tup
     assert queues(board) == left
 
 
-def test_a_queue_holds_behind_patch_ports_and_below_tunnels() -> None:
+def test_queue_applies_across_patch_ports_and_tunnels() -> None:
     board = make_board("p1", ("x1", "patch", {"peer": "x2"}), ("t1", "geneve", {"remote_ip": "192.0.2.2"}))
     interfaces = [Insert(db.Interface, {"name": name, "type": kind, "options": options}, name) for name, kind, options in (
         ("p9", "dummy", {}), ("x2", "patch", {"peer": "x1"}),
@@ -88,7 +88,7 @@ def test_packets_of_a_queue_are_marked() -> None:
     assert [effect.frame for effect in sent(board, other) if isinstance(effect, Transmit)] == [other]
 
 
-def test_what_exceeds_a_port_s_policing_is_dropped() -> None:
+def test_policing_drops_excess_packets() -> None:
     board = make_board("p1", "p2")
     assert board.ask(parse_rule("actions=output:2")) == []
     frame = ethernet(2, 4, 0x88B5, bytes(486))
@@ -105,7 +105,7 @@ def test_what_exceeds_a_port_s_policing_is_dropped() -> None:
         assert arrived == pytest.approx(passed, abs=1)
 
 
-def test_bursts_have_a_usual_size() -> None:
+def test_default_burst_size_is_used() -> None:
     kbits, packets = police(Policing(1000, 0, 2, 0), 0.0)
     assert (kbits.buckets[0].capacity, packets.buckets[0].capacity) == (8000, 16_000)
     assert police(Policing(), 0.0) == ()

@@ -121,7 +121,7 @@ def test_pkt_mark_and_written_tunnel_fields_outlast_a_recirculation():
     assert board.send("p1", FRAME) == [("p2", FRAME)]
 
 
-def test_much_news_of_devices_translates_a_flood_once():
+def test_many_device_events_translate_a_flood_once():
     board = make_board("p1", "p2")
     board.add("actions=normal")
     board.send("p1", FRAME)
@@ -311,7 +311,7 @@ def test_counters_are_exact_with_many_megaflows():
     assert [flow.packets for flow in reply.flows] == [2 * FEW_MEGAFLOWS + 5]
 
 
-def test_the_addresses_that_one_port_learns_are_not_tried_for_each_megaflow():
+def test_mac_learning_on_one_port_does_not_check_every_megaflow():
     def work(flows):
         board = make_board("p1", "p2")
         board.add(

@@ -74,7 +74,7 @@ def test_a_monitor_sees_the_changes_within_its_match(board: Board) -> None:
     assert board.ask(of.FlowMonitorCancel(1)) == [of.Error.of(Fault.OFPMOFC_UNKNOWN_MONITOR)]
 
 
-def test_a_slow_monitor_gets_the_sum_of_what_it_missed(board: Board) -> None:
+def test_slow_monitor_gets_merged_updates(board: Board) -> None:
     board.add("cookie=1,arp actions=1")
     monitor = listener(board, of.FlowMonitorRequest((of.FlowMonitor(1),)))
     session = board.switch.agent.sessions[-1]
@@ -178,7 +178,7 @@ def test_modifying_keeps_cookie_and_counters_unless_told_otherwise(board: Board)
     assert flows(board)[7].packets == 0
 
 
-def test_learned_flows_go_with_their_last_learn_action(board: Board) -> None:
+def test_learned_flows_are_deleted_with_their_last_learn_action(board: Board) -> None:
     learner = "cookie=1 actions=learn(table=1,delete_learned,cookie=9,NXM_OF_ETH_SRC[])"
     board.add(learner)
     board.send("p1", FRAME)
@@ -203,7 +203,7 @@ def test_an_option_in_use_stays_mapped(board: Board) -> None:
     assert board.ask(of.FlowMod(command=of.FlowCommand.DELETE), of.TlvTableMod(of.TlvCommand.CLEAR)) == []
 
 
-def test_queues(board: Board) -> None:
+def test_invalid_queue_requests_get_errors(board: Board) -> None:
     assert [(queue.port, queue.queue_id) for queue in board.ask(of.QueueStatsRequest())[0].queues] == [(1, 0), (2, 0)]
     faults = [of.Error.of(Fault.OFPQOFC_BAD_PORT), of.Error.of(Fault.OFPQOFC_BAD_QUEUE)]
     assert board.ask(of.QueueConfigRequest(9), of.QueueStatsRequest(1, 5)) == faults

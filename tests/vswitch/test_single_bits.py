@@ -137,7 +137,7 @@ def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, ca
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_no_bit_decides_that_was_not_read(seed: int) -> None:
+def test_bits_outside_the_mask_never_change_the_result(seed: int) -> None:
     random, count = Random(seed), 0
     for frame in random.sample(LONG_ENOUGH, 12):
         carried = [random.getrandbits(992) & width if random.random() < 0.5 else 0 for width in WIDTHS]

@@ -51,12 +51,12 @@ def blocked(fabric):
 
 @pytest.mark.parametrize("seed", range(8))
 @pytest.mark.parametrize("kind", KINDS)
-def test_random_topologies(kind, seed):
+def test_random_topologies_stay_free_of_loops(kind, seed):
     history(kind, seed)
 
 
 @pytest.mark.parametrize("seed", [12, 20, 56, 536, 653])
-def test_rstp_closes_no_loop_while_news_of_a_lost_root_goes_round(seed):
+def test_rstp_makes_no_loop_while_a_lost_root_ages_out(seed):
     history("rstp", seed)
 
 
@@ -100,7 +100,7 @@ def test_flows_cannot_use_a_blocked_port(protocol):
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_patch_ports_take_part_but_bonds_and_excused_ports_do_not(protocol):
+def test_patch_ports_take_part_but_bonds_and_disabled_ports_do_not(protocol):
     fabric = Fabric()
     for name, far in ("AB", "BA"):
         patches = [(f"{name}{n}", "patch", {"peer": f"{far}{n}"}) for n in (1, 2)]
@@ -161,7 +161,7 @@ def test_rstp_cuts_a_cable_that_works_in_one_direction():
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_without_a_tree_nothing_of_it_is_left(protocol):
+def test_disabling_the_protocol_clears_its_state(protocol):
     fabric = ring(protocol)
     fabric.wait(1)
     fabric.link(False, "cb", "bc")
@@ -197,7 +197,7 @@ BPDUS = st.builds(
 
 @pytest.mark.parametrize("kind", [Stp, Rstp])
 @given(st.lists(st.tuples(st.sampled_from("ab"), BPDUS), max_size=12))
-def test_whatever_arrives_the_machines_come_to_rest(kind, arrivals):
+def test_state_machines_settle_after_any_input(kind, arrivals):
     tree = kind(BridgeSettings(5), 0.0)
     tree.configure(tree.settings, {"a": PortSettings(1, 4), "b": PortSettings(5, 4)}, 0.0)
     for now, (port, message) in enumerate(arrivals):
@@ -225,7 +225,7 @@ def their_bridge(mixed, name, protocol, *ports):
 
 
 @pytest.mark.parametrize(("ours", "other"), [("stp", "stp"), ("rstp", "rstp"), ("rstp", "stp"), ("stp", "rstp")])
-def test_a_ring_with_open_vswitch(theirs, ours, other):
+def test_ring_with_open_vswitch_blocks_one_port(theirs, ours, other):
     """A and C are ours, B is theirs. First C blocks a port, then B as the worst bridge, and then none."""
     fabric = Fabric()
     fabric.join(("ca", "ac"))

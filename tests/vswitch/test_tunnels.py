@@ -19,7 +19,7 @@ FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
 OVN_OPTION = (0x0102, 0x80, bytes.fromhex("00010002"))
 
 
-def test_a_geneve_datagram_with_the_option_of_a_virtual_network() -> None:
+def test_geneve_datagram_with_the_ovn_option_is_decoded() -> None:
     payload = encode_geneve(5, [OVN_OPTION], FRAME)
     # Length 2 words, critical; Ethernet; VNI 5; class, type, length 1 word; ports.
     assert payload[:16].hex() == "0240655800000500" + "0102800100010002"
@@ -31,12 +31,12 @@ OPTIONS = st.lists(st.tuples(st.integers(0, 0xFFFF), st.integers(0, 255), WORDS)
 
 
 @given(st.integers(0, 0xFFFFFF), OPTIONS, st.binary(max_size=80), st.booleans())
-def test_geneve_there_and_back(key: int, options: list[tuple[int, int, bytes]], frame: bytes, oam: bool) -> None:
+def test_geneve_round_trips(key: int, options: list[tuple[int, int, bytes]], frame: bytes, oam: bool) -> None:
     assert decode_geneve(encode_geneve(key, options, frame, oam=oam)) == Decapsulated(key, frame, tuple(options), oam)
 
 
 @given(st.integers(0, 0xFFFFFF), st.binary(max_size=80))
-def test_vxlan_there_and_back(key: int, frame: bytes) -> None:
+def test_vxlan_round_trips(key: int, frame: bytes) -> None:
     assert decode_vxlan(encode_vxlan(key, frame)) == Decapsulated(key, frame)
 
 
@@ -53,7 +53,7 @@ BAD = [b"", bytes(7), b"\x40" + bytes(7), b"\0\0\x08\0" + bytes(4), b"\1\0\x65\x
 
 
 @pytest.mark.parametrize("payload", BAD)
-def test_what_is_no_geneve_is_refused(payload: bytes) -> None:
+def test_invalid_geneve_is_refused(payload: bytes) -> None:
     with pytest.raises(TunnelError):
         decode_geneve(payload)
 
@@ -70,7 +70,7 @@ PORTS = [
 
 
 @pytest.mark.parametrize(("options", "datagram", "taken"), PORTS)
-def test_which_port_a_datagram_is_for(options: dict[str, str], datagram: tuple[str, int], taken: bool) -> None:
+def test_datagram_is_delivered_to_the_matching_tunnel_port(options: dict[str, str], datagram: tuple[str, int], taken: bool) -> None:
     board = make_board("p1", ("g1", "geneve", options))
     number = board.numbers()["p1"]
     assert number is not None
@@ -92,7 +92,7 @@ ARRIVES = {  # inner: what it is for each outer one, in the order above (RFC 604
 
 
 @pytest.mark.parametrize(("inner", "outer"), [(inner, outer) for inner in range(4) for outer in range(4)])
-def test_congestion_met_in_the_tunnel_is_told(inner, outer):
+def test_outer_ecn_is_copied_to_the_inner_packet(inner, outer):
     board = make_board("p1", ("t", "geneve", {"remote_ip": "192.0.2.2"}))
     board.ask(FlowMod(actions=(Output(board.numbers()["p1"]),)))
     payload = encode_geneve(0, [], with_tos(0x28 | inner))
@@ -117,14 +117,14 @@ OUTER = [
 
 
 @pytest.mark.parametrize(("options", "tos", "ttl", "expected"), OUTER)
-def test_what_the_outer_header_says(options, tos, ttl, expected):
+def test_outer_header_follows_the_options(options, tos, ttl, expected):
     board = make_board("p1", ("t", "geneve", {"remote_ip": "192.0.2.2", **options}))
     board.ask(FlowMod(actions=(Output(board.numbers()["t"]),)))
     (datagram,) = board.send_for_udp("p1", with_tos(tos, ttl))
     assert (datagram.tos, datagram.ttl, datagram.may_fragment) == expected
 
 
-def test_a_connection_has_a_source_port_and_others_have_others():
+def test_source_port_is_stable_per_connection_and_differs_between_connections():
     board = make_board("p1", ("t", "geneve", {"remote_ip": "192.0.2.2"}))
     board.ask(FlowMod(actions=(Output(board.numbers()["t"]),)))
     ports = [board.send_for_udp("p1", udp("10.0.0.1", "10.0.0.2", port, 2))[0].source for port in (1000, 1000, 1001, 1002)]

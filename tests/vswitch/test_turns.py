@@ -230,7 +230,7 @@ def test_an_interface_that_two_ports_have_stays_when_one_goes():
     assert list(board.switch.ofproto.by_device) == ["a"]
 
 
-def test_a_column_that_somebody_else_has_overwritten_is_reported_again():
+def test_overwritten_status_column_is_written_again():
     board = make_board("a")
     (row,) = board.store.rows(db.Interface).values()
     board.transact(Update(db.Interface, by_uuid(row.uuid), {"ofport": 77}))

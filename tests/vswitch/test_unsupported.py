@@ -25,7 +25,7 @@ def error(board: Board, name: str) -> str | None:
 
 
 @pytest.mark.parametrize("feature", ASKED)
-def test_the_database_and_the_log_say_it_once(feature: str, caplog: pytest.LogCaptureFixture) -> None:
+def test_unsupported_setting_is_reported_once_in_the_database_and_the_log(feature: str, caplog: pytest.LogCaptureFixture) -> None:
     board = make_board("br0", "p1", fail_mode=None)
     board.transact(*ASKED[feature])
     board.set(db.Bridge, "br0", external_ids={"another": "change"})
@@ -34,7 +34,7 @@ def test_the_database_and_the_log_say_it_once(feature: str, caplog: pytest.LogCa
     assert [port for port, _ in board.send("p1", udp("10.0.0.1", "10.0.0.2", 1, 2))] == ["br0"]
 
 
-def test_the_sentence_goes_with_its_cause() -> None:
+def test_error_clears_with_its_cause() -> None:
     board = make_board(("p1", "dpdk", {}))
     assert "DPDK is not supported" in str(error(board, "p1"))
     board.set(db.Interface, "p1", type="dummy")

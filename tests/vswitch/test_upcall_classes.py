@@ -20,12 +20,12 @@ def geneve(logical_port, tos=0):
     return b"".join(attribute(*each) for each in (values | {Tunnel.GENEVE_OPTS: logical_port.to_bytes(8)}).items())
 
 
-def test_behind_a_device_the_destination_address_counts():
+def test_device_upcalls_are_classified_by_destination():
     assert classify(upcall(7))[0] == 7
     assert classify(upcall(7)) == classify(upcall(7, source="10.0.0.9")) != classify(upcall(7, target="10.0.0.9"))
 
 
-def test_behind_a_tunnel_the_host_and_the_logical_ports_count():
+def test_tunnel_upcalls_are_classified_by_host_and_logical_port():
     port, destination = found = classify(upcall(3, tunnel=geneve(1)))
     assert (port, destination[0]) == (3, 0xC0000201)
     assert found == classify(upcall(3, target="10.0.0.9", tunnel=geneve(1, tos=8))) != classify(upcall(3, tunnel=geneve(2)))

@@ -128,7 +128,7 @@ def test_a_vlan_joins_the_logical_network(world):
     assert world.macs() == []
 
 
-def test_a_second_port_for_the_same_place_is_not_bound(world):
+def test_duplicate_vtep_port_is_not_bound(world):
     world.run(port("sw0", "a-duplicate", "br-vtep", "ls0"))
     assert world.bound() == {"sw0-ls0": "br-vtep", "a-duplicate": None}
     assert "already been associated with logical port (sw0-ls0), ignore logical port (a-duplicate)" in world.gateway.complaints[0]
@@ -146,7 +146,7 @@ def test_a_logical_switch_belongs_to_one_network(world):
     assert "ignore logical port (sw1-ls0) which belongs to logical datapath" in world.gateway.complaints[0]
 
 
-def test_the_vtep_knows_where_vms_are(world):
+def test_vm_locations_are_written_to_the_vtep(world):
     assert world.macs() == [("02", "ls0", "1.2.3.5")]
     world.run("ovn-nbctl lsp-set-addresses vm1 'f0:ab:cd:ef:01:04 192.168.0.1' f0:ab:cd:ef:01:05 unknown")
     assert world.macs() == [("04", "ls0", "1.2.3.5"), ("05", "ls0", "1.2.3.5")]
@@ -166,7 +166,7 @@ def test_of_two_vms_with_one_address_the_first_is_reached(world):
     ]
 
 
-def test_a_router_on_a_gateway_is_reached_there(world):
+def test_router_mac_points_to_its_gateway(world):
     world.run(
         "ovn-nbctl lr-add r0 -- lrp-add r0 r0-sw0 02:00:00:00:00:01 10.0.0.1/24 -- lrp-set-gateway-chassis r0-sw0 ch0",
         "ovn-nbctl lsp-add sw0 sw0-r0 -- lsp-set-type sw0-r0 router -- lsp-set-addresses sw0-r0 router"
@@ -176,7 +176,7 @@ def test_a_router_on_a_gateway_is_reached_there(world):
     assert ("01", "ls0", "1.2.3.5") in world.macs()
 
 
-def test_another_version_of_the_compiler_is_left_alone(world):
+def test_version_mismatch_stops_updates(world):
     world.run("vtep-ctl set global . other_config:ovn-match-northd-version=true")
     assert world.gateway.complaints == []
     # The compiler would set its version again.
@@ -186,7 +186,7 @@ def test_another_version_of_the_compiler_is_left_alone(world):
     assert ("bar",) in {row.vtep_logical_switches for row in world.rows(sb.Chassis).values()}
 
 
-def test_a_new_daemon_has_nothing_to_do_and_one_that_leaves_takes_everything_with_it(world):
+def test_restart_writes_nothing_and_exit_removes_the_rows(world):
     world.gateway = world.another()
     world.settle()
     assert world.gateway.transactions == 0

@@ -40,7 +40,7 @@ def verdicts(lab, source, address, port=80):
     return connects, *({0: True, 1: False}[lab.sh("node1", line).status] for line in lines)
 
 
-def test_acl_behind_a_floating_ip_on_another_host_counts(lab):
+def test_acl_behind_a_floating_ip_on_another_host_is_applied(lab):
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
     assert verdicts(lab, "a", "172.16.0.22") == (True, True, True)
     lab.must("node1", "echo must a 172.16.0.22 tcp/80 > expected")

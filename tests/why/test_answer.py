@@ -31,14 +31,14 @@ def net():
     return made
 
 
-def test_a_yes_names_the_way(net):
+def test_yes_answer_names_the_path(net):
     outcome = net.sh("node1", "pyovn why vm1 vm2 tcp/443")
     assert (outcome.status, outcome.err) == (0, "")
     assert outcome.out.startswith("yes: vm1 reaches vm2\n")
     assert "vm1 on node1 → switch web → router r1 → switch db → vm2 on node2" in outcome.out
 
 
-def test_a_program_gets_json(net):
+def test_answer_is_available_as_json(net):
     told = json.loads(net.must("node1", "pyovn why --json vm1 10.0.2.2"))
     assert told["reached"] and [hop["name"] for hop in told["way"]] == ["vm1", "web", "r1", "db", "vm2"]
 
@@ -62,6 +62,6 @@ def test_databases_in_this_process_are_read_without_a_server(net):
         ("vm1", "a source and a destination are required, for example: pyovn why vm1 vm2 tcp/443"),
     ],
 )
-def test_what_cannot_be_answered_has_one_line(net, words, message):
+def test_unanswerable_question_gets_one_line(net, words, message):
     outcome = net.sh("node1", f"pyovn why {words}")
     assert (outcome.status, outcome.out, outcome.err) == (2, "", f"pyovn why: {message}\n")

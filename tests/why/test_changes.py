@@ -48,7 +48,7 @@ def answered(network: ReadNetwork) -> dict[tuple[str, str], list]:
 
 
 @pytest.mark.parametrize("seed", range(NETWORKS))
-def test_watch_and_preview(seed: int, ordinary_only: None) -> None:
+def test_watch_reports_the_changes_that_the_preview_predicted(seed: int, ordinary_only: None) -> None:
     plan, lab = plan_gateways(Random(seed))[0], Network()
     lab.node("central", "192.168.0.1", central=True)
     lab.must("central", f"ovn-nbctl --wait=sb {' -- '.join(plan.commands)}")

@@ -21,7 +21,7 @@ def run(net, text, options=""):
     return net.sh("node1", f"printf %s {shlex.quote(text)} > expected; pyovn check {options} expected")
 
 
-def test_all_hold(net):
+def test_met_expectations_exit_with_0(net):
     outcome = run(net, EXPECTED)
     assert outcome.status == 0 and outcome.out.splitlines() == [
         "LINE  RESULT   EXPECTATION",
@@ -43,7 +43,7 @@ def test_a_failure_names_the_pairs_and_the_row(net):
     assert [line["targets"] for line in exposed["against"]] == [["vm2@172.16.0.5"]] and exposed["example"]["reached"]
 
 
-def test_never_is_not_met_by_luck(net):
+def test_never_is_unclear_if_it_holds_only_by_chance(net):
     type_in(net, "lr-nat-del r1 -- lsp-add db vm4 -- lsp-set-addresses vm4 '02:00:00:00:02:04 10.0.2.4' -- pg-add nobody")
     outcome = run(net, "never vm1 internet\nnever vm1 vm4\nnever vm1 vm5\nnever vm1 nobody\nnever r1-db vm1", "--json")
     assert outcome.status == 2 and [each["result"] for each in json.loads(outcome.out)["results"]] == ["failed"] * 2 + ["unclear"] * 3
@@ -68,7 +68,7 @@ DROP = "acl-add db to-lport 1 ip drop"
         (f"lb-add lb 10.0.2.99:80 10.0.2.2:80 -- lr-lb-add r1 lb -- {DROP}", "never vm1 10.0.2.99 tcp", "ok"),
     ],
 )  # fmt: skip
-def test_what_is_not_known_is_not_ok(net, change, line, result):
+def test_unknown_result_is_not_ok(net, change, line, result):
     type_in(net, change)
     outcome = run(net, line, "--json")
     (found,) = json.loads(outcome.out)["results"]
@@ -92,14 +92,14 @@ SHUT = """acl-add db to-lport 1 'outport == "vm2" && ip' drop -- acl-add db to-l
         ("", "any,-web,-db db", "icmp from 172.16.0.254", "ok"), ("", "vm2 64.0.0.0/2", "icmp to 64.0.0.0", "failed"),
     ],
 )  # fmt: skip
-def test_never_covers_what_a_sender_can_choose(net, change, line, shown, if_behaved):
+def test_never_covers_spoofed_packets(net, change, line, shown, if_behaved):
     type_in(net, change)
     (found,), (trusting,) = (json.loads(run(net, f"never {line}", f"--json {option}").out)["results"] for option in ("", "--well-behaved"))
     assert (found["result"], found["example"]["traffic"], trusting["result"]) == ("failed", shown, if_behaved)
     assert found["example"]["packet"] and (TRUSTED in trusting["not_examined"]) == (if_behaved == "ok")
 
 
-def test_a_host_that_is_behind_makes_its_lines_unclear(net):
+def test_lagging_host_makes_its_lines_unclear(net):
     type_in(net, "acl-add db to-lport 1 udp drop")
     network = read(net)
     for row in network.southbound.where("Chassis_Private", columns="name nb_cfg"):
@@ -108,7 +108,7 @@ def test_a_host_that_is_behind_makes_its_lines_unclear(net):
     assert [each.result for each in found] == ["unclear", "unclear", "ok"] and found[0].error.startswith("node2 has not applied")
 
 
-def test_an_unknown_way_in_text_in_tables_and_in_the_lab(net):
+def test_unknown_path_is_shown_in_text_tables_and_the_lab(net):
     type_in(net, f"{BY_VM3.format('ip')} -- {DROP}")
     assert run(net, "never vm1 vm2").out.splitlines()[1:3] == ["   1  UNCLEAR  never vm1 vm2", "        unknown  vm1  → vm2  all"]
     table = net.sh("node1", "pyovn why web db")
@@ -141,7 +141,7 @@ def test_files_are_read_however_they_were_saved(tmp_path, encoding, end):
     assert [(each.line, each.source, each.destination) for each in found] == [(1, "vm#1", "büro"), (3, "a #b", "c#2")]
 
 
-def test_only_what_a_change_can_touch_is_followed_again(net):
+def test_only_affected_lines_are_checked_again(net):
     type_in(net, "acl-add db to-lport 1 'tcp.dst == 1' drop")
     network, expectations = WatchedNetwork(*servers(net)), parse_expectations("", "must web db tcp/5432\nmust vm1 vm3")
 

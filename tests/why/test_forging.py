@@ -87,7 +87,7 @@ def is_shown(site, sender, target, result, story) -> bool:
     return True
 
 
-def test_a_router_is_a_way_to_a_link_local_address():
+def test_link_local_address_is_reachable_through_a_router():
     lab = load(NETWORK)
     lab.nbctl("lsp-set-port-security", "b2", "02:00:0a:00:02:03")
     lab.nbctl("acl-add", "b", "to-lport", "1", 'outport == "b1" && ip', "drop")

@@ -20,7 +20,7 @@ def table(net, words, kind="passes"):
     return [(" ".join(line["senders"]), " ".join(line["targets"]), line["traffic"]) for line in told[kind]]
 
 
-def test_who_can_is_listed_and_one_who_cannot_is_explained(net):
+def test_reachable_pairs_are_listed_and_a_blocked_one_is_explained(net):
     type_in(net, ONLY_VM1)
     assert net.must("node1", "pyovn why --from any --to db tcp/5432").splitlines()[:6] == [
         "yes: tcp/5432 passes from any to db",
@@ -34,7 +34,7 @@ def test_who_can_is_listed_and_one_who_cannot_is_explained(net):
     assert "  passes:  tcp/5432\n" in net.sh("node1", "pyovn why vm1 vm2").out
 
 
-def test_the_packet_of_a_yes_is_one_for_ovn_trace(net):
+def test_example_packet_works_in_ovn_trace(net):
     type_in(net, ONLY_VM1)
     packet = net.must("node1", "pyovn why --packets web db").splitlines()[3]
     assert 'output("vm2")' in net.must("node1", f"ovn-trace --minimal --ct=new {shlex.quote(packet)}")
@@ -47,7 +47,7 @@ def test_the_packet_of_a_yes_is_one_for_ovn_trace(net):
         ("10.0.1.2,vm3", "vm1 vm3"),
     ],
 )  # fmt: skip
-def test_names_of_groups(net, words, senders):
+def test_group_names_select_endpoints(net, words, senders):
     type_in(net, "pg-add front vm3")
     assert table(net, f"{words} db") == [(senders, "vm2", "all")]
 
@@ -57,7 +57,7 @@ def test_addresses_of_nat_and_load_balancers_lead_to_machines(net):
     assert table(net, "internet any") == [("internet", "vm1@172.16.0.5", "all"), ("internet", "vm2@172.16.0.6", "tcp/443")]
 
 
-def test_a_backend_that_is_not_there_makes_it_sometimes(net):
+def test_missing_backend_makes_the_answer_sometimes(net):
     type_in(net, "lb-add pool 10.0.9.9:80 10.0.2.2:80,10.0.2.99:80 -- ls-lb-add web pool")
     assert table(net, "web 10.0.9.9", "sometimes") == [("vm1 vm3", "10.0.9.9", "tcp/80")] and not table(net, "web 10.0.9.9")
     assert "not always: no port has the address 10.0.2.99" in net.must("node1", "pyovn why vm1 10.0.9.9 tcp/80")
@@ -69,12 +69,12 @@ def test_each_host_fills_in_its_own_backends(net):
     assert table(net, "web 10.0.2.9") == [("vm1", "10.0.2.9", "tcp/80")]
 
 
-def test_lost_replies_are_told_apart(net):
+def test_one_way_traffic_is_listed_separately(net):
     type_in(net, "lr-nat-del r1")
     assert table(net, "db internet", "one_way") == [("vm2", "internet", "all")]
 
 
-def test_a_port_on_no_host_gets_nothing_unless_hosts_do_not_count(net):
+def test_unbound_port_is_unreachable_unless_hosts_are_ignored(net):
     type_in(net, "lsp-add db vm4 -- lsp-set-addresses vm4 '02:00:00:00:02:04 10.0.2.4'")
     assert "not bound to a host: vm4;" in net.must("node1", "pyovn why vm1 db")
     assert [table(net, f"{option} vm1 db")[0][1] for option in ("", "--no-hosts")] == ["vm2", "vm2 vm4"]
@@ -95,13 +95,13 @@ def test_a_port_on_no_host_gets_nothing_unless_hosts_do_not_count(net):
         ),
     ],
 )
-def test_unclear_names(net, commands, words, message):
+def test_unclear_names_get_an_error(net, commands, words, message):
     type_in(net, commands)
     outcome = net.sh("node1", f"pyovn why {words}")
     assert (outcome.status, outcome.out, outcome.err) == (2, "", f"pyovn why: {message}\n")
 
 
-def test_what_users_wrote_stays_text(net):
+def test_names_are_quoted_in_the_fix(net):
     name = "x\x1b[2J; $(y) \u202e"
     net.nbctl("lsp-add", "db", name, "--", "lsp-set-addresses", name, "02:00:00:00:02:04 10.0.2.4")
     net.nbctl("lsp-set-enabled", name, "disabled")

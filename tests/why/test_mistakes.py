@@ -33,7 +33,7 @@ def holds(net: Network, mistake: Mistake) -> bool:
 
 
 @pytest.mark.parametrize("mistake", ALL_MISTAKES, ids=lambda mistake: mistake.name)
-def test_mistake(net, mistake):
+def test_mistake_is_named_and_its_fix_works(net, mistake):
     type_in(net, mistake.commands)
     try:
         found = diagnose(net, mistake)

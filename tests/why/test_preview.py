@@ -46,7 +46,7 @@ def previewed(net, commands):
         ("set Logical_Switch db external_ids:owner=me", ["no change found"]),
     ],
 )  # fmt: skip
-def test_it_tells_what_changes_and_commits_nothing(net, ordinary_only, commands, expected):
+def test_preview_shows_changes_and_commits_nothing(net, ordinary_only, commands, expected):
     before = rows_of(net)
     assert reachability(net.must("node1", f"ovn-nbctl --wait=hv --preview {commands}")) == expected
     assert rows_of(net) == before
@@ -60,7 +60,7 @@ def test_a_machine_that_moves_keeps_its_ordinary_traffic(net, ordinary_only):
     ]
 
 
-def test_who_is_behind_a_load_balancer(net, ordinary_only):
+def test_backend_changes_are_reported(net, ordinary_only):
     type_in(net, PUBLIC)
     found = previewed(net, "--may-exist lb-add l 172.16.0.30:80 10.0.2.2:5432")
     outside = [(each["change"], each["receiver"]) for each in found["behind"] if "internet" in each["line"]["senders"]]
@@ -79,7 +79,7 @@ def test_who_is_behind_a_load_balancer(net, ordinary_only):
         ),
     ],
 )  # fmt: skip
-def test_packets_that_well_behaved_machines_do_not_send_to_each_other(net, *, before, commands, change, sender, target, how):
+def test_changes_for_spoofed_packets_are_reported(net, *, before, commands, change, sender, target, how):
     type_in(net, before)
     lines = [each["line"] for each in previewed(net, commands)["reachability"] if each["change"] == f"{change} unusual"]
     assert any(sender in line["senders"] and target in line["targets"] and how in line["how"] for line in lines), lines
@@ -102,7 +102,7 @@ def test_port_security_for_a_machine_s_own_addresses_gains_nothing(net):
         ("qos-add db to-lport 1 ip rate=1", "qos_rules is not examined", ""),
     ],
 )
-def test_what_no_flow_tells_is_never_called_unchanged(net, monkeypatch, commands, said, problem):
+def test_effect_outside_the_flows_is_never_called_unchanged(net, monkeypatch, commands, said, problem):
     monkeypatch.setattr(preview, "MAX_STEPS", 1)
     found = previewed(net, commands)
     assert any(said in each["sentence"] for each in found["dependencies"]), found["dependencies"]
@@ -117,7 +117,7 @@ def is_listed(found, sender, target):
 
 
 @pytest.mark.parametrize("seed", range(int(FIRST), int(END)))
-def test_frames_fare_otherwise_only_where_the_preview_says_so(seed, record_property):
+def test_frames_change_only_where_the_preview_predicts(seed, record_property):
     """So after "no change found", no frame arrives that did not, and none with its sender's own addresses is lost."""
     site, counts = Site(seed), Counter()
     random, frames = site.random, [(sender, site.random_packet(sender)) for sender in sorted(site.guests) for _ in range(FRAMES)]
@@ -139,7 +139,7 @@ def test_frames_fare_otherwise_only_where_the_preview_says_so(seed, record_prope
     assert any(after)
 
 
-def test_rows_and_flows(net, ordinary_only):
+def test_changed_rows_and_flows_are_listed(net, ordinary_only):
     assert net.must("node1", "ovn-nbctl --preview lsp-set-enabled vm2 disabled").splitlines()[:2] == [
         "Rows: 1",
         "  ~ Logical_Switch_Port vm2  enabled=false (was [])",
@@ -154,14 +154,14 @@ def test_an_address_set_changes_no_flow(net, ordinary_only):
     assert "0 gained, 0 lost" in said and reachability(said)[1:] == ["lost vm3 → vm2 udp/53"]
 
 
-def test_mistakes_show(net, ordinary_only):
+def test_preview_shows_errors(net, ordinary_only):
     assert "New problems: 1\n" in net.must("node1", "ovn-nbctl --preview acl-add db to-lport 3 'tcp.dts == 22' drop")
     assert net.must("node1", "ovn-nbctl --preview --may-exist ls-add db") == "Nothing would change.\n"
     refused = net.sh("node1", "ovn-nbctl --preview set Logical_Switch_Port vm1 name=vm2")
     assert (refused.status, refused.out) == (1, "") and "constraint violation" in refused.err
 
 
-def test_it_says_when_it_has_not_followed_everything(net, ordinary_only, monkeypatch):
+def test_incomplete_analysis_is_reported(net, ordinary_only, monkeypatch):
     monkeypatch.setattr(preview, "MAX_STEPS", 1)
     assert "nearest to the change were checked" in net.must("node1", "ovn-nbctl --preview lr-route-del r1")
     assert previewed(net, "acl-add db to-lport 9 udp allow")["verdict"] == "unknown"
@@ -185,14 +185,14 @@ EXPECTED = "must web db tcp/5432\\nmust vm1 internet\\nnever internet any\\nneve
         ("lsp-add web vm4 -- lsp-set-addresses vm4 '02:00:00:00:01:04 10.0.1.4'", "4  FAILED"),
     ],
 )
-def test_a_check_lets_only_changes_through_that_break_nothing_new(net, commands, said):
+def test_check_commits_only_changes_that_break_no_expectation(net, commands, said):
     before, outcome = rows_of(net), net.sh("node1", f"printf '{EXPECTED}' > expected; ovn-nbctl --check=expected {commands}")
     assert (outcome.status, outcome.out, rows_of(net) == before) == (bool(said), "", bool(said)), outcome.err
     assert said in outcome.err and outcome.err.endswith("1 line of expected would newly fail; nothing was committed\n") == bool(said)
 
 
 @pytest.mark.parametrize(("meanwhile", "status"), [("acl-add db to-lport 1 tcp drop", 1), ("ls-add other", 0)])
-def test_a_check_is_repeated_if_somebody_commits_meanwhile(net, monkeypatch, meanwhile, status):
+def test_check_is_repeated_after_a_concurrent_commit(net, monkeypatch, meanwhile, status):
     type_in(net, "pg-add g vm2 -- acl-add g to-lport 2 tcp allow")
     others, guards = [meanwhile], foresight._unchanged
     monkeypatch.setattr(

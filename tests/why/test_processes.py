@@ -59,7 +59,7 @@ def central(tmp_path_factory):
     made.stop()
 
 
-def test_compiler_servers_and_files_give_the_same_answer(central):
+def test_northd_servers_and_files_give_the_same_answer(central):
     remotes = [f"unix:{central.folder}/ovn{name}_db.sock" for name in ("nb", "sb")]
     status, text = json.loads(central.ask(json.dumps([remotes, ["vm1", "internet"], ["no-hosts"], []])))
     assert status == 0 and "passes:  all\n" in text
@@ -70,7 +70,7 @@ def test_compiler_servers_and_files_give_the_same_answer(central):
     assert [central.ask(json.dumps(each)) for each in declined] == [""] * 4
 
 
-def test_watching_outlasts_the_server(central):
+def test_watch_survives_a_server_restart(central):
     (central.folder / "expected").write_text("must web db tcp/5432\nmust vm1 vm3\n")
     command = ["timeout", "300", BIN / "pyovn", "check", "--watch", "--no-hosts", "--json", central.folder / "expected"]
     with subprocess.Popen(command, env=central.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as watcher:
@@ -110,7 +110,7 @@ def test_the_map_draws_an_answer_on_the_right_one_of_two_switches(central):
             central.sh(f"ovn-nbctl --wait=sb ls-del {twin}")
 
 
-def test_what_a_server_does_not_have_is_empty(central):
+def test_missing_table_reads_as_empty(central):
     client = blocking.connect(f"unix:{central.folder}/ovnnb_db.sock")
     server = ServedDatabase(client, "OVN_Northbound")
     assert server.fetch("Logical_Router", [[]], ("name", "later")) == [[{"name": "r1", "later": []}]]
@@ -139,7 +139,7 @@ def previewed(central, words, by_compiler):
         ("--preview set Logical_Switch_Port vm1 name=vm2", 1, "constraint violation"),
     ],
 )
-def test_the_compiler_previews_as_the_command_itself_does(central, words, status, said):
+def test_northd_and_the_command_give_the_same_preview(central, words, status, said):
     (central.folder / "gate").write_text("must web db tcp/5432\n")
     before = central.sh("ovn-nbctl --wait=sb sync && ovn-sbctl lflow-list").stdout
     (forked, compiled), (own, compiled_own) = previewed(central, words, True), previewed(central, words, False)

@@ -50,7 +50,7 @@ def oldest(tmp_path_factory):
         ("web3 db2 tcp/5432", "ACL to-lport 1001 of port group sg drops it"), ("web2@10.0.1.9 web3", "port_security of web2"),
     ],
 )  # fmt: skip
-def test_flows_of_the_oldest_release(oldest, question, said):
+def test_flows_of_the_oldest_release_are_understood(oldest, question, said):
     assert answer(*oldest, *question.split()).sentence.startswith(said)
 
 
@@ -73,7 +73,7 @@ def torn(data):
     [(gzip.compress, ""), (torn, "was cut short"), (lambda data: gzip.compress(data)[:-4], "compressed data is cut short")],
     ids=["gzipped", "torn", "gzipped and cut"],
 )
-def test_every_command_reads_files_as_support_gets_them(tmp_path, capsys, damage, warning):
+def test_every_command_reads_database_files(tmp_path, capsys, damage, warning):
     northbound, southbound = unpacked(DATA / "22.03.tar.xz", tmp_path)
     for path in (northbound, southbound):
         path.write_bytes(damage(path.read_bytes()))
@@ -99,7 +99,7 @@ def test_every_command_reads_files_as_support_gets_them(tmp_path, capsys, damage
 
 
 @pytest.mark.parametrize("archive", RELEASES, ids=lambda path: path.name)
-def test_problems_of_each_release_s_file(archive, tmp_path):
+def test_problems_reads_the_files_of_each_release(archive, tmp_path):
     out, files = io.StringIO(), unpacked(archive, tmp_path)
     assert nbctl.run([f"--db={files[0]}", "problems"], {"OVN_SB_DB": str(files[1])}, out=out, err=out, connect=connect) == 0, out.getvalue()
 

@@ -37,7 +37,7 @@ def test_the_commands_open_one_port_for_one_pair(net, mistake):
     assert found["opens"] == found["closes"] == []
 
 
-def test_on_request_it_says_what_forgers_gain(net):
+def test_preview_shows_the_gain_for_spoofing_senders(net):
     type_in(net, "acl-add db to-lport 5 ip drop")
     assert any("vm3" in line and "from 10.0.1.2" in line for line in asked(net, "--preview vm1 vm2 tcp/80")["opens"])
 
@@ -49,12 +49,12 @@ def test_one_port_is_published_without_the_others(net):
     assert [net.sh("outside", command).status for command in ("nc -z -w1 172.16.0.2 80", "ping -c1 -W1 172.16.0.2")] == [0, 1]
 
 
-def test_a_remedy_that_cannot_be_small_says_so(net):
+def test_broad_fix_shows_all_that_it_opens(net):
     said = net.sh("node1", "pyovn why internet vm2 icmp").out
     assert "dnat_and_snat" in said and "→ 172.16.0.2  all" in said.partition("  opens:")[2]
 
 
-def test_in_a_large_network_it_is_tried_only_on_request(net, ordinary_only, monkeypatch):
+def test_fix_is_verified_only_on_request_in_a_large_network(net, ordinary_only, monkeypatch):
     monkeypatch.setitem(replies.SMALL, "Port_Binding", 3)
     type_in(net, "lsp-set-enabled vm2 disabled")
     assert "effect:  not tested" in net.sh("node1", "pyovn why vm1 vm2").out

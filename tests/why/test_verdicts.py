@@ -44,7 +44,7 @@ WORKING = {
 
 
 @pytest.mark.parametrize(("commands", "question", "proof"), WORKING.values(), ids=WORKING)
-def test_what_works_is_a_yes(net, commands, question, proof):
+def test_working_traffic_gets_a_yes(net, commands, question, proof):
     type_in(net, commands)
     assert net.must("node1", f"pyovn why {question} && echo must {question} | pyovn check -").startswith("yes: ")
     assert works(net, proof)
@@ -62,7 +62,7 @@ def test_what_works_is_a_yes(net, commands, question, proof):
         (f"{PROVIDERS} -- set Logical_Switch_Port db-physical tag_request=6 -- lsp-del web-r1", "vm1 vm2", 2, "unknown: it leaves by"),
     ],
 )
-def test_what_a_verdict_rests_on_is_said(net, commands, question, status, said):
+def test_verdict_states_its_assumptions(net, commands, question, status, said):
     type_in(net, commands)
     outcome = net.sh("node1", f"pyovn why {question}")
     assert outcome.status == status and said in outcome.out, outcome
@@ -75,7 +75,7 @@ def test_what_a_verdict_rests_on_is_said(net, commands, question, status, said):
         "lr-nat-add r1 snat 172.17.0.1 10.0.1.0/24",
     ],
 )  # fmt: skip
-def test_the_row_is_found_if_its_flow_names_one_that_is_gone(net, commands):
+def test_row_is_found_despite_a_stale_stage_hint(net, commands):
     type_in(net, commands)
     northbound, southbound = (server.fetch for server in servers(net))
 
@@ -89,7 +89,7 @@ def test_the_row_is_found_if_its_flow_names_one_that_is_gone(net, commands):
     assert expected.row.uuid and answer(northbound, stale, "vm1", "internet") == expected
 
 
-def test_problems_has_ports_without_addresses(net):
+def test_problems_lists_ports_without_addresses(net):
     type_in(net, "lsp-set-addresses vm2 dynamic -- lsp-set-addresses outside-physical")
     remedies = net.must("node1", "ovn-nbctl problems").splitlines()[1::2]
     type_in(net, "\n".join(f"node1# {each.replace('SUBNET', '10.0.2.0/24')}" for each in remedies))
@@ -107,6 +107,6 @@ OTHER_TENANT = "ls-add blue -- lsp-add blue twin -- lsp-set-addresses twin '02:0
         ("lsp-set-port-security vm2 '02:00:00:00:02:02 10.0.2.2'", "vm1 vm2@10.0.2.50", "no: port_security of vm2"),
     ],
 )  # fmt: skip
-def test_the_answer_names_what_matters(net, commands, question, said):
+def test_answer_names_the_relevant_rows(net, commands, question, said):
     type_in(net, commands)
     assert said in net.sh("node1", f"pyovn why {question}").out

@@ -58,27 +58,27 @@ def options(strategy: str, chassis: str = "hv2,hv1", **more: str) -> dict[str, s
     ],
     ids=str,
 )
-def test_what_ends_the_silence(said: dict[str, str], expected: list[str]) -> None:
+def test_activation_strategy_selects_the_activating_packets(said: dict[str, str], expected: list[str]) -> None:
     assert signs(moving(options=said)) == expected
 
 
-def test_a_neighbor_advertisement_of_any_address_ends_it() -> None:
+def test_any_neighbor_advertisement_activates_the_port() -> None:
     found = signs(moving(options=options("na")))
     assert [sign.partition("nd_target=")[2].partition(",")[0] for sign in found] == ["fe80::ff:fe00:1", "fd00::1"]
 
 
-def test_a_machine_without_known_addresses_speaks_by_rarp_only() -> None:
+def test_port_without_addresses_is_activated_only_by_rarp() -> None:
     assert signs(moving(options=options("rarp,garp,na"), mac=("unknown",))) == ["rarp,in_port=4"]
     assert signs(moving(options=options("garp"), mac=("unknown",))) == []
 
 
-def test_it_is_over_as_soon_as_the_agent_has_heard_the_machine() -> None:
+def test_activated_port_has_no_activation_flows() -> None:
     db = moving(options=options("rarp"))
     db.feed([Fact(Activated, PORT, None, Activated(PORT))])
     assert signs(db) == []
 
 
-def test_a_strategy_that_is_none_is_named(caplog: pytest.LogCaptureFixture) -> None:
+def test_unknown_strategy_is_logged(caplog: pytest.LogCaptureFixture) -> None:
     with caplog.at_level(logging.WARNING, "physical"):
         assert signs(moving(options=options("telepathy"))) == []
     assert caplog.messages == ["Unknown activation strategy defined for port p: telepathy"]

@@ -25,7 +25,7 @@ SWITCH, FAR, PORT, BALANCER, GROUP = (uuid(number) for number in (1, 2, 3, 4, 5)
         ("", None),
     ],
 )
-def test_addresses(text: str, address: Address | None) -> None:
+def test_addresses_are_parsed(text: str, address: Address | None) -> None:
     assert parse_address(text) == address
 
 
@@ -48,25 +48,25 @@ def check(db: Engine, expected: list[tuple[int, int]]) -> None:
     assert sorted((int(rule.table), rule.priority) for rule in hairpin_rules(db, BALANCER)) == expected
 
 
-def test_each_backend_is_recognised_and_each_virtual_address_given() -> None:
+def test_each_backend_and_vip_gets_hairpin_flows() -> None:
     check(network(vips={"10.0.0.9:80": "10.0.0.1:80,10.0.0.2:80"}, protocol="tcp"), [(68, 100), (68, 100), (70, 100)])
 
 
-def test_an_address_without_port_yields_to_one_with() -> None:
+def test_vip_without_a_port_has_lower_priority() -> None:
     check(network(vips={"10.0.0.9": "10.0.0.1"}), [(68, 100), (70, 90)])
 
 
-def test_an_address_given_for_the_purpose_is_a_switch_s_own() -> None:
+def test_hairpin_snat_ip_applies_per_switch() -> None:
     db = network(vips={"10.0.0.9:80": "10.0.0.1:80"}, protocol="udp", options={"hairpin_snat_ip": "10.0.0.8 fd00::8"})
     check(db, [(68, 100), (70, 200)])
 
 
-def test_only_datapaths_that_matter_here_count() -> None:
+def test_only_local_datapaths_get_hairpin_flows() -> None:
     db = network(vips={"10.0.0.9": "10.0.0.1"})
     assert balanced_datapaths(db, BALANCER) == (SWITCH,)
     feed(db, sb.LogicalDPGroup, GROUP, datapaths=(FAR,))
     check(db, [])
 
 
-def test_what_cannot_be_read_is_left_out() -> None:
+def test_invalid_vips_are_skipped() -> None:
     check(network(vips={"^vip:80": "^backends", "10.0.0.9": "nobody,fd00::1"}), [(70, 90)])

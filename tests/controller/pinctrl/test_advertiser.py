@@ -32,7 +32,7 @@ def network(**changes: str | None) -> Engine:
     return db
 
 
-def test_an_advertisement_and_its_options() -> None:
+def test_advertisement_has_the_configured_options() -> None:
     (packet,) = Advertiser(network()).tick(0.0)
     ip = parse_ip(packet.data)
     assert ip is not None and (packet.data[:6].hex(), packet.data[21]) == ("333300000001", 255)
@@ -52,7 +52,7 @@ SILENT = [
 
 
 @pytest.mark.parametrize("changes", SILENT)
-def test_who_says_nothing(changes: dict[str, str | None]) -> None:
+def test_port_without_periodic_advertisements_sends_none(changes: dict[str, str | None]) -> None:
     assert not network(**changes).items(ADVERTISED)
 
 
@@ -60,11 +60,11 @@ BAD = [{"ipv6_ra_address_mode": "magic"}, {"ipv6_ra_prefixes": "10.0.0.0/8"}, {"
 
 
 @pytest.mark.parametrize("changes", BAD)
-def test_options_that_make_no_message_are_not_said(changes: dict[str, str | None]) -> None:
+def test_invalid_options_send_no_advertisement(changes: dict[str, str | None]) -> None:
     assert not list(Advertiser(network(**changes)).tick(0.0))
 
 
-def test_the_first_come_soon_and_the_others_at_their_pace() -> None:
+def test_first_advertisements_are_sent_at_shorter_intervals() -> None:
     advertiser = Advertiser(network())
     times: list[float] = []
     for _ in range(8):

@@ -49,7 +49,7 @@ RUN = [
 
 
 @pytest.mark.parametrize(("db", "run"), RUN)
-def test_which_sessions_this_chassis_runs(db: Engine, run: list[tuple[int, int]]) -> None:
+def test_chassis_runs_only_its_own_sessions(db: Engine, run: list[tuple[int, int]]) -> None:
     assert [(watch.version, watch.src) for watch in db.items(WATCHED)] == run
 
 
@@ -70,7 +70,7 @@ def sent(messages: list[PacketOut]) -> list[Bfd]:
     return packets
 
 
-def test_a_session_comes_up_and_the_southbound_is_told_each_step() -> None:
+def test_each_state_change_is_written_to_the_southbound_database() -> None:
     db = gateway()
     sessions, told = Sessions(db), []
     (first,) = sent(list(sessions.tick(0.0)))
@@ -108,13 +108,13 @@ FOREIGN = [
 
 
 @pytest.mark.parametrize("request_", FOREIGN)
-def test_what_belongs_to_no_session_is_not_taken(request_: Request) -> None:
+def test_packet_without_a_session_is_ignored(request_: Request) -> None:
     sessions = Sessions(gateway())
     list(sessions.tick(0.0))
     assert not sessions.receive(request_, 0.1)
 
 
-def test_a_session_that_is_no_longer_wanted_is_silent() -> None:
+def test_removed_session_sends_nothing() -> None:
     db = gateway()
     sessions = Sessions(db)
     list(sessions.tick(0.0))

@@ -31,7 +31,7 @@ ADDRESS = bytes((10, 0, 0, 11))
     ],
     ids=["discover", "request", "renew", "another address", "inform"],
 )
-def test_replies(frame: bytes, kind: int, address: bytes, options: bytes) -> None:
+def test_replies_have_the_expected_bytes(frame: bytes, kind: int, address: bytes, options: bytes) -> None:
     assert OFFER is not None
     made = reply(frame, OFFER)
     assert made is not None
@@ -79,7 +79,7 @@ def test_an_offer_has_318_bytes() -> None:
     assert len(made) == 318
 
 
-def test_who_cannot_hear_unicast_is_told_by_broadcast() -> None:
+def test_broadcast_flag_gets_a_broadcast_reply() -> None:
     assert OFFER is not None
     made = reply(dhcp(1, broadcast=True), OFFER)
     assert made is not None
@@ -87,12 +87,12 @@ def test_who_cannot_hear_unicast_is_told_by_broadcast() -> None:
 
 
 @pytest.mark.parametrize("kind", [0, 2, 4, 5, 6, 7, 9, 255])
-def test_nothing_is_said_to_other_kinds(kind: int) -> None:
+def test_other_message_types_get_no_reply(kind: int) -> None:
     assert OFFER is not None
     assert reply(dhcp(kind), OFFER) is None
 
 
-def test_every_cut_is_survived() -> None:
+def test_truncated_request_gets_no_reply() -> None:
     assert OFFER is not None
     whole = dhcp(3, b"\x32\x04" + ADDRESS)
     for length in range(len(whole)):
@@ -116,7 +116,7 @@ FAREWELLS = [
 
 
 @pytest.mark.parametrize(("frame", "line"), FAREWELLS)
-def test_what_needs_no_reply_is_logged(frame: bytes, line: str, caplog: pytest.LogCaptureFixture) -> None:
+def test_release_and_decline_are_logged(frame: bytes, line: str, caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level("INFO", "pinctrl")
     assert OFFER is not None
     assert reply(frame, OFFER) is None

@@ -78,17 +78,17 @@ NAMES = [("", ""), ("0027000100", "00270006040361626300"), ("0027000101", "00270
 
 
 @pytest.mark.parametrize(("asked", "answered"), NAMES)
-def test_who_asks_for_a_name_is_told_it(asked: str, answered: str) -> None:
+def test_fqdn_is_answered_when_requested(asked: str, answered: str) -> None:
     made = reply(message(11, CLIENT_ID + bytes.fromhex(asked)), format_option(39, b"\3abc\0"))
     assert made is not None
     assert made[66:] == CLIENT_ID + bytes.fromhex(answered)
 
 
-def test_who_does_not_say_who_he_is_gets_nothing() -> None:
+def test_request_without_client_id_gets_no_reply() -> None:
     assert reply(message(1, ASSOCIATION), OFFERED) is None
 
 
-def test_options_cut_short() -> None:
+def test_truncated_options_give_no_reply() -> None:
     assert parse_options(OFFERED[:-1]) is None
     assert parse_message(message(1, b"\0\x01\0\x09x")) is None
     assert reply(message(1, CLIENT_ID), OFFERED[:-1]) is None

@@ -32,7 +32,7 @@ def test_a_message_goes_to_the_server_with_the_relay_s_address():
     assert to_server(frame, PLACES) == changed(changed(frame, 3, b"\1"), 24, RELAY)
 
 
-def test_checksums_are_those_of_what_is_sent():
+def test_relayed_packets_have_valid_checksums():
     frame = dhcp(1)
     length = len(frame) - 34
     for message, relayed in ((frame, to_server), (replied(), to_client)):
@@ -44,7 +44,7 @@ def test_checksums_are_those_of_what_is_sent():
 
 
 @pytest.mark.parametrize("frame", [changed(dhcp(1), 24, RELAY), changed(dhcp(1), 3, b"\x10"), replied(), dhcp(1)[:200]])
-def test_what_is_not_relayed(frame):
+def test_invalid_requests_are_not_relayed(frame):
     assert to_server(frame, PLACES) is None
 
 
@@ -70,7 +70,7 @@ def test_a_reply_goes_to_its_client(frame, to):
     [replied(relay=bytes((10, 0, 0, 2))), replied(server=bytes((172, 16, 0, 2))), replied(given=bytes((10, 0, 1, 9))), dhcp(1)],
     ids=["of another relay", "of another server", "with a foreign address", "no reply"],
 )
-def test_whose_replies_do_not_reach_clients(frame):
+def test_invalid_replies_are_not_relayed(frame):
     assert to_client(frame, PLACES) is None
 
 

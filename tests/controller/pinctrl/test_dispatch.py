@@ -77,7 +77,7 @@ def test_a_packet_waits_for_its_next_hop_and_goes_on(outport: int) -> None:
     assert resumed.packet.continuation == b"later"
 
 
-def test_nobody_waits_for_ever() -> None:
+def test_buffered_packets_expire() -> None:
     desk = Dispatcher(network())
     desk.take(packet(Opcode.ARP, udp4(), continuation=b"later"), 0.0)
     assert desk.due() == 10.0
@@ -85,7 +85,7 @@ def test_nobody_waits_for_ever() -> None:
     assert desk.due() == float("inf")
 
 
-def test_dhcp_goes_on_with_the_answer_in_its_bit() -> None:
+def test_dhcp_resumes_the_packet_with_the_result_bit() -> None:
     desk = Dispatcher(network())
     for frame, bit in ((dhcp(1), 1), (dhcp(7), 0), (udp4(), 0)):
         desk.take(packet(Opcode.PUT_DHCP_OPTS, frame, OFFER, b"later"), 0.0)
@@ -112,7 +112,7 @@ def test_no_packet_raises(opcode: int, frame: bytes, payload: bytes) -> None:
     desk.operations(0)
 
 
-def test_each_packet_is_told_to_a_log_that_wants_to_know(caplog: pytest.LogCaptureFixture) -> None:
+def test_packet_ins_are_logged_at_debug_level(caplog: pytest.LogCaptureFixture) -> None:
     """The line is OVN 26.03's."""
     caplog.set_level("DEBUG", "pinctrl")
     Dispatcher(network()).take(packet(Opcode.BIND_VPORT, udp4()), 0.0)

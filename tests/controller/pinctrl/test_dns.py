@@ -70,7 +70,7 @@ def test_answers_are_the_reference_s(frame: bytes, answered: str | None) -> None
         assert checksum(made[14:34]) == 0
 
 
-def test_a_pointer() -> None:
+def test_ptr_query_is_answered() -> None:
     made = answer(network(), 1, question("0231310131033136380331393207696e2d61646472046172706100000c"))
     assert made is not None
     assert made.endswith(bytes.fromhex("000c000100000e10000d" + VM1))
@@ -87,7 +87,9 @@ def test_a_pointer() -> None:
         ("04736576656e036f726700", "001c", True, None),
     ],
 )
-def test_a_name_that_the_network_owns_has_no_other_addresses(name: str, kind: str, owned: bool, answered: tuple[int, int] | None) -> None:
+def test_ovn_owned_name_gets_an_empty_answer_for_other_families(
+    name: str, kind: str, owned: bool, answered: tuple[int, int] | None
+) -> None:
     db = host()
     feed(db, sb.DatapathBinding, uuid(1), tunnel_key=1)
     records, options = {"five.org": "10.0.0.5", "six.org": "fd00::6"}, {"ovn-owned": str(owned).lower()}
@@ -96,14 +98,14 @@ def test_a_name_that_the_network_owns_has_no_other_addresses(name: str, kind: st
     assert (made and (made[45] & 15, made[49])) == answered
 
 
-def test_over_ipv6_the_checksum_is_made() -> None:
+def test_ipv6_answer_has_a_checksum() -> None:
     udp = with_checksum(question(VM1 + "0001")[34:], 6)
     made = answer(network(), 1, ethernet(SERVER, CLIENT, IPV6, ipv6(A6, B6, UDP, udp)))
     assert made is not None
     assert checksum(made[54:], pseudo_header(A6, B6, UDP, len(made) - 54)) == 0
 
 
-def test_records_are_a_switch_s_own() -> None:
+def test_records_apply_only_to_their_switch() -> None:
     assert answer(network(), 2, question(VM1 + "0001")) is None
 
 

@@ -72,13 +72,13 @@ def test_a_router_without_ipv4_announces_its_mac_address() -> None:
     check(db, {(2, MAC, None)})
 
 
-def test_nobody_announces_what_lives_elsewhere() -> None:
+def test_remote_addresses_are_not_announced() -> None:
     db = physical()
     feed(db, sb.HAChassis, uuid(0x61), chassis=uuid(0x99), priority=1)
     check(db, set())
 
 
-def test_without_a_wire_nobody_would_hear() -> None:
+def test_nothing_is_announced_without_a_localnet_port() -> None:
     db = physical()
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_type="system", ports=())
     check(db, set())
@@ -94,7 +94,7 @@ def test_without_a_wire_nobody_would_hear() -> None:
     ],
     ids=["its first address", "an address without IP", "nobody", "told not to"],
 )
-def test_machines(mac: tuple[str, ...], options: dict[str, str], announced: set[tuple[int, int, int | None]]) -> None:
+def test_vm_addresses_are_announced(mac: tuple[str, ...], options: dict[str, str], announced: set[tuple[int, int, int | None]]) -> None:
     db = physical()
     machine(db, *mac, **options)
     check(db, {(2, MAC, IP), *announced})
@@ -109,16 +109,16 @@ def moments(db: Engine, until: float) -> list[float]:
     return found
 
 
-def test_five_times() -> None:
+def test_address_is_announced_five_times_with_backoff() -> None:
     assert moments(physical(), 1000) == [0, 1, 3, 7, 15]
 
 
-def test_for_ever_where_the_host_says_so() -> None:
+def test_max_timeout_setting_repeats_announcements() -> None:
     assert moments(physical(garp_max_timeout_sec="2"), 8) == [0, 1, 3, 5, 7]
     assert longest_wait(physical(garp_max_timeout_sec="soon")) == (16.0, False)
 
 
-def test_what_went_and_came_back_is_announced_anew() -> None:
+def test_returning_address_is_announced_again() -> None:
     db = physical()
     announcer = GarpSender(db)
     assert len(list(announcer.tick(0))) == 1
@@ -159,7 +159,7 @@ def test_gateway_announces_again_when_it_hears_its_backup_again() -> None:
     assert len(list(announcer.tick(30))) == 1
 
 
-def test_frames() -> None:
+def test_announcement_frames_have_the_expected_bytes() -> None:
     arp = announcement(Garp(1, 2, MAC, IP))
     assert arp.data.hex() == "ffffffffffff000020201213080600010800060400010000202012 13ac180401000000000000ac180401".replace(" ", "")
     rarp = announcement(Garp(1, 2, 0xB, None))
@@ -170,11 +170,11 @@ def test_frames() -> None:
     ("text", "parsed"),
     [("00:00:00:00:00:01", (1, ())), ("0:0:0:0:0:2 1.2.3.4 x", (2, (0x01020304,))), ("router", None), ("", None)],
 )
-def test_addresses(text: str, parsed: tuple[int, tuple[int, ...]] | None) -> None:
+def test_addresses_are_parsed(text: str, parsed: tuple[int, tuple[int, ...]] | None) -> None:
     assert parse_addresses(text) == parsed
 
 
-def test_routers_on_the_same_host_learn_what_is_announced() -> None:
+def test_routers_on_the_same_host_learn_announced_addresses() -> None:
     """They do not get the packet."""
     db = physical()
     for number, name, options in ((0x91, "r2", {}), (0x94, "r3", {"always_learn_from_arp_request": "false"})):

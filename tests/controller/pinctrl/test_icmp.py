@@ -44,7 +44,7 @@ def test_no_error_about_an_error(kind: int) -> None:
     assert icmp_error(icmp4(8)) is not None
 
 
-def test_an_ipv6_error() -> None:
+def test_ipv6_error_has_the_expected_type_and_code() -> None:
     made = icmp_error(solicit6(), port=True)
     assert made is not None
     assert (made[54], made[55]) == (1, 4)
@@ -55,7 +55,7 @@ def test_no_frame_raises(frame: bytes) -> None:
     icmp_error(frame)
 
 
-def test_the_mtu_of_a_note_is_told() -> None:
+def test_mtu_is_written_into_the_error() -> None:
     note = Note(b"ovn\0" + bytes((0, 0, 0, 0)) + (1400).to_bytes(2, "big"))
     assert mtu_of((note,)) == 1400
     assert mtu_of((Note(b"else"),)) is None

@@ -37,7 +37,7 @@ def seen(table, row, idle_s=1, packets=5):
     return FlowStats(ANY, (), table, cookie=cookie_of(row), idle_s=idle_s, packets=packets)
 
 
-def test_the_switch_is_asked_as_often_as_the_shortest_age_wants():
+def test_stats_interval_follows_the_shortest_age_threshold():
     refresher = Refresher(network())
     assert not list(refresher.tick(0.0))
     assert refresher.due() == SHARE * AGE_S
@@ -45,7 +45,7 @@ def test_the_switch_is_asked_as_often_as_the_shortest_age_wants():
     assert refresher.due() == 2 * SHARE * AGE_S
 
 
-def test_where_nothing_ages_the_switch_is_left_alone():
+def test_no_stats_are_requested_without_aging():
     db = network(name="r")
     feed(db, sb.DatapathBinding, SWITCH, tunnel_key=2, external_ids={})
     assert not list(Refresher(db).tick(0.0)) and Refresher(db).due() == float("inf")
@@ -67,7 +67,7 @@ LATER = 1000 + int(1000 * SHARE * AGE_S)
     ],
     ids=["in use", "stamped lately", "silent for too long", "never heard", "another table", "a station", "only sent to"],
 )
-def test_what_is_in_use_gets_a_new_stamp(flow, wall_ms, row):
+def test_used_binding_gets_a_new_timestamp(flow, wall_ms, row):
     refresher = Refresher(network())
     refresher.receive([flow])
     table = sb.FDB if row == STATION else sb.MACBinding

@@ -62,12 +62,12 @@ SAID = [
 
 
 @pytest.mark.parametrize(("frame", "said"), SAID)
-def test_what_a_packet_says(frame: bytes, said: object) -> None:
+def test_membership_reports_are_parsed(frame: bytes, said: object) -> None:
     assert read(frame) == said
 
 
 @pytest.mark.parametrize("frame", [frame for frame, _ in SAID])
-def test_a_packet_that_is_cut_says_nothing_that_it_did_not_say(frame: bytes) -> None:
+def test_truncated_packet_yields_no_false_report(frame: bytes) -> None:
     whole = read(frame)
     for end in range(len(frame)):
         assert read(frame[:end]) in (None, whole)
@@ -79,7 +79,7 @@ def test_no_packet_raises(data: bytes) -> None:
         read(frame)
 
 
-def test_the_queries_are_queries() -> None:
+def test_generated_queries_parse_as_queries() -> None:
     for frame, hops, last in ((query4(bytes(6), 1, 2), 22, 1), (query6(bytes(6), SRC6, 2), 21, 1)):
         ip = parse_ip(frame)
         assert ip is not None and (frame[hops], read(frame)) == (last, Query())

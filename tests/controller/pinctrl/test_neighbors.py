@@ -10,7 +10,7 @@ from pyovn.packet.checksum import checksum, pseudo_header
 from tests.controller.pinctrl.frames import A6, B6, CLIENT, SERVER, icmp4, solicit6, udp4
 
 
-def test_an_arp_request_takes_the_packet_s_place() -> None:
+def test_arp_request_replaces_the_packet() -> None:
     made = arp_request(udp4())
     assert made is not None
     assert made[:14] == SERVER + CLIENT + b"\x08\x06"
@@ -35,7 +35,7 @@ def test_an_advertisement_answers_a_solicitation() -> None:
     assert checksum(made[54:], pseudo_header(B6, A6, 58, len(made) - 54)) == 0
 
 
-def test_a_host_says_that_it_is_no_router() -> None:
+def test_host_advertisement_has_no_router_flag() -> None:
     made = advertisement(solicit6(), router=False)
     assert made is not None
     assert made[58] == 0x60
@@ -50,7 +50,7 @@ def test_a_solicitation_goes_to_the_target_s_group() -> None:
     assert made[21] == 255
 
 
-def test_what_is_no_solicitation_gets_no_answer() -> None:
+def test_invalid_solicitation_gets_no_answer() -> None:
     assert advertisement(icmp4(), router=False) is None
     for length in range(len(solicit6())):
         assert advertisement(solicit6()[:length], router=False) is None

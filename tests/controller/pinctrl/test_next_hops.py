@@ -45,7 +45,7 @@ def test_the_gateway_asks_in_the_next_hops_family(hop, frame):
         ({"arp_nd_max_timeout_sec": "0"}, [0, 1, 3, 7, 15]),
     ],
 )
-def test_it_asks_again_as_often_as_the_host_is_told(settings, times):
+def test_next_hop_is_resolved_again_at_the_configured_interval(settings, times):
     asker = NextHopResolver(gateway(**settings))
     assert [now for now in range(48) if list(asker.tick(float(now)))][:7] == times
 

@@ -63,7 +63,7 @@ def test_a_prefix_is_renewed_in_time():
         assert talk.answer(REPLY, granted())
 
 
-def test_where_the_server_is_silent_others_are_asked_and_in_the_end_a_new_prefix():
+def test_silent_server_leads_to_rebind_and_then_solicit():
     talk = having()
     heard = {}
     while talk.now < 400:
@@ -74,7 +74,7 @@ def test_where_the_server_is_silent_others_are_asked_and_in_the_end_a_new_prefix
     assert not heard[REBIND][1] and not heard[SOLICIT][1]
 
 
-def test_who_gets_no_answer_asks_less_and_less():
+def test_solicitations_back_off():
     talk, times = Talk(), []
     for _ in range(8):
         assert talk.next()[0] == SOLICIT
@@ -82,21 +82,21 @@ def test_who_gets_no_answer_asks_less_and_less():
     assert [after - before for before, after in pairwise(times)] == [1, 2, 4, 8, 16, 30, 30]
 
 
-def test_an_offer_that_nobody_stands_by_is_given_up():
+def test_unconfirmed_offer_is_abandoned():
     talk = Talk()
     talk.next()
     talk.answer(ADVERTISE, granted())
     assert [talk.next()[0] for _ in range(11)] == [REQUEST] * 10 + [SOLICIT]
 
 
-def test_a_server_that_has_forgotten_is_asked_anew():
+def test_client_solicits_again_if_the_server_has_no_binding():
     talk = having()
     talk.next()
     assert talk.answer(REPLY, granted(status=3))
     assert talk.next()[0] == SOLICIT
 
 
-def test_what_is_no_answer():
+def test_invalid_replies_are_ignored():
     talk = Talk()
     talk.next()
     assert not talk.answer(ADVERTISE, granted(), transaction=b"abc")
@@ -121,7 +121,7 @@ def test_what_is_no_answer():
         (b"", None),
     ],
 )
-def test_what_a_server_gives(option, grant):
+def test_granted_prefixes_are_parsed(option, grant):
     assert read_grant(option, NUMBER) == grant
 
 

@@ -22,7 +22,7 @@ from tests.controller.pinctrl.frames import CLIENT, SERVER, A, B, icmp4, solicit
         (tcp4(0, sequence=0xFFFFFFFF, payload=b"ab"), RST | ACK, 0, 1),
     ],
 )
-def test_a_reset_is_one_that_the_peer_takes(frame: bytes, flags: int, sequence: int, acknowledged: int) -> None:
+def test_reset_has_valid_sequence_numbers_and_checksum(frame: bytes, flags: int, sequence: int, acknowledged: int) -> None:
     made = tcp_reset(frame)
     assert made is not None
     segment = made[34:]
@@ -31,7 +31,7 @@ def test_a_reset_is_one_that_the_peer_takes(frame: bytes, flags: int, sequence: 
     assert checksum(segment, pseudo_header(A, B, 6, len(segment))) == 0
 
 
-def test_a_reset_is_not_reset() -> None:
+def test_reset_gets_no_reset() -> None:
     assert tcp_reset(tcp4(RST)) is None
 
 
@@ -53,7 +53,7 @@ ABORTED = [
 
 
 @pytest.mark.parametrize(("frame", "answer"), ABORTED)
-def test_an_abort_has_the_tag_that_the_peer_takes(frame: bytes, answer: tuple[int, int] | None) -> None:
+def test_sctp_abort_has_the_right_verification_tag(frame: bytes, answer: tuple[int, int] | None) -> None:
     made = sctp_abort(frame)
     packet = sctp.parse(made[34:]) if made is not None else None
     assert (packet and (packet.tag, packet.chunks[1])) == answer
@@ -81,7 +81,7 @@ def test_odd_packets_are_refused_as_ovn_does() -> None:
     )
 
 
-def test_what_reject_sends_fits_the_protocol() -> None:
+def test_reject_packet_matches_the_protocol() -> None:
     for frame, protocol, kind in ((tcp4(SYN), 6, None), (udp4(), 1, 3), (icmp4(), 1, 1)):
         made = refusal(frame)
         assert made is not None
@@ -101,7 +101,7 @@ def changed(frame: bytes, at: int, text: str) -> bytes:
     [(0, "ffffffffffff"), (30, "e00000fb"), (30, "ffffffff"), (26, "00000000"), (26, "e0000001"), (20, "0010")],
     ids=["broadcast frame", "to a group", "to everybody", "from nobody", "from a group", "a later fragment"],
 )
-def test_what_must_never_be_answered(frame: bytes, at: int, text: str) -> None:
+def test_forbidden_ipv4_packets_get_no_reject(frame: bytes, at: int, text: str) -> None:
     assert refusal(frame) is not None
     assert refusal(changed(frame, at, text)) is None
 
@@ -110,7 +110,7 @@ def test_the_first_fragment_is_refused() -> None:
     assert refusal(changed(udp4(), 20, "2000")) is not None
 
 
-def test_what_must_never_be_answered_over_ipv6() -> None:
+def test_forbidden_ipv6_packets_get_no_reject() -> None:
     frame = solicit6()
     assert refusal(frame) is not None
     assert refusal(changed(frame, 38, "ff02" + "00" * 13 + "01")) is None

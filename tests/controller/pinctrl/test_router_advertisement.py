@@ -15,7 +15,7 @@ SOLICITATION = ethernet(SERVER, CLIENT, IPV6, icmpv6(A6, ROUTERS, bytes((133, 0,
 ADVERTISEMENT = bytes((134, 0, 0, 0, 64, 0, 7, 8)) + bytes(8) + b"\x01\x01" + SERVER
 
 
-def test_the_advertisement_takes_the_solicitation_s_place() -> None:
+def test_advertisement_replaces_the_solicitation() -> None:
     made = advertise(SOLICITATION, ADVERTISEMENT)
     assert made is not None
     assert made[:18] == SOLICITATION[:18]
@@ -24,7 +24,7 @@ def test_the_advertisement_takes_the_solicitation_s_place() -> None:
     assert checksum(made[54:], pseudo_header(A6, ROUTERS, 58, len(ADVERTISEMENT))) == 0
 
 
-def test_nothing_else_is_answered() -> None:
+def test_invalid_solicitation_gets_no_answer() -> None:
     assert advertise(solicit6(), ADVERTISEMENT) is None
     assert advertise(SOLICITATION, ADVERTISEMENT[:10]) is None
 

@@ -69,7 +69,7 @@ ASKED = [
 
 
 @pytest.mark.parametrize(("db", "protocol"), ASKED)
-def test_who_is_asked(db: Engine, protocol: int | None) -> None:
+def test_only_local_backends_are_probed(db: Engine, protocol: int | None) -> None:
     assert [target.protocol for target in db.items(TARGETS)] == ([] if protocol is None else [protocol])
 
 
@@ -139,7 +139,7 @@ ANSWERS = [
 
 
 @pytest.mark.parametrize(("db", "answer", "told"), ANSWERS)
-def test_what_an_answer_tells(db: Engine, answer: Any, told: str | None) -> None:
+def test_reply_sets_the_status(db: Engine, answer: Any, told: str | None) -> None:
     prober = Prober(db)
     prober.receive(answer(question(prober, 0.0)), 0.5)
     assert statuses(prober) == ([told] if told else [])
@@ -151,7 +151,7 @@ def statuses(prober: Prober) -> list[object]:
 
 
 @pytest.mark.parametrize(("protocol", "told"), [("tcp", "offline"), ("udp", "online")])
-def test_what_silence_tells(protocol: str, told: str) -> None:
+def test_timeout_sets_the_status(protocol: str, told: str) -> None:
     prober = Prober(network(protocol))
     question(prober, 0.0)
     assert prober.due() == 3.0
@@ -159,7 +159,7 @@ def test_what_silence_tells(protocol: str, told: str) -> None:
     assert (statuses(prober), prober.due()) == ([told], 8.0)
 
 
-def test_a_network_function_is_asked_by_its_other_port() -> None:
+def test_network_function_is_probed_through_its_other_port() -> None:
     (message,) = Prober(function()).tick(0.0)
     assert isinstance(message, PacketOut)
     assert put("reg15", 4) in message.actions
@@ -173,7 +173,7 @@ def test_an_open_connection_is_reset() -> None:
     assert tcp.parse(reset[34:]).flags == tcp.RST
 
 
-def test_so_many_answers_and_so_many_failures_are_wanted() -> None:
+def test_status_changes_after_the_configured_counts() -> None:
     prober = Prober(network(options={"success_count": "2", "failure_count": "3", "interval": "1", "timeout": "1"}))
     seen: list[list[object]] = []
     for now, answered in enumerate([True, True, False, False, False]):
@@ -185,7 +185,7 @@ def test_so_many_answers_and_so_many_failures_are_wanted() -> None:
     assert seen == [[], ["online"], ["online"], ["online"], ["offline"]]
 
 
-def test_nobody_is_asked_any_more() -> None:
+def test_removed_target_is_not_probed() -> None:
     db = network()
     prober = Prober(db)
     question(prober, 0.0)

@@ -31,14 +31,14 @@ def turns(*refs: str) -> tuple[Engine, Timers[str]]:
     return db, Timers(db, NAMES)
 
 
-def test_everybody_has_a_turn_at_once_and_no_other_unless_it_is_put_off() -> None:
+def test_new_timers_fire_at_once_and_only_once() -> None:
     _, both = turns(A, B)
     assert sorted(both.pop_expired(5.0)) == [("a", 1), ("b", 1)]
     assert both.due() == NEVER
     assert list(both.pop_expired(99.0)) == []
 
 
-def test_turns_are_counted_and_come_in_order_of_time() -> None:
+def test_timers_fire_in_order_with_a_count() -> None:
     _, both = turns(A, B)
     for name, _ in both.pop_expired(0.0):
         both.schedule(name, 3.0 if name == "a" else 2.0)
@@ -48,7 +48,7 @@ def test_turns_are_counted_and_come_in_order_of_time() -> None:
     assert list(both.pop_expired(3.0)) == [("a", 2)]
 
 
-def test_one_that_went_has_no_turn_and_begins_anew_when_it_comes_back() -> None:
+def test_removed_timer_restarts_when_it_is_added_again() -> None:
     db, both = turns(A)
     for name, _ in both.pop_expired(0.0):
         both.schedule(name, 1.0)

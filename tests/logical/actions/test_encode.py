@@ -37,7 +37,7 @@ def encoded(text: str, groups: Numbers) -> tuple[openflow.Action, ...]:
 
 
 @pytest.mark.parametrize(("text", "expected", "lines"), ENCODED, ids=[text[:60] for text, _, _ in ENCODED])
-def test_bytes_come_back(text: str, expected: str, lines: list[str]) -> None:
+def test_encoded_actions_round_trip(text: str, expected: str, lines: list[str]) -> None:
     actions = encoded(text, Numbers())
     assert (not actions) == (expected == "drop")
     data = encode_actions(actions, OF15)
@@ -45,14 +45,14 @@ def test_bytes_come_back(text: str, expected: str, lines: list[str]) -> None:
 
 
 @pytest.mark.parametrize(("text", "expected", "lines"), ENCODED, ids=[text[:60] for text, _, _ in ENCODED])
-def test_userdata(text: str, expected: str, lines: list[str]) -> None:
+def test_userdata_equals_the_recording(text: str, expected: str, lines: list[str]) -> None:
     found = [a for a in encoded(text, Numbers()) if isinstance(a, openflow.Controller)]
     recorded = re.findall(r"userdata=([0-9a-f.]+)(,pause)?", expected)
     assert [(a.userdata.hex("."), ",pause" if a.pause else "") for a in found] == recorded
 
 
 @pytest.mark.parametrize(("text", "expected", "lines"), [case for case in ENCODED if "uses group" in str(case)], ids=lambda t: str(t)[:60])
-def test_groups(text: str, expected: str, lines: list[str]) -> None:
+def test_groups_equal_the_recording(text: str, expected: str, lines: list[str]) -> None:
     groups = Numbers()
     encoded(text, groups)
     recorded = next(line for line in lines if line.startswith("uses group: ")).partition("name(")[2].removesuffix(")")
@@ -81,7 +81,7 @@ NOT_COMPARED = re.compile(r"note|meter=|ip6.src\[|learn|probability")
 
 
 @pytest.mark.slow
-def test_open_vswitch_reads_what_was_recorded() -> None:
+def test_open_vswitch_parses_the_recorded_bytes() -> None:
     differ = []
     groups = Numbers()
     for text, expected, _ in ENCODED:
@@ -103,12 +103,12 @@ def test_a_router_has_zones_of_its_own() -> None:
             assert isinstance(ct, openflow.Ct) and isinstance(ct.zone, openflow.Subfield) and ct.zone.field.name == expected
 
 
-def test_the_next_table_is_the_pipelines() -> None:
+def test_ct_recirculates_to_the_next_table_of_the_pipeline() -> None:
     where = EncodeEnvironment(lambda name: 1, pipeline=Pipeline.EGRESS, table=4)
     (ct,) = encode_all(parse_actions("ct_next;", ActionContext(Pipeline.EGRESS, 4)).actions, where)
     assert isinstance(ct, openflow.Ct) and ct.table == Pipeline.EGRESS + 5
 
 
-def test_a_meter_limits_what_the_controller_gets() -> None:
+def test_controller_action_uses_the_meter() -> None:
     (action,) = encode_all(parse_actions("igmp;").actions, EncodeEnvironment(lambda name: 1, controller_meter=9))
     assert isinstance(action, openflow.Controller) and action.meter_id == 9

@@ -20,7 +20,7 @@ def said(lines: list[str], word: str) -> str | None:
 
 
 @parametrize("actions.txt")
-def test_read(text: str, expected: list[str]) -> None:
+def test_actions_parse_as_recorded(text: str, expected: list[str]) -> None:
     if not expected[0].startswith(WORDS):
         with pytest.raises(LogicalError) as caught:
             parse_actions(text, PLACE)
@@ -32,7 +32,7 @@ def test_read(text: str, expected: list[str]) -> None:
 
 
 @pytest.mark.parametrize("text", [text for text, expected in cases("actions.txt") if expected[0].startswith(WORDS)], ids=lambda t: t[:60])
-def test_what_is_printed_is_read_again(text: str) -> None:
+def test_printed_actions_parse_back(text: str) -> None:
     actions, _ = parse_actions(text, PLACE)
     assert parse_actions(format_actions(actions), PLACE).actions == actions
 
@@ -44,13 +44,13 @@ def test_depth_is_limited(text: str) -> None:
 
 
 @pytest.mark.parametrize("keyword", ["ct_next", "ct_dnat", "ct_lb_mark", "ct_commit_nat"])
-def test_what_goes_on_by_itself_needs_a_next_table(keyword: str) -> None:
+def test_recirculating_actions_are_refused_in_the_last_table(keyword: str) -> None:
     last = ActionContext(table=ActionContext().ingress_length - 1)
     with pytest.raises(LogicalError, match=f'"{keyword}" action not allowed in last table.'):
         parse_actions(f"{keyword};", last)
 
 
 @pytest.mark.parametrize(("text", "pipeline_end"), [("next(34);", 34), ("next(pipeline=egress, table=16);", 16)])
-def test_a_pipeline_ends(text: str, pipeline_end: int) -> None:
+def test_next_cannot_pass_the_last_table(text: str, pipeline_end: int) -> None:
     with pytest.raises(LogicalError, match=f'"next" action cannot advance beyond table {pipeline_end}.'):
         parse_actions(text)

@@ -37,7 +37,7 @@ def rows(said: dict[str, str], *networks: str, **columns: Any) -> list[Table]:
         ),
     ],
 )  # fmt: skip
-def test_a_solicitation_becomes_an_advertisement(said: dict[str, str], parts: str) -> None:
+def test_solicitation_gets_an_advertisement(said: dict[str, str], parts: str) -> None:
     advert = f"reg0[5] = put_nd_ra_opts({parts.replace('MAC', MAC)}, prefix = fd00::/64); next;"
     check(rows(said), Stage.LR_IN_ND_RA_OPTIONS, f'50 inport == "lrp" && ip6.dst == ff02::2 && nd_rs -> {advert}')
     back = f"eth.dst = eth.src; eth.src = {MAC}; ip6.dst = ip6.src; ip6.src = {OWN}; outport = inport; flags.loopback = 1; output;"
@@ -48,11 +48,11 @@ def test_a_solicitation_becomes_an_advertisement(said: dict[str, str], parts: st
     "quiet",
     [rows({}), rows({"address_mode": "none"}), rows({"address_mode": "slaac"}, "10.0.0.1/24"), rows({"address_mode": "slaac"}, peer="x")],
 )
-def test_who_has_nothing_to_say_says_nothing(quiet: list[Table]) -> None:
+def test_port_without_ra_settings_has_no_flows(quiet: list[Table]) -> None:
     check(quiet, Stage.LR_IN_ND_RA_OPTIONS)
 
 
-def test_answers_to_requests_for_prefixes_are_handled() -> None:
+def test_prefix_delegation_replies_are_handled() -> None:
     found = rows({}, options={"prefix_delegation": "true"})
     for address in ("fd00::1", OWN):
         match = f"ip6.dst == {address} && udp.src == 547 && udp.dst == 546"
@@ -77,7 +77,7 @@ def told(said: dict[str, str], **options: str) -> dict[str, str]:
         ({"max_interval": "nonsense"}, ("600", "200")),
     ],
 )
-def test_chassis_advertise_by_themselves(intervals: dict[str, str], expected: tuple[str, str]) -> None:
+def test_periodic_advertisement_options_reach_the_binding(intervals: dict[str, str], expected: tuple[str, str]) -> None:
     options = told({"address_mode": "slaac", "send_periodic": "true", **intervals})
     assert (options["ipv6_ra_max_interval"], options["ipv6_ra_min_interval"]) == expected
     assert options["ipv6_ra_prefixes"] == "fd00::/64"

@@ -51,7 +51,7 @@ def with_routes(*routes: dict[str, Any]) -> list[Table]:
         (router(router_port("out", MAC, peer="no")), 'peer "no" is not a router port that names this port'),
     ],
 )
-def test_a_problem_says_what_would_help(rows: list[Table], fact: str) -> None:
+def test_each_problem_has_a_usable_remedy(rows: list[Table], fact: str) -> None:
     (problem,) = engine(rows).items(PROBLEMS)
     assert fact in problem.fact
     assert can_be_typed(problem.remedy)
@@ -63,7 +63,7 @@ def test_a_port_cannot_lead_to_a_router_and_a_switch() -> None:
     assert any("The peer of the switch port 'side' (LRP peer: 'a') has its own peer configuration: 'b'" in fact for fact in facts)
 
 
-def test_what_is_in_order_is_no_problem() -> None:
+def test_valid_router_has_no_problems() -> None:
     rows = [
         *with_routes({"nexthop": "172.16.0.9"}, {"nexthop": "172.16.0.8"}), nb.BFD("bfd", logical_port="out", dst_ip="172.16.0.9"),
         nb.Copp("copp", name="copp", meters={"arp": "m"}), nb.Meter("m", name="m", unit="pktps"), *switch(port("vm")),

@@ -36,7 +36,7 @@ def member(number: int, next_hop: str, more: str = "") -> str:
     return f"100 reg8[0..15] == 1 && reg8[16..31] == {number} -> {to}"
 
 
-def test_a_hash_picks_one_of_several() -> None:
+def test_hash_selects_one_of_several_next_hops() -> None:
     found = rows(via("172.16.0.8"), via("172.16.0.9"))
     check_among(found, Stage.LR_IN_IP_ROUTING, f"196 {TO} -> {PICKS} select(1, 2);")
     quiet = "150 reg8[0..15] == 0 -> next;"
@@ -50,7 +50,9 @@ def test_a_hash_picks_one_of_several() -> None:
         ((("ip_src", "tp_dst"), ("ip_src", "tp_dst", "tp_src")), "ip_proto,ip_src", "ip_proto,ip_src,tcp_dst"),
     ],
 )
-def test_members_agree_on_what_chooses(fields: tuple[tuple[str, ...], tuple[str, ...]], all_protocols: str, tcp: str | None) -> None:
+def test_selection_fields_of_the_members_are_merged(
+    fields: tuple[tuple[str, ...], tuple[str, ...]], all_protocols: str, tcp: str | None
+) -> None:
     found = rows(*(via(f"172.16.0.{8 + number}", selection_fields=names) for number, names in enumerate(fields)))
     chosen = f'{PICKS} select(values=(1, 2); hash_fields="{all_protocols}");'
     check_among(found, Stage.LR_IN_IP_ROUTING, f"196 {TO} -> {chosen}")
@@ -58,21 +60,21 @@ def test_members_agree_on_what_chooses(fields: tuple[tuple[str, ...], tuple[str,
         check_among(found, Stage.LR_IN_IP_ROUTING, f'197 {TO} && tcp -> {PICKS} select(values=(1, 2); hash_fields="{tcp}");')
 
 
-def test_a_route_that_names_another_routers_port_is_that_ones() -> None:
+def test_route_with_another_routers_port_belongs_to_that_router() -> None:
     other = LogicalRouter("other", name="other", ports=("far",))
     found = [*rows(via("10.0.0.9", output_port="far")), other, router_port("far", MAC, "10.0.0.1/24")]
     places = {placed.where for placed in engine(found).items(FLOWS) if placed.flow.hint == "route-0"}
     assert places == {"other"}
 
 
-def test_a_group_that_discards_in_one_way_discards_in_all() -> None:
+def test_group_with_a_discard_route_discards_everything() -> None:
     quiet = "150 reg8[0..15] == 0 -> next;"
     group = "100 reg8[0..15] == 1 && reg8[16..31] =="
     found = rows(via("172.16.0.8"), via("discard"))
     check(found, Stage.LR_IN_IP_ROUTING_ECMP, f"{group} 1 -> drop;", f"{group} 2 -> drop;", quiet)
 
 
-def test_alone_a_symmetric_route_is_a_group_already() -> None:
+def test_single_symmetric_route_forms_a_group() -> None:
     found = rows(via("172.16.0.8", options=SYMMETRIC))
     check_among(found, Stage.LR_IN_IP_ROUTING, f"196 {TO} -> {PICKS} 1; next;")
     check_among(found, Stage.LR_IN_IP_ROUTING_ECMP, member(1, "172.16.0.8", "reg9[10] = 1; "))
@@ -88,12 +90,12 @@ def test_alone_a_symmetric_route_is_a_group_already() -> None:
         (via("", output_port="out"), 'reg0 = ip4.dst; reg5 = 172.16.0.1; eth.src = MAC; outport = "out"; flags.loopback = 1; reg9[9] = 1'),
     ],
 )
-def test_one_way_needs_no_group(columns: dict[str, Any], actions: str) -> None:
+def test_single_route_needs_no_group(columns: dict[str, Any], actions: str) -> None:
     expected = f"196 {TO} -> ip.ttl--; reg8[0..15] = 0; {actions.replace('MAC', MAC)}; next;"
     check_among(rows(columns), Stage.LR_IN_IP_ROUTING, expected)
 
 
-def test_what_stands_for_an_own_network_is_preferred_and_no_group() -> None:
+def test_route_for_a_connected_network_is_preferred_and_not_grouped() -> None:
     found = rows(*(via(f"172.16.0.{number}", options={"origin": "connected"}) for number in (8, 9)))
     for number in (8, 9):
         to = f'reg0 = 172.16.0.{number}; reg5 = 172.16.0.1; eth.src = {MAC}; outport = "out"; flags.loopback = 1; reg9[9] = 1; next;'
@@ -101,6 +103,6 @@ def test_what_stands_for_an_own_network_is_preferred_and_no_group() -> None:
 
 
 @pytest.mark.parametrize("next_hop", ["172.16.0.8/24", "nonsense", "9.9.9.9"])
-def test_a_next_hop_that_is_none_leads_nowhere(next_hop: str) -> None:
+def test_invalid_next_hop_gets_no_flow(next_hop: str) -> None:
     found = rows(via(next_hop))
     check(found, Stage.LR_IN_IP_ROUTING_ECMP, "150 reg8[0..15] == 0 -> next;")

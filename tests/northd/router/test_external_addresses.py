@@ -14,11 +14,11 @@ from tests.northd.router.gateways import HERE, MAC, at_a_gateway_port, at_a_gate
 ASKS = "arp.op == 1 && arp.tpa == 172.16.0.3"
 
 
-def test_a_gateway_router_answers() -> None:
+def test_gateway_router_answers_arp_for_nat_addresses() -> None:
     check_among(at_a_gateway_router(floating()), Stage.LR_IN_IP_INPUT, f"90 {ASKS} -> {arp_reply('xreg0[0..47]')}")
 
 
-def test_at_a_gateway_port_one_chassis_answers() -> None:
+def test_only_the_gateway_chassis_answers_arp() -> None:
     here = f'inport == "out" && {ASKS}'
     check_among(
         at_a_gateway_port(floating()),
@@ -31,7 +31,7 @@ def test_at_a_gateway_port_one_chassis_answers() -> None:
         check_among(at_a_gateway_port(distributed(type=kind)), Stage.LR_IN_IP_INPUT, own)
 
 
-def test_of_several_gateway_ports_all_answer_in_whose_networks_the_address_is() -> None:
+def test_all_gateway_ports_in_the_network_of_the_address_answer() -> None:
     ports = (
         router_port(name, MAC, f"{address}/16", gateway_chassis=(f"gc-{name}",))
         for name, address in (("out", "172.16.0.1"), ("more", "172.16.9.1"), ("else", "172.17.0.1"))
@@ -42,7 +42,7 @@ def test_of_several_gateway_ports_all_answer_in_whose_networks_the_address_is() 
     assert found == {"out", "more"}
 
 
-def test_ipv6_is_asked_for_in_its_own_way() -> None:
+def test_ipv6_nat_address_answers_solicitations() -> None:
     asks = "ip6.dst == {fd02::2, ff02::1:ff00:2} && nd_ns && nd.target == fd02::2"
     answer = "eth.src = xreg0[0..47]; ip6.src = nd.target; nd.tll = xreg0[0..47]; outport = inport; flags.loopback = 1; output;"
     rows = at_a_gateway_router(snat(logical_ip="fd01::/64", external_ip="fd02::2"))
@@ -58,7 +58,7 @@ def test_the_gateway_port_is_the_next_hop() -> None:
     )
 
 
-def test_a_mac_of_its_own_is_taken_in_where_the_machine_is() -> None:
+def test_external_mac_is_accepted_on_the_chassis_of_the_vm() -> None:
     at_vm = 'is_chassis_resident("vm")'
     rows = at_a_gateway_port(distributed())
     taken = f'50 eth.dst == 00:00:00:00:00:99 && inport == "out" && {at_vm} -> xreg0[0..47] = {MAC}; next;'
@@ -67,13 +67,13 @@ def test_a_mac_of_its_own_is_taken_in_where_the_machine_is() -> None:
     check_among(rows, Stage.LS_IN_L2_LKUP, found)
 
 
-def test_switches_bring_the_question_to_the_router() -> None:
+def test_switch_forwards_arp_requests_to_the_router() -> None:
     match = f"flags[1] == 0 && eth.dst == ff:ff:ff:ff:ff:ff && {ASKS}"
     expected = f'80 {match} -> clone {{outport = "sw-out"; output; }}; outport = "_MC_unknown"; output;'
     check_among(at_a_gateway_port(floating()), Stage.LS_IN_L2_LKUP, expected)
 
 
-def test_a_ports_own_address_stays_the_ports() -> None:
+def test_nat_does_not_capture_the_address_of_the_port() -> None:
     rows = at_a_gateway_port(snat(external_ip="172.16.0.1"))
     found = [flow for flow in flows(rows) if "arp.tpa == 172.16.0.1" in flow.match and flow.stage is Stage.LS_IN_L2_LKUP]
     assert sorted(flow.priority for flow in found) == [80, 90]
@@ -82,7 +82,7 @@ def test_a_ports_own_address_stays_the_ports() -> None:
     assert dropped == ["2 ip4.dst == {172.16.0.1} -> drop;"]
 
 
-def test_with_bridged_redirection_the_translated_find_their_own_way() -> None:
+def test_bridged_redirection_resolves_distributed_nat_addresses() -> None:
     rows = at_a_gateway_port(distributed(), options={"redirect-type": "bridged"})
     at_vm = 'is_chassis_resident("vm")'
     own_way = f'90 outport == "out" && ip4.src == 10.0.0.3 && {at_vm} -> get_arp(outport, reg0); next;'
@@ -93,7 +93,7 @@ def test_with_bridged_redirection_the_translated_find_their_own_way() -> None:
 
 
 @pytest.mark.parametrize("enabled", [True, False])
-def test_a_translations_own_mac_is_reached_by_a_disabled_port_too(enabled: bool) -> None:
+def test_external_mac_is_reachable_through_a_disabled_port(enabled: bool) -> None:
     rows = at_a_gateway_port(distributed(), enabled=enabled)
     own = '50 eth.dst == 00:00:00:00:00:99 && is_chassis_resident("vm") -> outport = "sw-out"; output;'
     check_among(rows, Stage.LS_IN_L2_LKUP, own)

@@ -10,11 +10,11 @@ from tests.northd.compiled import check, check_among, flows, port, router, route
 from tests.northd.router.gateways import HERE, MAC, at_a_gateway_port
 
 
-def test_what_leaves_goes_to_the_ports_chassis() -> None:
+def test_outgoing_traffic_is_redirected_to_the_gateway_chassis() -> None:
     check(at_a_gateway_port(), Stage.LR_IN_GW_REDIRECT, '50 outport == "out" -> outport = "cr-out"; next;')
 
 
-def test_other_chassis_do_not_listen() -> None:
+def test_only_the_gateway_chassis_receives_for_the_port() -> None:
     rows = at_a_gateway_port()
     taken = f'50 eth.dst == {MAC} && inport == "out" && {HERE} -> xreg0[0..47] = {MAC}; next;'
     check_among(rows, Stage.LR_IN_ADMISSION, taken)
@@ -22,7 +22,7 @@ def test_other_chassis_do_not_listen() -> None:
     check_among(rows, Stage.LS_IN_L2_LKUP, f'50 eth.dst == {MAC} && {HERE} -> outport = "sw-out"; output;')
 
 
-def test_neither_to_a_port_that_is_disabled() -> None:
+def test_disabled_gateway_port_still_limits_neighbor_learning() -> None:
     ignored = f'120 inport == "out" && (nd_na || nd_ns) && eth.mcast && !{HERE} -> reg9[2] = 1; next;'
     check_among(at_a_gateway_port(enabled=False), Stage.LR_IN_LOOKUP_NEIGHBOR, ignored)
 
@@ -33,7 +33,7 @@ def test_bridged_packets_are_addressed_to_the_port() -> None:
 
 
 @pytest.mark.parametrize(("kind", "known"), [("bridged", ["xxreg0"]), ("Bridged", ["xxreg0"]), ("overlay", ["reg0", "xxreg0"])])
-def test_where_packets_go_by_the_wire_machines_there_are_asked_for(kind: str, known: list[str]) -> None:
+def test_vlan_backed_networks_resolve_vms_by_arp(kind: str, known: list[str]) -> None:
     out = router_port("out", MAC, "172.16.0.1/24", "fd00::1/64", gateway_chassis=("gc",), options={"redirect-type": kind})
     around = switch(towards("sw-out", "out"), port("vm", "00:00:00:00:00:09 172.16.0.9 fd00::9"))
     rows = [*router(out), *around, GatewayChassis("gc", name="out-hv1", chassis_name="hv1", priority=1)]
@@ -41,7 +41,7 @@ def test_where_packets_go_by_the_wire_machines_there_are_asked_for(kind: str, kn
     assert sorted(match.split()[-3] for match in found) == known
 
 
-def test_a_wired_port_may_leave_its_answers_to_the_gateway() -> None:
+def test_reside_on_redirect_chassis_centralizes_a_port() -> None:
     out = router_port("out", MAC, "172.16.0.1/24", gateway_chassis=("gc",))
     inner = router_port("in", "00:00:00:00:ff:02", "10.0.0.1/24", options={"reside-on-redirect-chassis": "true"})
     around = switch(towards("sw-in", "in"), port("wire", "unknown", type="localnet"))

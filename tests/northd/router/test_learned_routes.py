@@ -50,7 +50,7 @@ CASES = {
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_a_learned_route_is_a_route(case: str) -> None:
+def test_learned_route_gets_a_routing_flow(case: str) -> None:
     prefix, hop, rank, source = CASES[case]
     pair = compiled()
     learn(pair, prefix, hop)
@@ -60,14 +60,14 @@ def test_a_learned_route_is_a_route(case: str) -> None:
     ]
 
 
-def test_a_port_without_addresses_leaves_the_source_open() -> None:
+def test_port_without_addresses_sets_no_source_address() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *router(router_port("out", MAC), options=ON)])
     learn(pair, "172.16.0.0/24", "10.0.0.9")
     assert routes(pair, "172.16.0.0") == [f"194 reg7 == 0 && ip4.dst == 172.16.0.0/24 -> {START}reg0 = 10.0.0.9; {END}reg9[9] = 1; next;"]
 
 
-def test_several_are_a_group_of_their_own() -> None:
+def test_several_learned_routes_form_their_own_ecmp_group() -> None:
     pair = compiled()
     learn(pair, "172.16.0.0/24", "10.0.0.8", "10.0.0.9")
     assert routes(pair, "172.16.0.0") == [
@@ -77,7 +77,7 @@ def test_several_are_a_group_of_their_own() -> None:
 
 
 @pytest.mark.parametrize(("prefix", "hop"), [("nowhere", "10.0.0.9"), ("172.16.0.0/24", "10.0.0.0/24"), ("172.16.0.0/24", "")])
-def test_one_that_is_none_stays_but_leads_nowhere(prefix: str, hop: str) -> None:
+def test_invalid_learned_route_is_kept_but_gets_no_flow(prefix: str, hop: str) -> None:
     pair = compiled()
     before = routes(pair, "")
     learn(pair, prefix, hop)
@@ -85,7 +85,7 @@ def test_one_that_is_none_stays_but_leads_nowhere(prefix: str, hop: str) -> None
     assert routes(pair, "") == before
 
 
-def test_who_does_not_take_part_learns_nothing() -> None:
+def test_router_without_dynamic_routing_learns_no_routes() -> None:
     pair = compiled()
     learn(pair, "172.16.0.0/24", "10.0.0.9")
     pair.say(Update(nb.LogicalRouter, by_uuid("lr"), {"options": {}}))
@@ -108,7 +108,7 @@ def test_a_gateway_port_learns_while_a_chassis_has_it() -> None:
     assert len(routes(pair, "172.16.0.0")) == 1
 
 
-def test_a_port_that_moves_to_another_router_forgets() -> None:
+def test_moved_port_loses_its_learned_routes() -> None:
     pair = Pair()
     out = router_port("out", MAC, "10.0.0.1/24")
     options = {**ON, "dynamic-routing-redistribute": "connected"}

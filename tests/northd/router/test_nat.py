@@ -25,13 +25,13 @@ def facts(rule: NAT, *, at_port: bool = True) -> Nat | None:
         (distributed(), False, None, None),
     ],
 )
-def test_where_it_is_carried_out(rule: NAT, at_port: bool, mac: str | None, place: str | None) -> None:
+def test_nat_is_placed_on_the_right_chassis(rule: NAT, at_port: bool, mac: str | None, place: str | None) -> None:
     found = facts(rule, at_port=at_port)
     assert found is not None and found.is_placed and found.mac == mac
     assert place is None or found.place == place
 
 
-def test_among_several_gateway_ports_the_address_or_the_row_decides() -> None:
+def test_address_or_gateway_port_column_selects_the_gateway_port() -> None:
     ports = [
         router_port("a", MAC, "172.16.0.1/24", gateway_chassis=("gc",)),
         router_port("b", "00:00:00:00:ff:02", "172.17.0.1/24", gateway_chassis=("gc",)),
@@ -55,10 +55,10 @@ def test_among_several_gateway_ports_the_address_or_the_row_decides() -> None:
         snat(gateway_port="elsewhere"),
     ],
 )  # fmt: skip
-def test_what_contradicts_itself_means_nothing(rule: NAT) -> None:
+def test_contradictory_nat_rule_is_ignored(rule: NAT) -> None:
     assert facts(rule) is None
 
 
-def test_addresses_of_sources() -> None:
+def test_snat_addresses_are_recognized() -> None:
     db = engine(at_a_gateway_router(snat(), floating(), options={"dnat_force_snat_ip": "172.16.0.7"}))
     assert [is_source(db, "lr", f"172.16.0.{host}") for host in (2, 3, 7, 8)] == [True, False, True, False]

@@ -27,7 +27,7 @@ AT_VM = 'is_chassis_resident("vm")'
         (snat(logical_ip="fd01::/64", external_ip="fd02::2"), f"65 ip && ip6.src == fd01::/64 && {NEW} -> ct_snat(fd02::2);"),
     ],
 )
-def test_sources_at_a_gateway_router(rule: NAT, expected: str) -> None:
+def test_snat_flows_of_a_gateway_router(rule: NAT, expected: str) -> None:
     check_among(at_a_gateway_router(rule), Stage.LR_OUT_SNAT, expected)
 
 
@@ -42,11 +42,11 @@ def test_sources_at_a_gateway_router(rule: NAT, expected: str) -> None:
         ),
     ],
 )
-def test_sources_at_a_gateway_port(rule: NAT, expected: str) -> None:
+def test_snat_flows_of_a_gateway_port(rule: NAT, expected: str) -> None:
     check_among(at_a_gateway_port(rule), Stage.LR_OUT_SNAT, expected)
 
 
-def test_some_outside_are_exempted_or_alone_allowed() -> None:
+def test_allowed_and_exempted_external_ips_restrict_nat() -> None:
     friends = AddressSet("friends", name="friends")
     inside, outside = "ip && ip4.src == 10.0.0.3", "ip && ip4.dst == 172.16.0.3"
     rows = [*at_a_gateway_router(floating(exempted_ext_ips="friends")), friends]
@@ -57,7 +57,7 @@ def test_some_outside_are_exempted_or_alone_allowed() -> None:
     check(rows, Stage.LR_IN_DNAT, f"100 {outside} && ip4.src == $friends -> flags.loopback = 1; ct_dnat(10.0.0.3);")
 
 
-def test_destinations() -> None:
+def test_dnat_flows_rewrite_destinations() -> None:
     check(at_a_gateway_router(floating()), Stage.LR_IN_DNAT, "100 ip && ip4.dst == 172.16.0.3 -> flags.loopback = 1; ct_dnat(10.0.0.3);")
     check(at_a_gateway_port(floating()), Stage.LR_IN_DNAT, f"100 ip && ip4.dst == 172.16.0.3 && {IN} -> ct_dnat(10.0.0.3);")
     check(at_a_gateway_port(distributed()), Stage.LR_IN_DNAT, '100 ip && ip4.dst == 172.16.0.3 && inport == "out" -> ct_dnat(10.0.0.3);')
@@ -86,13 +86,13 @@ def test_one_translated_address_reaches_another() -> None:
     check(at_a_gateway_port(distributed()), Stage.LR_OUT_EGR_LOOP, expected)
 
 
-def test_what_is_translated_where_it_is_makes_no_detour() -> None:
+def test_distributed_nat_is_not_redirected_to_the_gateway() -> None:
     match = f'ip4.src == 10.0.0.3 && outport == "out" && {AT_VM}'
     expected = f"100 {match} -> eth.src = 00:00:00:00:00:99; reg5 = 172.16.0.3; next;"
     check_among(at_a_gateway_port(distributed()), Stage.LR_IN_GW_REDIRECT, expected)
 
 
-def test_connections_of_translated_machines_are_in_a_zone() -> None:
+def test_connections_of_nat_addresses_are_committed_to_the_snat_zone() -> None:
     out, back = f"ip && ip4.src == 10.0.0.0/24 && {OUT} && {NEW}", f"ip && ip4.dst == 10.0.0.0/24 && {IN}"
     check(at_a_gateway_port(snat()), Stage.LR_OUT_POST_UNDNAT, f"70 {out} -> ct_next(snat);")
     check(at_a_gateway_port(snat()), Stage.LR_OUT_POST_SNAT, f"153 {back} && ct.new -> ct_commit_to_zone(snat);")
@@ -117,7 +117,7 @@ def test_with_a_common_zone_one_pass_through_conntrack_is_enough() -> None:
     check(rows, Stage.LR_OUT_POST_SNAT)
 
 
-def test_a_virtual_port_that_nobody_has_sends_nothing() -> None:
+def test_unbound_virtual_port_sends_nothing() -> None:
     rows = [*at_a_gateway_port(distributed()), port("vm", type="virtual")]
     check_among(rows, Stage.LR_IN_GW_REDIRECT, '80 ip4.src == 10.0.0.3 && outport == "out" -> drop;')
 
@@ -127,16 +127,16 @@ def test_without_a_gateway_nothing_is_translated() -> None:
 
 
 @pytest.mark.parametrize("columns", [{"external_ip": "nonsense"}, {"logical_ip": ""}, {"external_ip": "fd02::2"}])
-def test_a_translation_that_is_none_is_passed_over(columns: dict[str, str]) -> None:
+def test_invalid_nat_rule_is_skipped(columns: dict[str, str]) -> None:
     check(at_a_gateway_router(snat(**columns)), Stage.LR_IN_UNSNAT)
 
 
-def test_even_a_translation_that_means_nothing_has_everything_tracked() -> None:
+def test_invalid_nat_rule_still_enables_conntrack() -> None:
     rows = at_a_gateway_router(floating(type="dnat", logical_ip="10.0.0.0/24"))
     check_among(rows, Stage.LR_OUT_UNDNAT, "50 ip -> flags.loopback = 1; ct_dnat;")
 
 
-def test_errors_are_translated_within_while_every_chassis_can() -> None:
+def test_icmp_payloads_are_translated_if_every_chassis_supports_it() -> None:
     rule, came = floating(options={"stateless": "true"}), f"ip && ip4.dst == 172.16.0.3 && {IN}"
     able = Chassis("hv8", name="hv8", encaps=("e",), other_config={"icmp4-inner-ip4-src": "true"})
     plain = f"100 {came} -> ip4.dst=10.0.0.3; next;"

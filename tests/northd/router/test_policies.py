@@ -36,7 +36,7 @@ def rows(**columns: object) -> list[Table]:
         ),
     ],
 )
-def test_actions(columns: dict[str, object], actions: str) -> None:
+def test_policy_actions_become_flows(columns: dict[str, object], actions: str) -> None:
     check(rows(**columns), Stage.LR_IN_POLICY, f"10 {WHO} -> {actions}")
 
 
@@ -48,12 +48,12 @@ def test_actions(columns: dict[str, object], actions: str) -> None:
     {"action": "jump"},
     {"action": "allow", "nexthop": "172.16.0.8"},
 ])  # fmt: skip
-def test_a_way_to_nowhere_is_none(columns: dict[str, object]) -> None:
+def test_reroute_without_a_reachable_next_hop_gets_no_flow(columns: dict[str, object]) -> None:
     check(rows(**columns), Stage.LR_IN_POLICY)
 
 
 @pytest.mark.parametrize(("mark", "actions"), [("8", "pkt.mark = 8; "), ("0", ""), ("0x8", ""), ("99999999999", "")])
-def test_marks(mark: str, actions: str) -> None:
+def test_policy_sets_pkt_mark(mark: str, actions: str) -> None:
     check(rows(action="allow", options={"pkt_mark": mark}), Stage.LR_IN_POLICY, f"10 {WHO} -> {actions}reg8[0..15] = 0; next;")
 
 

@@ -12,7 +12,7 @@ MAC = "00:00:00:00:00:01"
 RELAY = {"mcast_relay": "true"}
 
 
-def test_a_router_relays_only_if_told_so() -> None:
+def test_router_relays_multicast_only_if_enabled() -> None:
     end = router_port("end", MAC, "10.0.0.1/24")
     check_among(router(end), Stage.LR_IN_IP_INPUT, "82 ip4.mcast || ip6.mcast -> drop;")
     rows = router(end, options=RELAY)
@@ -21,7 +21,7 @@ def test_a_router_relays_only_if_told_so() -> None:
     check_among(rows, Stage.LR_OUT_DELIVERY, f'110 (ip4.mcast || ip6.mcast) && outport == "end" -> eth.src = {MAC}; output;')
 
 
-def test_a_port_may_get_everything() -> None:
+def test_mcast_flood_port_gets_all_multicast() -> None:
     rows: list[Any] = [PortKey("end", 1), *router(router_port("end", MAC, "10.0.0.1/24", options={"mcast_flood": "true"}), options=RELAY)]
     check_among(
         rows,

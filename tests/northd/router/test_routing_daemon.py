@@ -21,18 +21,18 @@ def rows(**options: Any) -> list[Table]:
     return [*router(router_port("lrp", MAC, "10.0.0.1/24", options=said)), *switch(towards("side", "lrp"), port("daemon", "unknown"))]
 
 
-def test_the_daemon_hears_what_is_for_the_port() -> None:
+def test_routing_daemon_receives_the_traffic_of_the_router_port() -> None:
     for match in ("tcp.dst == 179", "tcp.src == 179", "udp.dst == 3784"):
         check_among(rows(), Stage.LS_IN_L2_LKUP, f"100 ip4.dst == 10.0.0.1 && {match} -> {TO_DAEMON}")
     check_among(rows(), Stage.LS_IN_L2_LKUP, f"100 arp.op == 2 && arp.tpa == 10.0.0.1 -> {BOTH}")
 
 
-def test_sessions_of_the_chassis_go_on() -> None:
+def test_bfd_sessions_of_the_chassis_are_not_redirected() -> None:
     found = [*rows(), BFD("bfd", logical_port="lrp", dst_ip="10.0.0.9")]
     check_among(found, Stage.LS_IN_L2_LKUP, f"100 ip4.dst == 10.0.0.1 && udp.dst == 3784 -> {BOTH}")
 
 
-def test_it_does_not_answer_for_the_ports_addresses() -> None:
+def test_routing_daemon_cannot_answer_for_the_port_addresses() -> None:
     for answer in ("arp.op == 2", "nd_na", "nd_ra"):
         check_among(rows(), Stage.LS_IN_CHECK_PORT_SEC, f'80 inport == "daemon" && {answer} -> reg0[15] = 1; next;')
 

@@ -66,7 +66,7 @@ def numbers(pair: Pair, stage: str) -> dict[str, int]:
         ("lr_in_policy", less("policies", "0c000000-chained"), {"0c000000"}),
     ],
 )
-def test_a_number_stays_with_what_has_it(stage: str, change: Operation, gone: set[str]) -> None:
+def test_ecmp_group_keeps_its_id(stage: str, change: Operation, gone: set[str]) -> None:
     pair = choosing()
     before = numbers(pair, stage)
     assert set(before.values()) == {1, 2, 3}
@@ -77,7 +77,7 @@ def test_a_number_stays_with_what_has_it(stage: str, change: Operation, gone: se
     assert successor.transactions == 0, "who takes over keeps the numbers"
 
 
-def test_next_hops_keep_the_places_that_another_compiler_has_given_them() -> None:
+def test_next_hops_keep_the_member_ids_from_another_northd() -> None:
     pair = choosing()
     stage = (row for row in pair.southbound(sb.LogicalFlow) if row.external_ids["stage-name"] == "lr_in_ip_routing_ecmp")
     flows = [row for row in stage if "reg8[16..31]" in row.match and " || " not in row.match]

@@ -33,14 +33,14 @@ def chassis(pair: Pair, name: str) -> sb.Chassis:
     ("wanted_on", "options", "kind"),
     [("far", {}, "remote"), ("near", {}, "patch"), ("nowhere", {}, "patch"), ("far", {"chassis": "near"}, "l3gateway")],
 )
-def test_a_port_of_another_zone_is_put_there(wanted_on: str, options: dict[str, str], kind: str) -> None:
+def test_port_of_another_zone_is_bound_to_its_remote_chassis(wanted_on: str, options: dict[str, str], kind: str) -> None:
     pair = asking_for(wanted_on, **options)
     (row,) = pair.southbound(sb.PortBinding)
     there = chassis(pair, "far").uuid if kind == "remote" else None
     assert (row.type, row.chassis, row.requested_chassis) == (kind, there, there)
 
 
-def test_a_chassis_that_joins_or_leaves_another_zone_takes_its_ports_along() -> None:
+def test_port_type_follows_the_zone_of_its_chassis() -> None:
     pair = asking_for("near")
     for config, kind in (({"is-remote": "true"}, "remote"), ({}, "patch")):
         pair.hear(Update(sb.Chassis, by_uuid(chassis(pair, "near").uuid), {"other_config": config}))
@@ -48,7 +48,7 @@ def test_a_chassis_that_joins_or_leaves_another_zone_takes_its_ports_along() -> 
 
 
 @pytest.mark.parametrize(("wanted_on", "told"), [("far", "flood_remote; "), ("near", "")])
-def test_other_zones_hear_what_neighbors_say(wanted_on: str, told: str) -> None:
+def test_neighbor_replies_are_flooded_to_other_zones(wanted_on: str, told: str) -> None:
     rows = asking_for(wanted_on).southbound(sb.LogicalFlow)
     lookups = {row.match: row.actions for row in rows if row.external_ids["stage-name"] == Stage.LR_IN_LOOKUP_NEIGHBOR.stage_name}
     assert lookups["arp.op == 2"] == f"reg9[2] = lookup_arp(inport, arp.spa, arp.sha); {told}next;"

@@ -37,11 +37,13 @@ def answered(db: Engine) -> tuple[tuple[str, ...], tuple[str, ...]]:
         ("172.16.0.9:80", {"template": "true", "neighbor_responder": "all"}, ((), ("172.16.0.9",))),
     ],
 )
-def test_what_is_answered(vip: str, options: dict[str, str], expected: tuple[tuple[str, ...], tuple[str, ...]]) -> None:
+def test_neighbor_responder_option_selects_the_answered_vips(
+    vip: str, options: dict[str, str], expected: tuple[tuple[str, ...], tuple[str, ...]]
+) -> None:
     assert answered(engine(beside(vip, **options))) == expected
 
 
-def test_a_client_of_a_balancer_with_variables_keeps_a_backend_as_if_of_ipv6() -> None:
+def test_affinity_of_a_template_load_balancer_uses_ipv6_syntax() -> None:
     balancer = LoadBalancer("lb", name="lb", vips={"^vip:80": "10.0.0.9:8080"}, options={"template": "true", "affinity_timeout": "60"})
     rows = [*router(router_port("out", MAC, "10.0.0.1/24"), load_balancer=("lb",), options={"chassis": "hv1"}), balancer]
     chosen = "150 reg9[6] == 1 && ct.new && ip6.dst == ^vip && xxreg1 == 10.0.0.9 && reg2[0..15] == 8080"

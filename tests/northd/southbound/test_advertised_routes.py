@@ -136,13 +136,13 @@ def test_routes_are_announced(case: str) -> None:
     assert announced(compiled(*rows)) == expected
 
 
-def test_who_stops_taking_part_announces_nothing() -> None:
+def test_router_without_dynamic_routing_advertises_nothing() -> None:
     pair = compiled(router("r", A, kinds="connected"))
     pair.say(Update(nb.LogicalRouter, by_uuid("r"), {"options": {"dynamic-routing-redistribute": "connected"}}))
     assert announced(pair) == []
 
 
-def test_a_translation_carried_out_elsewhere_is_tracked_there() -> None:
+def test_distributed_nat_route_tracks_its_port() -> None:
     rule = {"type": "dnat_and_snat", "external_ip": "9.9.9.9", "logical_ip": "10.0.0.9", "external_mac": MACS[8]}
     wire = port("wire", "unknown", type="localnet", options={"network_name": "physnet"})
     pair = compiled(
@@ -155,7 +155,7 @@ def test_a_translation_carried_out_elsewhere_is_tracked_there() -> None:
     assert announced(pair) == ["r a 9.9.9.9"]
 
 
-def test_a_virtual_address_is_where_a_machine_has_taken_it() -> None:
+def test_virtual_address_is_advertised_where_it_is_bound() -> None:
     pair = compiled(
         router("r", router_port("a", MACS[1], "10.0.0.1/24"), kinds="connected-as-host"),
         switch(towards("sw-a", "a"), port("vm", MACS[3]), port("virtual", f"{MACS[5]} 10.0.0.5", type="virtual")),

@@ -34,7 +34,7 @@ def counts(pair: Pair) -> tuple[int, int]:
     return len(pair.southbound(sb.MACBinding)), len(pair.southbound(sb.FDB))
 
 
-def test_what_was_not_seen_for_long_is_forgotten() -> None:
+def test_old_bindings_expire() -> None:
     pair = learned()
     assert pair.northd.due() == 110.0
     pair.northd.tick(109.9)
@@ -46,7 +46,7 @@ def test_what_was_not_seen_for_long_is_forgotten() -> None:
     assert counts(pair) == (0, 0)
 
 
-def test_what_is_seen_again_is_young_again() -> None:
+def test_refreshed_binding_does_not_expire() -> None:
     pair = learned()
     (row,) = pair.southbound(sb.MACBinding)
     pair.hear(Update(sb.MACBinding, by_uuid(row.uuid), {"timestamp": 105_000}), now=105.0)
@@ -57,13 +57,13 @@ def test_what_is_seen_again_is_young_again() -> None:
 
 
 @pytest.mark.parametrize(("text", "left"), [("172.16.0.0/24:0;10", 1), ("172.16.0.0/24:10", 0), ("nonsense", 1), ("", 1), ("0", 1)])
-def test_networks_have_their_own(text: str, left: int) -> None:
+def test_thresholds_apply_by_network(text: str, left: int) -> None:
     pair = learned(text)
     pair.northd.tick(111.0)
     assert counts(pair)[0] == left
 
 
-def test_only_so_many_go_at_once() -> None:
+def test_removal_limit_bounds_each_batch() -> None:
     pair = learned("10", "172.16.0.7", "172.16.0.8", "172.16.0.9", mac_binding_removal_limit="2")
     pair.northd.tick(110.0)
     assert counts(pair)[0] == 1
@@ -72,7 +72,7 @@ def test_only_so_many_go_at_once() -> None:
     assert counts(pair)[0] == 0
 
 
-def test_where_a_chassis_does_not_say_when_nothing_ages() -> None:
+def test_nothing_expires_if_a_chassis_lacks_timestamps() -> None:
     pair = learned()
     encap = Insert(sb.Encap, {"type": "geneve", "ip": "1.1.1.1"}, "e")
     pair.hear(encap, Insert(sb.Chassis, {"name": "old", "encaps": (Named("e"),)}), now=101.0)

@@ -42,7 +42,7 @@ def test_a_gateway_port_announces_itself_from_one_chassis(wish: str) -> None:
     check(at_a_gateway_port(), wish, f"{OWN} {HERE}")
 
 
-def test_translations_are_announced_where_they_are_carried_out() -> None:
+def test_nat_addresses_are_announced_by_their_chassis() -> None:
     rules = (snat(), floating())
     check([*at_a_gateway_router(*rules), *around()], "router", OWN, f"{MAC} 172.16.0.3 172.16.0.2")
     check(at_a_gateway_port(*rules), "router", f"{OWN} {HERE}", f"{MAC} 172.16.0.3 172.16.0.2 {HERE}")
@@ -51,7 +51,7 @@ def test_translations_are_announced_where_they_are_carried_out() -> None:
     check(at_a_gateway_port(snat(external_ip="172.16.0.1")), "router", f"{OWN} {HERE}")
 
 
-def test_the_owner_may_name_addresses() -> None:
+def test_nat_addresses_option_can_list_addresses() -> None:
     named = "00:00:00:00:aa:bb 1.1.1.1"
     check([*at_a_gateway_router(), *around()], named, named, OWN)
     check(at_a_gateway_port(), named, f"{named} {HERE}", f"{OWN} {HERE}")

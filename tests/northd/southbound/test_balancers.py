@@ -27,7 +27,7 @@ def groups(pair: Pair) -> set[str | None]:
     return {row.ls_datapath_group for row in pair.southbound(sb.LoadBalancer)}
 
 
-def test_where_a_switch_gets_a_group_of_services_no_service_is_written_anew() -> None:
+def test_adding_a_load_balancer_group_rewrites_no_load_balancer() -> None:
     pair = grouped()
     (before,) = groups(pair)
     pair.sb.take_changes()
@@ -37,7 +37,7 @@ def test_where_a_switch_gets_a_group_of_services_no_service_is_written_anew() ->
     assert sb.LoadBalancer not in {change.table for change in pair.sb.take_changes()}
 
 
-def test_load_balancers_on_the_same_switches_have_one_group_however_they_came_there() -> None:
+def test_load_balancers_on_the_same_switches_share_one_datapath_group() -> None:
     other = nb.LogicalSwitch("other", name="other", load_balancer=SERVICES[:1], load_balancer_group=("lbg",))
     pair = grouped(other)
     assert len(groups(pair)) == 1
@@ -45,7 +45,7 @@ def test_load_balancers_on_the_same_switches_have_one_group_however_they_came_th
     assert len(groups(pair)) == 2
 
 
-def test_a_group_that_another_compiler_made_grows_too() -> None:
+def test_datapath_group_of_another_northd_is_reused() -> None:
     pair = grouped()
     (made,) = groups(pair)
     (group,) = (row for row in pair.southbound(sb.LogicalDPGroup) if row.uuid == made)
@@ -60,7 +60,7 @@ def test_a_group_that_another_compiler_made_grows_too() -> None:
     assert groups(pair) == {"theirs"}
 
 
-def test_a_group_that_goes_by_another_name_leaves_the_first_to_others() -> None:
+def test_load_balancer_that_changes_its_datapaths_leaves_the_shared_group_intact() -> None:
     pair = Pair()
     pair.load([
         nb.NBGlobal("global"),

@@ -7,7 +7,7 @@ from pyovn.schemas import nb, sb
 from tests.northd.stores import Pair
 
 
-def test_they_are_there_once() -> None:
+def test_constant_rows_exist_exactly_once() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global")])
     assert {row.name for row in pair.southbound(sb.DHCPOptions)} == {name for name, _, _ in DHCPV4}
@@ -17,6 +17,6 @@ def test_they_are_there_once() -> None:
     assert {table: tables[uuid] for table, uuid in role.permissions.items()} == {table: table for table, *_ in PERMISSIONS}
 
 
-def test_names_are_keys() -> None:
+def test_dhcp_option_names_are_unique() -> None:
     for table in (DHCPV4, DHCPV6):
         assert len({name for name, _, _ in table}) == len(table)

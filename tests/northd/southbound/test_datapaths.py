@@ -11,7 +11,7 @@ from tests.northd.differential import put
 from tests.northd.stores import Pair
 
 
-def test_names_and_keys() -> None:
+def test_datapaths_get_names_and_keys() -> None:
     pair = Pair()
     ids = {"neutron:network_name": "blue"}
     pair.load([nb.NBGlobal("global"), *switch(external_ids=ids, other_config={"requested-tnl-key": "7"}), *router()])
@@ -22,7 +22,7 @@ def test_names_and_keys() -> None:
     assert rows["logical-router"].tunnel_key == 1
 
 
-def test_what_chassis_read_of_a_router() -> None:
+def test_router_options_reach_external_ids() -> None:
     options = {
         "always_learn_from_arp_request": "false", "mac_binding_age_threshold": "10.0.0.0/8:60;30", "snat-ct-zone": "0",
         "ct-zone-limit": "0", "disable_garp_rarp": "true",
@@ -36,7 +36,7 @@ def test_what_chassis_read_of_a_router() -> None:
     }  # fmt: skip
 
 
-def test_a_closed_router_is_no_datapath() -> None:
+def test_disabled_router_has_no_datapath() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *router(enabled=False)])
     assert not pair.southbound(sb.DatapathBinding)
@@ -55,7 +55,7 @@ VXLAN = (sb.Encap("e", type="vxlan", ip="192.0.2.1", chassis_name="hv"), sb.Chas
         ({"requested-tnl-key": "5000"}, VXLAN, 1),
     ],
 )
-def test_a_key_asked_for(config: dict[str, str], chassis: tuple[Table, ...], key: int) -> None:
+def test_requested_tunnel_key_is_used(config: dict[str, str], chassis: tuple[Table, ...], key: int) -> None:
     pair = Pair()
     put(pair.sb_database, {table: [row for row in chassis if type(row).__table__ == table] for table in ("Encap", "Chassis")})
     pair.load([nb.NBGlobal("global"), *switch(other_config=config)])

@@ -45,7 +45,7 @@ def made(*datapaths: str) -> tuple[FlowTable, list[Operation]]:
     return table, operations
 
 
-def test_one_datapath_is_named_several_are_a_group() -> None:
+def test_flow_of_several_datapaths_uses_a_group() -> None:
     _, (single,) = made("a")
     assert isinstance(single, Insert) and single.table is LogicalFlow and "logical_dp_group" not in single.row
     assert single.row["external_ids"] == {"source": "test_flow_table.py:16", "stage-hint": "01234567", "stage-name": "ls_in_l2_lkup"}
@@ -54,7 +54,7 @@ def test_one_datapath_is_named_several_are_a_group() -> None:
     assert isinstance(flow, Insert) and flow.row["logical_dp_group"] == group.uuid
 
 
-def test_a_group_that_all_its_flows_outgrow_grows_itself() -> None:
+def test_group_is_extended_when_all_its_flows_gain_a_datapath() -> None:
     table, _ = made("a", "b")
     table.want(Difference(placed("c"), ()))
     (grown,) = asked(table)
@@ -73,7 +73,7 @@ def grouped() -> tuple[FlowTable, str]:
     return table, operations[0].uuid or "" if isinstance(operations[0], Insert) else ""
 
 
-def test_a_group_that_most_of_its_flows_outgrow_grows_and_the_others_leave_it() -> None:
+def test_group_is_extended_for_most_flows_and_the_others_get_a_new_one() -> None:
     table, group = grouped()
     table.want(Difference(tuple(each for flow in OTHERS[1:] for each in placed("c", flow=flow)), ()))
     grown, made_, left = asked(table)
@@ -82,7 +82,7 @@ def test_a_group_that_most_of_its_flows_outgrow_grows_and_the_others_leave_it() 
     assert isinstance(left, Update) and left.row == {"logical_dp_group": made_.uuid}
 
 
-def test_who_comes_where_a_group_was_gets_another() -> None:
+def test_new_flow_does_not_reuse_a_group_that_has_changed() -> None:
     table, group = grouped()
     outgrown = tuple(each for flow in OTHERS for each in placed("c", flow=flow))
     table.want(Difference((*outgrown, *placed("a", "b")), ()))
@@ -92,14 +92,14 @@ def test_who_comes_where_a_group_was_gets_another() -> None:
     assert isinstance(new, Insert) and new.row["logical_dp_group"] == made_.uuid
 
 
-def test_a_flow_that_nobody_wants_is_deleted() -> None:
+def test_unwanted_flow_is_deleted() -> None:
     table, _ = made("a")
     table.want(Difference((), placed("a")))
     (gone,) = asked(table)
     assert isinstance(gone, Delete)
 
 
-def test_a_hint_of_either_owner_will_do() -> None:
+def test_stage_hint_of_either_owner_is_accepted() -> None:
     table, _ = made("a")
     table.want(Difference(placed("b", flow=FLOW._replace(hint="9876543210")), ()))
     operations = asked(table)
@@ -108,7 +108,7 @@ def test_a_hint_of_either_owner_will_do() -> None:
     assert isinstance(update, Update) and "external_ids" not in update.row
 
 
-def test_a_second_row_of_the_same_flow_goes() -> None:
+def test_duplicate_flow_row_is_deleted() -> None:
     table, (insert,) = made("a")
     assert isinstance(insert, Insert)
     twin = LogicalFlow("twin", **insert.row)
@@ -155,14 +155,14 @@ def members(*datapaths: str) -> tuple[Member, ...]:
     return tuple(Member(PLACE, datapath) for datapath in datapaths)
 
 
-def test_a_flow_follows_the_members_of_its_place() -> None:
+def test_flow_follows_the_members_of_its_scope() -> None:
     table, _ = in_place("a", "b")
     table.move(Difference(members("c"), members("a")))
     (moved,) = asked(table)
     assert isinstance(moved, Update) and moved.table is LogicalDPGroup and len(moved.row["datapaths"]) == 2
 
 
-def test_a_flow_of_a_place_without_members_goes_and_comes_back() -> None:
+def test_flow_of_an_empty_scope_is_deleted_and_inserted_again() -> None:
     table, row = in_place("a")
     table.move(Difference((), members("a")))
     (gone,) = asked(table)
@@ -173,7 +173,7 @@ def test_a_flow_of_a_place_without_members_goes_and_comes_back() -> None:
     assert isinstance(back, Insert)
 
 
-def test_no_row_changes_because_a_line_has_moved():
+def test_changed_source_line_rewrites_no_row():
     table, _ = made("a")
     table.want(Difference(placed("a", flow=FLOW._replace(source="elsewhere.py:1")), placed("a")))
     assert asked(table) == []

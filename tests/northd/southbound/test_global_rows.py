@@ -25,12 +25,12 @@ BETWEEN_ZONES = LogicalSwitch("ts", name="ts", other_config={"ic-vxlan_mode": "t
         ([VXLAN, BETWEEN_ZONES], 1023, 2047),
     ],
 )
-def test_tunnels_have_room_for_so_many_keys(rows: list[Table], datapaths: int, ports: int) -> None:
+def test_tunnel_type_limits_the_keys(rows: list[Table], datapaths: int, ports: int) -> None:
     db = engine(rows)
     assert (max_tunnel_id(db), max_port_key(db)) == (datapaths, ports)
 
 
-def test_made_macs_are_local_unicast_and_repeatable() -> None:
+def test_generated_macs_are_local_unicast_and_repeatable() -> None:
     for seed in ("a", "b", "c"):
         assert re.fullmatch(r"[0-9a-f][26ae](:[0-9a-f]{2}){5}", made_mac(seed))
         assert made_mac(seed) == made_mac(seed)

@@ -18,7 +18,7 @@ def compiled(rows: Iterable[Table]) -> Pair:
     return pair
 
 
-def test_who_hears_what_is_for_many() -> None:
+def test_multicast_groups_have_the_right_ports() -> None:
     ports = [port("vm", MAC), port("any", "unknown"), port("off", "unknown", enabled=False), towards("side", "end")]
     pair = compiled([*switch(*ports), *router(router_port("end", MAC, "10.0.0.1/24"))])
     names = {row.uuid: row.logical_port for row in pair.southbound(sb.PortBinding)}
@@ -26,7 +26,7 @@ def test_who_hears_what_is_for_many() -> None:
     assert groups == {"_MC_flood": ["any", "side", "vm"], "_MC_flood_l2": ["any", "vm"], "_MC_unknown": ["any"]}
 
 
-def test_a_port_group_has_a_row_a_switch_and_two_sets() -> None:
+def test_port_group_gets_a_row_per_switch_and_two_address_sets() -> None:
     rows = [*switch(port("vm", f"{MAC} 10.0.0.2 fd00::2")), nb.PortGroup("pg", name="pg", ports=("vm",))]
     pair = compiled(rows)
     assert [(row.name, row.ports) for row in pair.southbound(sb.PortGroup)] == [("1_pg", ("vm",))]
@@ -36,13 +36,13 @@ def test_a_port_group_has_a_row_a_switch_and_two_sets() -> None:
     }  # fmt: skip
 
 
-def test_an_address_set_is_passed_on() -> None:
+def test_address_set_is_copied() -> None:
     pair = compiled([nb.AddressSet("as", name="mine", addresses=("10.0.0.1",))])
     sets = {row.name: row.addresses for row in pair.southbound(sb.AddressSet)}
     assert sets["mine"] == ("10.0.0.1",)
 
 
-def test_who_a_router_is_does_not_live_at_the_port_that_leads_there() -> None:
+def test_router_addresses_are_not_in_the_address_sets_of_a_port_group() -> None:
     rows = [
         *switch(towards("side", "end"), port("fixed", f"{MAC} 10.0.0.9", type="router", options={"router-port": "end"})),
         *router(router_port("end", MAC, "10.0.0.1/24")), nb.PortGroup("pg", name="pg", ports=("fixed", "side")),

@@ -30,18 +30,18 @@ def _chassis(member: Key) -> str:
     return str(member.key[1])
 
 
-def test_a_gateway_ports_chassis_are_a_group_of_its_name() -> None:
+def test_gateway_chassis_form_an_ha_group_named_after_the_port() -> None:
     assert groups(at_a_gateway_port()) == {"out": ("hv1",)}
 
 
-def test_a_group_that_the_port_names_comes_first() -> None:
+def test_ha_chassis_group_takes_precedence_over_gateway_chassis() -> None:
     port = router_port("out", MAC, "172.16.0.1/24", ha_chassis_group="group", gateway_chassis=("gc",))
     members = [HAChassis("a", chassis_name="hv1", priority=1), HAChassis("b", chassis_name="hv2", priority=2)]
     group = HAChassisGroup("group", name="blue", ha_chassis=("a", "b"))
     assert groups([*router(port), group, *members]) == {"blue": ("hv1", "hv2")}
 
 
-def test_what_the_owner_has_noted_of_a_group_is_not_passed_on() -> None:
+def test_external_ids_of_a_group_are_not_copied() -> None:
     port = router_port("out", MAC, "172.16.0.1/24", ha_chassis_group="group")
     group = HAChassisGroup("group", name="blue", external_ids={"note": "mine"})
     (row,) = (row for row in engine([*router(port), group]).items(ROWS) if row.table is sb.HAChassisGroup)
@@ -55,7 +55,7 @@ def test_a_chassis_may_be_in_a_group_twice() -> None:
     assert groups([*router(port), group, *members]) == {"blue": ("hv1", "hv1")}
 
 
-def test_the_other_half_of_a_gateway_port_has_a_binding() -> None:
+def test_gateway_port_gets_a_chassisredirect_binding() -> None:
     pair = Pair()
     pair.load(at_a_gateway_port())
     bindings = {row.logical_port: row for row in pair.southbound(sb.PortBinding)}

@@ -22,7 +22,7 @@ def test_a_learned_mac_stays_while_its_port_does() -> None:
     assert [(row.mac, row.dp_key) for row in pair.southbound(sb.FDB)] == [(MAC, datapath.tunnel_key)]
 
 
-def test_what_is_known_of_a_router_does_not_keep_it() -> None:
+def test_learned_rows_are_deleted_with_their_router() -> None:
     pair = Pair()
     out = router_port("out", MAC, "10.0.0.1/24")
     options = {"dynamic-routing": "true", "dynamic-routing-redistribute": "connected"}
@@ -51,7 +51,7 @@ def test_a_learned_mac_does_not_pass_to_the_next_holder_of_its_keys() -> None:
     assert not pair.southbound(sb.FDB)
 
 
-def test_a_second_datapath_of_a_router_goes_with_what_refers_to_it() -> None:
+def test_duplicate_datapath_is_deleted_with_its_referrers() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *router(router_port("out", MAC, "10.0.0.1/24"))])
     before = pair.southbound(sb.DatapathBinding)

@@ -19,7 +19,7 @@ BALANCER = nb.LoadBalancer(
 CHECKED = [BALANCER, nb.LoadBalancerHealthCheck("hc", vip="10.1.1.1:80")]
 
 
-def test_one_that_another_zone_asked_for_stays_until_a_load_balancer_here_needs_it_too() -> None:
+def test_remote_monitor_is_kept_until_a_local_load_balancer_needs_it() -> None:
     pair = Pair()
     pair.load(NETWORK)
     pair.hear(Insert(sb.ServiceMonitor, COLUMNS))
@@ -30,7 +30,7 @@ def test_one_that_another_zone_asked_for_stays_until_a_load_balancer_here_needs_
     assert pair.southbound(sb.ServiceMonitor) == []
 
 
-def test_who_asks_for_the_source_of_its_probes_is_answered() -> None:
+def test_arp_for_the_probe_source_is_answered() -> None:
     monitor = sb.ServiceMonitor("m", **COLUMNS)
     reply = (
         "110 arp.tpa == 10.0.0.9 && arp.op == 1 -> eth.dst = eth.src; eth.src = 00:00:00:00:00:09; arp.op = 2; /* ARP reply */ "

@@ -41,7 +41,7 @@ def relayed(**options: Any) -> Pair:
     return pair
 
 
-def test_numbers_of_snooping_are_kept_within_bounds() -> None:
+def test_snooping_settings_are_clamped() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *switch(other_config={"mcast_idle_timeout": "5", "mcast_query_interval": "9999"})])
     (row,) = pair.southbound(sb.IPMulticast)
@@ -51,7 +51,7 @@ def test_numbers_of_snooping_are_kept_within_bounds() -> None:
     assert (row.idle_timeout, row.query_interval, row.table_size) == (3600, 1800, 1)
 
 
-def test_who_asked_gets_it_and_routers_that_relay() -> None:
+def test_group_has_its_members_and_relaying_routers() -> None:
     pair = relayed()
     heard(pair, "239.0.0.1", "vm")
     found = groups(pair)
@@ -61,38 +61,38 @@ def test_who_asked_gets_it_and_routers_that_relay() -> None:
     assert {row.tunnel_key for row in pair.southbound(sb.MulticastGroup) if row.name == "239.0.0.1"} == {32773}
 
 
-def test_groups_of_the_link_are_not_relayed() -> None:
+def test_link_local_groups_are_not_relayed() -> None:
     pair = relayed()
     heard(pair, "ff02::7", "vm")
     assert ("sw", "ff02::7") in groups(pair) and ("lr", "ff02::7") not in groups(pair)
 
 
-def test_who_gets_everything_needs_no_group() -> None:
+def test_flood_port_is_in_no_learned_group() -> None:
     pair = relayed(options={"mcast_flood": "true"})
     heard(pair, "239.0.0.1", "other")
     assert groups(pair)["sw", "_MC_static"] == ("other",)
     assert not any(name == "239.0.0.1" for _, name in groups(pair))
 
 
-def test_routers_that_were_heard_get_what_routers_get() -> None:
+def test_learned_multicast_routers_join_the_mrouter_group() -> None:
     pair = relayed()
     heard(pair, "mrouters", "vm")
     assert groups(pair)["sw", "_MC_mrouter_flood"] == ("side", "vm")
 
 
-def test_the_deaf_are_in_no_group() -> None:
+def test_send_only_ports_are_in_no_group() -> None:
     pair = relayed(options={"receive_multicast": "false"})
     assert "other" not in groups(pair)["sw", "_MC_flood"]
 
 
-def test_what_was_heard_on_a_switch_goes_with_it() -> None:
+def test_igmp_groups_are_deleted_with_their_switch() -> None:
     pair = relayed()
     heard(pair, "239.0.0.1", "vm")
     pair.say(Delete(nb.LogicalSwitch, by_uuid("sw")))
     assert not pair.southbound(sb.IGMPGroup) and not groups(pair)
 
 
-def test_a_port_that_changes_hands_comes_into_its_new_groups() -> None:
+def test_moved_port_joins_the_groups_of_its_new_switch() -> None:
     pair = relayed()
     for type_, members in (("virtual", ("other", "side", "vm")), ("router", ("other", "vm"))):
         pair.say(Update(nb.LogicalSwitchPort, by_uuid("side"), {"type": type_}))

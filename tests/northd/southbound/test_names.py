@@ -7,7 +7,7 @@ from tests.northd.compiled import switch
 from tests.northd.stores import Pair
 
 
-def test_a_name_keeps_its_uuid_and_its_values_are_in_lower_case() -> None:
+def test_dns_row_keeps_its_uuid_and_is_lower_case() -> None:
     pair = Pair()
     row = nb.DNS("0dd5d0d5-0000-4000-8000-000000000001", records={"VM": "FD00::2"}, options={"ovn-owned": "true", "note": "x"})
     pair.load([nb.NBGlobal("global"), row, *switch(dns_records=(row.uuid,))])
@@ -16,13 +16,13 @@ def test_a_name_keeps_its_uuid_and_its_values_are_in_lower_case() -> None:
     assert len(found.datapaths) == 1
 
 
-def test_names_of_no_switch_are_nobodys() -> None:
+def test_dns_row_without_a_switch_is_not_copied() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), nb.DNS("dns", records={"vm": "10.0.0.2"})])
     assert not pair.southbound(sb.DNS)
 
 
-def test_variables_are_the_northbounds() -> None:
+def test_template_variables_are_copied() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), nb.ChassisTemplateVar("tv", chassis="hv1", variables={"vip": "10.0.0.1"})])
     (found,) = pair.southbound(sb.ChassisTemplateVar)

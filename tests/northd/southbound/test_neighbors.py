@@ -24,12 +24,12 @@ def compiled(**options: str) -> Pair:
     return pair
 
 
-def test_a_static_neighbor_of_a_port_has_the_row_of_the_northbound() -> None:
+def test_static_mac_binding_is_copied() -> None:
     (row,) = compiled().southbound(sb.StaticMACBinding)
     assert (row.uuid[-1], row.logical_port, row.ip, row.mac, row.override_dynamic_mac) == ("1", "out", "172.16.0.7", MAC, False)
 
 
-def test_next_hops_are_told_only_if_somebody_asked() -> None:
+def test_ecmp_next_hops_are_written_only_if_enabled() -> None:
     assert not compiled().southbound(sb.ECMPNexthop)
     (row,) = compiled(ecmp_nexthop_monitor_enable="true").southbound(sb.ECMPNexthop)
     assert (row.nexthop, row.mac) == ("172.16.0.9", "")

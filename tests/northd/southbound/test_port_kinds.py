@@ -20,7 +20,7 @@ MACHINE, CONTAINER, VIRTUAL, OTHER = port_kind("", None), port_kind("", "vm"), p
         (VIRTUAL, MACHINE, True), (VIRTUAL, VIRTUAL, False),
     ],
 )  # fmt: skip
-def test_who_has_a_port_has_to_give_it_up(before: str, after: str, expected: bool) -> None:
+def test_type_change_releases_the_binding(before: str, after: str, expected: bool) -> None:
     assert needs_release(before, after) is expected
 
 
@@ -38,13 +38,13 @@ def binding(pair: Pair) -> sb.PortBinding:
     return row
 
 
-def test_a_container_is_another_port_than_the_machine_was() -> None:
+def test_port_that_becomes_a_container_is_bound_anew() -> None:
     pair = claimed()
     pair.say(Update(nb.LogicalSwitchPort, by_uuid("vm"), {"parent_name": "last"}))
     assert (binding(pair).up, binding(pair).parent_port) == (False, "last")
 
 
-def test_a_port_that_moves_to_another_switch_is_another_port() -> None:
+def test_port_that_moves_to_another_switch_is_bound_anew() -> None:
     pair = claimed()
     leaves, comes = Mutation("ports", "delete", ("vm",)), Mutation("ports", "insert", ("vm",))
     pair.say(Mutate(nb.LogicalSwitch, by_uuid("sw"), [leaves]), Mutate(nb.LogicalSwitch, by_uuid("other"), [comes]))

@@ -19,19 +19,19 @@ def bindings(rows: Iterable[Table]) -> dict[str, sb.PortBinding]:
     return {row.logical_port: row for row in pair.southbound(sb.PortBinding)}
 
 
-def test_a_machines_port() -> None:
+def test_vm_port_binding_has_its_columns() -> None:
     row = bindings(switch(port("vm", f"{MAC} 10.0.0.2", port_security=(MAC,), external_ids={"neutron:port_name": "blue"})))["vm"]
     assert (row.type, row.mac, row.port_security, row.up, row.tunnel_key) == ("", (f"{MAC} 10.0.0.2",), (MAC,), False, 1)
     assert row.external_ids == {"name": "blue", "neutron:port_name": "blue"}
 
 
-def test_two_ends_are_patched() -> None:
+def test_router_and_switch_ports_are_patched() -> None:
     rows = bindings([*switch(towards("side", "end")), *router(router_port("end", MAC, "10.0.0.1/24"))])
     assert (rows["side"].type, rows["side"].options) == ("patch", {"peer": "end"})
     assert (rows["end"].type, rows["end"].options, rows["end"].mac) == ("patch", {"peer": "side"}, (f"{MAC} 10.0.0.1/24",))
 
 
-def test_a_routers_addresses_are_written_in_the_usual_way() -> None:
+def test_router_addresses_are_normalized() -> None:
     networks = ("2001:dba::", "10.0.0.1", "FD00:0:0::1/64", "10.5.0.1/255.255.255.0")
     end = router_port("end", "00:00:00:00:00:AB", *networks, gateway_chassis=("gc",))
     gateway = nb.GatewayChassis("gc", name="end-hv1", chassis_name="hv1", priority=1)
@@ -40,7 +40,7 @@ def test_a_routers_addresses_are_written_in_the_usual_way() -> None:
     assert rows["end"].mac == rows["cr-end"].mac == (wanted,)
 
 
-def test_a_gateway_routers_ends_live_on_its_chassis() -> None:
+def test_gateway_router_ports_are_bound_to_its_chassis() -> None:
     wire = port("wire", "unknown", type="localnet", options={"network_name": "net"})
     rows = bindings([*switch(towards("side", "end"), wire), *router(router_port("end", MAC, "10.0.0.1/24"), options={"chassis": "gw"})])
     assert rows["side"].type == rows["end"].type == "l3gateway"
@@ -48,11 +48,11 @@ def test_a_gateway_routers_ends_live_on_its_chassis() -> None:
     assert rows["side"].nat_addresses == (f"{MAC} 10.0.0.1",), "the wire is told who has the address"
 
 
-def test_an_end_without_another() -> None:
+def test_router_port_without_a_peer_has_no_peer_option() -> None:
     assert bindings(router(router_port("end", MAC)))["end"].options == {}
 
 
-def test_a_chassis_is_asked_for_by_name_or_host_name() -> None:
+def test_requested_chassis_matches_name_or_hostname() -> None:
     pair = Pair()
     for name in ("hv1", "hv2"):
         encap = Insert(sb.Encap, {"type": "geneve", "ip": name, "chassis_name": name}, uuid_name="encap")
@@ -65,7 +65,7 @@ def test_a_chassis_is_asked_for_by_name_or_host_name() -> None:
     assert [names[uuid] for uuid in row.requested_additional_chassis] == ["hv2"]
 
 
-def test_the_half_that_lives_at_the_gateway_has_what_its_port_has() -> None:
+def test_chassisredirect_binding_copies_parent_and_tag() -> None:
     side = port("side", "router", type="router", options={"router-port": "end"}, parent_name="vm", tag_request=5)
     end = router_port("end", MAC, "10.0.0.1/24", gateway_chassis=("gc",))
     rows = bindings([*switch(side), *router(end), nb.GatewayChassis("gc", name="end-hv1", chassis_name="hv1", priority=1)])

@@ -24,7 +24,7 @@ def reconciler(want: list[Wanted], have: list[Table]) -> Reconciler:
 SET = wanted(sb.AddressSet, "s", name="s", addresses=("10.0.0.1",))
 
 
-def test_a_missing_row_is_made_with_what_is_said_once() -> None:
+def test_missing_row_is_inserted_with_its_initial_columns() -> None:
     switch = Key(sb.DatapathBinding, "sw")
     port = wanted(sb.PortBinding, "p", {"up": False}, logical_port="p", datapath=switch, options={"b": "2", "a": "1"})
     (insert,) = reconciler([port], []).operations()
@@ -35,16 +35,16 @@ def test_a_missing_row_is_made_with_what_is_said_once() -> None:
     }  # fmt: skip
 
 
-def test_a_row_that_fits_is_kept_whoever_made_it() -> None:
+def test_matching_row_is_kept_whatever_its_uuid() -> None:
     assert not list(reconciler([SET], [sb.AddressSet("other", name="s", addresses=("10.0.0.1",))]).operations())
 
 
-def test_only_what_differs_is_updated() -> None:
+def test_only_differing_columns_are_updated() -> None:
     (update,) = reconciler([SET], [sb.AddressSet("other", name="s", addresses=())]).operations()
     assert isinstance(update, Update) and update.row == {"addresses": ("10.0.0.1",)}
 
 
-def test_what_was_sent_is_looked_at_when_it_comes() -> None:
+def test_inserted_row_is_compared_again_when_it_arrives() -> None:
     for came, missing in ((("10.0.0.1",), []), ((), [{"addresses": ("10.0.0.1",)}])):
         made = reconciler([SET], [])
         (insert,) = made.operations()
@@ -52,7 +52,7 @@ def test_what_was_sent_is_looked_at_when_it_comes() -> None:
         assert isinstance(insert, Insert) and [update.row for update in made.operations() if isinstance(update, Update)] == missing
 
 
-def test_what_nobody_wants_and_what_is_there_twice_is_deleted() -> None:
+def test_unwanted_and_duplicate_rows_are_deleted() -> None:
     old = sb.AddressSet("old", name="old")
     twins = [sb.AddressSet(uuid, name="s", addresses=("10.0.0.1",)) for uuid in ("one", "two")]
     gone = [operation.where[0].value for operation in reconciler([SET], [old, *twins]).operations() if isinstance(operation, Delete)]
@@ -68,7 +68,7 @@ def test_roles_of_operators_stay() -> None:
     assert isinstance(gone, Delete) and gone.where[0].value == "two"
 
 
-def test_of_rows_that_contradict_each_other_the_same_is_taken_in_any_order() -> None:
+def test_conflict_between_wanted_rows_is_resolved_in_any_order_alike() -> None:
     other = wanted(sb.AddressSet, "s", name="s", addresses=("10.0.0.2",))
     for first, second in ((SET, other), (other, SET)):
         held = reconciler([first, second], [])
@@ -79,7 +79,7 @@ def test_of_rows_that_contradict_each_other_the_same_is_taken_in_any_order() -> 
         assert isinstance(left, Insert) and left.row["addresses"] == ("10.0.0.2",)
 
 
-def test_references_follow_the_row_that_is_there() -> None:
+def test_references_use_the_existing_row() -> None:
     group = wanted(sb.MulticastGroup, ("sw", "g"), datapath=Key(sb.DatapathBinding, "sw"), name="g", tunnel_key=32768, ports=())
     held = reconciler([group], [sb.DatapathBinding("theirs", nb_uuid="sw")])
     insert = next(operation for operation in held.operations() if isinstance(operation, Insert))
@@ -92,7 +92,7 @@ def test_a_difference_is_reported_until_it_is_gone() -> None:
     assert sorted(type(operation).__name__ for operation in held.operations()) == ["Delete", "Insert"]
 
 
-def test_a_row_that_another_client_inserts_outdates_the_ledger() -> None:
+def test_foreign_insert_invalidates_the_reconciler() -> None:
     assert not reconciler([SET], []).saw(there(sb.AddressSet("theirs", name="s")))
 
 
@@ -105,7 +105,7 @@ def test_a_set_refers_only_to_rows_that_are_wanted() -> None:
     assert Update(sb.MulticastGroup, by_uuid("group"), {"ports": (made_uuid("Port_Binding", "p"),)}) in held.operations()
 
 
-def test_of_two_permissions_for_a_table_that_of_the_chassis_role_is_taken() -> None:
+def test_permission_of_the_chassis_role_is_preferred() -> None:
     rows = [sb.RBACPermission(uuid, table="FDB") for uuid in ("an operator's", "ours")]
     role = sb.RBACRole("role", name="ovn-controller", permissions={"FDB": "ours"})
     (update,) = reconciler([wanted(sb.RBACPermission, "FDB", insert_delete=True)], [*rows, role]).operations()

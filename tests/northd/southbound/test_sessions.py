@@ -56,14 +56,14 @@ def test_a_session_has_a_row() -> None:
 
 
 @pytest.mark.parametrize(("status", "expected"), [("down", (False, 1)), ("init", (True, 2)), ("up", (True, 2))])
-def test_what_counts_on_a_session_follows_it(status: str, expected: tuple[bool, int]) -> None:
+def test_bfd_status_is_written_back(status: str, expected: tuple[bool, int]) -> None:
     pair = compiled(rows())
     says(pair, status)
     assert ways(pair) == expected
     assert pair.northbound(nb.BFD)[0].status == status
 
 
-def test_a_session_that_nobody_counts_on_is_off() -> None:
+def test_unused_session_is_admin_down() -> None:
     pair = compiled(rows(users=False))
     assert pair.southbound(sb.BFD)[0].status == pair.northbound(nb.BFD)[0].status == "admin_down"
     says(pair, "up")
@@ -78,11 +78,11 @@ def test_sessions_keep_their_ports() -> None:
     assert {row.dst_ip: row.src_port for row in pair.southbound(sb.BFD)} == {"172.16.0.10": ports["172.16.0.10"]}
 
 
-def test_a_session_of_no_port_is_none() -> None:
+def test_session_of_a_missing_port_has_no_row() -> None:
     assert not compiled(rows(logical_port="nowhere")).southbound(sb.BFD)
 
 
-def test_messages_are_handled_and_do_not_age() -> None:
+def test_bfd_packets_are_routed_to_the_controller() -> None:
     found = rows()
     check_among(found, Stage.LR_IN_IP_INPUT, "110 ip4.dst == 172.16.0.1 && udp.dst == 3784 -> handle_bfd_msg(); ")
     to = f'reg0 = ip4.dst; reg5 = 172.16.0.1; eth.src = {MAC}; outport = "out"; flags.loopback = 1; reg9[9] = 1; next;'

@@ -41,17 +41,17 @@ def network() -> list[Table]:
         ({"vm-alone": "hv4"}, ()),
     ],
 )
-def test_chassis_with_ports_that_the_router_reaches(bound: dict[str, str], expected: tuple[str, ...]) -> None:
+def test_ref_chassis_are_those_with_ports_behind_the_router(bound: dict[str, str], expected: tuple[str, ...]) -> None:
     bindings = [PortBinding(name, logical_port=name, chassis=chassis) for name, chassis in bound.items()]
     assert watchers(engine([*network(), *bindings]), "out") == expected
 
 
-def test_every_chassis_that_a_moving_port_is_on_watches() -> None:
+def test_both_chassis_of_a_migrating_port_are_ref_chassis() -> None:
     moving = PortBinding("vm-near", logical_port="vm-near", chassis="hv2", additional_chassis=("hv3",))
     assert watchers(engine([*network(), moving]), "out") == ("hv2", "hv3")
 
 
-def test_nobody_watches_a_group_that_no_gateway_has() -> None:
+def test_group_without_a_gateway_has_no_ref_chassis() -> None:
     assert watchers(engine(network()), "other") == ()
 
 
@@ -65,5 +65,5 @@ def test_nobody_watches_a_group_that_no_gateway_has() -> None:
         ("ed dc cb ba", {"a": "a", "b": "a", "c": "a", "d": "a", "e": "a"}),
     ],
 )
-def test_islands_are_what_is_connected(links: str, expected: dict[str, str]) -> None:
+def test_connected_components_are_found(links: str, expected: dict[str, str]) -> None:
     assert dict(islands((link[0], link[1]) for link in links.split())) == expected

@@ -13,11 +13,11 @@ REPLY = (
 )
 
 
-def test_arp() -> None:
+def test_arp_request_for_a_port_is_answered() -> None:
     check(switch(port("vm", f"{MAC} 10.0.0.2")), Stage.LS_IN_ARP_RSP, f"50 {ARP} -> {REPLY}", f'100 {ARP} && inport == "vm" -> next;')
 
 
-def test_nd() -> None:
+def test_neighbor_solicitation_for_a_port_is_answered() -> None:
     asked = "nd_ns_mcast && ip6.dst == ff02::1:ff00:2 && nd.target == fd00::2"
     answer = f"eth.src = {MAC}; ip6.src = fd00::2; nd.target = fd00::2; nd.tll = {MAC}; outport = inport; flags.loopback = 1; output;"
     check(
@@ -28,14 +28,14 @@ def test_nd() -> None:
     )
 
 
-def test_who_may_have_other_addresses_speaks_for_itself() -> None:
+def test_port_with_unknown_addresses_answers_for_itself() -> None:
     for columns in ({"type": "virtual"}, {"type": "external"}):
         check(switch(port("vm", f"{MAC} 10.0.0.2", **columns)), Stage.LS_IN_ARP_RSP)
     check(switch(port("vm", f"{MAC} 10.0.0.2", "unknown")), Stage.LS_IN_ARP_RSP)
     check(switch(port("vm", f"{MAC} 10.0.0.2"), other_config={"vlan-passthru": "true"}), Stage.LS_IN_ARP_RSP)
 
 
-def test_on_a_wire_only_the_ports_own_chassis_answers() -> None:
+def test_only_the_chassis_of_the_port_answers_on_a_localnet() -> None:
     rows = switch(port("vm", f"{MAC} 10.0.0.2"), port("wire", "unknown", type="localnet"))
     where = '((flags.localnet == 1 && is_chassis_resident("vm")) || flags.localnet == 0)'
     assert [flow.match for flow in flows(rows) if flow.stage is Stage.LS_IN_ARP_RSP and flow.priority == 50] == [f"{ARP} && {where}"]

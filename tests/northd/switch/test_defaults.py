@@ -11,7 +11,7 @@ def test_a_packet_meets_a_flow_in_every_stage() -> None:
     assert stages == {stage for stage in Stage if stage.name.startswith("LS_")}
 
 
-def test_conntrack_runs_for_those_who_ask() -> None:
+def test_conntrack_runs_for_flagged_packets() -> None:
     check(
         switch(),
         Stage.LS_IN_PRE_STATEFUL,
@@ -21,7 +21,7 @@ def test_conntrack_runs_for_those_who_ask() -> None:
     )
 
 
-def test_routers_and_wires_are_not_tracked() -> None:
+def test_router_and_localnet_ports_skip_conntrack() -> None:
     connected = [*switch(towards("side", "lr-sw")), *router(router_port("lr-sw", "00:00:00:00:ff:01", "10.0.0.1/24"))]
     for rows in (connected, switch(port("side", type="localnet"))):
         check_among(rows, Stage.LS_IN_PRE_LB, '110 ip && inport == "side" -> next;')

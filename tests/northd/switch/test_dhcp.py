@@ -39,7 +39,7 @@ def test_a_port_may_have_a_host_name_of_its_own() -> None:
     assert 'hostname = "own", lease_time = 3600' in offer and "foo" not in offer
 
 
-def test_dhcpv6() -> None:
+def test_dhcpv6_options_become_flows() -> None:
     check(
         [V6, *switch(port("vm", f"{MAC} fd00::2", dhcpv6_options="v6"))],
         Stage.LS_IN_DHCP_OPTIONS,
@@ -48,7 +48,7 @@ def test_dhcpv6() -> None:
     )
 
 
-def test_who_is_not_served() -> None:
+def test_disabled_and_unconnected_external_ports_get_no_dhcp() -> None:
     incomplete = DHCPOptions("v4", cidr="10.0.0.0/24", options={"server_id": "10.0.0.1"})
     check([incomplete, *switch(port("vm", f"{MAC} 10.0.0.2", dhcpv4_options="v4"))], Stage.LS_IN_DHCP_OPTIONS)
     check([V4, *switch(port("vm", f"{MAC} 10.1.0.2", dhcpv4_options="v4"))], Stage.LS_IN_DHCP_OPTIONS)

@@ -29,5 +29,5 @@ def test_answers_pass_acls_on_receivers() -> None:
     check_among(rows, Stage.LS_OUT_ACL_EVAL, "34000 flags.from_ctrl && udp.src == 53 -> reg8[16] = 1; ct_commit; next;")
 
 
-def test_without_a_name_nothing_is_looked_up() -> None:
+def test_switch_without_dns_records_has_no_lookup() -> None:
     check([DNS("dns", records={}), *switch(dns_records=("dns",))], Stage.LS_IN_DNS_LOOKUP)

@@ -23,7 +23,7 @@ def test_macs_at_other_vteps_are_looked_up_too() -> None:
     )  # fmt: skip
 
 
-def test_one_of_the_two_is_preferred() -> None:
+def test_option_chooses_between_local_and_remote_fdb() -> None:
     flood = f'{NOWHERE} outport = "_MC_unknown"; output;'
     remote = [f"0 1 -> {THERE}", '25 remote_outport == "none" -> output;']
     local = ["0 1 -> output;", f'25 outport == "none" -> {THERE}']
@@ -32,7 +32,7 @@ def test_one_of_the_two_is_preferred() -> None:
     check(switch(other_config=LOCAL_FIRST), UNKNOWN, *local, f"{NOWHERE} drop;", default=True)
 
 
-def test_no_connection_is_tracked_beyond() -> None:
+def test_evpn_traffic_skips_conntrack() -> None:
     forget = "110 to_evpn_vtep -> flags.pkt_sampled = 0; ct_clear; next;"
     check_among(switch(other_config=EVPN), Stage.LS_IN_PRE_LB, "110 from_evpn_vtep -> next;")
     check_among(switch(other_config=EVPN), Stage.LS_OUT_PRE_LB, forget)
@@ -55,5 +55,5 @@ def test_no_connection_is_tracked_beyond() -> None:
         ({**LOCAL_FIRST, "dynamic-routing-arp-prefer-local": "true"}, ["arp-prefer-local", "vni"]),
     ],
 )
-def test_chassis_are_told_what_they_need(config: dict[str, str], told: list[str]) -> None:
+def test_evpn_settings_reach_the_datapath_binding(config: dict[str, str], told: list[str]) -> None:
     assert datapath_ids(config) == {f"dynamic-routing-{name}": config[f"dynamic-routing-{name}"] for name in told}

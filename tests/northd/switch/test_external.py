@@ -13,7 +13,7 @@ ROWS = [
 ]
 
 
-def test_only_its_chassis_lets_it_reach_the_router() -> None:
+def test_external_port_reaches_the_router_only_on_its_chassis() -> None:
     sender = f'inport == "wire" && eth.src == {MAC}'
     elsewhere = '!is_chassis_resident("afar")'
     lla = "fe80::200:ff:fe00:ff01"
@@ -26,5 +26,5 @@ def test_only_its_chassis_lets_it_reach_the_router() -> None:
     )
 
 
-def test_without_a_wire_there_is_nothing_external() -> None:
+def test_external_port_needs_a_localnet_port() -> None:
     check(switch(port("afar", MAC, type="external")), Stage.LS_IN_EXTERNAL_PORT)

@@ -10,12 +10,12 @@ MAC = "00:00:00:00:00:01"
 REQUEST = "flags[1] == 0 && eth.dst == ff:ff:ff:ff:ff:ff && arp.op == 1 && arp.tpa == 10.0.0.1"
 
 
-def test_a_port_gets_what_is_sent_to_its_macs() -> None:
+def test_port_gets_the_frames_for_its_macs() -> None:
     check_among(switch(port("vm", f"{MAC} 10.0.0.2")), LOOKUP, f'50 eth.dst == {MAC} -> outport = "vm"; output;')
     check_among(switch(port("vm", MAC, enabled=False)), LOOKUP, f"50 eth.dst == {MAC} -> drop;")
 
 
-def test_an_external_port_is_reached_by_its_wire() -> None:
+def test_external_port_is_reached_through_the_localnet_port() -> None:
     assert not [flow for flow in flows(switch(port("afar", MAC, type="external"))) if flow.match == f"eth.dst == {MAC}"]
 
 
@@ -30,12 +30,12 @@ def test_request_for_a_router_is_flooded_only_if_gratuitous() -> None:
     )
 
 
-def test_where_only_routers_are_nobody_else_hears_it() -> None:
+def test_switch_with_only_routers_floods_no_router_arp() -> None:
     rows = [*switch(towards("sw-lr", "lr-sw")), *router(router_port("lr-sw", "00:00:00:00:ff:01", "10.0.0.1/24"))]
     check_among(rows, LOOKUP, f'80 {REQUEST} -> outport = "sw-lr"; output;')
     assert not [flow for flow in flows(rows) if flow.stage is LOOKUP and flow.priority == 75]
 
 
-def test_a_closed_router_port_is_not_asked_for() -> None:
+def test_disabled_router_port_gets_no_arp_requests() -> None:
     rows = [*switch(towards("sw-lr", "lr-sw")), *router(router_port("lr-sw", "00:00:00:00:ff:01", "10.0.0.1/24", enabled=False))]
     assert not [flow for flow in flows(rows) if flow.stage is LOOKUP and flow.priority == 80]

@@ -17,7 +17,7 @@ def rows(sink: str = "tap", filter_: str = "both") -> list[Table]:
     ]
 
 
-def test_what_a_port_sends_and_receives_is_copied_unless_a_rule_says_not() -> None:
+def test_mirror_copies_both_directions_unless_a_rule_skips() -> None:
     copy = 'mirror("mp-sw-tap"); next;'
     for stage, field in ((Stage.LS_IN_MIRROR, "inport"), (Stage.LS_OUT_MIRROR, "outport")):
         check(rows(), stage, f'100 {field} == "vm" -> {copy}', f'107 {field} == "vm" && (ip4) -> next;')
@@ -25,11 +25,11 @@ def test_what_a_port_sends_and_receives_is_copied_unless_a_rule_says_not() -> No
     check_among(rows(), Stage.LS_OUT_PRE_ACL, f'65535 outport == "mp-sw-tap" -> {leave}')
 
 
-def test_only_one_way() -> None:
+def test_mirror_can_copy_one_direction() -> None:
     check(rows(filter_="to-lport"), Stage.LS_IN_MIRROR)
 
 
-def test_a_port_that_is_not_there_gets_nothing() -> None:
+def test_missing_sink_gets_no_flows() -> None:
     check(rows(sink="missing"), Stage.LS_IN_MIRROR)
 
 
@@ -42,7 +42,7 @@ def test_copies_leave_by_a_port_of_their_own() -> None:
     assert len(bindings["vm"].mirror_rules) == 1
 
 
-def test_of_two_switches_of_one_name_the_first_has_the_port_for_copies() -> None:
+def test_first_of_two_switches_with_one_name_has_the_mirror_port() -> None:
     twin = nb.LogicalSwitch("sw2", name="sw", ports=("other",))
     other = port("other", mirror_rules=("mirror",))
     pair = Pair()

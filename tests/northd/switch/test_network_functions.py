@@ -87,7 +87,7 @@ def test_requests_and_answers_pass_the_member_in_use(direction: str, choose: Sta
         ("reject", ["1001 (ip4) -> reg8[18] = 1; next;"]),
     ],
 )  # fmt: skip
-def test_only_what_is_allowed_and_tracked_is_sent(action: str, expected: list[str]) -> None:
+def test_only_allowed_stateful_traffic_is_redirected(action: str, expected: list[str]) -> None:
     assert sorted(shown(flow) for flow in flows(redirecting(action=action)) if flow.hint == "acl") == expected
 
 
@@ -103,25 +103,25 @@ def test_only_what_is_allowed_and_tracked_is_sent(action: str, expected: list[st
         (("f1", "f2"), {"f1": "error"}, "f2", None),
     ],
 )
-def test_a_member_is_in_use_for_as_long_as_it_works(
+def test_active_function_stays_while_it_is_healthy(
     checks: tuple[str, ...], status: dict[str, str], now: str | None, expected: str | None
 ) -> None:
     assert active(engine([*redirecting(checks=checks, now=now), *found(**status)]), "g") == expected
 
 
-def test_without_addresses_to_probe_between_nothing_that_is_checked_works() -> None:
+def test_health_check_needs_probe_addresses() -> None:
     rows = [*redirecting(checks=("f1", "f2"), options={"svc_monitor_ip": "169.254.0.1"}), *found(f1="online")]
     assert active(engine(rows), "g") is None
     assert not [*function_monitor(engine(rows), "f1")]
 
 
-def test_if_none_works_packets_pass_only_where_that_was_said() -> None:
+def test_fallback_decides_when_no_function_is_healthy() -> None:
     bypass = f"10 {REQUEST} == 7 -> reg8[21] = 0; reg0[22..29] = 0; next;"
     for fallback, more in (("fail-open", (bypass,)), ("fail-close", ()), (None, ())):
         check(redirecting(checks=("f1", "f2"), fallback=fallback), Stage.LS_IN_PRE_NETWORK_FUNCTION, NO_MEMBER, *more)
 
 
-def test_on_another_switch_children_of_the_ports_stand_for_them() -> None:
+def test_child_ports_represent_the_function_on_another_switch() -> None:
     children = [port("c-in", parent_name="f1-in", tag_request=1), port("c-out", parent_name="f1-out", tag_request=1), port("guest")]
     other = nb.LogicalSwitch("other", name="other", ports=("c-in", "c-out", "guest"))
     group = nb.PortGroup("pg", name="pg", ports=("guest",), acls=("acl",))
@@ -129,7 +129,7 @@ def test_on_another_switch_children_of_the_ports_stand_for_them() -> None:
     check_among(rows, Stage.LS_IN_NETWORK_FUNCTION, *(f'99 {REQUEST} == 11 -> outport = "{name}"; output;' for name in ("f1-in", "c-in")))
 
 
-def test_what_is_in_use_is_said_back_and_monitored() -> None:
+def test_active_function_is_written_back_and_monitored() -> None:
     pair = Pair()
     pair.load(redirecting(checks=("f1",)))
     assert [row.network_function_active for row in pair.northbound(nb.NetworkFunctionGroup)] == ["f2"]
@@ -157,6 +157,6 @@ def test_what_is_in_use_is_said_back_and_monitored() -> None:
         ([*redirecting(), nb.LogicalSwitch("far", name="far", acls=("acl",))], "f1", "ports not found on switch far"),
     ],
 )
-def test_what_cannot_be_done_is_told(rows: list[Table], row: str, fact: str) -> None:
+def test_invalid_configuration_is_reported(rows: list[Table], row: str, fact: str) -> None:
     told = [problem.fact for problem in engine(rows).items(PROBLEMS) if problem.row == row]
     assert any(fact in text for text in told), told

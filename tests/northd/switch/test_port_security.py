@@ -9,7 +9,7 @@ MAC = "00:00:00:00:00:01"
 TOO_BIG = "((ip4 && icmp4.type == 3 && icmp4.code == 4) || (ip6 && icmp6.type == 2 && icmp6.code == 0))"
 
 
-def test_every_switch_drops_what_no_logical_network_carries() -> None:
+def test_every_switch_drops_invalid_frames() -> None:
     check(
         switch(),
         Stage.LS_IN_CHECK_PORT_SEC,
@@ -30,7 +30,7 @@ def test_a_disabled_port_sends_nothing() -> None:
     check_among(switch(port("vm", enabled=False)), Stage.LS_IN_CHECK_PORT_SEC, '100 inport == "vm" -> reg0[15] = 1; next;')
 
 
-def test_errors_from_tunnels_are_turned_around() -> None:
+def test_icmp_errors_from_tunnels_are_sent_back() -> None:
     machine = f'eth.src == {MAC} && outport == "vm" && !is_chassis_resident("vm")'
     check_among(
         switch(port("vm", MAC)),

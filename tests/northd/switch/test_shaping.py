@@ -12,11 +12,11 @@ QUEUE: list[Any] = [Queue("vm", 7)]
 SHAPED = {"qos_max_rate": "1000"}
 
 
-def test_what_it_sends_goes_through_its_queue_here_and_on_the_wire() -> None:
+def test_shaped_port_uses_its_queue_locally_and_on_the_localnet() -> None:
     rows = [*QUEUE, *switch(port("vm", options=SHAPED), port("wire", type="localnet"))]
     check_among(rows, Stage.LS_IN_CHECK_PORT_SEC, '70 inport == "vm" -> set_queue(7); reg0[15] = check_in_port_sec(); next;')
     check_among(rows, Stage.LS_OUT_APPLY_PORT_SEC, '110 outport == "wire" && inport == "vm" -> set_queue(7); output;')
 
 
-def test_without_a_wire_it_leaves_by_none() -> None:
+def test_switch_without_a_localnet_port_has_no_egress_queue() -> None:
     assert not [flow for flow in flows([*QUEUE, *switch(port("vm", options=SHAPED))]) if "110 outport" in shown(flow)]

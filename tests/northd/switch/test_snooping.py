@@ -11,7 +11,7 @@ from tests.northd.compiled import check_among, flows, port, router, router_port,
 MAC = "00:00:00:00:00:01"
 
 
-def test_reports_are_heard_where_the_switch_snoops() -> None:
+def test_igmp_is_handled_only_with_snooping() -> None:
     rows = switch(port("vm"), other_config={"mcast_snoop": "true"})
     check_among(
         rows,
@@ -23,7 +23,7 @@ def test_reports_are_heard_where_the_switch_snoops() -> None:
     assert not [flow for flow in flows(switch(port("vm"))) if "igmp" in flow.actions]
 
 
-def test_what_nobody_asked_for_goes_to_routers_that_relay_and_to_who_gets_everything() -> None:
+def test_unregistered_multicast_goes_to_relay_routers_and_flood_ports() -> None:
     rows: list[Any] = [
         PortKey("all", 1), PortKey("side", 2),
         *switch(port("all", options={"mcast_flood": "true"}), towards("side", "end"), other_config={"mcast_snoop": "true"}),
@@ -33,6 +33,6 @@ def test_what_nobody_asked_for_goes_to_routers_that_relay_and_to_who_gets_everyt
     check_among(rows, Stage.LS_IN_L2_LKUP, f'80 ip4.mcast || ip6.mcast -> {copy}outport ="_MC_static"; output;')
 
 
-def test_a_zone_hears_what_another_says() -> None:
+def test_igmp_reports_from_other_zones_are_accepted() -> None:
     rows = switch(port("afar", type="remote"), other_config={"mcast_snoop": "true", "interconn-ts": "ts"})
     check_among(rows, Stage.LS_OUT_PRE_LB, '120 inport == "afar" && igmp && flags.igmp_loopback == 0 -> clone { igmp; }; next;')

@@ -8,7 +8,7 @@ from tests.northd.compiled import check, port, switch
 MAC = "00:00:00:00:00:01"
 
 
-def test_unknown_macs_are_flooded_where_somebody_wants_them() -> None:
+def test_unknown_macs_are_flooded_only_to_unknown_ports() -> None:
     flood = '50 outport == "none" -> outport = "_MC_unknown"; output;'
     check(switch(port("vm", MAC)), Stage.LS_IN_L2_UNKNOWN, '50 outport == "none" -> drop;')
     check(switch(port("vm", "unknown")), Stage.LS_IN_L2_UNKNOWN, flood)
@@ -22,7 +22,7 @@ def test_senders_are_learned_unless_port_security_names_them() -> None:
     check(switch(port("vm", MAC)), Stage.LS_IN_LOOKUP_FDB)
 
 
-def test_a_wire_is_marked_and_learns_only_if_asked() -> None:
+def test_localnet_port_learns_macs_only_if_enabled() -> None:
     marked = '50 inport == "wire" -> flags.localnet = 1; next;'
     check(switch(port("wire", "unknown", type="localnet")), Stage.LS_IN_LOOKUP_FDB, marked)
     check(

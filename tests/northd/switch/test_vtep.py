@@ -6,7 +6,7 @@ from pyovn.northd.pipeline import Stage
 from tests.northd.compiled import check_among, flows, port, switch
 
 
-def test_it_is_marked_and_forwarded_at_once() -> None:
+def test_vtep_traffic_is_marked_and_skips_stages() -> None:
     rows = switch(port("gw", "unknown", type="vtep"))
     hairpin, lookup = Stage.LS_IN_HAIRPIN.number, Stage.LS_IN_L2_LKUP.number
     check_among(rows, Stage.LS_IN_CHECK_PORT_SEC, f'70 inport == "gw" -> reg0[14] = 1; next(pipeline=ingress, table={hairpin});')
@@ -14,5 +14,5 @@ def test_it_is_marked_and_forwarded_at_once() -> None:
     check_among(rows, Stage.LS_IN_ARP_RSP, "65535 reg0[14] == 1 && (arp || nd_ns) -> flags.loopback = 1; next;")
 
 
-def test_without_a_gateway_there_is_nothing_to_mark() -> None:
+def test_switch_without_a_vtep_port_marks_nothing() -> None:
     assert not [flow for flow in flows(switch(port("vm"))) if "reg0[14]" in flow.match + flow.actions]

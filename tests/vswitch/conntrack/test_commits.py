@@ -91,7 +91,7 @@ def test_a_range_is_used_to_its_last_tuple(addresses, tuples, flag):
 @pytest.mark.parametrize("first", [SERVER, OTHER_VIP])
 @pytest.mark.parametrize("protocol", ["tcp", "udp", "icmp"])
 @pytest.mark.parametrize(("family", "match", "backend"), [(4, "ip", "10.0.0.2:80"), (6, "ipv6", "[fc00::2]:80")])
-def test_a_source_port_that_a_backend_knows_already_is_translated_too(family, match, backend, protocol, first):
+def test_colliding_source_port_is_translated_too(family, match, backend, protocol, first):
     board = make(
         f"in_port=1,{match} actions=ct(commit,zone=1,nat(dst={backend}),table=1)",
         f"in_port=2,{match} actions=ct(zone=1,nat,table=1)",

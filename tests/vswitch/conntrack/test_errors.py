@@ -58,7 +58,7 @@ def answer(family: int, out: bytes) -> bytes:
 @pytest.mark.parametrize("family", [4, 6])
 @pytest.mark.parametrize("kind", TRANSLATIONS)
 @pytest.mark.parametrize("is_second", [False, True])
-def test_the_sender_knows_its_packet_again(is_second: bool, kind: str, family: int, protocol: str, quoted: int) -> None:
+def test_icmp_error_payload_is_translated_back(is_second: bool, kind: str, family: int, protocol: str, quoted: int) -> None:
     """`is_second`: another client has the same port or identifier, and perhaps the same address after translation."""
     board, header = translating(kind), HEADER[family]
     if is_second:

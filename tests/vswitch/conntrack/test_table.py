@@ -104,7 +104,7 @@ SEQUENCES: dict[str, list[Step]] = {
 
 
 @pytest.mark.parametrize("name", SEQUENCES)
-def test_states(name: str) -> None:
+def test_packets_get_the_expected_ct_state(name: str) -> None:
     tracker = Conntrack()
     for number, step in enumerate(SEQUENCES[name]):
         packet = Packet(step.frame)
@@ -140,7 +140,9 @@ TRANSLATIONS = [
 
 
 @pytest.mark.parametrize(("want", "out", "reply", "back", "state"), TRANSLATIONS)
-def test_translation(want: Nat, out: tuple[str, int, str, int], reply: bytes, back: tuple[str, int, str, int], state: str) -> None:
+def test_nat_translates_both_directions(
+    want: Nat, out: tuple[str, int, str, int], reply: bytes, back: tuple[str, int, str, int], state: str
+) -> None:
     tracker = Conntrack()
     assert ends(pass_through(tracker, OUT, want)) == out
     returned = pass_through(tracker, reply, Nat(""))
@@ -199,7 +201,7 @@ def test_marks_are_written_under_masks_and_found_again() -> None:
     assert (packet.flow[slot.CT_MARK], packet.flow[slot.CT_LABEL]) == (0xF0, 1 << 100)
 
 
-def test_zones_know_nothing_of_each_other() -> None:
+def test_zones_are_independent() -> None:
     tracker = Conntrack()
     ct.track(tracker, Packet(OUT), Ct(5, True), 0.0)
     packet = Packet(BACK)
@@ -207,7 +209,7 @@ def test_zones_know_nothing_of_each_other() -> None:
     assert names(packet.flow[slot.CT_STATE]) == "new"
 
 
-def test_force_turns_a_connection_round() -> None:
+def test_force_reverses_the_direction_of_a_connection() -> None:
     tracker = Conntrack()
     ct.track(tracker, Packet(OUT), Ct(5, True), 0.0)
     for frame, how, state in ((BACK, Ct(5, True, force=True), "new"), (OUT, Ct(5), "est rpl")):
@@ -251,7 +253,7 @@ def test_a_zone_takes_no_more_than_its_limit() -> None:
     assert tracker.zone_counts == {5: 1}
 
 
-def test_silence_is_swept() -> None:
+def test_idle_connections_expire() -> None:
     tracker = Conntrack()
     ct.track(tracker, Packet(OUT), Ct(5, True), 0.0)
     entry.tick(tracker, 10.0)

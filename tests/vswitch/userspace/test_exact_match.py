@@ -66,7 +66,7 @@ def random_frame(random: Random) -> bytes:
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_the_cache_changes_nothing(seed):
+def test_cache_gives_the_same_result_as_the_megaflows(seed):
     random = Random(seed)
     pair, rules = make_pair(), random_rules(random)
     for board in pair:
@@ -90,7 +90,7 @@ def test_the_cache_changes_nothing(seed):
 
 
 @pytest.mark.parametrize("seed", range(30))
-def test_patterns_change_nothing(seed, monkeypatch):
+def test_reused_entries_give_the_same_result(seed, monkeypatch):
     """Many short connections between two hosts, in both directions, through two zones; some go wrong, and some are marked or refused."""
     random, pair, repeated = Random(seed), make_pair(), []
     monkeypatch.setattr(exact_match, "find_alike", lambda *arguments: (repeated.append(found := find_alike(*arguments)), found)[1])
@@ -146,7 +146,7 @@ TRANSLATIONS = (
 
 @pytest.mark.parametrize("nat", TRANSLATIONS)
 @pytest.mark.parametrize("seed", range(3))
-def test_patterns_change_nothing_with_nat(nat, seed):
+def test_reused_entries_give_the_same_result_with_nat(nat, seed):
     """Two clients and two servers have few ports, so that translations collide."""
     random, pair = Random(seed), make_pair()
     for board in pair:
@@ -198,7 +198,7 @@ def counters(board: Board) -> list[tuple[int, int, int]]:
     return sorted((flow.table, flow.priority, str(flow.match), flow.packets, flow.bytes) for flow in reply.flows)
 
 
-def test_machines_that_come_leave_the_ways_of_others():
+def test_mac_flood_keeps_the_cache_entries_of_others():
     """A learning switch: a flood of new addresses, more than it remembers, costs two machines that talk nothing."""
     board = make_board(*PORTS)
     board.ask(parse_rule("actions=NORMAL"))

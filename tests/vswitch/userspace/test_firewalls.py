@@ -74,7 +74,7 @@ def tracked(board: Board) -> list[tuple[object, ...]]:
 
 
 @pytest.mark.parametrize("seed", range(60))
-def test_the_cache_changes_nothing(seed):
+def test_cache_gives_the_same_result_as_the_megaflows(seed):
     random = Random(seed)
     pair = make_pair()
     for board in pair:
@@ -96,7 +96,7 @@ def test_the_cache_changes_nothing(seed):
     assert tracked(pair[0]) == tracked(pair[1])
 
 
-def test_the_cache_changes_nothing_in_conversations_with_faults():
+def test_cache_gives_the_same_result_in_faulty_conversations():
     """Here the two zones mostly have one state of the TCP windows."""
     pair, twins = make_pair(), set()
     for board in pair:

@@ -20,7 +20,7 @@ TALKS = {
 
 @pytest.mark.parametrize("protocol", TALKS)
 @pytest.mark.parametrize("family", [4, 6])
-def test_no_bit_is_left_out(family, protocol):
+def test_cache_key_covers_every_deciding_bit(family, protocol):
     warm, cold = pair = make_pair()
     for board in pair:
         board.ask(*map(parse_rule, (*FIREWALL, *beginning())))
