@@ -103,7 +103,7 @@ class InstallManual(install_data):
 
     def run(self) -> None:
         """Write the files, and install the pages where `man` looks."""
-        from pyovn.manual.__main__ import write
+        from pyovn.programs.manual.__main__ import write
         from pyovn.schemas import FILES, schema_of_file
 
         folder = Path(self.get_finalized_command("build").build_temp) / "manual"

@@ -16,7 +16,7 @@ from pyovn.logical.normalize import normalize
 from pyovn.logical.parser import NO_SCOPE, parse
 from pyovn.logical.simplify import simplify
 
-RECORDED = Path(__file__).resolve().parent.parent / "tests/trace/data/southbound.json"
+RECORDED = Path(__file__).resolve().parent.parent / "tests/diagnostics/trace/data/southbound.json"
 ADDRESSES = 500
 
 

@@ -20,10 +20,10 @@ from pyovn.lab import Network, load
 from pyovn.packet import slot
 from pyovn.packet.flow import TCP, Flow
 from pyovn.runtime.linux.netlink import attribute
+from pyovn.vswitch.datapath.module import key_shapes, keys
+from pyovn.vswitch.datapath.module.actions import Encoder, Kernel
+from pyovn.vswitch.datapath.module.uapi import Key
 from pyovn.vswitch.xlate.translate import translate
-from pyovn.vswitchd.openvswitch import key_shapes, keys
-from pyovn.vswitchd.openvswitch.actions import Encoder, Kernel
-from pyovn.vswitchd.openvswitch.uapi import Key
 
 ROOT = Path(__file__).resolve().parent.parent
 TOPOLOGY = """

@@ -9,10 +9,10 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from pyovn.kernel_datapath.stages import ACK, FIN, SYN
 from pyovn.openflow.action import Ct, DecTtl, Output, Resubmit, set_field
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import FlowMod
+from pyovn.vswitch.datapath.ebpf.program.stages import ACK, FIN, SYN
 from tests.vswitch.board import Board, make_board, tcp, udp
 
 TABLES = range(1, 30)

@@ -1,9 +1,9 @@
 """Which tests `make test` leaves to `make test-long`, and the order in which the workers take files."""
 
 LONG = (
-    "tests/why/test_preview.py::test_frames_change_only",
+    "tests/diagnostics/why/test_preview.py::test_frames_change_only",
     "tests/cli/test_wrong.py",
-    "tests/containers/test_plugin.py::test_gc_cleans_up_after",
+    "tests/cli/containers/test_plugin.py::test_gc_cleans_up_after",
     "tests/integration/test_ctl_commands.py",
     "tests/vswitch/test_forwarding.py::test_forwarding_equals",
     "tests/vswitch/test_mirrors.py::test_mirroring_equals",
@@ -17,11 +17,11 @@ FIRST_SEEDS = {
     "tests/histories/test_cloud.py": 1,
     "tests/histories/test_compiler.py": 16,
     "tests/histories/test_databases.py": 50,
-    "tests/reach/test_clouds.py": 1,
+    "tests/diagnostics/reach/test_clouds.py": 1,
 }
 """Histories of later seeds are long."""
 
-HEAVY = ("tests/integration/", "tests/histories/", "tests/why/", "tests/reach/", "tests/cli/", "tests/api/", "tests/northd/", "tests/lab/")
+HEAVY = ("tests/integration/", "tests/histories/", "tests/diagnostics/", "tests/cli/", "tests/api/", "tests/northd/", "tests/lab/")
 """Folders with files that take long. They come first, so that both workers end together on short files."""
 
 

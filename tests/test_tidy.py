@@ -20,28 +20,35 @@ MAX_FILE_LINES = 600
 MAX_BODY_LINES = 50
 MAX_NESTING = 3
 MAX_POSITIONAL = 5
-MAX_FOLDERS = 2
+MAX_FOLDERS = 4
 
 LAYERS = (
-    ("core",), ("packet", "ebpf"), ("kernel_datapath",), ("ovsdb",), ("runtime",), ("schemas",), ("query",), ("edits",),
-    ("openflow",), ("logical",),
-    ("northd", "controller", "vswitch", "trace", "interconnect", "vtep", "ipsec"), ("reach",), ("why", "picture"),
-    ("map", "observe", "doctor"),
-    ("cli", "monitoring"), ("daemons", "containers"), ("lab", "vswitchd"), ("programs",), ("forwards", "manual", "pytest_plugin"),
+    ("core",), ("packet", "ebpf"), ("vswitch.datapath.ebpf.program",), ("ovsdb",), ("runtime",), ("schemas",), ("query",),
+    ("query.edits",), ("openflow",), ("logical",),
+    ("northd", "controller", "vswitch", "vswitch.ipsec", "interconnect", "vtep", "diagnostics.trace"),
+    ("diagnostics.reach",), ("diagnostics.why", "diagnostics.picture"), ("diagnostics.map", "diagnostics.observe", "diagnostics.doctor"),
+    ("cli", "diagnostics.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"), ("programs",),
+    ("forwards", "programs.manual", "pytest_plugin"),
 )  # fmt: skip
-"""The lowest first; a package imports those of earlier rows and itself, but no other of its own row.
-The one exception: `pyovn.forward` and `forwards/modules.py` name earlier import paths' targets in any row, and import them when used."""
+"""The lowest layer comes first. A package imports itself and those of earlier rows, but no other of its own row. A subpackage that is
+not listed belongs to its parent. The one exception: `pyovn.forward` and `forwards/modules.py` import moved modules from any row."""
+PART_OF = {"vswitch.datapath.ebpf": "vswitch.host", "vswitch.datapath.module": "vswitch.host"}
+"""The daemon's sides of the kernel datapaths use the operating system, so they belong to the layer of the real host."""
+KERNEL_CODE = "pyovn/vswitch/datapath/ebpf/program/"
 
 LEVEL = {package: level for level, row in enumerate(LAYERS) for package in row}
 RUNTIME_ONLY = {"socket", "_socket", "ssl", "asyncio", "select", "selectors", "time", "random", "subprocess", "secrets", "signal", "fcntl"}
-ON_THE_SYSTEM = ("runtime/", "controller/kernel/", "daemons/real/", "lab/real/", "vswitchd/", "programs/client/", "programs/services/")
+ON_THE_SYSTEM = (
+    "runtime/", "controller/kernel/", "daemons/real/", "lab/real/", "programs/client/", "programs/services/",
+    "vswitch/host/", "vswitch/datapath/ebpf/", "vswitch/datapath/module/",
+)  # fmt: skip
 """The only folders that import `RUNTIME_ONLY`."""
 SYSTEM = re.compile(
     r"(os|posix|shutil|tempfile|glob|mmap|ctypes|resource|platform|getpass|multiprocessing|urllib\.request|http\.client)(\..*)?"
     r"|pathlib(\.Path)?|(io\.)?open|input|sys\.std(in|out|err)|inspect\.getsource|(.*\.)?(uuid[14]|datetime\.(utc)?now|date(time)?\.today)"
 )
 """The other ways to files, clocks, random numbers and processes. `logging` is not one: a program decides where it writes."""
-AROUND_THE_MACHINES = (*ON_THE_SYSTEM, "programs/", "manual/", "pytest_plugin.py")
+AROUND_THE_MACHINES = (*ON_THE_SYSTEM, "programs/", "pytest_plugin.py")
 """The folders that may use `SYSTEM` and import each other; so may a package's `__main__`, and these modules:"""
 USES_OF_THE_SYSTEM = {
     "pyovn/cli/ctl/session.py": "the time of day, for log lines and the times that `--wait` measures",
@@ -50,9 +57,9 @@ USES_OF_THE_SYSTEM = {
     "pyovn/ebpf/language.py": "ctypes, for the layout of structures",
     "pyovn/lab/network.py": "the path of the package's tutorials",
     "pyovn/lab/topology_file.py": "reads the file that `load` is given",
-    "pyovn/map/files.py": "reads the package's own page",
+    "pyovn/diagnostics/map/files.py": "reads the package's own page",
     "pyovn/ovsdb/manual.py": "reads the package's own docstrings",
-    "pyovn/picture/style.py": "reads the package's own style sheet",
+    "pyovn/diagnostics/picture/style.py": "reads the package's own style sheet",
 }
 VAGUE_NAMES = {"utils", "util", "helpers", "helper", "common", "base", "manager", "misc"}
 _SCHEMAS = ("nb", "sb", "vswitch", "vtep", "nb_settings", "sb_settings", "vswitch_settings")
@@ -113,15 +120,19 @@ def imports(tree: ast.Module) -> Iterator[str]:
         if isinstance(node, ast.Import):
             yield from (alias.name for alias in node.names)
         elif isinstance(node, ast.ImportFrom) and node.module and not node.level:
-            yield node.module
-            if node.module == "pyovn":
-                yield from (f"pyovn.{alias.name}" for alias in node.names)
+            yield from (f"{node.module}.{alias.name}" for alias in node.names)
 
 
 def package_of(module: str) -> str:
-    """The package of a dotted module below pyovn, or the empty string."""
-    parts = module.split(".")
-    return parts[1] if parts[0] == "pyovn" and len(parts) > 1 else ""
+    """The innermost package of `LAYERS` that contains a module, or the empty string."""
+    top, *parts = module.split(".")
+    prefixes = (".".join(parts[:length]) for length in range(len(parts), 0, -1))
+    return next((PART_OF.get(name, name) for name in prefixes if name in LEVEL or name in PART_OF), "") if top == "pyovn" else ""
+
+
+def test_every_module_is_in_a_layer() -> None:
+    outside = {name_of(path) for path in SOURCES if not package_of(name_of(path).removesuffix(".py").replace("/", "."))}
+    assert outside == {"pyovn/__init__.py", "pyovn/diagnostics/__init__.py"}
 
 
 def check_sizes(path: Path, tree: ast.Module, text: str) -> Iterator[str]:
@@ -139,7 +150,7 @@ def check_sizes(path: Path, tree: ast.Module, text: str) -> Iterator[str]:
 
 
 def is_within(name: str, folders: tuple[str, ...]) -> bool:
-    return name.startswith(tuple(f"pyovn/{folder}" for folder in folders))
+    return name.startswith(tuple(f"pyovn/{folder}" for folder in folders)) and not name.startswith(KERNEL_CODE)
 
 
 def check_imports(path: Path, tree: ast.Module) -> Iterator[str]:

@@ -11,10 +11,10 @@ from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, parse_options
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
-from pyovn.doctor.node import TLS_OPTIONS, Node
-from pyovn.doctor.report import Result, examine
-from pyovn.doctor.system import System
-from pyovn.why.words import counted
+from pyovn.diagnostics.doctor.node import TLS_OPTIONS, Node
+from pyovn.diagnostics.doctor.report import Result, examine
+from pyovn.diagnostics.doctor.system import System
+from pyovn.diagnostics.why.words import counted
 
 USAGE = """\
 usage: pyovn doctor [OPTIONS]

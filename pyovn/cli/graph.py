@@ -6,13 +6,13 @@ from collections.abc import Sequence
 
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, Options
+from pyovn.diagnostics.picture.layout import draw
+from pyovn.diagnostics.picture.network import part, picture
+from pyovn.diagnostics.picture.style import PICTURE
+from pyovn.diagnostics.picture.svg import svg
+from pyovn.diagnostics.picture.text import text
 from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.store import Store
-from pyovn.picture.layout import draw
-from pyovn.picture.network import part, picture
-from pyovn.picture.style import PICTURE
-from pyovn.picture.svg import svg
-from pyovn.picture.text import text
 
 NAME = "pyovn graph"
 PARTS = ("network", "hosts", "all")

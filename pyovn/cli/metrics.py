@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.cli.options import Option
-from pyovn.doctor.node import TLS_OPTIONS
+from pyovn.diagnostics.doctor.node import TLS_OPTIONS
 
 NAME = "pyovn metrics"
 PORT, LOOPBACK = "8643", "127.0.0.1"

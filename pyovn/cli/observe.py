@@ -11,11 +11,11 @@ from msgspec import json
 from pyovn.cli.client import CommandError
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import Option, parse_options
-from pyovn.observe import text
-from pyovn.observe.describe import without_agent
-from pyovn.observe.event import Answer, Batch, Described, Question, Sampled
-from pyovn.observe.selection import ANY, Selection
-from pyovn.reach.traffic import BadTraffic, parse_traffic
+from pyovn.diagnostics.observe import text
+from pyovn.diagnostics.observe.describe import without_agent
+from pyovn.diagnostics.observe.event import Answer, Batch, Described, Question, Sampled
+from pyovn.diagnostics.observe.selection import ANY, Selection
+from pyovn.diagnostics.reach.traffic import BadTraffic, parse_traffic
 
 USAGE = """\
 usage: pyovn observe [OPTIONS] [SRC [DST [TRAFFIC...]]]
@@ -128,7 +128,7 @@ class Observation:
 
     def _describe(self, packets: list[Sampled], names: list[str]) -> Answer:
         try:
-            reply = self._around.ask("ovn-controller", ["pyovn/observe", json.encode(Question(packets, names)).decode()])
+            reply = self._around.ask("ovn-controller", ["pyovn/diagnostics/observe", json.encode(Question(packets, names)).decode()])
         except CommandError:
             if self._has_agent:
                 self._around.err.write("pyovn observe: pyovn's ovn-controller does not answer here, so names and causes are not shown\n")

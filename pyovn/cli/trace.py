@@ -14,9 +14,9 @@ if TYPE_CHECKING:
     from typing import Any
 
     from pyovn.cli.client import Client, Connect, OpenSwitch, Switch, Writer
+    from pyovn.diagnostics.trace.network import Row, Select
+    from pyovn.diagnostics.trace.request import Request
     from pyovn.logical.actions.learned import Endpoint
-    from pyovn.trace.network import Row, Select
-    from pyovn.trace.request import Request
 
 NAME = "ovn-trace"
 DATABASE = "OVN_Southbound"
@@ -89,7 +89,7 @@ def parse(argv: list[str]) -> Line:
 
 
 def _ct_states(words: Sequence[str]) -> tuple[int, ...]:
-    from pyovn.trace.tracking import CT_FLAGS
+    from pyovn.diagnostics.trace.tracking import CT_FLAGS
 
     states = []
     for word in words:
@@ -113,8 +113,8 @@ def _destination(text: str) -> Endpoint:
 
 def make_request(line: Line, words: Line) -> Request:
     """The trace to run. `words` contain the packet and output options, which a daemon receives with each request."""
-    from pyovn.trace.engine import Assumptions
-    from pyovn.trace.request import Request
+    from pyovn.diagnostics.trace.engine import Assumptions
+    from pyovn.diagnostics.trace.request import Request
 
     if not 1 <= len(words.operands) <= 2:
         raise CommandError("one or two non-option arguments are required (use --help for help)")
@@ -175,8 +175,8 @@ def answer(request: Request, line: Line, env: Mapping[str, str], *, err: Writer,
     """The output for a request."""
     from dataclasses import replace
 
-    from pyovn.trace.network import Network
-    from pyovn.trace.request import answer as trace
+    from pyovn.diagnostics.trace.network import Network
+    from pyovn.diagnostics.trace.request import answer as trace
 
     def warn(text: str) -> None:
         err.write(f"{NAME}: {text}\n")

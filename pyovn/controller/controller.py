@@ -49,13 +49,13 @@ from pyovn.controller.rules import take_some_rules
 from pyovn.core.caches import clear_caches
 from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
-from pyovn.edits.writer import OPERATIONS, Unit, Writer
 from pyovn.openflow.connection import Channel
 from pyovn.ovsdb.data.schema import DatabaseSchema
 from pyovn.ovsdb.operation import Mutate, Mutation, Operation, by_uuid
 from pyovn.ovsdb.store import Store
 from pyovn.query import Change, Engine
 from pyovn.query.declared import Declared
+from pyovn.query.edits.writer import OPERATIONS, Unit, Writer
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import BridgeIds, InterfaceIds

@@ -149,11 +149,11 @@ def offer_observe(process: DaemonProcess, machine: Controller) -> None:
     flows: dict[int, str] = {}
 
     def answer(words: list[str]) -> str:
-        from pyovn.observe.describe import reply
+        from pyovn.diagnostics.observe.describe import reply
 
         return reply(machine.db, flows, words[0])
 
-    process.commands.register("pyovn/observe", answer, min_args=1, max_args=1, usage="REQUEST")
+    process.commands.register("pyovn/diagnostics/observe", answer, min_args=1, max_args=1, usage="REQUEST")
 
 
 def overriding_name(process: DaemonProcess) -> str:

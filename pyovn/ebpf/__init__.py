@@ -11,5 +11,5 @@ takes all that is not a number or memory as a constant: modules, enumerations, m
     linking      the functions of a program together, with their types for the verifier and each instruction's source line
 
 Begin with `language.py`, then `compile_program`. `pyovn.runtime.linux.bpf_loader` loads the result and shares its maps;
-`pyovn.kernel_datapath` is written in the subset.
+`pyovn.vswitch.datapath.ebpf.program` is written in the subset.
 """

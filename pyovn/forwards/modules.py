@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from importlib import util
 from importlib.abc import InspectLoader
 from importlib.machinery import ModuleSpec
 
@@ -77,12 +78,47 @@ MOVED = {
 MODULES |= {old: f"import sys, {new} as moved; sys.modules[__name__] = moved" for old, new in MOVED.items()}
 MODULES["pyovn.runtime.lab"] = "__path__ = []"
 
+_DIAGNOSTICS = ("doctor", "map", "monitoring", "observe", "picture", "reach", "trace", "why")
+MOVED_PACKAGES = {
+    **{f"pyovn.{name}": f"pyovn.diagnostics.{name}" for name in _DIAGNOSTICS},
+    "pyovn.containers": "pyovn.cli.containers",
+    "pyovn.edits": "pyovn.query.edits",
+    "pyovn.ipsec": "pyovn.vswitch.ipsec",
+    "pyovn.kernel_datapath": "pyovn.vswitch.datapath.ebpf.program",
+    "pyovn.manual": "pyovn.programs.manual",
+    "pyovn.vswitch.userspace": "pyovn.vswitch.datapath.python",
+    "pyovn.vswitchd.ebpf": "pyovn.vswitch.datapath.ebpf",
+    "pyovn.vswitchd.openvswitch": "pyovn.vswitch.datapath.module",
+    "pyovn.vswitchd": "pyovn.vswitch.host",
+}
+"""Packages that have moved with all their modules. A subpackage is listed before its parent."""
+
+
+def _moved_with_package(name: str) -> str | None:
+    """The source of a module whose package has moved.
+
+    An old package is a stub with an empty path. With the new package's path, Python would load its modules a second time.
+    """
+    old = next((old for old in MOVED_PACKAGES if f"{name}.".startswith(f"{old}.")), None)
+    if old is None or (spec := util.find_spec(new := MOVED_PACKAGES[old] + name.removeprefix(old))) is None:
+        return None
+    if spec.submodule_search_locations is not None:
+        return f"import {new} as _moved\n__path__ = []\ndef __getattr__(name): return getattr(_moved, name)"
+    if name.endswith(".__main__"):
+        return f"from {new} import *{_RUN}"
+    return f"import sys, {new} as moved; sys.modules[__name__] = moved"
+
+
+def _source(name: str) -> str | None:
+    return MODULES.get(name) or _moved_with_package(name)
+
 
 class _Loader(InspectLoader):
-    def get_source(self, fullname: str) -> str:
-        return MODULES[fullname]
+    def get_source(self, fullname: str) -> str | None:
+        return _source(fullname)
 
 
 def find_spec(name: str) -> ModuleSpec | None:
-    """How Python loads a module of the table; None for others."""
-    return ModuleSpec(name, _Loader()) if name in MODULES else None
+    """How Python loads a module of these tables; None for others."""
+    source = _source(name)
+    return ModuleSpec(name, _Loader(), is_package="__path__" in source) if source else None

@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.edits.values import Edit, Remove, differing, differing_key, new
 from pyovn.interconnect.addresses import Prefix, is_next_hop, parse_prefix, parse_vip
 from pyovn.interconnect.attachments import OF_ROUTER, Attachment, port_settings, route_filter, zone_settings
 from pyovn.interconnect.learned import source_of
 from pyovn.interconnect.transit import transit_of
 from pyovn.interconnect.zone import my_zone
 from pyovn.query import Engine, each, index, query
+from pyovn.query.edits.values import Edit, Remove, differing, differing_key, new
 from pyovn.schemas import ic_sb, nb, sb
 from pyovn.schemas.ic_sb_settings import AdvertisedIds
 from pyovn.schemas.nb_settings import SwitchPortOptions

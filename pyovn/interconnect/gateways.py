@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.edits.values import Edit, New, Remove, differing, new
 from pyovn.interconnect.zone import my_zone
 from pyovn.query import Engine, query
+from pyovn.query.edits.values import Edit, New, Remove, differing, new
 from pyovn.schemas import ic_sb, sb
 from pyovn.schemas.sb_settings import ChassisConfig
 

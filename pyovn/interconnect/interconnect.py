@@ -4,11 +4,11 @@ from __future__ import annotations
 
 import logging
 
-from pyovn.edits.editor import Editor, Fed
 from pyovn.interconnect.advertised import SUPPRESSED
 from pyovn.interconnect.contents import EDITS, PROGRESS, TABLES
 from pyovn.interconnect.zone import REGISTERED, Registered, my_zone, zone_name
 from pyovn.ovsdb.store import Store
+from pyovn.query.edits.editor import Editor, Fed
 from pyovn.schemas import ic_nb, ic_sb, nb, sb
 
 log = logging.getLogger("ovn_ic")

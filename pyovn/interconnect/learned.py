@@ -6,11 +6,11 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.edits.values import Edit, Join, Part, new
 from pyovn.interconnect.addresses import Prefix, is_next_hop, parse_prefix, parse_vip
 from pyovn.interconnect.attachments import ON_SWITCH, Attachment, port_settings, route_filter, zone_settings
 from pyovn.interconnect.zone import my_zone
 from pyovn.query import Engine, each, index, projection, query
+from pyovn.query.edits.values import Edit, Join, Part, new
 from pyovn.schemas import ic_sb, nb, sb
 from pyovn.schemas.ic_sb_settings import AdvertisedIds
 from pyovn.schemas.nb_settings import RouteIds, RouteOptions

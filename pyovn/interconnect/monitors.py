@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.edits.values import Edit, Remove, differing, new
 from pyovn.interconnect.switch_ports import chassis_name, sb_binding
 from pyovn.interconnect.zone import my_zone, zone_name
 from pyovn.query import Engine, index, projection, query
+from pyovn.query.edits.values import Edit, Remove, differing, new
 from pyovn.schemas import ic_sb, sb
 from pyovn.schemas.nb_settings import GlobalOptions
 from pyovn.schemas.sb_settings import MonitorOptions

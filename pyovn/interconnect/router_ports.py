@@ -5,7 +5,6 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.edits.values import Edit, Join, Part, Remove, differing, differing_key, new
 from pyovn.interconnect.gateways import chassis_named
 from pyovn.interconnect.keys import port_key
 from pyovn.interconnect.switch_ports import OTHER_KIND as KIND
@@ -13,6 +12,7 @@ from pyovn.interconnect.switch_ports import shared_binding
 from pyovn.interconnect.transit import ROUTERS
 from pyovn.interconnect.zone import my_zone
 from pyovn.query import Engine, index, query
+from pyovn.query.edits.values import Edit, Join, Part, Remove, differing, differing_key, new
 from pyovn.schemas import ic_nb, ic_sb, nb
 from pyovn.schemas.nb_settings import RouterPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig

@@ -6,12 +6,12 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.edits.values import Edit, Join, Part, Remove, differing, differing_key, new
 from pyovn.interconnect.gateways import chassis_named
 from pyovn.interconnect.keys import port_key
 from pyovn.interconnect.transit import SWITCHES, transit_of
 from pyovn.interconnect.zone import my_zone
 from pyovn.query import Engine, index, projection, query
+from pyovn.query.edits.values import Edit, Join, Part, Remove, differing, differing_key, new
 from pyovn.schemas import ic_sb, nb, sb
 from pyovn.schemas.ic_sb_settings import TransitPortIds
 from pyovn.schemas.nb_settings import SwitchPortOptions

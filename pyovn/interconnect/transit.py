@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Generic, TypeVar
 
-from pyovn.edits.values import Edit, Remove, differing, differing_key, new
 from pyovn.interconnect.keys import binding_of, datapath_key, fits, in_vxlan, switch_binding
 from pyovn.interconnect.zone import my_zone
 from pyovn.query import Engine, projection, query
+from pyovn.query.edits.values import Edit, Remove, differing, differing_key, new
 from pyovn.schemas import ic_nb, ic_sb, nb
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig
 

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from pyovn.edits.values import Edit, Remove, differing, new
 from pyovn.query import Engine, projection, query
+from pyovn.query.edits.values import Edit, Remove, differing, new
 from pyovn.schemas import ic_nb, ic_sb, nb
 from pyovn.schemas.ic_nb_settings import InterconnectOptions
 

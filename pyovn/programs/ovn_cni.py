@@ -6,9 +6,9 @@ import gc
 import os
 import sys
 
+from pyovn.cli.containers import plugin
+from pyovn.cli.containers.request import MAX_BYTES
 from pyovn.cli.version import version_text
-from pyovn.containers import plugin
-from pyovn.containers.request import MAX_BYTES
 from pyovn.programs.client.container_host import ThisHost
 from pyovn.programs.client.ctl import end
 

@@ -7,7 +7,7 @@ import shutil
 import sys
 
 from pyovn.cli.client import CommandError
-from pyovn.containers import ovs_docker
+from pyovn.cli.containers import ovs_docker
 from pyovn.programs.client.container_host import ThisHost
 from pyovn.programs.services import commands
 

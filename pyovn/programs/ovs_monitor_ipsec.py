@@ -13,14 +13,14 @@ from pyovn.core.number import whole_number
 from pyovn.core.paths import default_ovs_db
 from pyovn.daemons.process import ProgramError
 from pyovn.daemons.real.program import Process, Program, run_program
-from pyovn.ipsec.swanctl_conf import PREFIX, Configuration, configuration, is_mark
-from pyovn.ipsec.tunnels import IN_UDP, Pem, Tunnel, tunnel_of
 from pyovn.ovsdb.client.copy import Interest
 from pyovn.ovsdb.store import Store
 from pyovn.runtime import pki
 from pyovn.runtime.strongswan import StrongSwan, StrongSwanError
 from pyovn.schemas import vswitch
 from pyovn.schemas.vswitch_settings import InterfaceOptions, SwitchSettings
+from pyovn.vswitch.ipsec.swanctl_conf import PREFIX, Configuration, configuration, is_mark
+from pyovn.vswitch.ipsec.tunnels import IN_UDP, Pem, Tunnel, tunnel_of
 
 OPTIONS = (
     Option("ike-daemon", "required", help="strongswan; no other is supported"),

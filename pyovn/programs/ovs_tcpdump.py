@@ -19,7 +19,7 @@ from pyovn.programs.services import commands
 from pyovn.programs.services.commands import ServiceError
 from pyovn.runtime.linux import netdev
 from pyovn.schemas.vswitch_settings import PortIds
-from pyovn.vswitchd.devices import open_tap
+from pyovn.vswitch.host.devices import open_tap
 
 NAME = "ovs-tcpdump"
 

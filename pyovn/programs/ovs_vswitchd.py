@@ -7,8 +7,8 @@ from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
     from pyovn.daemons.real.program import Process, Program
+    from pyovn.vswitch.host.dummy.devices import Dummies
     from pyovn.vswitch.switch import Switch
-    from pyovn.vswitchd.dummy.devices import Dummies
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -41,8 +41,8 @@ def _set_up(process: Process) -> None:
     import logging
 
     from pyovn.daemons import ovs_vswitchd
-    from pyovn.vswitchd.qos_commands import offer_qos
-    from pyovn.vswitchd.task import SwitchTask
+    from pyovn.vswitch.host.qos_commands import offer_qos
+    from pyovn.vswitch.host.task import SwitchTask
 
     def attach(switch: Switch) -> SwitchTask:
         task = SwitchTask(process, switch, _dummies(process, switch) if "enable-dummy" in process.options else None)
@@ -63,8 +63,8 @@ def _set_up(process: Process) -> None:
 def _dummies(process: Process, switch: Switch) -> Dummies:
     """Replace all devices by dummy ones, and register the commands for tests."""
     from pyovn.daemons.real.timewarp import offer_time
-    from pyovn.vswitchd.dummy.commands import offer_dummies
-    from pyovn.vswitchd.dummy.devices import Dummies
+    from pyovn.vswitch.host.dummy.commands import offer_dummies
+    from pyovn.vswitch.host.dummy.devices import Dummies
 
     dummies = Dummies(process, switch)
     # Tests rely on TCP sequence checks. With real devices, established connections are liberal by default, as with the kernel module.

@@ -8,8 +8,10 @@ megaflows that depended on the change.
 - `config/` applies the database's bridges and ports, and `sessions/` handles OpenFlow requests.
 - `model/` holds bridges, ports and tables (`Ofproto`), and `tables/` changes flows, groups and meters.
 - `xlate/` translates, and `datapath/` has the datapath interface, upcalls and the revalidator.
-- `userspace/` is the datapath in Python, with `conntrack/` and `tunnel/`.
+- `datapath/python/`, `datapath/ebpf/` and `datapath/module/` are the three datapaths. The first uses `conntrack/` and `tunnel/`.
+- `host/` runs the switch on a real host. Only it and the two kernel datapaths use the operating system.
+- `lacp/`, `spanning_tree/`, `sampling/` and `ipsec/` are independent of the datapath.
 - `commands/` has the commands of ovs-appctl, and `text/` formats traces and dumps.
 
-Begin with `switch.py`, `datapath/interface.py` and `xlate/translate.py`. The datapaths in the kernel are in `pyovn.vswitchd`.
+Begin with `switch.py`, `datapath/interface.py` and `xlate/translate.py`.
 """

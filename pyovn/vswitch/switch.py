@@ -23,6 +23,9 @@ from pyovn.vswitch.config.wanted import wanted_datapath
 from pyovn.vswitch.datapath import revalidator, rounds
 from pyovn.vswitch.datapath.counters import settle
 from pyovn.vswitch.datapath.interface import Datapath, DpPacket
+from pyovn.vswitch.datapath.python.forward import receive_alike, receive_datagram, receive_frame, receive_outgoing
+from pyovn.vswitch.datapath.python.provider import UserspaceDatapath
+from pyovn.vswitch.datapath.python.unsent import take_back
 from pyovn.vswitch.datapath.upcalls import handle_upcall, send_own
 from pyovn.vswitch.effects import (
     Datagram,
@@ -50,9 +53,6 @@ from pyovn.vswitch.sessions import dispatch as agents
 from pyovn.vswitch.sessions.notices import follow_listeners, send_packet_ins
 from pyovn.vswitch.sessions.session import Agent, Session
 from pyovn.vswitch.tables.lifetimes import expire_rules
-from pyovn.vswitch.userspace.forward import receive_alike, receive_datagram, receive_frame, receive_outgoing
-from pyovn.vswitch.userspace.provider import UserspaceDatapath
-from pyovn.vswitch.userspace.unsent import take_back
 
 COUNTERS_INTERVAL_S = 5.0
 """The interval at which changed interface counters are written to the database."""

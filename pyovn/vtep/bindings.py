@@ -8,8 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.edits.values import Edit, Put, differing
 from pyovn.query import Engine, query
+from pyovn.query.edits.values import Edit, Put, differing
 from pyovn.schemas import sb, vtep
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.vtep.chassis import chassis_named, logical_switches

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass
 
-from pyovn.edits.values import Edit, New, Remove, differing, differing_key, new
 from pyovn.query import Engine, query
+from pyovn.query.edits.values import Edit, New, Remove, differing, differing_key, new
 from pyovn.schemas import sb, vtep
 from pyovn.schemas.sb_settings import ChassisConfig, EncapOptions
 

@@ -5,11 +5,11 @@ from __future__ import annotations
 import logging
 from collections.abc import Collection, Iterator
 
-from pyovn.edits.editor import Editor, Fed
-from pyovn.edits.values import Edit, Put, Remove
 from pyovn.logical.version import INTERNAL_VERSION, MATCHING_VERSIONS
 from pyovn.ovsdb.store import Store
 from pyovn.query import each, some
+from pyovn.query.edits.editor import Editor, Fed
+from pyovn.query.edits.values import Edit, Put, Remove
 from pyovn.schemas import sb, vtep
 from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import HostIds

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.edits.values import Edit, New, Remove, differing, new
 from pyovn.packet.address import format_mac
 from pyovn.packet.address_list import parse_address_lists
 from pyovn.query import Engine, index, query
+from pyovn.query.edits.values import Edit, New, Remove, differing, new
 from pyovn.schemas import sb, vtep
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.vtep.bindings import datapath, is_vtep

@@ -1,8 +1,14 @@
 """The first release's names do what they did. Bytes are as that release has encoded them."""
 
+import pkgutil
+import subprocess
+import sys
+from importlib import import_module
+
 import pytest
 from pyovn.openflow.group_codec import sized_entries
 
+from pyovn.forwards.modules import MOVED_PACKAGES
 from pyovn.lab import load, tutorial
 from pyovn.lab.guest import Guest
 from pyovn.openflow import action_parse, commands, flow_codec, match10, message_registry, packet_codec, port_codec, session, statistics
@@ -117,3 +123,18 @@ def test_old_tutorial_module_plays_a_page():
     steps = tutorial.parse("```console\nnode1# echo a \\\n  b\na …\nnode1# false\n```\n")
     assert steps == [tutorial.Step("node1", "echo a b", ("a …",), 2), tutorial.Step("node1", "false", (), 5)]
     assert [each.as_written for each in tutorial.play(steps, load("hosts = 1").sh)] == [True, False]
+
+
+@pytest.mark.parametrize(("old", "new"), MOVED_PACKAGES.items())
+def test_the_modules_of_a_moved_package_keep_their_old_names(old, new):
+    for found in pkgutil.walk_packages(import_module(new).__path__, f"{new}."):
+        if not found.name.endswith("__main__"):
+            module, earlier = import_module(found.name), import_module(old + found.name.removeprefix(new))
+            assert earlier.__file__ == module.__file__ and (found.ispkg or earlier is module)
+    with pytest.raises(ModuleNotFoundError):
+        import_module(f"{old}.missing")
+
+
+def test_the_old_entry_point_of_the_manual_writes_the_pages(tmp_path):
+    subprocess.run([sys.executable, "-m", "pyovn.manual", tmp_path], check=True, capture_output=True, timeout=300)
+    assert list(tmp_path.rglob("ovn-nbctl.8"))

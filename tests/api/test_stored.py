@@ -12,8 +12,8 @@ from pyovn.vswitch.conntrack import entry, record
 from pyovn.vswitch.conntrack.entry import Conntrack
 from pyovn.vswitch.conntrack.table import ESTABLISHED, track
 from pyovn.vswitch.datapath.actions import Ct, Nat
-from pyovn.vswitchd.ebpf import old_slots
-from pyovn.vswitchd.ebpf.connections import pack, unpack
+from pyovn.vswitch.datapath.ebpf import old_slots
+from pyovn.vswitch.datapath.ebpf.connections import pack, unpack
 from tests.vswitch.conntrack.frames import tcp
 
 DATA = Path(__file__).with_name("data")

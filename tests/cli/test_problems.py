@@ -7,7 +7,7 @@ from io import StringIO
 from pyovn.cli import nbctl
 from pyovn.lab import load
 from tests.cli.beside import Bench, Result
-from tests.picture.networks import ROUTED, Databases
+from tests.diagnostics.picture.networks import ROUTED, Databases
 
 
 def test_problems_name_the_row_and_the_error() -> None:

@@ -14,7 +14,7 @@ import pytest
 from pyovn.cli.trace import default_remote, parse, run
 from pyovn.programs.client.blocking import CallError, connect
 from pyovn.programs.client.trace_service import serve
-from tests.trace.recorded import Recorded
+from tests.diagnostics.trace.recorded import Recorded
 from tests.waiting import eventually
 
 ROOT = Path(__file__).resolve().parents[2]

@@ -10,11 +10,11 @@ from urllib.request import urlopen
 import pytest
 
 from pyovn.programs.client import blocking
+from tests.diagnostics.map.browser import PROGRAM, Page
+from tests.diagnostics.map.tenants import northbound, southbound, visit
+from tests.diagnostics.why.test_processes import Central
 from tests.leftovers import children
-from tests.map.browser import PROGRAM, Page
-from tests.map.tenants import northbound, southbound, visit
 from tests.waiting import eventually
-from tests.why.test_processes import Central
 
 TENANTS, HOSTS = 1000, 50
 

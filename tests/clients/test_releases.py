@@ -11,9 +11,9 @@ import pytest
 
 from tests.clients.releases import FOLDER
 from tests.clients.releases.tools import COMMANDS
+from tests.diagnostics.why.test_releases import unpacked
 from tests.integration.needs import OVSDB_SERVER
 from tests.waiting import PATIENCE_S, eventually
-from tests.why.test_releases import unpacked
 
 BIN = Path(sys.executable).parent
 SERVER = OVSDB_SERVER if Path(OVSDB_SERVER).exists() else BIN / "ovsdb-server"

@@ -9,9 +9,9 @@ from operator import itemgetter
 from typing import NamedTuple
 from zlib import crc32
 
-from pyovn.kernel_datapath.conntrack import INVALID
 from pyovn.packet.flow import TCP, UDP
 from pyovn.vswitch.conntrack.key import Key
+from pyovn.vswitch.datapath.ebpf.program.conntrack import INVALID
 from pyovn.vswitch.datapath.interface import Status
 from tests.conntrack_oracle.packets import Parsed, packets_of
 from tests.conntrack_oracle.scripts import CLIENT_PORTS, SERVER_PORTS, Ends, Script, Step

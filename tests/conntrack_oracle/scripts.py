@@ -7,8 +7,8 @@ import struct
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from pyovn.kernel_datapath.stages import ACK, FIN, RST, SYN, URG
 from pyovn.packet.flow import ICMP, ICMPV6, TCP, UDP
+from pyovn.vswitch.datapath.ebpf.program.stages import ACK, FIN, RST, SYN, URG
 
 CLIENTS, BACKEND, VIPS, REMOTES, GATEWAY, ROUTER = (1, 2), 10, (20, 21), (30, 31), 99, 200
 """The last bytes of addresses. Connections to VIPS are translated to BACKEND, and those to REMOTES come from GATEWAY."""

@@ -12,7 +12,6 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing
 
 from pyovn.ebpf.language import Atomic
-from pyovn.kernel_datapath.connections import BUSY, CONNECTIONS, SECOND, STAGE, USED, Connection
 from pyovn.packet.flow import ICMP, ICMPV6
 from pyovn.runtime.linux import ingress_programs
 from pyovn.runtime.linux.bpf_loader import SharedArray
@@ -20,11 +19,12 @@ from pyovn.runtime.linux.netlink import Netlink, Reply, attribute, attributes
 from pyovn.vswitch.conntrack import entry
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.datapath import interface
+from pyovn.vswitch.datapath.ebpf.connections import SLOT_SIZE, unpack
+from pyovn.vswitch.datapath.ebpf.kernel import UPLINK_NAME
+from pyovn.vswitch.datapath.ebpf.program.connections import BUSY, CONNECTIONS, SECOND, STAGE, USED, Connection
 from pyovn.vswitch.datapath.interface import Status
-from pyovn.vswitch.userspace.provider import describe
-from pyovn.vswitchd.ebpf.connections import SLOT_SIZE, unpack
-from pyovn.vswitchd.ebpf.kernel import UPLINK_NAME
-from pyovn.vswitchd.openvswitch import conntrack as ctnetlink
+from pyovn.vswitch.datapath.module import conntrack as ctnetlink
+from pyovn.vswitch.datapath.python.provider import describe
 from tests.conntrack_oracle.packets import NETWORK, Parsed, parsed
 from tests.conntrack_oracle.scripts import BACKEND, GATEWAY, REMOTES, VIPS, Script
 from tests.integration import traffic

@@ -17,9 +17,9 @@ from difflib import unified_diff
 from itertools import islice
 from typing import NamedTuple
 
-from pyovn.kernel_datapath.nat import DNAT, SNAT
 from pyovn.packet.checksum import checksum, pseudo_header
 from pyovn.packet.flow import ICMP, ICMPV6, TCP, UDP
+from pyovn.vswitch.datapath.ebpf.program.nat import DNAT, SNAT
 
 FIN, SYN, RST, ACK = 1, 2, 4, 16
 MACS = bytes.fromhex("020000000002020000000001")

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.containers.hosts import NETWORK
+from tests.cli.containers.hosts import NETWORK
 from tests.integration.needs import need
 from tests.runtime.processes import Place
 from tests.waiting import PATIENCE_S, eventually
@@ -21,7 +21,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 KILLED_AT = """
 import os, sys
 from pyovn.programs.client.container_host import ThisHost
-from tests.containers.hosts import Faulty, Killed, cni
+from tests.cli.containers.hosts import Faulty, Killed, cni
 try:
     print(cni(Faulty(ThisHost(os.environ), int(sys.argv[1]), "killed"), "ADD", sys.argv[2], os.environ, timeout=int(sys.argv[3])))
 except Killed:

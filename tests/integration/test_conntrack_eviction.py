@@ -7,7 +7,7 @@ from collections import Counter
 
 import pytest
 
-from pyovn.kernel_datapath.stages import ACK, RST, SYN
+from pyovn.vswitch.datapath.ebpf.program.stages import ACK, RST, SYN
 from tests.integration import traffic
 from tests.integration.conversations import raw_socket
 from tests.integration.test_ebpf_datapath import counter, hosts, set_flows  # noqa: F401

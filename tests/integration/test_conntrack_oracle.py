@@ -9,7 +9,7 @@ from itertools import islice
 import pytest
 
 from pyovn.schemas.__main__ import write
-from pyovn.vswitchd.ebpf.kernel import RELEASE
+from pyovn.vswitch.datapath.ebpf.kernel import RELEASE
 from tests.conntrack_oracle.comparison import report
 from tests.conntrack_oracle.scripts import script_of
 from tests.conntrack_oracle.trackers import EbpfDatapath, Module, PythonDatapath, Router

@@ -9,7 +9,6 @@ from random import Random
 
 import pytest
 
-from pyovn.kernel_datapath.stages import Stage
 from pyovn.openflow.message import CtFlush, CtTuple
 from pyovn.packet.flow import ICMP, TCP, UDP
 from pyovn.runtime.linux.genetlink import Channel
@@ -19,9 +18,10 @@ from pyovn.vswitch.conntrack import entry
 from pyovn.vswitch.conntrack.entry import CtEntry
 from pyovn.vswitch.conntrack.key import Key, reversed_key
 from pyovn.vswitch.conntrack.selection import matches
-from pyovn.vswitchd.ebpf import connections as ebpf
-from pyovn.vswitchd.ebpf.kernel import Kernel
-from pyovn.vswitchd.openvswitch import conntrack as module
+from pyovn.vswitch.datapath.ebpf import connections as ebpf
+from pyovn.vswitch.datapath.ebpf.kernel import Kernel
+from pyovn.vswitch.datapath.ebpf.program.stages import Stage
+from pyovn.vswitch.datapath.module import conntrack as module
 from tests.vswitch.board import make_board
 
 pytestmark = pytest.mark.integration

@@ -14,7 +14,7 @@ __all__ = ["veths"]
 FEWER_PORTS = """
 import sys
 if "ovs_vswitchd" in " ".join(sys.orig_argv):
-    import pyovn.vswitchd.ebpf.kernel as kernel
+    import pyovn.vswitch.datapath.ebpf.kernel as kernel
     kernel.MAX_PORTS = 8
 """
 

@@ -14,11 +14,11 @@ from threading import Barrier
 
 import pytest
 
-from pyovn.kernel_datapath.fragments import DATAGRAMS
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, UDP, fragment_header
 from pyovn.packet.fragmentation import fragment
 from pyovn.packet.packet import Packet
+from pyovn.vswitch.datapath.ebpf.program.fragments import DATAGRAMS
 from tests.integration import traffic
 from tests.integration.conversations import MACS, ip_packet, raw_socket, summed
 from tests.integration.test_ebpf_datapath import counter, hosts, set_flows  # noqa: F401

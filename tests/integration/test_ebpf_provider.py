@@ -13,14 +13,14 @@ from contextlib import ExitStack, closing, contextmanager
 import pytest
 
 from pyovn.ebpf.language import offsetof, sizeof
-from pyovn.kernel_datapath.connections import Connection, Zone
-from pyovn.kernel_datapath.settings import Settings
 from pyovn.runtime.linux import bpf
 from pyovn.runtime.linux.internal import near_end
-from pyovn.vswitchd.devices import open_tap
-from pyovn.vswitchd.ebpf import kernel
-from pyovn.vswitchd.ebpf.kernel import RELEASE
-from pyovn.vswitchd.ebpf.provider import DEFAULT_SLOTS
+from pyovn.vswitch.datapath.ebpf import kernel
+from pyovn.vswitch.datapath.ebpf.kernel import RELEASE
+from pyovn.vswitch.datapath.ebpf.program.connections import Connection, Zone
+from pyovn.vswitch.datapath.ebpf.program.settings import Settings
+from pyovn.vswitch.datapath.ebpf.provider import DEFAULT_SLOTS
+from pyovn.vswitch.host.devices import open_tap
 from tests.api.test_stored import LAYOUT_6, RESTART, slots_of_layout_6
 from tests.integration import traffic
 from tests.integration.needs import need
@@ -343,7 +343,9 @@ def test_a_daemon_that_may_not_load_programs_says_so_and_forwards(pair):
 
 def test_arm64_gets_ebpf_only_on_request(pair):
     stop_switch(pair, "a", "--cleanup")
-    start_with(pair, "import types, pyovn.vswitchd.choice as choice; choice.platform = types.SimpleNamespace(machine=lambda: 'aarch64')")
+    start_with(
+        pair, "import types, pyovn.vswitch.host.choice as choice; choice.platform = types.SimpleNamespace(machine=lambda: 'aarch64')"
+    )
     eventually(lambda: re.match(r"Python \(.*untested on Arm64", ask(pair, "dpif/show-provider")))
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:datapath-provider=ebpf")
     eventually(lambda: ask(pair, "dpif/show-provider").startswith("eBPF"))

@@ -9,7 +9,7 @@ import time
 import pytest
 
 from pyovn.packet.checksum import checksum, pseudo_header
-from pyovn.vswitchd.devices import open_packet, open_tap
+from pyovn.vswitch.host.devices import open_packet, open_tap
 from tests.integration.test_system_ports import Veths
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside

@@ -8,7 +8,7 @@ from contextlib import closing, suppress
 
 import pytest
 
-from pyovn.vswitchd.devices import open_packet
+from pyovn.vswitch.host.devices import open_packet
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
 from tests.vswitch.test_hostile_frames import spoiled

@@ -10,8 +10,8 @@ from contextlib import ExitStack, closing, contextmanager
 
 import pytest
 
-from pyovn.kernel_datapath.upcall import BUDGET, MAX_TICKETS
-from pyovn.vswitchd.devices import open_packet
+from pyovn.vswitch.datapath.ebpf.program.upcall import BUDGET, MAX_TICKETS
+from pyovn.vswitch.host.devices import open_packet
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
 from tests.integration.two_switches import FRAME, appctl, need_fast_path, silent_port, tunnel

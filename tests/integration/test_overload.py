@@ -9,9 +9,9 @@ from ipaddress import ip_address
 
 import pytest
 
-from pyovn.kernel_datapath.upcall import BUDGET
 from pyovn.packet.udp import Udp, build
-from pyovn.vswitchd.devices import open_packet
+from pyovn.vswitch.datapath.ebpf.program.upcall import BUDGET
+from pyovn.vswitch.host.devices import open_packet
 from tests.integration.test_ebpf_datapath import counter, hosts, set_flows  # noqa: F401
 from tests.integration.test_lost_packets import stalled
 from tests.integration.test_system_ports import veths as veths

@@ -8,9 +8,9 @@ from contextlib import closing
 
 import pytest
 
-from pyovn.vswitchd import takeover
-from pyovn.vswitchd.devices import open_packet
-from pyovn.vswitchd.ebpf.kernel import UPLINK_NAME
+from pyovn.vswitch.datapath.ebpf.kernel import UPLINK_NAME
+from pyovn.vswitch.host import takeover
+from pyovn.vswitch.host.devices import open_packet
 from tests.integration import traffic
 from tests.integration.test_system_ports import send_bulk
 from tests.integration.test_system_ports import veths as veths

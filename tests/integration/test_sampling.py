@@ -9,7 +9,7 @@ from contextlib import closing
 
 import pytest
 
-from pyovn.vswitchd.devices import open_packet
+from pyovn.vswitch.host.devices import open_packet
 from tests.integration.test_system_ports import veths as veths
 from tests.integration.traffic import inside
 from tests.integration.two_switches import appctl, ip, need_fast_path, silent_port

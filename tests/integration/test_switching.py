@@ -10,7 +10,7 @@ from contextlib import ExitStack, closing
 
 import pytest
 
-from pyovn.vswitchd.devices import open_packet
+from pyovn.vswitch.host.devices import open_packet
 from tests.integration.test_qos import add_rules
 from tests.integration.test_system_ports import interface
 from tests.integration.test_system_ports import veths as veths

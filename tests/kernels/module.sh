@@ -236,7 +236,7 @@ case_zones_and_fragments() {
     blocked g1 10.0.0.2
     has 'zone=6,limit=1,count=1' appctl a dpctl/ct-get-limits
     known=$(appctl a dpctl/dump-conntrack zone=6 | sed 's/.*,id=\([0-9]*\).*/\1/')
-    on a "$PYTHON" -c "from pyovn.vswitchd.openvswitch.conntrack import Key, KernelConnections as C
+    on a "$PYTHON" -c "from pyovn.vswitch.datapath.module.conntrack import Key, KernelConnections as C
 assert [C(None).has(Key(zone, 4, 1, 0xA000001, 0xA000002, $known, 8), 0) for zone in (6, 7)] == [True, False]"
     appctl a dpctl/ct-del-limits zone=6
     reaches g1 10.0.0.2

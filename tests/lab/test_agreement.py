@@ -14,13 +14,13 @@ from typing import TypeAlias
 import pytest
 
 from pyovn.cli.trace import select_through
+from pyovn.diagnostics.trace import network as traced
+from pyovn.diagnostics.trace.request import fate
 from pyovn.lab import Network
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.client.local import Local
 from pyovn.packet import slot
 from pyovn.packet.flow import Flow, parse_flow
-from pyovn.trace import network as traced
-from pyovn.trace.request import fate
 from tests.lab.networks import NODES, Machine, Plan, bring_up, frame_of, plan_network
 
 PACKETS = 25

@@ -7,8 +7,8 @@ from shlex import split
 import pytest
 
 from pyovn.northd.problems.finder import shown
+from tests.diagnostics.picture.networks import ROUTED, Databases
 from tests.northd.remedies import can_be_typed
-from tests.picture.networks import ROUTED, Databases
 
 MADE_UP = "external_ids:made-by=cms"
 

@@ -13,7 +13,7 @@ from pyovn.logical.cover import boxes_of, has_gap, uncovered
 from pyovn.logical.parser import parse
 from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.client.local import Local
-from tests.picture.networks import ROUTED, Databases
+from tests.diagnostics.picture.networks import ROUTED, Databases
 
 GROUPS = "ovn-nbctl pg-add g vm1 vm3 -- create Address_Set name=few addresses=10.0.0.0/25,10.0.0.128/25"
 

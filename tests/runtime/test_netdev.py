@@ -10,7 +10,7 @@ from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.linux import netlink
 from pyovn.runtime.linux.netdev import NetdevError, read_link, set_mac, set_mtu, set_up
 from pyovn.vswitch.effects import OffloadedFrame
-from pyovn.vswitchd.devices import Tap, open_packet, open_tap
+from pyovn.vswitch.host.devices import Tap, open_packet, open_tap
 from tests.packet.test_offload import unfinished
 
 NAME = "tap0"

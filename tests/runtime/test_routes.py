@@ -9,7 +9,7 @@ import pytest
 from pyovn.runtime.linux.netdev import read_link, set_mtu, set_up
 from pyovn.runtime.linux.netlink import CREATE, EXCLUSIVE, Netlink, attribute, attributes
 from pyovn.runtime.linux.routes import Route, Routes
-from pyovn.vswitchd.devices import open_tap
+from pyovn.vswitch.host.devices import open_tap
 from tests.waiting import eventually
 
 NAME = "tap0"

@@ -10,8 +10,8 @@ from pyovn.ovsdb.operation import EVERY, Insert, Named, Update
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.datapath.inheritance import InheritedFlow
 from pyovn.vswitch.effects import Connect, Transmit
+from pyovn.vswitch.host.takeover import MAX_RENEWAL_S, MAX_WAIT_S, Takeover
 from pyovn.vswitch.switch import Switch
-from pyovn.vswitchd.takeover import MAX_RENEWAL_S, MAX_WAIT_S, Takeover
 from tests.vswitch.board import bridge_operations, make_board, parse_rule, udp
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)

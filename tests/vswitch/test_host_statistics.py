@@ -5,8 +5,8 @@ from contextlib import closing
 
 from pyovn.ovsdb.operation import EVERY, Update
 from pyovn.schemas.vswitch import OpenvSwitch
-from pyovn.vswitchd.host_statistics import host_statistics
-from pyovn.vswitchd.netdev_status import INTERVAL_S, Survey
+from pyovn.vswitch.host.host_statistics import host_statistics
+from pyovn.vswitch.host.netdev_status import INTERVAL_S, Survey
 from tests.vswitch.board import make_board
 
 

@@ -9,8 +9,8 @@ import pytest
 from pyovn.packet.offload import HEADER_SIZE, TCP_V4, UDP_SEGMENTS, Offload
 from pyovn.vswitch.datapath import upcalls
 from pyovn.vswitch.effects import OffloadedFrame
+from pyovn.vswitch.host.devices import parse_arrival
 from pyovn.vswitch.model.port import BridgePort
-from pyovn.vswitchd.devices import parse_arrival
 from tests.packet.frames import FRAMES
 from tests.vswitch.board import Board, make_board, parse_rule, tcp, udp
 from tests.vswitch.test_bridges import interface

@@ -7,9 +7,9 @@ import pytest
 
 from pyovn.packet import slot
 from pyovn.runtime.linux.netlink import attribute
-from pyovn.vswitchd.openvswitch import key_shapes
-from pyovn.vswitchd.openvswitch.key_shapes import kernel_mask, parse_key, shape_of
-from pyovn.vswitchd.openvswitch.uapi import Key, Tunnel
+from pyovn.vswitch.datapath.module import key_shapes
+from pyovn.vswitch.datapath.module.key_shapes import kernel_mask, parse_key, shape_of
+from pyovn.vswitch.datapath.module.uapi import Key, Tunnel
 
 TAG = b"\x81\x00"
 

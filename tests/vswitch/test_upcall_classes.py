@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from pyovn.runtime.linux.netlink import attribute
-from pyovn.vswitchd.openvswitch.families import u32
-from pyovn.vswitchd.openvswitch.uapi import Key, PacketAttr, Tunnel
-from pyovn.vswitchd.openvswitch.upcalls import classify
+from pyovn.vswitch.datapath.module.families import u32
+from pyovn.vswitch.datapath.module.uapi import Key, PacketAttr, Tunnel
+from pyovn.vswitch.datapath.module.upcalls import classify
 from tests.vswitch.board import udp
 
 

@@ -13,8 +13,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable, Mapping, Sequence
 
     from pyovn.cli.client import Connect, Writer
-    from pyovn.trace.network import Row
-    from pyovn.why.result import Answer
+    from pyovn.diagnostics.trace.network import Row
+    from pyovn.diagnostics.why.result import Answer
 
 USAGE = f"""\
 usage: pyovn why [OPTIONS] SRC DST [TRAFFIC...]
@@ -87,8 +87,8 @@ def _local_faults(call: QuestionRun, *, as_host: bool) -> Callable[[Answer], Ans
     system = None if "no-hosts" in call.options else call.host.system()
     if system is None:
         return None
-    from pyovn.doctor.node import Node
-    from pyovn.doctor.path import local_faults, with_faults
+    from pyovn.diagnostics.doctor.node import Node
+    from pyovn.diagnostics.doctor.path import local_faults, with_faults
 
     node = Node(system, {**call.env, "OVN_NB_DB": call.remote(NORTHBOUND)}, {**call.options, "nb": "", "sb": call.remote(SOUTHBOUND)})
     try:

@@ -9,10 +9,10 @@ from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.why.invocation import NO, NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, WRONG, YES, HostAccess, QuestionRun, is_file
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_lines
-from pyovn.reach import rows
-from pyovn.reach.network import ReadNetwork
-from pyovn.reach.passage import take_southbound
-from pyovn.why.expectations import FAILED, OK, UNCLEAR, CheckResult, Expectation, check, parse_expectations
+from pyovn.diagnostics.reach import rows
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.passage import take_southbound
+from pyovn.diagnostics.why.expectations import FAILED, OK, UNCLEAR, CheckResult, Expectation, check, parse_expectations
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Connect, Writer

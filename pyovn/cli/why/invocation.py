@@ -10,7 +10,7 @@ from pyovn.cli.packages import reach_packages
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.core.number import whole_number
 from pyovn.core.printable import printable
-from pyovn.why.result import Unclear
+from pyovn.diagnostics.why.result import Unclear
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -18,12 +18,12 @@ if TYPE_CHECKING:
     from types import ModuleType
 
     from pyovn.cli.client import Client, Connect, Writer
-    from pyovn.doctor.system import System
+    from pyovn.diagnostics.doctor.system import System
+    from pyovn.diagnostics.reach.network import ReadNetwork
+    from pyovn.diagnostics.reach.rows import Fetch
+    from pyovn.diagnostics.why.preview import Preview
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.client.local import Local
-    from pyovn.reach.network import ReadNetwork
-    from pyovn.reach.rows import Fetch
-    from pyovn.why.preview import Preview
 
 YES, NO, WRONG = 0, 1, 2
 """The exit status."""
@@ -62,7 +62,7 @@ class HostAccess:
         return None
 
     def ask_compiler(self, request: str) -> str | None:
-        """The reply of this machine's ovn-northd to `pyovn/why`; None if there is none."""
+        """The reply of this machine's ovn-northd to `pyovn/diagnostics/why`; None if there is none."""
         return None
 
 
@@ -125,7 +125,7 @@ class QuestionRun:
 
     def network(self) -> ReadNetwork:
         """The network in both databases."""
-        from pyovn.reach.network import ReadNetwork
+        from pyovn.diagnostics.reach.network import ReadNetwork
 
         if self._is_compiled_here():
             return ReadNetwork(*self.copy().fetches)
@@ -145,8 +145,8 @@ class QuestionRun:
 
     def _of_file(self, database: str) -> Fetch:
         reach_packages()
+        from pyovn.diagnostics.reach.store import fetch_in
         from pyovn.ovsdb.row import tables_of
-        from pyovn.reach.store import fetch_in
         from pyovn.schemas import nb, sb
 
         schema = nb if database == NORTHBOUND else sb
@@ -156,8 +156,8 @@ class QuestionRun:
         """Copies of both databases, compiled here."""
         reach_packages()
         from pyovn.cli.copies import scratch
+        from pyovn.diagnostics.why.preview import Preview
         from pyovn.schemas import nb, sb
-        from pyovn.why.preview import Preview
 
         if self._copy is None:
             self._copy = Preview(scratch(nb, self._rows(nb)), scratch(sb, [] if self._is_compiled_here() else self._rows(sb)))

@@ -13,19 +13,19 @@ from pyovn.cli.row_changes import change_lines
 from pyovn.cli.why.text import HEADING, MAX_LINES, as_json, as_text, fields_of, limit_lines, result_lines, traffic_lines
 from pyovn.core.printable import printable
 from pyovn.core.value import replace
+from pyovn.diagnostics.why.consequences import UNCHANGED, Consequences, FlowChange, consequences
+from pyovn.diagnostics.why.dependencies import Dependency, dependencies
+from pyovn.diagnostics.why.difference import TrafficChange
+from pyovn.diagnostics.why.expectations import CheckResult, Expectation, parse_expectations
+from pyovn.diagnostics.why.gate import Gate
+from pyovn.diagnostics.why.listing import TrafficLine
+from pyovn.diagnostics.why.preview import Preview
+from pyovn.diagnostics.why.result import Unclear
+from pyovn.diagnostics.why.words import counted, some_of
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import tables_of
 from pyovn.schemas import nb, sb
-from pyovn.why.consequences import UNCHANGED, Consequences, FlowChange, consequences
-from pyovn.why.dependencies import Dependency, dependencies
-from pyovn.why.difference import TrafficChange
-from pyovn.why.expectations import CheckResult, Expectation, parse_expectations
-from pyovn.why.gate import Gate
-from pyovn.why.listing import TrafficLine
-from pyovn.why.preview import Preview
-from pyovn.why.result import Unclear
-from pyovn.why.words import counted, some_of
 
 MAX_STEPS = 300_000
 """The work limit after which no more pairs are examined, unless all are requested."""

@@ -14,12 +14,12 @@ from pyovn.cli.copies import ReadOnlyClient
 from pyovn.cli.why.preview import MAX_STEPS
 from pyovn.cli.why.text import MAX_NAMES
 from pyovn.core.value import replace
-from pyovn.why.answer import answer
-from pyovn.why.consequences import consequences
-from pyovn.why.difference import TrafficChange
-from pyovn.why.preview import Preview
-from pyovn.why.result import Answer, Unclear
-from pyovn.why.words import counted, is_complete, some_of
+from pyovn.diagnostics.why.answer import answer
+from pyovn.diagnostics.why.consequences import consequences
+from pyovn.diagnostics.why.difference import TrafficChange
+from pyovn.diagnostics.why.preview import Preview
+from pyovn.diagnostics.why.result import Answer, Unclear
+from pyovn.diagnostics.why.words import counted, is_complete, some_of
 
 MAX_COMMANDS, MAX_LINES = 12, 6
 

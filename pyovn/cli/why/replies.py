@@ -8,18 +8,18 @@ from typing import TYPE_CHECKING
 from pyovn.cli.why.invocation import NO, WRONG, YES
 from pyovn.cli.why.text import answer_lines, as_json, as_text, table_lines
 from pyovn.core.value import replace
-from pyovn.reach.network import ReadNetwork
-from pyovn.trace.network import Row
-from pyovn.why.answer import decide, is_one_kind, traffic_of
-from pyovn.why.groups import single_end
-from pyovn.why.listing import passing, table_of
-from pyovn.why.question import Question, kind_of
-from pyovn.why.survey import SurveyTerms
-from pyovn.why.words import is_complete
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.trace.network import Row
+from pyovn.diagnostics.why.answer import decide, is_one_kind, traffic_of
+from pyovn.diagnostics.why.groups import single_end
+from pyovn.diagnostics.why.listing import passing, table_of
+from pyovn.diagnostics.why.question import Question, kind_of
+from pyovn.diagnostics.why.survey import SurveyTerms
+from pyovn.diagnostics.why.words import is_complete
 
 if TYPE_CHECKING:
-    from pyovn.why.preview import Preview
-    from pyovn.why.result import Answer
+    from pyovn.diagnostics.why.preview import Preview
+    from pyovn.diagnostics.why.result import Answer
 
 SMALL = {"Datapath_Binding": 40, "Port_Binding": 200}
 

@@ -1,4 +1,5 @@
-"""`pyovn/why` of ovn-northd: it has both databases in memory, so it answers for two machines sooner than their flows can be fetched."""
+"""`pyovn/diagnostics/why` of ovn-northd: it has both databases in memory, so it answers for two machines sooner than their flows can be
+fetched."""
 
 from __future__ import annotations
 
@@ -7,14 +8,14 @@ from collections.abc import Sequence
 from functools import lru_cache
 
 from pyovn.cli.why.replies import about_pair
+from pyovn.diagnostics.reach.memory import KEPT_ROWS, RowListCache
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.rows import Fetch
+from pyovn.diagnostics.reach.store import fetch_in
+from pyovn.diagnostics.why.result import Unclear
 from pyovn.ovsdb.row import tables_of
 from pyovn.ovsdb.store import Store
-from pyovn.reach.memory import KEPT_ROWS, RowListCache
-from pyovn.reach.network import ReadNetwork
-from pyovn.reach.rows import Fetch
-from pyovn.reach.store import fetch_in
 from pyovn.schemas import nb, sb
-from pyovn.why.result import Unclear
 
 
 @lru_cache(maxsize=1)

@@ -12,8 +12,8 @@ if TYPE_CHECKING:
     from typing import Any
 
     from pyovn.cli.client import Client
-    from pyovn.reach.rows import Fetch, RowChange
-    from pyovn.trace.network import Row
+    from pyovn.diagnostics.reach.rows import Fetch, RowChange
+    from pyovn.diagnostics.trace.network import Row
 
 
 class ServedDatabase:
@@ -34,7 +34,7 @@ class ServedDatabase:
         return [column for column in columns if column == "_uuid" or column in theirs["columns"]] if theirs else []
 
     def fetch(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[Row]]:
-        """See `pyovn.reach.rows.Fetch`."""
+        """See `pyovn.diagnostics.reach.rows.Fetch`."""
         asked = list(columns) if self._schema is None else self._known(table, columns)
         if not asked or not conditions:
             return [[] for _ in conditions]

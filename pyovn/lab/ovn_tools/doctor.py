@@ -8,10 +8,10 @@ from typing import TYPE_CHECKING
 from pyovn.cli import doctor as command_line
 from pyovn.cli.client import Target, Unreachable
 from pyovn.cli.why.servers import fetch_through
-from pyovn.doctor.system import CannotCheck
+from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
-from pyovn.reach.rows import Fetch
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Client

@@ -7,14 +7,14 @@ import sys
 from collections.abc import Mapping, Sequence
 from contextlib import closing
 
-from pyovn.containers.errors import INVALID_CONFIG, IO_FAILURE, CniError
-from pyovn.containers.plugin import CONFIGURATIONS, Plugin
-from pyovn.containers.request import MAX_BYTES, Request, decode
-from pyovn.containers.wiring import FAILURES, as_cni_error
+from pyovn.cli.containers.errors import INVALID_CONFIG, IO_FAILURE, CniError
+from pyovn.cli.containers.plugin import CONFIGURATIONS, Plugin
+from pyovn.cli.containers.request import MAX_BYTES, Request, decode
+from pyovn.cli.containers.wiring import FAILURES, as_cni_error
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from pyovn.containers.host import Host
+    from pyovn.cli.containers.host import Host
 
 SUFFIXES = (".conflist", ".conf", ".json")
 """Of the files that runtimes read."""

@@ -18,13 +18,13 @@ from typing import TypeVar
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.why.servers import fetch_through
 from pyovn.core.paths import paths_of
-from pyovn.doctor.system import CannotCheck
+from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.packet import arp, ethernet
 from pyovn.packet.address import format_mac, parse_ipv4
 from pyovn.packet.flow import ETH_ARP
 from pyovn.programs.client import blocking, ctl
 from pyovn.programs.client.appctl import AppctlError, socket_of
-from pyovn.reach.rows import Fetch
 
 _Result = TypeVar("_Result")
 _FAILURES = (OSError, AppctlError, CommandError, ServerError, Unreachable, blocking.ConnectError)

@@ -8,7 +8,7 @@ import struct
 from _socket import AF_INET, AF_INET6, inet_ntop, inet_pton
 from contextlib import suppress
 
-from pyovn.containers.host import Link, Route
+from pyovn.cli.containers.host import Link, Route
 from pyovn.runtime.linux.namespaces import OWN, within
 from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute, attributes
 

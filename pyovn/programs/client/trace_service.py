@@ -22,7 +22,7 @@ from pyovn.programs.client.ctl import connect, open_switch
 if TYPE_CHECKING:
     from typing import Literal
 
-    from pyovn.trace.request import Request
+    from pyovn.diagnostics.trace.request import Request
 
 TAKES: Mapping[bool | None, Literal["no", "required", "optional"]] = {True: "required", False: "no", None: "optional"}
 PRINTED = {"detailed", "summary", "minimal", "all"}

@@ -9,10 +9,10 @@ from types import ModuleType
 
 from pyovn.core.paths import ovs_paths
 from pyovn.daemons.link import Service, listen_on
+from pyovn.diagnostics.map.metrics import metrics
+from pyovn.diagnostics.map.site import Site
+from pyovn.diagnostics.map.view import View
 from pyovn.lab.cloud import Cloud
-from pyovn.map.metrics import metrics
-from pyovn.map.site import Site
-from pyovn.map.view import View
 from pyovn.ovsdb.store import Store
 from pyovn.programs.client.database_copy import database_from
 from pyovn.programs.subcommands.map import LOOPBACK, Questions

@@ -22,9 +22,16 @@ from pyovn.core.remote import RemoteError, format_address
 from pyovn.core.tls_settings import settings_from
 from pyovn.daemons.link import Link, Service, listen_on, remotes_of
 from pyovn.daemons.real.program import shown
-from pyovn.map.metrics import metrics
-from pyovn.map.site import Site, Then
-from pyovn.map.view import View, refusal
+from pyovn.diagnostics.map.metrics import metrics
+from pyovn.diagnostics.map.site import Site, Then
+from pyovn.diagnostics.map.view import View, refusal
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.rows import Fetch
+from pyovn.diagnostics.reach.store import fetch_in
+from pyovn.diagnostics.why.answer import answer
+from pyovn.diagnostics.why.preview import Preview
+from pyovn.diagnostics.why.result import Answer, Unclear
+from pyovn.diagnostics.why.words import is_complete
 from pyovn.northd.problems.finder import SB_TABLES
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.client.copy import Interest
@@ -33,18 +40,11 @@ from pyovn.ovsdb.row import Table, tables_of
 from pyovn.ovsdb.store import Store
 from pyovn.programs.client.ctl import connect
 from pyovn.programs.client.database_copy import CopyError, is_remote, only, read_database
-from pyovn.reach.network import ReadNetwork
-from pyovn.reach.rows import Fetch
-from pyovn.reach.store import fetch_in
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.runtime.io.storage import new_uuid
 from pyovn.runtime.io.tls import Tls
 from pyovn.schemas import nb, sb, vswitch
-from pyovn.why.answer import answer
-from pyovn.why.preview import Preview
-from pyovn.why.result import Answer, Unclear
-from pyovn.why.words import is_complete
 
 NAME = "pyovn map"
 PORT, LOOPBACK = "8642", "127.0.0.1"
@@ -84,7 +84,7 @@ class Questions:
         self._waiting = 0
 
     def ask(self, source: str, destination: str, traffic: str, then: Then) -> bool:
-        """See `pyovn.map.site.Ask`."""
+        """See `pyovn.diagnostics.map.site.Ask`."""
         if self._waiting >= MAX_QUESTIONS:
             return False
         self._waiting += 1

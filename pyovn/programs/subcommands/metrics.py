@@ -16,10 +16,10 @@ from pyovn.core.printable import printable
 from pyovn.core.remote import RemoteError, format_address
 from pyovn.core.tls_settings import TlsSettings
 from pyovn.daemons.link import Service, listen_on
-from pyovn.doctor.node import Node
-from pyovn.doctor.system import CannotCheck
-from pyovn.monitoring.collectors import collect
-from pyovn.monitoring.exporter import Exporter
+from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.monitoring.collectors import collect
+from pyovn.diagnostics.monitoring.exporter import Exporter
 from pyovn.programs.client.local_system import LocalSystem
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
@@ -39,7 +39,7 @@ def main(words: Sequence[str]) -> int:
         if "help" in options:
             sys.stdout.write(USAGE)
         elif "alert-rules" in options:
-            sys.stdout.write(files("pyovn.monitoring").joinpath("alerts.yml").read_text())
+            sys.stdout.write(files("pyovn.diagnostics.monitoring").joinpath("alerts.yml").read_text())
         elif "listen" in options or "port" in options:
             _serve(options)
         elif "name" in options:

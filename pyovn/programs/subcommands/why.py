@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     from collections.abc import Callable
     from types import ModuleType
 
-    from pyovn.doctor.system import System
+    from pyovn.diagnostics.doctor.system import System
     from pyovn.ovsdb.client.local import Local
 
 INTERRUPTED, PIPE_CLOSED = 130, 141
@@ -53,7 +53,7 @@ class ThisHost(HostAccess):
 
     def ask_compiler(self, request: str) -> str | None:
         """See `HostAccess`."""
-        return compiler.ask("pyovn/why", request)
+        return compiler.ask("pyovn/diagnostics/why", request)
 
 
 def main(words: list[str]) -> int:

@@ -1,6 +1,6 @@
 """The life of tracked connections: they begin, pass through stages, and expire when they are idle for longer than their stage allows.
 
-The stages are those of the eBPF datapath, and so is the rule for a full table: see `pyovn.kernel_datapath.connections`.
+The stages are those of the eBPF datapath, and so is the rule for a full table: see `pyovn.vswitch.datapath.ebpf.program.connections`.
 """
 
 from __future__ import annotations
@@ -17,10 +17,16 @@ from typing import Any
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.ebpf.language import as_dataclass
-from pyovn.kernel_datapath import stages, tcp
-from pyovn.kernel_datapath.connections import CLIENT_WEIGHT, LARGER, SHARE, SPARED_S
-from pyovn.kernel_datapath.stages import STREAM_S
-from pyovn.kernel_datapath.tcp import (
+from pyovn.packet.flow import TCP
+from pyovn.vswitch.conntrack import fragments, nat
+from pyovn.vswitch.conntrack.fragments import Fragments
+from pyovn.vswitch.conntrack.key import WITH_PORTS, Key, reversed_key
+from pyovn.vswitch.conntrack.validation import Segment
+from pyovn.vswitch.datapath.actions import Ct, Nat
+from pyovn.vswitch.datapath.ebpf.program import stages, tcp
+from pyovn.vswitch.datapath.ebpf.program.connections import CLIENT_WEIGHT, LARGER, SHARE, SPARED_S
+from pyovn.vswitch.datapath.ebpf.program.stages import STREAM_S
+from pyovn.vswitch.datapath.ebpf.program.tcp import (
     ASSURED,
     ASSURES,
     ENDS,
@@ -34,12 +40,6 @@ from pyovn.kernel_datapath.tcp import (
     Conversation,
     Side,
 )
-from pyovn.packet.flow import TCP
-from pyovn.vswitch.conntrack import fragments, nat
-from pyovn.vswitch.conntrack.fragments import Fragments
-from pyovn.vswitch.conntrack.key import WITH_PORTS, Key, reversed_key
-from pyovn.vswitch.conntrack.validation import Segment
-from pyovn.vswitch.datapath.actions import Ct, Nat
 
 log = logging.getLogger("bridge")
 

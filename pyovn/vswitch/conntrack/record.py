@@ -4,10 +4,10 @@ from __future__ import annotations
 
 from struct import Struct
 
-from pyovn.kernel_datapath import stages, tcp
 from pyovn.packet.flow import TCP
 from pyovn.vswitch.conntrack.entry import TIMEOUTS, CtEntry, new_conversation
 from pyovn.vswitch.conntrack.key import Key
+from pyovn.vswitch.datapath.ebpf.program import stages, tcp
 
 MAP_NAME = "ovs_connections"
 RECORD, _ENDS = Struct("=HBB36s36sI16s"), Struct("=16s16sHH")

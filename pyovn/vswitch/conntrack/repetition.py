@@ -9,14 +9,14 @@ from __future__ import annotations
 from functools import cache
 from typing import Any, NamedTuple, TypeAlias
 
-from pyovn.kernel_datapath import stages
-from pyovn.kernel_datapath.connections import CLIENT_WEIGHT, SHARE
 from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, add, new_entry, new_twin
 from pyovn.vswitch.conntrack.key import make_key
 from pyovn.vswitch.conntrack.nat import source_of
 from pyovn.vswitch.conntrack.table import Visit, Visits
 from pyovn.vswitch.conntrack.validation import Segment
 from pyovn.vswitch.datapath.actions import Nat
+from pyovn.vswitch.datapath.ebpf.program import stages
+from pyovn.vswitch.datapath.ebpf.program.connections import CLIENT_WEIGHT, SHARE
 
 Hosts: TypeAlias = tuple[int, ...]
 """A `Key` without its ports."""

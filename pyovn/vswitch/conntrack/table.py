@@ -11,8 +11,6 @@ from dataclasses import dataclass, field
 from typing import TypeAlias
 
 from pyovn.core.coverage import counter
-from pyovn.kernel_datapath import stages
-from pyovn.kernel_datapath.tcp import REJECTS, REOPENS
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, Flow
 from pyovn.packet.packet import Packet
@@ -21,6 +19,8 @@ from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, advance, begin, fi
 from pyovn.vswitch.conntrack.key import Inner, Key, key_of, quoted, reversed_key
 from pyovn.vswitch.conntrack.validation import NO_SEGMENT, Segment, addresses_at, is_intact, new_segment, read_segment
 from pyovn.vswitch.datapath.actions import Ct
+from pyovn.vswitch.datapath.ebpf.program import stages
+from pyovn.vswitch.datapath.ebpf.program.tcp import REJECTS, REOPENS
 
 NEW, ESTABLISHED, RELATED, REPLY, INVALID, TRACKED, SNAT, DNAT = (1 << bit for bit in range(8))
 

@@ -8,11 +8,11 @@ from struct import Struct
 from typing import TypeAlias
 
 from pyovn.ebpf.language import as_dataclass
-from pyovn.kernel_datapath import key, stages, tcp
-from pyovn.kernel_datapath.stages import FIN, SYN
-from pyovn.kernel_datapath.tcp import HAS_OPTIONS, HEADER, MAX_SCALE, NUMBERS, SCALES, SELECTS, TIMESTAMPS, WITH_TIMESTAMPS
 from pyovn.packet.checksum import ones_sum
 from pyovn.packet.flow import ICMP, ICMPV6, TCP, UDP
+from pyovn.vswitch.datapath.ebpf.program import key, stages, tcp
+from pyovn.vswitch.datapath.ebpf.program.stages import FIN, SYN
+from pyovn.vswitch.datapath.ebpf.program.tcp import HAS_OPTIONS, HEADER, MAX_SCALE, NUMBERS, SCALES, SELECTS, TIMESTAMPS, WITH_TIMESTAMPS
 
 Segment: TypeAlias = key.Segment
 new_segment = as_dataclass(Segment)

@@ -4,8 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from pyovn.kernel_datapath.choice import MAX_FIELDS
-from pyovn.kernel_datapath.conntrack import NEW
 from pyovn.openflow import ports
 from pyovn.openflow.action import Bundle, Group
 from pyovn.openflow.fields import FIELDS
@@ -13,6 +11,8 @@ from pyovn.openflow.message import ANY_GROUP, Bucket, GroupMod, GroupType, Packe
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
 from pyovn.vswitch.datapath.actions import Choice, Recirc
+from pyovn.vswitch.datapath.ebpf.program.choice import MAX_FIELDS
+from pyovn.vswitch.datapath.ebpf.program.conntrack import NEW
 from pyovn.vswitch.model.action_set import in_order
 from pyovn.vswitch.model.bridge import group_of, port_of
 from pyovn.vswitch.model.frozen_state import Todo

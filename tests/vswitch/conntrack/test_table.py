@@ -6,7 +6,6 @@ from typing import NamedTuple
 
 import pytest
 
-from pyovn.kernel_datapath.stages import timeouts_of
 from pyovn.packet import slot
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.conntrack import entry
@@ -14,6 +13,7 @@ from pyovn.vswitch.conntrack import table as ct
 from pyovn.vswitch.conntrack.entry import CommitError, Conntrack
 from pyovn.vswitch.conntrack.table import DNAT, ESTABLISHED, INVALID, NEW, RELATED, REPLY, SNAT, TRACKED
 from pyovn.vswitch.datapath.actions import Ct, Nat
+from pyovn.vswitch.datapath.ebpf.program.stages import timeouts_of
 from tests.vswitch.board import address, icmp, ipv4, udp
 from tests.vswitch.conntrack import frames
 

@@ -1,0 +1,245 @@
+"""Containers' logical ports in the northbound database.
+
+A port is made in two steps, because port security needs the addresses that the compiler assigns. Only the second gives it the
+`iface-id-ver` of its interface. So no agent binds it before, and an interface that is `ovn-installed` has port security.
+
+The second step also claims the addresses: it records them in the port's external ids, in a transaction that fails if another port of the
+switch has recorded one of them. So two containers never get one address, however their ADDs interleave, and on whichever hosts.
+"""
+
+from __future__ import annotations
+
+from ipaddress import IPv4Interface, IPv4Network, IPv6Interface, IPv6Network, ip_interface
+
+from pyovn.cli import operations as ops
+from pyovn.cli.containers import dns
+from pyovn.cli.containers.bridge import NETWORK, SECURED, attachment_in, ids_of
+from pyovn.cli.containers.database import (
+    as_map,
+    change_ports,
+    having,
+    insert,
+    inserted,
+    named,
+    select,
+    wait_for_none,
+    wait_for_row,
+    with_uuid,
+    without_port,
+)
+from pyovn.cli.containers.errors import IN_USE, INVALID_CONFIG, TRY_AGAIN_LATER, CniError
+from pyovn.cli.containers.request import Attachment, Wishes
+from pyovn.core.value import Value, replace
+from pyovn.ovsdb.data.plain import elements, plain
+from pyovn.packet.address_list import split_words
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Collection, Iterator, Mapping, Sequence
+
+    from pyovn.cli.containers.database import Database, Json
+
+PORTS = "Logical_Switch_Port"
+CHASSIS, NAME = "cni-chassis", "cni-name"
+"""Further external ids of a logical port."""
+TITLE = "neutron:port_name"
+"""The only external id that `ovn-nbctl show`, `ovn-trace` and other tools of OVN print as a port's name."""
+IS_UP: list[object] = ["up", "==", True]
+IS_DOWN: list[object] = ["up", "!=", True]
+IPV6_PREFIX_BITS = 64
+
+
+class Switch(Value, frozen=True):
+    """A logical switch that assigns addresses."""
+
+    name: str
+    ports: frozenset[str]
+    subnets: tuple[IPv4Network | IPv6Network, ...]
+    """One of a family, IPv4 first."""
+    routers: tuple[str, ...]
+    """The addresses of the routers on it."""
+    has_ipsec: bool
+    """Whether tunnels are encrypted."""
+
+    @property
+    def gateways(self) -> dict[int, str]:
+        """The address of the first router in each subnet, by IP version."""
+        return {subnet.version: router for subnet in self.subnets for router in reversed(self.routers) if is_in(router, subnet)}
+
+
+class Lease(Value, frozen=True):
+    """The addresses of a port."""
+
+    mac: str
+    addresses: tuple[IPv4Interface | IPv6Interface, ...]
+
+    @property
+    def text(self) -> str:
+        """The value of `addresses` and `port_security`."""
+        return " ".join((self.mac, *(str(address.ip) for address in self.addresses)))
+
+    def claims(self, switch: str) -> dict[str, str]:
+        """The external ids that record the addresses. Each address is in a key, because the server has an index of keys."""
+        return {f"cni-address-{address}": switch for address in self.text.split()}
+
+
+def find_switch(database: Database, name: str) -> Switch:
+    """The switch of this name, with its routers."""
+    switches, to_routers, top = database.transact(
+        select("Logical_Switch", "_uuid ports other_config", named(name)),
+        select(PORTS, "_uuid options", ["type", "==", "router"]),
+        select("NB_Global", "ipsec"),
+    )
+    if len(switches) != 1:
+        raise CniError(INVALID_CONFIG, f"{len(switches) or 'no'} logical switches are named {name}")
+    subnets = tuple(_subnets(plain(switches[0]["other_config"])))
+    if not subnets:
+        raise CniError(INVALID_CONFIG, f"logical switch {name} has neither a valid other_config:subnet nor an ipv6_prefix")
+    ports = frozenset(elements(switches[0]["ports"]))
+    peers = sorted(plain(row["options"]).get("router-port", "") for row in to_routers if row["_uuid"][1] in ports)
+    found = database.transact(*(select("Logical_Router_Port", "networks", named(peer)) for peer in peers))
+    networks = (_interface(text) for rows in found for row in rows for text in elements(row["networks"]))
+    return Switch(name, ports, subnets, tuple(str(each.ip) for each in networks if each), any(row["ipsec"] for row in top))
+
+
+def switch_of(database: Database, port: str) -> Switch:
+    """The switch that has the port of this name."""
+    uuids = [row["_uuid"] for row in database.rows(PORTS, "_uuid", named(port))]
+    names = [row["name"] for uuid in uuids for row in database.rows("Logical_Switch", "name", ["ports", "includes", uuid])]
+    return find_switch(database, next(iter(names), ""))
+
+
+def _subnets(config: Mapping[str, str]) -> Iterator[IPv4Network | IPv6Network]:
+    subnet, prefix = config.get("subnet", ""), config.get("ipv6_prefix", "")
+    ipv4, ipv6 = _interface(subnet), _interface(prefix if "/" in prefix else f"{prefix}/{IPV6_PREFIX_BITS}")
+    if ipv4 and ipv4.version == 4 and ipv4.network.num_addresses > 1:
+        yield ipv4.network
+    if ipv6 and ipv6.version == 6 and ipv6.network.prefixlen == IPV6_PREFIX_BITS:
+        yield ipv6.network
+
+
+def _interface(text: str) -> IPv4Interface | IPv6Interface | None:
+    """An address that somebody has written into the database; None if it is none."""
+    try:
+        return ip_interface(text)
+    except ValueError:
+        return None
+
+
+def is_in(text: str, subnet: IPv4Network | IPv6Network) -> bool:
+    """Whether a text is an address in a subnet."""
+    found = _interface(text)
+    return found is not None and found.ip in subnet
+
+
+def taken(database: Database, switch: Switch, but: str = "") -> set[str]:
+    """The Ethernet and IP addresses on a switch, except those of the port named `but`."""
+    conditions = ((with_uuid(["uuid", port]), ["name", "!=", but]) for port in switch.ports)
+    found = database.transact(*(select(PORTS, "addresses dynamic_addresses", *where) for where in conditions))
+    entries = (split_words(text.lower()) for rows in found for row in rows for value in row.values() for text in elements(value))
+    # An entry with `dynamic` is only a request.
+    words = (word for entry in entries if "dynamic" not in entry for word in entry)
+    return {*switch.routers, *(str(each.ip) if (each := _interface(word)) else word for word in words)}
+
+
+def is_full(database: Database, switch: Switch) -> bool:
+    """Whether ports have all IPv4 addresses that the compiler could assign. It keeps the first for a router."""
+    subnet = switch.subnets[0]
+    return subnet.version == 4 and {str(subnet[1])}.union(taken(database, switch)).issuperset(map(str, subnet.hosts()))
+
+
+def check_wishes(database: Database, switch: Switch, wishes: Wishes, port: str) -> None:
+    """Refuse addresses that a port cannot have on the switch, or that another port has."""
+    for address in wishes.addresses:
+        subnet = next((subnet for subnet in switch.subnets if address in subnet), None)
+        if subnet is None:
+            raise CniError(INVALID_CONFIG, f"{address} is not in a subnet of logical switch {switch.name}")
+        if address == subnet.network_address or (address.version == 4 and address == subnet.broadcast_address):
+            raise CniError(IN_USE, f"{address} is the network or broadcast address of {subnet}")
+    wanted = set(filter(None, (wishes.mac, *map(str, wishes.addresses))))
+    if wanted and (used := wanted & taken(database, switch, port)):
+        raise CniError(IN_USE, f"another port of logical switch {switch.name} has {min(used)}")
+
+
+def add_port(database: Database, attachment: Attachment, chassis: str, wishes: Wishes) -> None:
+    """The first step: a port that asks for addresses. The compiler takes either an Ethernet address or IP addresses as given."""
+    addresses = f"{wishes.mac} dynamic" if wishes.mac and not wishes.addresses else " ".join(("dynamic", *map(str, wishes.addresses)))
+    ids = {
+        **ids_of(attachment),
+        CHASSIS: chassis,
+        **({NAME: wishes.name, TITLE: wishes.name} if wishes.name else {}),
+    }
+    options = {"iface-id-ver": "unsecured"}
+    row = {"name": attachment.port(chassis), "addresses": addresses, "options": as_map(options), "external_ids": as_map(ids)}
+    database.transact(insert(PORTS, row), change_ports("Logical_Switch", "insert", inserted(PORTS), named(wishes.switch)))
+
+
+def await_lease(database: Database, port: str, switch: Switch, wishes: Wishes, timeout_s: int) -> tuple[list[str], Lease]:
+    """The port's uuid, and the requested addresses together with those that the compiler assigns."""
+    _, (row,) = database.transact(
+        wait_for_row(PORTS, port, ["dynamic_addresses", "!=", ["set", []]], timeout_s),
+        select(PORTS, "_uuid dynamic_addresses", named(port)),
+        if_late=f"ovn-northd has assigned no address in {timeout_s} s; `ovn-ctl status_northd` on the central node shows details",
+    )
+    mac, *assigned = row["dynamic_addresses"].split()
+    requested = [str(address) for address in wishes.addresses]
+    if denied := tuple(address for address in wishes.addresses if str(address) not in assigned):
+        # Either `exclude_ips` reserves the address, or another port has just got it.
+        check_wishes(database, find_switch(database, switch.name), replace(wishes, mac="", addresses=denied), port)
+    addresses = []
+    for subnet in switch.subnets:
+        address = next((text for text in (*requested, *assigned) if is_in(text, subnet)), "")
+        if not address:
+            raise CniError(TRY_AGAIN_LATER, f"no address of {subnet} is free on logical switch {switch.name}")
+        addresses.append(ip_interface(f"{address}/{subnet.prefixlen}"))
+    return row["_uuid"], Lease(wishes.mac or mac, tuple(addresses))
+
+
+def secure_port(database: Database, uuid: list[str], switch: Switch, lease: Lease, more: Sequence[Json], *, forwards: bool) -> None:
+    """The second step, in one transaction with `more`; raises `ConditionUnmet` if another port has claimed one of the addresses.
+
+    The addresses become static, because a container cannot follow if dynamic ones change. A port that `forwards` may send from any IP
+    address.
+    """
+    row = {"addresses": lease.text, "port_security": lease.mac if forwards else lease.text, "options": as_map({"iface-id-ver": SECURED})}
+    claims = lease.claims(switch.name)
+    database.transact(
+        *(wait_for_none(PORTS, 0, having({key: value})) for key, value in claims.items()),
+        ops.update(PORTS, [with_uuid(uuid)], row),
+        ops.mutate(PORTS, [with_uuid(uuid)], ["external_ids", "insert", as_map(claims)]),
+        *more,
+        if_late=f"another port of logical switch {switch.name} has one of the addresses {lease.text}",
+    )
+
+
+def addresses_of(database: Database, port: str, *where: list[object]) -> set[str]:
+    """The Ethernet and IP addresses of a port; none if there is no such port that meets the conditions."""
+    rows = database.rows(PORTS, "addresses", named(port), *where)
+    return {word for row in rows for text in elements(row["addresses"]) for word in split_words(text)}
+
+
+def delete_port(database: Database, port: str) -> None:
+    """Delete a port and its DNS records, if they exist."""
+    rows, _ = database.transact(select(PORTS, "_uuid", named(port)), dns.delete({dns.PORT: port}))
+    delete_ports(database, [row["_uuid"] for row in rows])
+
+
+def delete_ports(database: Database, uuids: Collection[list[str]]) -> None:
+    """Delete the ports with these uuids and their DNS records, if they still exist."""
+    if uuids:
+        database.transact(*(each for uuid in uuids for each in (without_port("Logical_Switch", uuid), dns.delete({dns.UUID: uuid[1]}))))
+
+
+def ports_of(database: Database, chassis: str, state: list[object]) -> dict[Attachment, list[str]]:
+    """The attachments of a host whose logical port is in a state, `IS_UP` or `IS_DOWN`, each with the port's uuid."""
+    return {attachment_in(row): row["_uuid"] for row in database.rows(PORTS, "_uuid external_ids", state, having({CHASSIS: chassis}))}
+
+
+def await_release(database: Database, uuids: Collection[list[str]], timeout_s: int) -> None:
+    """Return when none of these ports is up; raises `ConditionUnmet`."""
+    database.transact(*(wait_for_none(PORTS, timeout_s, with_uuid(uuid), IS_UP) for uuid in uuids))
+
+
+def attachments(database: Database, network: str, chassis: str) -> set[Attachment]:
+    """Those of a host in a network that have a logical port."""
+    return set(map(attachment_in, database.rows(PORTS, "external_ids", having({NETWORK: network, CHASSIS: chassis}))))

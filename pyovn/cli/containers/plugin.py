@@ -1,0 +1,219 @@
+"""The commands of the CNI plugin (CNI specification 1.1, section 2)."""
+
+from __future__ import annotations
+
+from ipaddress import ip_interface
+
+from pyovn.cli.client import Target
+from pyovn.cli.containers import bridge, errors, northbound
+from pyovn.cli.containers.database import Database, having, named
+from pyovn.cli.containers.errors import CniError
+from pyovn.cli.containers.host import Route
+from pyovn.cli.containers.request import FIELDS, VERSIONS, Attachment, Request, decode
+from pyovn.cli.containers.result import default_routes, result_of, routes_for, tunnel_mtu
+from pyovn.cli.containers.wiring import FAILURES, Wiring, as_cni_error, gateway_of
+from pyovn.core.json_values import text_of
+from pyovn.core.paths import default_ovs_db
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator, Mapping
+
+    from pyovn.cli.client import Writer
+    from pyovn.cli.containers.database import Json
+    from pyovn.cli.containers.host import Host, Namespace
+
+CONFIGURATIONS = "/etc/cni/net.d"
+USAGE = f"""\
+ovn-cni: the CNI plugin that attaches containers to logical switches (CNI {", ".join(VERSIONS)})
+
+A container runtime runs it for a network with a file such as /etc/cni/net.d/net0.conflist:
+  {{"cniVersion": "1.0.0", "name": "net0", "plugins": [{{"type": "ovn-cni"}}]}}
+
+The logical switch needs other_config:subnet or other_config:ipv6_prefix. Further fields beside "type":
+{"".join(f"  {key:<13}{text}{chr(10)}" for key, text in FIELDS.items())}
+usage: ovn-cni reclaim [FILE...]
+  Delete the ports of this host's containers that no longer exist, and print their names. Each ADD does that too.
+  FILE is a network's configuration, or a directory of them (default: {CONFIGURATIONS}).
+"""
+
+SPARE_S = 5
+"""The time for all that is not one of ADD's two waits."""
+
+
+class Plugin:
+    """Carries out one request."""
+
+    def __init__(self, request: Request, host: Host, env: Mapping[str, str]) -> None:
+        self._request = request
+        self._host = host
+        remotes, tls = request.northbound
+        self._northbound = Database(host.connect, Target(remotes, "OVN_Northbound", tls=tls))
+        self._local = Database(host.connect, Target(default_ovs_db(env), "Open_vSwitch"))
+
+    def close(self) -> None:
+        """End the sessions with the databases."""
+        self._northbound.close()
+        self._local.close()
+
+    def _container(self) -> Namespace:
+        try:
+            return self._host.namespace(self._request.namespace)
+        except OSError as error:
+            raise CniError(errors.INVALID_ENVIRONMENT, f"CNI_NETNS is invalid: {self._request.namespace}: {error.strerror}") from None
+
+    def _wiring(self) -> Wiring:
+        return Wiring(self._host, self._northbound, self._local, self._request.timeout_s)
+
+    def _restart_clock(self) -> None:
+        self._host.limit(2 * self._request.timeout_s + SPARE_S)
+
+    def add(self) -> Json:
+        """Attach a container; returns when its packets pass. If that fails, its attachment is removed as far as possible."""
+        request = self._request
+        attachment, wishes, _, container = request.attachment, request.wishes, request.previous, self._container()
+        if container.link(attachment.interface):
+            raise CniError(errors.IN_USE, f"the container has an interface {attachment.interface} already")
+        wiring, here = self._wiring(), self._host.namespace()
+        bridge.check_joined(wiring.chassis)
+        # A container can come again after a crash of the host, without a DEL.
+        wiring.detach(attachment)
+        wiring.reclaim(but=gateway_of(wishes.switch) if wishes.host_gateway else None)
+        switch = northbound.find_switch(self._northbound, wishes.switch)
+        mtu, routes = wishes.mtu or tunnel_mtu(here, wiring.chassis, switch), routes_for(switch, wishes.routes)
+        wiring.check_wishes(attachment, switch, wishes)
+        self._restart_clock()
+        gateways = wiring.attach_host(switch, mtu) if wishes.host_gateway else switch.gateways
+        routes += default_routes(gateways) if wishes.host_gateway or wishes.routes is None else []
+        self._restart_clock()
+        with wiring.undoing(attachment):
+            lease = wiring.attach(attachment, request.namespace, switch, wishes, mtu)
+            routes = [route for route in routes if _add_route(container, attachment.interface, route)]
+            bridge.await_flows(self._local, attachment.device, request.timeout_s)
+            peer = here.link(attachment.device)
+            if peer is None:
+                raise CniError(errors.IO_FAILURE, f"the container's {attachment.interface} is gone")
+        outer = {"name": attachment.device, "mac": peer.mac, "mtu": mtu}
+        inner = {"name": attachment.interface, "mac": lease.mac, "mtu": mtu, "sandbox": request.namespace}
+        return result_of(request, [outer, inner], gateways, lease, routes)
+
+    def delete(self) -> None:
+        """Remove what there is of an attachment. The namespace is not needed: a veth pair goes with either end."""
+        attachment = self._request.attachment
+        self._wiring().detach(attachment)
+
+    def collect(self) -> None:
+        """GC: remove this host's attachments to the network but for the valid ones. One that fails does not keep the others."""
+        valid, network, wiring = self._request.valid_attachments, self._request.network, self._wiring()
+        present = bridge.attachments(self._local, network) | northbound.attachments(self._northbound, network, wiring.chassis.name)
+        if failures := [failure for attachment in present - valid for failure in wiring.try_to_detach(attachment)]:
+            raise CniError(failures[0].code, f"{len(failures)} stale attachments remain: {failures[0]}")
+
+    def reclaim(self) -> list[str]:
+        """Delete the ports of this host's containers that no longer exist; returns the names of the logical ports."""
+        self._restart_clock()
+        return self._wiring().reclaim()
+
+    def check(self) -> None:
+        """Compare an attachment with the result of its ADD, and look for anything else that cuts the container off."""
+        if differences := "; ".join(self._differences(self._request.attachment, self._request.previous, self._container())):
+            raise CniError(errors.NOT_AS_ADDED, differences)
+
+    def _differences(self, attachment: Attachment, result: Json, container: Namespace) -> Iterator[str]:
+        name, device = attachment.interface, attachment.device
+        at = next((at for at, each in enumerate(result["interfaces"]) if each.get("name") == name and each.get("sandbox")), None)
+        if at is None:
+            raise CniError(errors.INVALID_CONFIG, f'"prevResult" has no interface {name} in a sandbox')
+        link, peer = container.link(name), self._host.namespace().link(device)
+        if not (link and peer and link.is_up and peer.is_up):
+            yield f"{name} or its peer {device} is {'down' if link and peer else 'missing'}"
+            return
+        addresses = [str(each.get("address")) for each in result["ips"] if each.get("interface") == at]
+        present = container.addresses(name)
+        yield from (f"{name} lacks the address {address}" for address in addresses if address not in present)
+        subnets = [ip_interface(address).network for address in addresses if address in present]
+        # Other plugins' routes are in the result, too.
+        routes = {Route(str(each.get("dst")), str(each.get("gw"))) for each in result["routes"] if "table" not in each}
+        for route in routes.difference(container.routes(name)):
+            if any(northbound.is_in(route.gateway, subnet) for subnet in subnets):
+                yield f"{name} lacks the route to {route.destination}"
+        gateways = {str(each["gateway"]) for each in result["ips"] if each.get("interface") == at and each.get("gateway")}
+        yield from self._outages(attachment, {link.mac, *(address.partition("/")[0] for address in addresses)}, gateways)
+
+    def _outages(self, attachment: Attachment, addresses: set[str], gateways: set[str]) -> Iterator[str]:
+        """Faults outside the container. `ovn-installed` stays when a daemon dies, so the daemons are asked."""
+        yield from (f"{daemon} does not run" for daemon in ("ovs-vswitchd", "ovn-controller") if self._host.ask(daemon, "version") is None)
+        wiring = self._wiring()
+        port, device = attachment.port(wiring.chassis.name), attachment.device
+        if lacking := addresses - northbound.addresses_of(self._northbound, port):
+            yield f"there is no logical port {port} with {' '.join(sorted(lacking))}"
+            return
+        if northbound.addresses_of(self._northbound, port, ["enabled", "==", False]):
+            yield f"logical port {port} is disabled"
+        if not self._local.rows("Interface", "name", named(device), having({"iface-id": port, **bridge.INSTALLED})):
+            yield f"the switch has no flows for {device}"
+        switch = northbound.switch_of(self._northbound, port)
+        for gateway in sorted(gateways.difference(switch.routers, wiring.host_addresses(switch).values())):
+            yield f"the gateway {gateway} is no longer on logical switch {switch.name}"
+
+    def status(self) -> None:
+        """Whether ADD can succeed, as far as this host can tell: it does not see the compiler."""
+        wishes = self._request.wishes
+        if self._host.ask("ovs-vswitchd", "version") is None:
+            raise CniError(errors.LIMITED_CONNECTIVITY, "ovs-vswitchd does not run")
+        if (state := self._host.ask("ovn-controller", "connection-status")) != "connected":
+            raise CniError(errors.NOT_AVAILABLE, f"ovn-controller {'has no southbound database' if state else 'does not run'}")
+        try:
+            bridge.check_joined(bridge.read_chassis(self._local))
+            switch = northbound.find_switch(self._northbound, wishes.switch)
+            is_full = northbound.is_full(self._northbound, switch)
+        except CniError as error:
+            raise CniError(errors.NOT_AVAILABLE, str(error)) from None
+        if is_full:
+            raise CniError(errors.NOT_AVAILABLE, f"no address of {switch.subnets[0]} is free on logical switch {switch.name}")
+
+
+COMMANDS: dict[str, tuple[Callable[[Plugin], Json | None], str]] = {
+    "ADD": (Plugin.add, "0.3.0"), "DEL": (Plugin.delete, "0.3.0"), "CHECK": (Plugin.check, "0.4.0"),
+    "GC": (Plugin.collect, "1.1.0"), "STATUS": (Plugin.status, "1.1.0"),
+}  # fmt: skip
+"""Each with the first version that has it."""
+
+
+def _add_route(container: Namespace, name: str, route: Route) -> bool:
+    """Whether the route was added: a container in several networks keeps the default route of the first."""
+    try:
+        container.add_route(name, route)
+    except FileExistsError:
+        return False
+    return True
+
+
+def run(env: Mapping[str, str], data: bytes, host: Host, out: Writer) -> int:
+    """Answer a runtime that has sent this configuration; returns the exit status."""
+    command, version, status = env.get("CNI_COMMAND", ""), VERSIONS[-1], 0
+    try:
+        # Runtimes for versions before 1.0.0 may send nothing with VERSION.
+        request = Request(env, {} if command == "VERSION" and not data.strip() else decode(data))
+        version = request.version or version
+        answer = {"cniVersion": version, "supportedVersions": VERSIONS} if command == "VERSION" else _carry_out(command, request, host, env)
+    except FAILURES as error:
+        failure = as_cni_error(error)
+        answer, status = {"cniVersion": version, "code": failure.code, "msg": str(failure)}, 1
+    out.write(f"{text_of(answer)}\n" if answer else "")
+    return status
+
+
+def _carry_out(command: str, request: Request, host: Host, env: Mapping[str, str]) -> Json | None:
+    if command not in COMMANDS:
+        raise CniError(errors.INVALID_ENVIRONMENT, f"CNI_COMMAND is invalid: {command!r}; there are {', '.join(COMMANDS)} and VERSION")
+    carry_out, since = COMMANDS[command]
+    versions = VERSIONS[VERSIONS.index(since) :]
+    if request.version not in versions:
+        raise CniError(errors.INCOMPATIBLE_VERSION, f'{command} needs a "cniVersion" of {", ".join(versions)}, not {request.version!r}')
+    host.limit(2 * request.timeout_s + SPARE_S)
+    plugin = Plugin(request, host, env)
+    try:
+        return carry_out(plugin)
+    finally:
+        plugin.close()

@@ -1,0 +1,71 @@
+"""A container's MTU and routes, and the result of ADD (CNI specification, section 5)."""
+
+from __future__ import annotations
+
+from ipaddress import ip_address
+
+from pyovn.cli.containers.errors import INVALID_CONFIG, CniError
+from pyovn.cli.containers.host import ETHERNET_MTU, EVERYWHERE, Route
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Mapping, Sequence
+
+    from pyovn.cli.containers.bridge import Chassis
+    from pyovn.cli.containers.database import Json
+    from pyovn.cli.containers.host import Namespace
+    from pyovn.cli.containers.northbound import Lease, Switch
+    from pyovn.cli.containers.request import Request
+
+GENEVE, VXLAN = 58, 50
+"""The bytes that a tunnel over IPv4 takes, with the Ethernet header within and OVN's option."""
+MORE_FOR_IPV6 = 20
+ESP = 46
+"""Of IPsec in transport mode with AES-GCM, within UDP."""
+
+
+def tunnel_mtu(host: Namespace, chassis: Chassis, switch: Switch) -> int:
+    """The longest packet that fits into each of a host's tunnels. One that has no address yet but `127.0.0.1` expects Ethernet."""
+    headers = (VXLAN if chassis.encap_types == ("vxlan",) else GENEVE) + (ESP if switch.has_ipsec else 0)
+    try:
+        addresses = [address for address in map(ip_address, chassis.encap_ips) if not address.is_loopback]
+    except ValueError as error:
+        raise CniError(INVALID_CONFIG, f"external_ids:ovn-encap-ip of this host: {error}") from None
+    mtus = ((host.mtu_at(str(each)) or ETHERNET_MTU) - (MORE_FOR_IPV6 if each.version == 6 else 0) for each in addresses)
+    return min(mtus, default=ETHERNET_MTU) - headers
+
+
+def routes_for(switch: Switch, wanted: Sequence[Route] | None) -> list[Route]:
+    """The routes of the configuration, each with a gateway."""
+    routes = [
+        Route(each.destination, each.gateway or switch.gateways.get(6 if ":" in each.destination else 4, "")) for each in wanted or ()
+    ]
+    for route in routes:
+        if not route.gateway:
+            raise CniError(INVALID_CONFIG, f'the route to {route.destination} needs "gw": logical switch {switch.name} has no such router')
+    return routes
+
+
+def default_routes(gateways: Mapping[int, str]) -> list[Route]:
+    """For gateways by IP version."""
+    return [Route(EVERYWHERE[version], gateway) for version, gateway in gateways.items()]
+
+
+def result_of(request: Request, interfaces: Sequence[Json], gateways: Mapping[int, str], lease: Lease, routes: Sequence[Route]) -> Json:
+    """The previous result with what was added. The container's interface is the last of `interfaces`."""
+    previous, version = request.previous, request.version
+    if version < "1.1.0":
+        interfaces = [{key: value for key, value in each.items() if key != "mtu"} for each in interfaces]
+    ips = []
+    for address in lease.addresses:
+        entry = {"address": str(address), "interface": len(previous["interfaces"]) + len(interfaces) - 1}
+        entry |= {"gateway": gateways[address.version]} if address.version in gateways else {}
+        ips.append(entry | ({"version": str(address.version)} if version < "1.0.0" else {}))
+    return {
+        **previous,
+        "cniVersion": version,
+        "interfaces": [*previous["interfaces"], *interfaces],
+        "ips": [*previous["ips"], *ips],
+        "routes": [*previous["routes"], *({"dst": route.destination, "gw": route.gateway} for route in routes)],
+        "dns": request.wishes.dns or previous.get("dns", {}),
+    }

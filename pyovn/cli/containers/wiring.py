@@ -1,0 +1,175 @@
+"""Creates and removes the attachments of a host.
+
+An attachment has three parts: a veth pair, a logical port, and a port on the bridge. Each is made in one step, and its name follows from
+the attachment. So DEL finds whatever an interrupted ADD has left, without any file. The logical port goes last, so no device has an
+address that is free.
+
+Runtimes do not always call DEL or GC, so `reclaim` finds the ports of containers that no longer exist. It needs no lock:
+
+- The veth pair comes first, and the kernel deletes it with the container's namespace. So if a row is read, and its device is missing
+  afterwards, then that row is stale, and does not belong to an ADD in progress.
+- Rows are deleted by uuid, so a new attachment of the same name is safe.
+- A daemon must confirm the loss: the logical port is not up, or the switch cannot open the interface. This protects running containers
+  from a plugin that runs in the wrong namespace, or on a second machine with the same chassis name.
+"""
+
+from __future__ import annotations
+
+from contextlib import contextmanager, suppress
+from ipaddress import ip_address
+
+from pyovn.cli.client import TimedOut
+from pyovn.cli.containers import bridge, dns, errors, northbound
+from pyovn.cli.containers.database import named
+from pyovn.cli.containers.errors import CniError, ConditionUnmet
+from pyovn.cli.containers.host import derived_mac, digest, is_device_name
+from pyovn.cli.containers.request import Attachment, Wishes
+from pyovn.core.value import replace
+
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from collections.abc import Iterator, Mapping
+
+    from pyovn.cli.containers.database import Database
+    from pyovn.cli.containers.host import Host
+    from pyovn.cli.containers.northbound import Lease, Switch
+
+FAILURES = (CniError, OSError, TimedOut)
+ATTEMPTS = 4
+"""To claim addresses. Only a container that requests particular addresses can make an attempt of another container fail."""
+
+
+def as_cni_error(error: Exception) -> CniError:
+    """One of `FAILURES` with a code of the specification."""
+    if isinstance(error, OSError):
+        return CniError(errors.IO_FAILURE, error.strerror or str(error))
+    return error if isinstance(error, CniError) else CniError(errors.TRY_AGAIN_LATER, "timed out")
+
+
+def gateway_of(switch: str) -> Attachment:
+    """The host's own attachment to a switch. All networks on the switch share it, so it has no network, and GC leaves it."""
+    name = f"gw-{switch}"
+    return Attachment("", "host", name if is_device_name(name) else f"gw-{digest(switch)}")
+
+
+class Wiring:
+    """The attachments of one host in one northbound database."""
+
+    def __init__(self, host: Host, central: Database, local: Database, timeout_s: int) -> None:
+        self._host = host
+        self._northbound = central
+        self._local = local
+        self._timeout_s = timeout_s
+        self.chassis = bridge.read_chassis(local)
+
+    def attach(self, attachment: Attachment, namespace: str, switch: Switch, wishes: Wishes, mtu: int) -> Lease:
+        """Create the three parts, and configure the interface in the namespace of a file, or else in the host's."""
+        name, inside = attachment.interface, self._host.namespace(namespace)
+        # In the host's namespace, udev would replace a random Ethernet address.
+        self._host.namespace().add_veth(attachment.device, name, namespace, mtu, wishes.mac)
+        northbound.add_port(self._northbound, attachment, self.chassis.name, wishes)
+        # The switch opens the device while the compiler assigns addresses.
+        bridge.add_port(self._local, attachment, self.chassis)
+        lease = self._lease(attachment, switch, wishes)
+        # It gets its addresses and routes from the plugin, and what it solicits would be flooded to all other containers.
+        inside.silence(name)
+        inside.set_up(name, lease.mac)
+        for address in lease.addresses:
+            inside.add_address(name, str(address))
+        return lease
+
+    def _lease(self, attachment: Attachment, switch: Switch, wishes: Wishes) -> Lease:
+        """If another port has claimed an assigned address, ask again with another Ethernet address, which gives another IPv6 address."""
+        port, asked = attachment.port(self.chassis.name), wishes
+        owner = digest(self.chassis.name, attachment.network, attachment.interface, wishes.name or port)
+        for attempt in range(ATTEMPTS):
+            if attempt:
+                northbound.check_wishes(self._northbound, northbound.find_switch(self._northbound, switch.name), wishes, port)
+                northbound.delete_port(self._northbound, port)
+                asked = replace(wishes, mac=wishes.mac or derived_mac(port, str(attempt)))
+                northbound.add_port(self._northbound, attachment, self.chassis.name, replace(asked, addresses=()))
+            uuid, lease = northbound.await_lease(self._northbound, port, switch, asked, self._timeout_s)
+            records = dns.add({dns.PORT: port, dns.UUID: uuid[1], dns.OWNER: owner}, wishes, lease.addresses)
+            with suppress(ConditionUnmet):
+                northbound.secure_port(self._northbound, uuid, switch, lease, records, forwards=attachment == gateway_of(switch.name))
+                return lease
+        raise CniError(errors.IN_USE, f"another port of logical switch {switch.name} has one of the addresses {lease.text}")
+
+    def check_wishes(self, attachment: Attachment, switch: Switch, wishes: Wishes) -> None:
+        """Refuse addresses that are not free. Just after a boot, stale ports are still up, so this waits until they can be reclaimed."""
+        port = attachment.port(self.chassis.name)
+        try:
+            northbound.check_wishes(self._northbound, switch, wishes, port)
+        except CniError as error:
+            if error.code != errors.IN_USE:
+                raise
+            stale = self._lost(northbound.ports_of(self._northbound, self.chassis.name, northbound.IS_UP))
+            with suppress(ConditionUnmet):
+                northbound.await_release(self._northbound, stale.values(), self._timeout_s)
+            self.reclaim(but=gateway_of(switch.name))
+            northbound.check_wishes(self._northbound, switch, wishes, port)
+
+    def attach_host(self, switch: Switch, mtu: int) -> dict[int, str]:
+        """Attach the host itself, unless that is done; returns its addresses by IP version. It keeps those of its earlier port."""
+        if found := self.host_addresses(switch):
+            return found
+        with self._host.lock():
+            if found := self.host_addresses(switch):
+                return found
+            gateway = gateway_of(switch.name)
+            port = gateway.port(self.chassis.name)
+            earlier = tuple(map(ip_address, self._addresses(port, switch).values()))
+            self.detach(gateway)
+            with self.undoing(gateway):
+                lease = self.attach(gateway, "", switch, Wishes(switch.name, derived_mac(port), earlier, mtu, None, {}, ""), mtu)
+            return {address.version: str(address.ip) for address in lease.addresses}
+
+    def host_addresses(self, switch: Switch) -> dict[int, str]:
+        """The host's addresses on a switch by IP version; none unless its attachment is complete."""
+        gateway, here = gateway_of(switch.name), self._host.namespace()
+        links = [here.link(gateway.device), here.link(gateway.interface)]
+        if not all(link and link.is_up for link in links) or not self._local.rows("Interface", "name", named(gateway.device)):
+            return {}
+        found = self._addresses(gateway.port(self.chassis.name), switch)
+        wanted = {f"{found.get(subnet.version)}/{subnet.prefixlen}" for subnet in switch.subnets}
+        return found if wanted.issubset(here.addresses(gateway.interface)) else {}
+
+    def _addresses(self, port: str, switch: Switch) -> dict[int, str]:
+        words = northbound.addresses_of(self._northbound, port)
+        return {subnet.version: word for subnet in switch.subnets for word in words if northbound.is_in(word, subnet)}
+
+    def detach(self, attachment: Attachment) -> None:
+        """Remove the parts that exist."""
+        bridge.delete_port(self._local, attachment.device)
+        self._host.namespace().delete(attachment.device)
+        northbound.delete_port(self._northbound, attachment.port(self.chassis.name))
+
+    def try_to_detach(self, attachment: Attachment) -> list[CniError]:
+        """Returns the failure, if there is one. It has a time limit of its own."""
+        self._host.limit(self._timeout_s)
+        try:
+            self.detach(attachment)
+        except FAILURES as error:
+            return [as_cni_error(error)]
+        return []
+
+    @contextmanager
+    def undoing(self, attachment: Attachment) -> Iterator[None]:
+        """Remove an attachment as far as possible if the block fails."""
+        try:
+            yield
+        except FAILURES:
+            self.try_to_detach(attachment)
+            raise
+
+    def reclaim(self, but: Attachment | None = None) -> list[str]:
+        """Delete the ports of containers that no longer exist, in all networks; returns the names of the logical ports."""
+        down = northbound.ports_of(self._northbound, self.chassis.name, northbound.IS_DOWN)
+        ports = self._lost({attachment: uuid for attachment, uuid in down.items() if attachment != but})
+        bridge.delete_interfaces(self._local, self._lost(bridge.without_device(self._local)).values())
+        northbound.delete_ports(self._northbound, ports.values())
+        return sorted(attachment.port(self.chassis.name) for attachment in ports)
+
+    def _lost(self, rows: Mapping[Attachment, list[str]]) -> dict[Attachment, list[str]]:
+        """Those without a device."""
+        return {attachment: uuid for attachment, uuid in rows.items() if not self._host.namespace().link(attachment.device)}

@@ -1,0 +1,129 @@
+"""Checks that the daemons run, are connected and are up to date, and that their certificates are valid."""
+
+from __future__ import annotations
+
+import calendar
+from collections.abc import Callable, Iterator
+from datetime import datetime
+from functools import partial
+
+from pyovn.core.tls_settings import EXPIRY_WARNING_S
+from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.why.words import some_of
+from pyovn.schemas.sb_settings import GlobalOptions
+from pyovn.schemas.vswitch_settings import HostIds
+
+SETTLING_S = 0.5
+"""A daemon that is behind gets this much time to catch up."""
+DAY_S = 86400
+
+
+def _failure(read: Callable[[], object]) -> str:
+    try:
+        read()
+    except CannotCheck as error:
+        return str(error)
+    return ""
+
+
+def _counter(node: Node, database: str, table: str, column: str) -> int:
+    """A sequence number in a table that has one row."""
+    return int(sum(row[column] for row in node.rows(database, table, column)))
+
+
+def _stays_behind(node: Node, wanted: int, reached: Callable[[], int]) -> bool:
+    if reached() >= wanted:
+        return False
+    node.system.sleep(SETTLING_S)
+    return reached() < wanted
+
+
+def switch_daemons(node: Node) -> Iterator[Finding]:
+    """The host's `ovsdb-server` and `ovs-vswitchd`."""
+    if reason := _failure(lambda: node.settings):
+        yield Finding("the switch's ovsdb-server does not answer", reason, "ovs-ctl start")
+    if reason := _failure(lambda: node.system.ask("ovs-vswitchd", "version")):
+        yield Finding("ovs-vswitchd does not answer", reason, "ovs-ctl restart")
+        return
+    counter = partial(_counter, node, SWITCH, SWITCH)
+    if _stays_behind(node, wanted := counter("next_cfg"), lambda: counter("cur_cfg")):
+        evidence = f"cur_cfg is {counter('cur_cfg')}, and next_cfg is {wanted}"
+        yield Finding("ovs-vswitchd has not applied the latest changes of its database", evidence, "ovs-ctl restart")
+
+
+def controller(node: Node) -> Iterator[Finding]:
+    """`ovn-controller` and its connection."""
+    try:
+        status = node.system.ask("ovn-controller", "connection-status").strip()
+    except CannotCheck as error:
+        yield Finding("ovn-controller does not answer", str(error), "ovn-ctl restart_controller")
+        return
+    if status != "connected":
+        remote = HostIds.ovn_remote(node.settings)
+        evidence = f"its connection-status is `{status}`; {_failure(lambda: node.all_chassis) or 'the database answers this command'}"
+        fix = "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE"
+        yield Finding(f"ovn-controller is not connected to the southbound database {remote}", evidence, fix)
+    else:
+        yield from _late_hosts(node, [HostIds.system_id(node.settings)])
+
+
+def all_controllers(node: Node) -> Iterator[Finding]:
+    """The progress that each host has reported."""
+    own = HostIds.system_id(node.settings) if node.is_host else ""
+    return _late_hosts(node, [row["name"] for row in node.all_chassis if row["name"] != own and "is-remote" not in row["other_config"]])
+
+
+def _late_hosts(node: Node, names: list[str]) -> Iterator[Finding]:
+    def progress() -> dict[str, int]:
+        return {row["name"]: row["nb_cfg"] for row in node.rows(SOUTHBOUND, "Chassis_Private", "name nb_cfg") if row["name"] in names}
+
+    for top in node.rows(SOUTHBOUND, "SB_Global", "nb_cfg options"):
+        if not GlobalOptions.enable_chassis_nb_cfg_update(top["options"]):
+            raise CannotCheck("hosts do not report their progress, because enable_chassis_nb_cfg_update is false")
+        wanted = top["nb_cfg"]
+        if _stays_behind(node, wanted, lambda wanted=wanted: min(progress().values(), default=wanted)):  # type: ignore[misc]
+            late = sorted(name for name, reached in progress().items() if reached < wanted)
+            problem = f"ovn-controller on {some_of(late)} has not applied the latest changes"
+            yield Finding(problem, f"its Chassis_Private.nb_cfg is below {wanted}", f"ovn-ctl restart_controller  # on {some_of(late)}")
+
+
+def central_daemons(node: Node) -> Iterator[Finding]:
+    """Both databases and `ovn-northd`."""
+    for database, table, short in ((NORTHBOUND, "NB_Global", "nb"), (SOUTHBOUND, "SB_Global", "sb")):
+        if reason := _failure(lambda database=database, table=table: node.rows(database, table, "")):  # type: ignore[misc]
+            yield Finding(f"the database {database} does not answer", reason, f"ovn-ctl restart_{short}_ovsdb")
+    counter = partial(_counter, node, NORTHBOUND, "NB_Global")
+    if node.has_northbound_server and (finding := local_northd(node)):
+        yield finding
+    elif _stays_behind(node, wanted := counter("nb_cfg"), lambda: counter("sb_cfg")):
+        evidence = f"NB_Global.sb_cfg is {counter('sb_cfg')}, and nb_cfg is {wanted}"
+        yield Finding("ovn-northd has not compiled the latest changes", evidence, "ovn-ctl restart_northd")
+
+
+def local_northd(node: Node) -> Finding | None:
+    """The fault of this machine's `ovn-northd`, if it has one."""
+    try:
+        status = node.system.ask("ovn-northd", "status")
+    except CannotCheck as error:
+        problem = "ovn-northd does not answer; unless another node runs it, changes of the northbound database have no effect"
+        return Finding(problem, str(error), "ovn-ctl start_northd")
+    return Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume") if "paused" in status else None
+
+
+def certificate_ends(node: Node) -> Iterator[tuple[str, str, int]]:
+    """The certificate files of the local daemons and of their certificate authority, each with its end as text and as a Unix time."""
+    users = [("ovn-controller", SWITCH)] * node.is_host + [("ovnnb_db", NORTHBOUND), ("ovnsb_db", SOUTHBOUND)] * node.has_northbound_server
+    files = (path for daemon, database in users for option, path in node.tls_files(daemon, database).items() if option != "private-key")
+    for path in sorted(set(files) - {"none"}):
+        end = node.system.run("openssl", "x509", "-noout", "-enddate", "-in", path).strip().partition("=")[2]
+        yield path, end, calendar.timegm(datetime.strptime(end, "%b %d %H:%M:%S %Y GMT").timetuple())
+
+
+def certificates(node: Node) -> Iterator[Finding]:
+    """No certificate expires soon."""
+    for path, end, end_s in certificate_ends(node):
+        days = (end_s - node.system.now()) / DAY_S
+        if days * DAY_S < EXPIRY_WARNING_S:
+            problem = f"the certificate {path} " + (f"expires in {int(days)} days" if days > 0 else "has expired")
+            yield Finding(problem, f"it is valid until {end}", "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host")

@@ -1,0 +1,88 @@
+"""Checks of the datapath: full conntrack zones, and packets that the slow path loses."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.why.words import set_port
+
+NEARLY_FULL = 0.95
+SAMPLE_S = 0.25
+_NETFILTER = "/proc/sys/net/netfilter/nf_conntrack_"
+
+
+class Zone(NamedTuple):
+    """A conntrack zone that has a limit."""
+
+    number: str
+    owner: str
+    """The logical port or router to which ovn-controller has assigned it, if any."""
+    connections: int
+    limit: int
+
+
+class Table(NamedTuple):
+    """A datapath's connection table."""
+
+    connections: int
+    limit: int
+    setting: str
+    """The command that sets the limit, up to the number."""
+
+
+def limited_zones(node: Node, datapath: str) -> list[Zone]:
+    """The zones with a limit of their own, or OVN's zones if there is a default limit."""
+    ask = node.system.ask
+    lines = (line.rpartition(" ") for line in ask("ovn-controller", "ct-zone-list").splitlines())
+    owners = {zone: owner for owner, _, zone in lines}
+    limits = ask("ovs-vswitchd", "dpctl/ct-get-limits", datapath)
+    if owners and not limits.startswith("default limit=0"):
+        limits = ask("ovs-vswitchd", "dpctl/ct-get-limits", datapath, f"zone={','.join(owners)}")
+    found = re.findall(r"zone=(\d+),limit=([1-9]\d*),count=(\d+)", limits)
+    return [Zone(zone, owners.get(zone, ""), int(count), int(limit)) for zone, limit, count in found]
+
+
+def connection_table(node: Node, datapath: str) -> Table:
+    """The datapath's own table, or Linux's, which the kernel module uses."""
+    try:
+        count, limit = (int(node.system.ask("ovs-vswitchd", f"dpctl/ct-get-{word}", datapath)) for word in ("nconns", "maxconns"))
+        return Table(count, limit, "ovs-appctl dpctl/ct-set-maxconns ")
+    except CannotCheck:
+        # Only a switch that still answers has refused the commands.
+        node.system.ask("ovs-vswitchd", "version")
+        count, limit = (int(node.system.read(_NETFILTER + word)) for word in ("count", "max"))
+        return Table(count, limit, "sysctl -w net.netfilter.nf_conntrack_max=")
+
+
+def conntrack(node: Node) -> Iterator[Finding]:
+    """No zone is at its limit, and neither is the whole table."""
+    for datapath in node.system.ask("ovs-vswitchd", "dpctl/dump-dps").split():
+        for zone, owner, count, limit in limited_zones(node, datapath):
+            if count >= NEARLY_FULL * limit:
+                own = set_port(owner, "options:ct-zone-limit", str(2 * limit)) if owner in node.plugged else ""
+                fix = own or f"ovs-appctl dpctl/ct-set-limits zone={zone},limit={2 * limit}"
+                evidence = f"zone {zone} has {count} of {limit} connections"
+                yield Finding(f"the conntrack zone of {owner or zone} is full", evidence, fix, owner if own else "")
+        count, limit, setting = connection_table(node, datapath)
+        if limit and count >= NEARLY_FULL * limit:
+            yield Finding("the conntrack table is full", f"it has {count} of {limit} connections", f"{setting}{2 * limit}")
+
+
+def slow_path(node: Node) -> Iterator[Finding]:
+    """The count of lost packets does not rise."""
+
+    def lost() -> int:
+        return sum(map(int, re.findall(r"\blost:(\d+)", node.system.ask("ovs-vswitchd", "dpctl/show"))))
+
+    before = lost()
+    if before:
+        node.system.sleep(SAMPLE_S)
+    if before and (more := lost() - before) > 0:
+        evidence = f"dpctl/show counted {more} more lost packets within {SAMPLE_S} s"
+        yield Finding(
+            "the slow path is overloaded and loses packets", evidence, "ovs-vsctl set Interface DEVICE ingress_policing_kpkts_rate=N"
+        )

@@ -1,0 +1,178 @@
+"""The rows and devices that several checks need. Each is read once, and only if a check asks for it."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterable, Mapping
+from functools import cached_property
+from typing import Any
+
+from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths
+from pyovn.diagnostics.doctor.system import CannotCheck, System
+from pyovn.diagnostics.reach.rows import Fetch, only
+from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
+
+SWITCH, NORTHBOUND, SOUTHBOUND = "Open_vSwitch", "OVN_Northbound", "OVN_Southbound"
+TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert"}
+"""The options of a daemon, each with its column of the table SSL."""
+_BINDING = "logical_port type datapath tunnel_key chassis additional_chassis options mac nat_addresses tag"
+_INTERFACE = "name type ofport error admin_state link_state mtu options external_ids bfd_status"
+
+
+class Node:
+    """A host, a central node, or both. `options` may name the databases (`nb`, `sb`) and TLS files."""
+
+    def __init__(self, system: System, env: Mapping[str, str], options: Mapping[str, str]) -> None:
+        self.system, self._options = system, options
+        self.remotes = {SWITCH: f"unix:{ovs_paths(env).rundir}/db.sock", NORTHBOUND: options.get("nb") or default_nb_db(env)}
+        self._default_southbound, self._rundir = default_sb_db(env), ovs_paths(env).rundir
+        self._connections: dict[str, Fetch | CannotCheck] = {}
+
+    @cached_property
+    def has_switch(self) -> bool:
+        """Whether Open vSwitch runs here, or has crashed."""
+        return any(self.system.exists(f"{self._rundir}/{name}") for name in ("db.sock", "ovs-vswitchd.pid"))
+
+    @cached_property
+    def is_host(self) -> bool:
+        """Whether the switch is set up for OVN. If its database does not answer, it may be."""
+        try:
+            return self.has_switch and bool(HostIds.ovn_remote(self.settings))
+        except CannotCheck:
+            return True
+
+    @cached_property
+    def has_northbound_server(self) -> bool:
+        """Whether the northbound database is served by this machine."""
+        remote = self.remotes[NORTHBOUND]
+        return remote.startswith("unix:") and self.system.exists(remote.removeprefix("unix:"))
+
+    @property
+    def is_central(self) -> bool:
+        """Whether the whole network is to be checked."""
+        return self.has_northbound_server or bool(self._options.get("nb"))
+
+    # Databases
+
+    def remote(self, database: str) -> str:
+        """Where a database is. A host uses the same southbound server as its `ovn-controller`."""
+        if database != SOUTHBOUND:
+            return self.remotes[database]
+        return self._options.get("sb") or (self._default_southbound if self.is_central else HostIds.ovn_remote(self.settings))
+
+    def rows(self, database: str, table: str, columns: str, column: str = "", values: Iterable[Any] = ()) -> list[Row]:
+        """All rows of a table, or those that have one of the values in `column`."""
+        if database not in self._connections:
+            try:
+                remote = self.remote(database)
+                self._connections[database] = self.system.database(database, remote, self._tls() if "ssl:" in remote else {})
+            except CannotCheck as error:
+                self._connections[database] = error
+        if isinstance(fetch := self._connections[database], CannotCheck):
+            raise fetch
+        conditions: list[list[Any]] = [[column, "==", value] for value in values] if column else [[]]
+        try:
+            return [row for some in fetch(table, conditions, ("_uuid", *columns.split())) for row in some]
+        except CannotCheck as error:
+            self._connections[database] = error
+            raise
+
+    def _tls(self) -> dict[str, str]:
+        given = {name: self._options[name] for name in TLS_OPTIONS if name in self._options}
+        return self.tls_files("ovn-controller", SWITCH) | given if len(given) < len(TLS_OPTIONS) else given
+
+    def tls_files(self, daemon: str, database: str) -> dict[str, str]:
+        """The TLS files in a database's table SSL, and those on a daemon's command line, which take precedence."""
+        rows = self.rows(database, "SSL", " ".join(TLS_OPTIONS.values())) if database != SWITCH or self.has_switch else []
+        found = {option: row[column] for row in rows for option, column in TLS_OPTIONS.items() if row[column]}
+        try:
+            words = (word.removeprefix("--").partition("=") for word in self.system.command_line(daemon))
+            return found | {name: value for name, _, value in words if name in TLS_OPTIONS and not value.startswith("db:")}
+        except CannotCheck:
+            return found
+
+    # The switch
+
+    @cached_property
+    def settings(self) -> dict[str, str]:
+        """The switch's `external_ids`."""
+        return next((row["external_ids"] for row in self.rows(SWITCH, SWITCH, "external_ids")), {})
+
+    @cached_property
+    def bridges(self) -> dict[str, list[Row]]:
+        """The interfaces of each bridge."""
+        interfaces = {row["_uuid"]: row for row in self.rows(SWITCH, "Interface", _INTERFACE)}
+        ports = {row["_uuid"]: as_list(row["interfaces"]) for row in self.rows(SWITCH, "Port", "interfaces")}
+        members = {row["name"]: as_list(row["ports"]) for row in self.rows(SWITCH, "Bridge", "name ports")}
+        return {
+            name: [interfaces[uuid] for port in own for uuid in ports.get(port, ()) if uuid in interfaces] for name, own in members.items()
+        }
+
+    @property
+    def integration_bridge(self) -> str:
+        """Its name."""
+        return HostIds.ovn_bridge(self.settings) or "br-int"
+
+    @cached_property
+    def plugged(self) -> dict[str, Row]:
+        """The interfaces of the integration bridge by their `iface-id`."""
+        interfaces = self.bridges.get(self.integration_bridge, ())
+        return {name: row for row in interfaces if (name := InterfaceIds.iface_id(row["external_ids"]))}
+
+    @cached_property
+    def devices(self) -> dict[str, Row]:
+        """The kernel's network devices, as `ip -j address` describes them."""
+        return {row["ifname"]: row for row in json.loads(self.system.run("ip", "-j", "address"))}
+
+    # The southbound database
+
+    @cached_property
+    def all_chassis(self) -> list[Row]:
+        """Each row also has `ips`, its tunnel endpoints."""
+        ips = {row["_uuid"]: row["ip"] for row in self.rows(SOUTHBOUND, "Encap", "ip")}
+        rows = self.rows(SOUTHBOUND, "Chassis", "name hostname encaps other_config")
+        return [row | {"ips": {ips[uuid] for uuid in as_list(row["encaps"]) if uuid in ips}} for row in rows]
+
+    @cached_property
+    def chassis(self) -> Row:
+        """This host's row."""
+        name = HostIds.system_id(self.settings)
+        if (row := next((row for row in self.all_chassis if row["name"] == name), None)) is None:
+            raise CannotCheck("this host has no Chassis row")
+        return row
+
+    def bindings(self, column: str, values: Iterable[Any]) -> list[Row]:
+        """The port bindings that have one of the values in a column."""
+        return self.rows(SOUTHBOUND, "Port_Binding", _BINDING, column, values)
+
+    def ports_on(self, datapaths: Iterable[str]) -> list[Row]:
+        """The port bindings of some switches or routers."""
+        return self.bindings("datapath", (["uuid", uuid] for uuid in sorted(set(datapaths))))
+
+    @cached_property
+    def bound_ports(self) -> list[Row]:
+        """The port bindings of this host."""
+        return self.bindings("chassis", [["uuid", self.chassis["_uuid"]]])
+
+    @cached_property
+    def localnets(self) -> dict[str, list[Row]]:
+        """The localnet ports by their switch."""
+        found: dict[str, list[Row]] = {}
+        for row in self.bindings("type", ["localnet"]):
+            found.setdefault(row["datapath"], []).append(row)
+        return found
+
+    @cached_property
+    def gateway_ports(self) -> list[tuple[Row, list[Row]]]:
+        """The router ports to physical networks that this host is the gateway of, each with the localnet ports behind it."""
+        redirected = (PortOptions.distributed_port(row["options"]) for row in self.bound_ports if row["type"] == "chassisredirect")
+        ports = [*self.bindings("logical_port", redirected), *(row for row in self.bound_ports if row["type"] == "l3gateway")]
+        peers = self.bindings("logical_port", (PortOptions.peer(row["options"]) for row in ports))
+        switches = {row["logical_port"]: row["datapath"] for row in peers}
+        return [(row, found) for row in ports if (found := self.localnets.get(switches.get(PortOptions.peer(row["options"]), "")))]
+
+    def host_name(self, uuid: Any) -> str:
+        """The name of the chassis in an optional column."""
+        return next((str(row["name"]) for row in self.all_chassis if row["_uuid"] == only(uuid)), "")

@@ -1,0 +1,99 @@
+"""Checks of the host's connections to physical networks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.system import Finding
+from pyovn.diagnostics.reach.addresses import addresses_in, parse_address
+from pyovn.diagnostics.reach.network import bridge_mappings
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.reach.walk import RESIDENT
+from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.diagnostics.why.words import command, some_of, vsctl
+from pyovn.packet.address import format_mac, parse_mac
+from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas.vswitch_settings import InterfaceOptions
+
+
+def mapped_bridges(node: Node) -> dict[str, str]:
+    """The bridge of each physical network."""
+    return bridge_mappings({"other_config": node.settings})
+
+
+def network_of(localnet: Row) -> str:
+    """The name of a localnet port's physical network."""
+    return str(PortOptions.network_name(localnet["options"]))
+
+
+def uplinks_of(node: Node, bridge: str) -> list[Row]:
+    """The interfaces by which frames can leave a provider bridge, other than to OVN."""
+    to_ovn = {row["name"] for row in node.bridges.get(node.integration_bridge, ())}
+    return [row for row in node.bridges[bridge] if row["type"] != "internal" and InterfaceOptions.peer(row["options"]) not in to_ovn]
+
+
+def uplinks(node: Node) -> Iterator[Finding]:
+    """Each mapped bridge exists, and has an uplink that is up. A bridge with an IP address needs none, because the host may route."""
+    for network, bridge in mapped_bridges(node).items():
+        add_port = ("add-port", bridge, "DEVICE")
+        if bridge not in node.bridges:
+            problem = f"the bridge {bridge} of the physical network {network} does not exist"
+            yield Finding(problem, f"the bridges are {some_of(sorted(node.bridges))}", vsctl("add-br", bridge, "--", *add_port))
+            continue
+        found, addresses = uplinks_of(node, bridge), node.devices.get(bridge, {}).get("addr_info", ())
+        if not found and not any(info["scope"] == "global" for info in addresses):
+            evidence = f"its interfaces are {some_of(sorted(row['name'] for row in node.bridges[bridge]))}"
+            yield Finding(f"the bridge {bridge} has no uplink to the physical network {network}", evidence, vsctl(*add_port))
+        elif found and all(only(row["error"]) or only(row["link_state"]) == "down" for row in found):
+            evidence = only(found[0]["error"]) or f"the link_state of {found[0]['name']} is down"
+            yield Finding(f"the uplink of the bridge {bridge} is down", evidence, command("ip", "link", "set", found[0]["name"], "up"))
+
+
+def mappings(node: Node) -> Iterator[Finding]:
+    """The host has a bridge for each physical network that its gateways, floating IPs and VMs need."""
+    mapped, missing = mapped_bridges(node), dict[str, str]()
+    for localnets, reason in _needed_localnets(node):
+        if all(network_of(row) not in mapped for row in localnets):
+            missing.setdefault(network_of(localnets[0]), reason)
+    for network, reason in missing.items():
+        bridge = next((each[network] for each in map(bridge_mappings, node.all_chassis) if network in each), "BRIDGE")
+        wanted = ",".join(f"{name}:{own}" for name, own in {**mapped, network: bridge}.items())
+        fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-bridge-mappings={wanted}")
+        yield Finding(f"this host maps no bridge to the physical network {network}", reason, fix)
+
+
+def _needed_localnets(node: Node) -> Iterator[tuple[list[Row], str]]:
+    yield from ((localnets, f"it is the gateway of {port['logical_port']}") for port, localnets in node.gateway_ports)
+    vms = {row["logical_port"]: row["datapath"] for row in node.bound_ports if not row["type"]}
+    # If no host maps a switch's network, its VMs use the tunnels.
+    elsewhere = {network for row in node.all_chassis for network in bridge_mappings(row)}
+    for name, switch in vms.items():
+        if any(network_of(row) in elsewhere for row in node.localnets.get(switch, ())):
+            yield node.localnets[switch], f"the switch of {name} is on that network"
+    mapped = mapped_bridges(node)
+    unmapped = (switch for switch, rows in node.localnets.items() if all(network_of(row) not in mapped for row in rows))
+    for row in node.ports_on(unmapped) if vms else ():
+        for name in (name for text in as_list(row["nat_addresses"]) for name in RESIDENT.findall(text) if name in vms):
+            yield node.localnets[row["datapath"]], f"{name} has a distributed floating IP there"
+
+
+def mac_bindings(node: Node) -> Iterator[Finding]:
+    """Routers have the right MAC addresses for the floating IPs and VMs of their physical networks."""
+    switches = node.localnets if node.is_central else [row["datapath"] for _, localnets in node.gateway_ports for row in localnets]
+    ports = node.ports_on(switches)
+    owners: dict[tuple[str, str], set[int]] = {}
+    for row in ports:
+        for address in addresses_in(tuple(RESIDENT.sub("", text) for text in (*as_list(row["nat_addresses"]), *as_list(row["mac"])))):
+            owners.setdefault((row["datapath"], str(address)), set()).add(address.mac)
+    switch_of = {PortOptions.peer(row["options"]): row["datapath"] for row in ports}
+    for row in node.rows(SOUTHBOUND, "MAC_Binding", "logical_port ip mac") if owners else ():
+        macs = owners.get((switch_of.get(row["logical_port"], ""), str(parse_address(row["ip"]))))
+        if macs and parse_mac(row["mac"]) not in macs:
+            yield stale(row, f"the southbound database gives that address to {format_mac(min(macs))}")
+
+
+def stale(binding: Row, evidence: str) -> Finding:
+    """The finding for a MAC binding with a wrong address."""
+    problem = f"the MAC binding of {binding['logical_port']} for {binding['ip']} is stale: it has {binding['mac']}"
+    return Finding(problem, evidence, f"ovn-sbctl destroy MAC_Binding {binding['_uuid']}", binding["logical_port"])

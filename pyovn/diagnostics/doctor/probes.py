@@ -1,0 +1,147 @@
+"""The checks of `--probe`. They send a few packets, only to this host's tunnel peers and to its routers' next hops."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+
+from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.physical import mapped_bridges, network_of, stale, uplinks_of
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.doctor.tunnels import MAX_PEERS, blocked, largest_vm, overhead, remote_of, tunnels, underlay_device
+from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.diagnostics.why.words import command, some_of
+from pyovn.packet import ethernet, icmp4, ipv4
+from pyovn.packet.address import parse_mac
+from pyovn.packet.flow import ICMP
+from pyovn.schemas.sb_settings import PortOptions
+
+MAX_SWITCHES, MAX_ROUTERS = 8, 8
+TRIES, INTERVAL_S = 4, 0.4
+_OFCTL = ("ovs-ofctl", "-O", "OpenFlow15", "--no-names")
+_NEXT_HOP = re.compile(r'\breg0 = (\d+\.\d+\.\d+\.\d+);.*\boutport = "([^"]+)"')
+
+
+def tunnel_traffic(node: Node) -> Iterator[Finding]:
+    """Each tunnel carries packets in both directions.
+
+    A tunnel's other end answers nothing by itself. So the probe is a ping from a local VM to its router, which is put into the tunnel.
+    The other host's copy of the router answers, and the VM gets one echo reply that it has not asked for.
+    """
+    wanted = [tunnel for tunnel in tunnels(node) if not tunnel["bfd_status"] and not only(tunnel["error"])]
+    pings = dict(_pings(node, wanted)) if wanted else {}
+    silent = [tunnel for tunnel in wanted if tunnel["name"] in pings][:MAX_PEERS]
+    unprobed = [remote_of(tunnel) for tunnel in wanted if tunnel not in silent]
+    before = _received(node) if silent else {}
+    for _ in range(TRIES):
+        for tunnel in silent:
+            node.system.run(*_OFCTL, "packet-out", node.integration_bridge, pings[tunnel["name"]])
+        if silent:
+            node.system.sleep(INTERVAL_S)
+            after = _received(node)
+            silent = [tunnel for tunnel in silent if after.get(only(tunnel["ofport"])) == before.get(only(tunnel["ofport"]))]
+    yield from (blocked(tunnel, f"{TRIES} pings through {tunnel['name']} got no reply") for tunnel in silent)
+    if unprobed:
+        raise CannotCheck(
+            f"{some_of(unprobed)}: a probe needs a routed switch with VMs on both hosts, and at most {MAX_PEERS} hosts get one"
+        )
+
+
+def _received(node: Node) -> dict[int, int]:
+    found = re.findall(r"port +(\d+): rx pkts=(\d+)", node.system.run(*_OFCTL, "dump-ports", node.integration_bridge))
+    return {int(port): int(count) for port, count in found}
+
+
+def _pings(node: Node, wanted: list[Row]) -> Iterator[tuple[str, str]]:
+    """For each tunnel that can be probed, the argument of `ovs-ofctl packet-out`."""
+    vms = {row["datapath"]: row for row in node.bound_ports if not row["type"] and _ipv4(row) and row["datapath"] not in node.localnets}
+    ips = {row["_uuid"]: row["ips"] for row in node.all_chassis}
+    for switch, vm in list(vms.items())[:MAX_SWITCHES]:
+        ports = node.ports_on([switch])
+        sides = {PortOptions.peer(row["options"]): row for row in ports if row["type"] == "patch"}
+        router = next((row for row in node.bindings("logical_port", sides) if _ipv4(row)), None)
+        hosts = {ip for row in ports for ip in ips.get(only(row["chassis"]), ())}
+        for datapath in node.rows(SOUTHBOUND, "Datapath_Binding", "tunnel_key", "_uuid", [["uuid", switch]]) if router else ():
+            assert router is not None
+            keys = datapath["tunnel_key"], vm["tunnel_key"], sides[router["logical_port"]]["tunnel_key"]
+            frame = _echo_request(_ipv4(vm)[0], _ipv4(router)[0])
+            yield from ((tunnel["name"], _packet_out(tunnel, frame, keys)) for tunnel in wanted if remote_of(tunnel) in hosts)
+
+
+def _ipv4(binding: Row) -> list[PortAddress]:
+    return [address for address in addresses_in(tuple(as_list(binding["mac"]))) if not address.ipv6]
+
+
+def _echo_request(source: PortAddress, target: PortAddress) -> bytes:
+    packet = ipv4.Ipv4(source.ip, target.ip, ICMP, icmp4.build(icmp4.echo(icmp4.ECHO_REQUEST, 0, 0, b"pyovn doctor")))
+    return ethernet.build(ethernet.Ethernet(target.mac, source.mac, ethernet.TYPE_IPV4, ipv4.build(packet)))
+
+
+def _packet_out(tunnel: Row, frame: bytes, keys: tuple[int, int, int]) -> str:
+    """The encodings are those of ovn-architecture(7)."""
+    datapath, inport, outport = keys
+    if tunnel["type"] == "vxlan":
+        fields = f"set_field:{outport << 12 | datapath}->tun_id"
+    else:
+        fields = f"set_field:{datapath}->tun_id,set_field:{inport << 16 | outport:#x}->tun_metadata0"
+    return f"in_port=controller packet={frame.hex()} actions={fields},output:{only(tunnel['ofport'])}"
+
+
+def path_mtus(node: Node) -> Iterator[Finding]:
+    """The network between the hosts carries the largest packets of the tunnels."""
+    vm, unanswered = largest_vm(node) if tunnels(node) else None, []
+    for tunnel in tunnels(node)[:MAX_PEERS] if vm else ():
+        assert vm is not None
+        peer, size = remote_of(tunnel), min(vm[1] + overhead(tunnel), underlay_device(node, tunnel)["mtu"])
+        if _answers_ping(node, peer, size):
+            continue
+        if not _answers_ping(node, peer, 100):
+            unanswered.append(peer)
+            continue
+        problem = f"the path to {peer} drops packets of {size} bytes, which the tunnel needs"
+        yield Finding(problem, "a small ping is answered, and one of that size is not", f"ip link set DEVICE mtu {size}  # on every hop")
+    if unanswered:
+        raise CannotCheck(f"no reply to pings from {some_of(unanswered)}")
+
+
+def _answers_ping(node: Node, address: str, size: int) -> bool:
+    with suppress(CannotCheck):
+        node.system.run("ping", "-n", "-c", "1", "-W", "0.5", "-M", "do", "-s", str(size - (48 if ":" in address else 28)), address)
+        return True
+    return False
+
+
+def next_hops(node: Node) -> Iterator[Finding]:
+    """Each IPv4 next hop on a physical network answers, with the MAC address that the router has learned."""
+    answers: dict[tuple[str, int, str], str] = {}
+    for port, localnets in node.gateway_ports[:MAX_ROUTERS]:
+        flows = node.rows(SOUTHBOUND, "Logical_Flow", "actions", "logical_datapath", [["uuid", port["datapath"]]])
+        hops = {found[1] for flow in flows if (found := _NEXT_HOP.search(flow["actions"])) and found[2] == port["logical_port"]}
+        bindings = {
+            row["ip"]: row
+            for row in node.rows(SOUTHBOUND, "MAC_Binding", "logical_port ip mac", "ip", sorted(hops))
+            if row["logical_port"] == port["logical_port"]
+        }
+        inside = {str(address) for row in node.ports_on([localnets[0]["datapath"]]) for address in _ipv4(row)} if hops else set()
+        for hop in sorted(hops - inside):
+            asked = *_uplink(node, localnets), hop
+            if asked not in answers and not answers.setdefault(asked, node.system.ask_for_mac(*asked)):
+                problem = f"the next hop {hop} of {port['logical_port']} does not answer"
+                yield Finding(problem, f"an ARP request on {asked[0]} got no reply", command("tcpdump", "-eni", asked[0], "arp"))
+            if answers[asked] and hop in bindings and parse_mac(bindings[hop]["mac"]) != parse_mac(answers[asked]):
+                yield stale(bindings[hop], f"{answers[asked]} answers ARP requests for that address")
+    if len(node.gateway_ports) > MAX_ROUTERS:
+        raise CannotCheck(f"only {MAX_ROUTERS} of this host's {len(node.gateway_ports)} gateway ports were probed")
+
+
+def _uplink(node: Node, localnets: list[Row]) -> tuple[str, int]:
+    """The device and VLAN by which a switch's frames leave this host."""
+    for localnet in localnets:
+        bridge = mapped_bridges(node).get(network_of(localnet), "")
+        for row in uplinks_of(node, bridge) if bridge in node.bridges else ():
+            if row["name"] in node.devices and only(row["link_state"]) != "down":
+                return row["name"], only(localnet["tag"]) or 0
+    raise CannotCheck(f"the physical network {network_of(localnets[0])} has no working uplink device")

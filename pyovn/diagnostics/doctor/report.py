@@ -1,0 +1,60 @@
+"""The list of checks, and their results."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+from pyovn.diagnostics.doctor import daemons, datapath, physical, ports, probes, tunnels
+from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+
+Check = Callable[[Node], Iterator[Finding]]
+
+HOST: dict[str, Check] = {
+    "switch": daemons.switch_daemons,
+    "ovn-controller": daemons.controller,
+    "identity": tunnels.identity,
+    "tunnels": tunnels.endpoint,
+    "bridge mappings": physical.mappings,
+    "uplinks": physical.uplinks,
+    "MTUs": tunnels.mtus,
+    "VM devices": ports.devices,
+    "port bindings": ports.bindings,
+    "conntrack": datapath.conntrack,
+    "slow path": datapath.slow_path,
+}
+CENTRAL: dict[str, Check] = {
+    "central daemons": daemons.central_daemons,
+    "other hosts": daemons.all_controllers,
+    "gateways": tunnels.gateways,
+}
+BOTH: dict[str, Check] = {"MAC bindings": physical.mac_bindings, "certificates": daemons.certificates}
+PROBES: dict[str, Check] = {"tunnel probes": probes.tunnel_traffic, "path MTUs": probes.path_mtus, "next hops": probes.next_hops}
+
+
+class Result(NamedTuple):
+    """The outcome of one check."""
+
+    check: str
+    findings: list[Finding]
+    not_checked: str
+    """Why it could not run, or could not finish."""
+
+
+def examine(node: Node, *, probe: bool) -> list[Result]:
+    """Run the checks that apply to the node. There are none if it runs neither a switch with OVN nor a northbound database."""
+    checks = (CENTRAL if node.is_central else {}) | (HOST if node.is_host else {})
+    checks |= (BOTH if checks else {}) | (PROBES if probe and node.is_host else {})
+    return [result_of(name, check, node) for name, check in checks.items()]
+
+
+def result_of(name: str, check: Check, node: Node) -> Result:
+    """Run one check."""
+    findings: list[Finding] = []
+    try:
+        # Unlike `list`, this keeps the findings from before an exception.
+        findings.extend(check(node))
+    except CannotCheck as error:
+        return Result(name, findings, str(error))
+    return Result(name, findings, "")

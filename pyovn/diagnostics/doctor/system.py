@@ -1,0 +1,57 @@
+"""The machine as the checks see it, and their results."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import NamedTuple, Protocol
+
+from pyovn.diagnostics.reach.rows import Fetch
+
+
+class CannotCheck(Exception):
+    """Some input of a check is missing; the text says why."""
+
+
+class Finding(NamedTuple):
+    """A fault."""
+
+    problem: str
+    evidence: str
+    fix: str
+    """A command; words in capitals must be replaced."""
+    port: str = ""
+    """The logical port, if the fault concerns only one."""
+
+
+class System(Protocol):
+    """Every method raises `CannotCheck` if it fails or takes too long."""
+
+    def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
+        """Connect to a database."""
+
+    def close(self) -> None:
+        """End the connections to databases."""
+
+    def ask(self, daemon: str, *words: str) -> str:
+        """A local daemon's reply to a management command."""
+
+    def command_line(self, daemon: str) -> Sequence[str]:
+        """The arguments of a local daemon."""
+
+    def run(self, *words: str) -> str:
+        """The output of a program."""
+
+    def read(self, path: str) -> str:
+        """The text of a file."""
+
+    def exists(self, path: str) -> bool:
+        """Whether there is such a file or socket."""
+
+    def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
+        """Send an ARP probe by a device; returns the MAC address that answers, or an empty string."""
+
+    def now(self) -> float:
+        """Seconds since 1970."""
+
+    def sleep(self, seconds: float) -> None:
+        """Wait."""

@@ -1,0 +1,133 @@
+"""Checks of the host's identity, and of its tunnels."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterator
+from ipaddress import ip_address
+
+from pyovn.diagnostics.doctor.node import SOUTHBOUND, Node
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.trace.network import Row
+from pyovn.diagnostics.why.notes import MORE_FOR_IPV6, OVERHEAD
+from pyovn.diagnostics.why.words import atom, command, some_of, vsctl
+from pyovn.packet.address_list import is_loopback
+from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
+
+UDP_PORTS = {"geneve": 6081, "vxlan": 4789}
+MAX_PEERS = 16
+"""The number of tunnel peers whose routes are looked up, or that are probed."""
+
+
+def _endpoints(node: Node) -> list[str]:
+    return [str(parse_address(text) or text) for text in HostIds.ovn_encap_ip(node.settings).replace(" ", "").split(",") if text]
+
+
+def identity(node: Node) -> Iterator[Finding]:
+    """The host is registered under its `system-id`, and no other chassis has its tunnel endpoint."""
+    name, endpoints = HostIds.system_id(node.settings), _endpoints(node)
+    rivals = [row for row in node.all_chassis if row["name"] != name and not row["ips"].isdisjoint(endpoints)]
+    for row in rivals:
+        problem = f"chassis {row['name']} has this host's tunnel endpoint; has the host's system-id changed?"
+        restore = vsctl("set", "Open_vSwitch", ".", f"external_ids:system-id={atom(row['name'])}")
+        yield Finding(problem, f"system-id is {name or 'not set'}", f"{restore}  # or {command('ovn-sbctl', 'chassis-del', row['name'])}")
+    if not rivals and all(row["name"] != name for row in node.all_chassis):
+        evidence = f"no Chassis row is called {name}" if name else "external_ids:system-id is not set"
+        yield Finding("this host is not registered in the southbound database", evidence, "ovn-ctl restart_controller")
+
+
+def gateways(node: Node) -> Iterator[Finding]:
+    """Each router's gateway has a host."""
+    for row in node.bindings("type", ["chassisredirect", "l3gateway"]):
+        if only(row["chassis"]) or not (row["type"] == "chassisredirect" or PortOptions.l3gateway_chassis(row["options"])):
+            continue
+        port, hosts = PortOptions.distributed_port(row["options"]), some_of(sorted(each["name"] for each in node.all_chassis))
+        fix = (
+            command("ovn-nbctl", "lrp-set-gateway-chassis", port, "HOST")
+            if port
+            else "ovn-nbctl set Logical_Router ROUTER options:chassis=HOST"
+        )
+        problem = f"no host is the gateway of {port or row['logical_port']}; is its chassis down, or has that host's system-id changed?"
+        yield Finding(problem, f"the port binding has no chassis; the hosts are {hosts}", fix)
+
+
+def endpoint(node: Node) -> Iterator[Finding]:
+    """The host has its tunnel endpoint, and BFD is up wherever it runs."""
+    own = sorted({info["local"] for device in node.devices.values() for info in device["addr_info"] if info["scope"] == "global"})
+    fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-encap-ip=IP")
+    for address in _endpoints(node) or [""]:
+        if is_loopback(address):
+            yield from [Finding(f"the tunnel endpoint {address} is a loopback address", "other hosts exist", fix)] if tunnels(node) else ()
+        elif address not in own:
+            problem = f"the tunnel endpoint {address} is not an address of this host" if address else "no tunnel endpoint is set"
+            yield Finding(problem, f"its addresses are {some_of(own)}", fix)
+    for tunnel in tunnels(node):
+        if error := only(tunnel["error"]):
+            yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, "ovs-ctl restart")
+        elif tunnel["bfd_status"].get("state", "up") != "up":
+            yield blocked(tunnel, f"BFD is {tunnel['bfd_status']['state']} on {tunnel['name']}")
+
+
+def blocked(tunnel: Row, evidence: str) -> Finding:
+    """The finding for a tunnel that carries nothing."""
+    port = UDP_PORTS[tunnel["type"]]
+    problem = f"the tunnel to {remote_of(tunnel)} carries nothing: a firewall drops UDP port {port}, or that host is down"
+    return Finding(problem, evidence, f"ovs-ctl --protocol=udp --dport={port} enable-protocol  # on both hosts")
+
+
+def tunnels(node: Node) -> list[Row]:
+    """The interfaces of the tunnels to other hosts."""
+    interfaces = node.bridges.get(node.integration_bridge, ())
+    return sorted((row for row in interfaces if row["type"] in UDP_PORTS and parse_address(remote_of(row))), key=remote_of)
+
+
+def remote_of(tunnel: Row) -> str:
+    """The address of a tunnel's other end."""
+    return str(InterfaceOptions.remote_ip(tunnel["options"]))
+
+
+def overhead(tunnel: Row) -> int:
+    """The bytes that a tunnel adds to an IP packet."""
+    return OVERHEAD[tunnel["type"]] + MORE_FOR_IPV6 * (ip_address(remote_of(tunnel)).version == 6)
+
+
+def underlay_device(node: Node, tunnel: Row) -> Row:
+    """The device by which a tunnel's packets leave."""
+    (route, *_) = json.loads(node.system.run("ip", "-j", "route", "get", remote_of(tunnel)))
+    return node.devices[route["dev"]]
+
+
+def largest_vm(node: Node) -> tuple[str, int] | None:
+    """Of the VMs whose switch uses tunnels, the port with the largest MTU, and that MTU."""
+    ports = (row["logical_port"] for row in node.bound_ports if row["datapath"] not in node.localnets)
+    found = [(name, mtu) for name in ports if name in node.plugged and (mtu := only(node.plugged[name]["mtu"]))]
+    return max(found, key=lambda each: each[1], default=None)
+
+
+def mtus(node: Node) -> Iterator[Finding]:
+    """The VMs' largest packets fit through the tunnels."""
+    vm = largest_vm(node) if tunnels(node) else None
+    if vm is None:
+        return
+    devices = [(tunnel, underlay_device(node, tunnel)) for tunnel in tunnels(node)[:MAX_PEERS]]
+    tunnel, device = min(devices, key=lambda each: each[1]["mtu"] - overhead(each[0]))
+    fits = device["mtu"] - overhead(tunnel)
+    if vm[1] > fits and (mtu := _dhcp_mtu(node, vm[0]) or vm[1]) > fits:
+        evidence = (
+            f"{vm[0]} has the MTU {mtu}, the tunnel adds {overhead(tunnel)} bytes, and {device['ifname']} has the MTU {device['mtu']}"
+        )
+        fix = command("ip", "link", "set", device["ifname"], "mtu", mtu + overhead(tunnel))
+        yield Finding(f"packets above {fits} bytes do not fit through the tunnels", evidence, f"{fix}  # or set the MTU {fits} in the VMs")
+
+
+def _dhcp_mtu(node: Node, port: str) -> int:
+    """A guest may use a smaller MTU than its device on the host has."""
+    try:
+        flows = node.rows(SOUTHBOUND, "Logical_Flow", "actions", "tags", [["map", [["in_out_port", port]]]])
+    except CannotCheck:
+        return 0
+    return next((int(found[1]) for flow in flows if (found := re.search(r"put_dhcp_opts\(.*\bmtu = (\d+)", flow["actions"]))), 0)

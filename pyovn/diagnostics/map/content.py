@@ -1,0 +1,139 @@
+"""The content of one view of the page: a drawing, or a list of groups. The parameters of `/state` choose the view:
+
+- `by`: the overview of a grouping; `all` for the whole network; empty for the whole network if it is readable, and else an overview
+- `by` and `group`: one group
+- `box`: one box and its surroundings; `row` names a port, ACL or load balancer that must be listed
+- `way`: the boxes on a path, one id on each line, with the names of its `ends` in the same form, and the deciding `row`
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping
+from typing import Any
+
+from pyovn.diagnostics.map.parts import GROUPINGS, OWNERS, Group, Parts, alone
+from pyovn.diagnostics.picture.layout import Drawing, draw
+from pyovn.diagnostics.picture.network import natural
+from pyovn.diagnostics.picture.picture import FEW, SEVERAL, Element, Picture, RuleSet, ShownPort
+from pyovn.diagnostics.picture.svg import svg
+from pyovn.northd.flow import Problem
+
+READABLE_WIDTH, READABLE_HEIGHT, READABLE_BOXES = 1600, 1250, 60
+"""The largest drawing whose text can be read when it is fitted to a usual window, and more boxes than such a drawing can have."""
+MAX_WHOLE = 300
+"""The page offers to draw the whole network up to this number of boxes."""
+
+Content = dict[str, Any]
+
+
+def content(parts: Parts, query: Mapping[str, str]) -> Content:
+    """The view that a request asks for. Without parameters, it is the whole network."""
+    counts = Counter[str](place.kind for place in parts.whole.places) + Counter(port=len(parts.ports))
+    views = [*parts.groupings(), *(["all"] if len(parts.places) <= MAX_WHOLE else [])]
+    mistakes = sum(not problem.is_idle for problem in parts.whole.problems)
+    return {"counts": counts, "views": views, "mistakes": mistakes, "by": "", "title": "", "notice": ""} | _view(parts, query)
+
+
+def _view(parts: Parts, query: Mapping[str, str]) -> Content:
+    by, key, box, row = query.get("by", "all"), query.get("group", ""), query.get("box", ""), query.get("row", "")
+    if way := query.get("way", "").splitlines():
+        path = parts.path(way, set(query.get("ends", "").splitlines()), row)
+        return _drawn(parts, path, _readable(path) or draw(path, 0)) | {"title": "path"}
+    if box in parts.places:
+        members = next((group.members for group in parts.groups("router").values() if group.id == box), (parts.places[box],))
+        return _group(parts, alone(parts.places[box])._replace(members=members), row)
+    groups = parts.groups(by) if by in GROUPINGS else {}
+    if key in groups:
+        return _group(parts, groups[key]) | {"by": by}
+    notice = {"notice": f"{box or key} is not in the network." if box or key else ""}
+    if not groups:
+        drawing = draw(parts.whole) if by == "all" or not parts.groupings() else _readable(parts.whole, (SEVERAL,))
+        if drawing:
+            return (
+                _drawn(parts, parts.whole, drawing)
+                | {"by": "all", "problems": _problems(parts.whole.places, parts.whole.problems)}
+                | notice
+            )
+        by = "namespace" if parts.groups("namespace") else parts.groupings()[0]
+    tiles = [_tile(group, {"by": by, "group": key}) for key, group in parts.groups(by).items()]
+    return _listed(tiles) | {"by": by, "problems": _problems(parts.whole.places, parts.whole.problems)} | notice
+
+
+def _group(parts: Parts, group: Group, row: str = "") -> Content:
+    """A group that is too large for the window becomes a list of its boxes."""
+    picture, title = parts.around(group.members, [row]), {"title": f"{group.kind} {group.title}"}
+    if drawing := _readable(picture) or (len(group.members) == 1 and draw(picture, 0)):
+        return _drawn(parts, picture, drawing) | title
+    tiles = [_tile(alone(place), {"box": place.id}) for place in group.members if place.id != group.id]
+    own = parts.only({place.id: place for place in group.members if place.id == group.id}, [row])
+    return _drawn(parts, own, draw(own)) | {"tiles": _ordered(tiles), "problems": _problems(group.members)} | title
+
+
+def _readable(picture: Picture, limits: Iterable[int] = (SEVERAL, FEW, 0)) -> Drawing | None:
+    """The drawing with the first limit of lines in a box that can be read in a window; None if there is none."""
+    drawings = (draw(picture, limit) for limit in limits if len(picture.places) <= READABLE_BOXES)
+    return next((each for each in drawings if each.width <= READABLE_WIDTH and each.height <= READABLE_HEIGHT), None)
+
+
+def _listed(tiles: list[Content]) -> Content:
+    return {"tiles": _ordered(tiles), "picture": "", "ports": [], "rules": {}, "places": {}}
+
+
+def _ordered(tiles: list[Content]) -> list[Content]:
+    return sorted(tiles, key=lambda tile: not tile["mistakes"])
+
+
+def _tile(group: Group, view: dict[str, str]) -> Content:
+    ports = [port for place in group.members for port in place.ports]
+    switches = sorted((place.title for place in group.members if place.kind == "switch" and place.id != group.id), key=natural)
+    notes = group.members[0].notes if group.kind in ("switch", "host") else switches[:3] + ["…"] * (len(switches) > 3)
+    return {
+        "kind": group.kind, "title": group.title, "view": view, "note": ", ".join(notes),
+        "places": [] if group.kind in OWNERS else [place.id for place in group.members],
+        "counts": {"switch": len(switches), "port": len(ports)}, "down": sum(port.state == "down" for port in ports),
+        "mistakes": sum(not problem.is_idle for problem in dict(_located(group.members))),
+    }  # fmt: skip
+
+
+def _drawn(parts: Parts, picture: Picture, drawing: Drawing) -> Content:
+    shown = {port.name for place in picture.places for port in place.ports}
+    hosts = {place.title: place.id for place in picture.places if place.kind == "host"}
+    sets = {each.id: each for place in picture.places for each in place.rules}
+    return {
+        "tiles": [],
+        "picture": svg(drawing) if picture.places else "",
+        "ports": [
+            _port(port, parts.word_for(port)) | {"places": [switch, hosts.get(port.host, "")]}
+            for port, switch in parts.ports
+            if port.name in shown
+        ],
+        "rules": {ref: _rules(each) for ref, each in sets.items()},
+        "places": {place.id: [each.id for each in place.rules] for place in picture.places if place.rules},
+        "problems": _problems(picture.places),
+    }
+
+
+def _located(places: Iterable[Element]) -> Iterator[tuple[Problem, str]]:
+    """The problems of some boxes and of their ports and rules, each with the id of a box. Switches come last, and so count before hosts."""
+    for place in sorted(places, key=lambda place: place.kind != "host"):
+        found = (*place.problems, *(each for port in place.ports for each in port.problems))
+        yield from ((problem, place.id) for problem in (*found, *(each for some in place.rules for each in some.problems)))
+
+
+def _problems(places: Iterable[Element], problems: Iterable[Problem] | None = None) -> list[Content]:
+    """Some problems, or else those of the boxes, each with the box at which it is marked."""
+    where = dict(_located(places))
+    listed = where if problems is None else problems
+    return [{"text": each.text, "remedy": each.remedy, "idle": each.is_idle, "place": where.get(each, "")} for each in listed]
+
+
+def _port(port: ShownPort, asked: str) -> Content:
+    """A port for the page; `asked` is its name in a question."""
+    return {
+        "name": port.name, "title": port.title, "ask": asked, "switch": port.switch, "state": port.state, "addresses": port.addresses,
+    }  # fmt: skip
+
+
+def _rules(some: RuleSet) -> Content:
+    return {"kind": some.kind, "title": some.title, "rules": [{"title": rule.title, "detail": rule.detail} for rule in some.rules]}

@@ -1,0 +1,129 @@
+"""Figures in the text format of Prometheus: daemons, ports, problems, traffic.
+
+Names follow its rules: what they count, the unit, and `_total` for counters. A figure that cannot be had is left out.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from pyovn.diagnostics.picture.picture import Picture
+from pyovn.northd.flow import Problem
+from pyovn.ovsdb.store import Store
+from pyovn.schemas import nb, sb, vswitch
+
+CONTENT_TYPE = "text/plain; version=0.0.4; charset=utf-8"
+
+Labels = Mapping[str, str]
+Samples = Iterable[tuple[Labels, float]]
+
+
+class Metric(NamedTuple):
+    """A figure with its samples."""
+
+    name: str
+    kind: str
+    help: str
+    samples: Samples
+
+
+TRAFFIC = {
+    "rx_bytes": "receive_bytes", "tx_bytes": "transmit_bytes", "rx_packets": "receive_packets", "tx_packets": "transmit_packets",
+    "rx_dropped": "receive_drop", "tx_dropped": "transmit_drop", "rx_errors": "receive_errs", "tx_errors": "transmit_errs",
+}  # fmt: skip
+"""The counters of interfaces, and how the node exporter calls the same of the kernel's devices."""
+
+
+def metrics(stores: Mapping[str, Store], network: Picture) -> str:
+    """All figures; `stores` are databases by name: the northbound, the southbound, and that of this host."""
+    found = [connections({name: store.connected for name, store in stores.items()})]
+    readers = {"OVN_Northbound": _northbound, "OVN_Southbound": _southbound, "Open_vSwitch": _traffic}
+    for name, store in stores.items():
+        found += readers[name](store) if store.synced else []
+    found += _network(network)
+    return exposition(found)
+
+
+def _northbound(store: Store) -> Iterator[Metric]:
+    return (configuration_numbers(row.nb_cfg, row.sb_cfg, row.hv_cfg) for row in store.rows(nb.NBGlobal).values())
+
+
+def _southbound(store: Store) -> Iterator[Metric]:
+    hosts = sorted(store.rows(sb.Chassis).values(), key=lambda row: row.name)
+    names = {row.name for row in hosts}
+    bound = Counter(row.chassis for row in store.rows(sb.PortBinding).values() if row.chassis and not row.type)
+    yield Metric("ovn_chassis_info", "gauge", "The hosts.", [({"chassis": row.name, "hostname": row.hostname}, 1) for row in hosts])
+    ports = [({"chassis": row.name}, bound[row.uuid]) for row in hosts]
+    yield Metric("ovn_chassis_ports", "gauge", "VMs and containers on the host.", ports)
+    reports = store.rows(sb.ChassisPrivate).values()
+    yield from host_progress({row.name: (row.nb_cfg, row.nb_cfg_timestamp) for row in reports if row.name in names})
+
+
+def _traffic(store: Store) -> Iterator[Metric]:
+    return traffic({row.name: (row.external_ids, row.statistics) for row in store.rows(vswitch.Interface).values()})
+
+
+def connections(is_connected: Mapping[str, bool]) -> Metric:
+    """From the names of databases."""
+    samples = [({"database": name}, value) for name, value in is_connected.items()]
+    return Metric("ovn_database_connected", "gauge", "Whether the database can be reached.", samples)
+
+
+def configuration_numbers(nb_cfg: int, sb_cfg: int, hv_cfg: int) -> Metric:
+    """From the columns of NB_Global."""
+    samples = [({"at": place}, number) for place, number in (("northbound", nb_cfg), ("southbound", sb_cfg), ("hosts", hv_cfg))]
+    text = "The latest configuration number at that stage; see ovn-nbctl --wait=hv sync."
+    return Metric("ovn_configuration_number", "gauge", text, samples)
+
+
+def host_progress(reports: Mapping[str, tuple[int, int]]) -> Iterator[Metric]:
+    """From `nb_cfg` and `nb_cfg_timestamp` of each chassis."""
+    hosts = [({"chassis": name}, *report) for name, report in sorted(reports.items())]
+    text = "The number of the configuration that the host has applied."
+    yield Metric("ovn_chassis_configuration_number", "gauge", text, [(labels, number) for labels, number, _ in hosts])
+    stamps = [(labels, at_ms / 1000) for labels, _, at_ms in hosts if at_ms]
+    yield Metric("ovn_chassis_configuration_timestamp_seconds", "gauge", "When the host applied it.", stamps)
+
+
+def traffic(interfaces: Mapping[str, tuple[Mapping[str, str], Mapping[str, int]]]) -> Iterator[Metric]:
+    """From `external_ids` and `statistics` of each interface. The label `port` is the logical port, if there is one."""
+    rows = [({"device": name, "port": ids.get("iface-id", "")}, counted) for name, (ids, counted) in sorted(interfaces.items())]
+    for counter, name in TRAFFIC.items():
+        samples = [(labels, counted[counter]) for labels, counted in rows if counter in counted]
+        yield Metric(f"ovs_interface_{name}_total", "counter", f"The interface's {counter}.", samples)
+
+
+def _network(network: Picture) -> Iterator[Metric]:
+    places = Counter(place.kind for place in network.places)
+    yield Metric("ovn_logical_switches", "gauge", "Logical switches.", [({}, places["switch"])])
+    yield Metric("ovn_logical_routers", "gauge", "Logical routers.", [({}, places["router"])])
+    states = Counter(port.state for place in network.places if place.kind == "switch" for port in place.ports)
+    yield Metric("ovn_ports", "gauge", "VMs and containers.", [({"state": state}, states[state]) for state in ("up", "down", "disabled")])
+    yield _problems(network.problems)
+
+
+def _problems(problems: Sequence[Problem]) -> Metric:
+    found = Counter((problem.table, "idle" if problem.is_idle else "mistake") for problem in problems)
+    samples = [({"table": table, "kind": kind}, found[table, kind]) for table, kind in sorted(found)] or [({"table": "", "kind": ""}, 0)]
+    return Metric("ovn_problems", "gauge", "Invalid rows, and rows that have no effect yet; pyovn problems lists them.", samples)
+
+
+def exposition(found: Iterable[Metric]) -> str:
+    """The text that Prometheus reads."""
+    return "".join(line for metric in found for line in _lines(metric))
+
+
+def _lines(metric: Metric) -> Iterator[str]:
+    samples = list(metric.samples)
+    if not samples:
+        return
+    yield f"# HELP {metric.name} {metric.help}\n# TYPE {metric.name} {metric.kind}\n"
+    for labels, value in samples:
+        inside = ",".join(f'{name}="{_escaped(text)}"' for name, text in labels.items())
+        yield f"{metric.name}{f'{{{inside}}}' if inside else ''} {float(value):.15g}\n"
+
+
+def _escaped(text: str) -> str:
+    return text.replace("\\", "\\\\").replace('"', '\\"').replace("\n", "\\n")

@@ -1,0 +1,123 @@
+"""Divides a picture into parts that a window can show: groups by router, project, namespace or host, a box's surroundings, and a path."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from typing import NamedTuple
+
+from pyovn.diagnostics.picture.network import natural
+from pyovn.diagnostics.picture.picture import Element, Picture, ShownPort
+
+OWNERS = ("project", "namespace")
+GROUPINGS = ("router", *OWNERS, "host")
+MAX_NEIGHBORS = 6
+"""A switch with more routers is shown without them."""
+
+
+class Group(NamedTuple):
+    """A part of the network."""
+
+    id: str
+    kind: str
+    """One of `GROUPINGS`, or the kind of the group's only box."""
+    title: str
+    members: tuple[Element, ...]
+    """Its boxes. In a project or namespace, they have only its ports."""
+
+
+class Parts:
+    """The parts of one picture."""
+
+    def __init__(self, whole: Picture) -> None:
+        self.whole = whole
+        self.places = {place.id: place for place in whole.places}
+        self.ports = [(port, place.id) for place in whole.places if place.kind == "switch" for port in place.ports]
+        """All ports, each with the id of its switch."""
+        self._titles = Counter(port.title for port, _ in self.ports)
+        self._near = defaultdict[str, list[Element]](list)
+        for one, other in (link.ends for link in whole.links):
+            self._near[one].append(self.places[other])
+            self._near[other].append(self.places[one])
+        self._private = {ref for ref, place in self.places.items() if self._has_one_router(place)}
+        """The switches that belong to one router."""
+        self._groups: dict[str, dict[str, Group]] = {}
+
+    def word_for(self, port: ShownPort) -> str:
+        """The word that names only this port in a question."""
+        return port.title if self._titles[port.title] == 1 else port.name
+
+    def groupings(self) -> list[str]:
+        """The groupings that this network has groups for."""
+        return [by for by in GROUPINGS if self.groups(by)]
+
+    def groups(self, by: str) -> dict[str, Group]:
+        """The groups of one of `GROUPINGS`, by their title, or by their id if several have the same title."""
+        if by not in self._groups:
+            found = list(self._by_router() if by == "router" else self._by_host() if by == "host" else self._by_owner(by))
+            titles = Counter(group.title for group in found)
+            self._groups[by] = {group.title if titles[group.title] == 1 else group.id: group for group in found}
+        return self._groups[by]
+
+    def _by_router(self) -> Iterator[Group]:
+        """Each router with its own switches. A switch that has no router, several routers or a physical network is a group by itself."""
+        for place in self.places.values():
+            if place.kind == "router":
+                yield Group(place.id, "router", place.title, (place, *(each for each in self._near[place.id] if each.id in self._private)))
+            elif place.kind == "switch" and place.id not in self._private:
+                yield alone(place)
+
+    def _has_one_router(self, place: Element) -> bool:
+        return place.kind == "switch" and [each.kind for each in self._near[place.id] if each.kind != "switch"] == ["router"]
+
+    def _by_host(self) -> Iterator[Group]:
+        return (alone(place) for place in self.places.values() if place.kind == "host")
+
+    def _by_owner(self, by: str) -> Iterator[Group]:
+        owned = defaultdict[str, dict[str, list[ShownPort]]](dict)
+        for port, switch in self.ports:
+            if owner := port.project if by == "project" else port.namespace:
+                owned[owner].setdefault(switch, []).append(port)
+        for owner in sorted(owned, key=natural):
+            yield Group(owner, by, owner, tuple(self.places[ref]._replace(ports=tuple(ports)) for ref, ports in owned[owner].items()))
+
+    def around(self, members: Sequence[Element], pinned: Iterable[str] = ()) -> Picture:
+        """Some boxes with the routers of the switches among them, and the switches and physical networks that connect those outwards."""
+        shown = {place.id: place for place in members}
+        for switch in (place for place in members if place.kind == "switch"):
+            routers = [each for each in self._near[switch.id] if each.kind == "router"]
+            shown = {each.id: each for each in routers if len(routers) <= MAX_NEIGHBORS} | shown
+        for router in [place for place in shown.values() if place.kind == "router"]:
+            shared = [each for each in self._near[router.id] if each.id not in self._private]
+            shown = {each.id: _summary(each) for each in shared if len(shared) <= MAX_NEIGHBORS} | shown
+        outside = {each.id: each for ref in shown for each in self._near[ref] if each.kind == "physical network"}
+        return self.only(outside | shown, pinned)
+
+    def only(self, shown: dict[str, Element], pinned: Iterable[str] = ()) -> Picture:
+        """The picture of some boxes, by their ids. Each says how many of its links are left out."""
+        places = []
+        for place in (shown[ref] for ref in self.places if ref in shown):
+            hidden = sum(each.id not in shown for each in self._near[place.id])
+            places.append(place._replace(notes=(*place.notes, f"{hidden:,} more link{'s' * (hidden > 1)}")) if hidden else place)
+        links = tuple(link for link in self.whole.links if link.ends[0] in shown and link.ends[1] in shown)
+        return Picture(tuple(places), links, self.whole.problems, frozenset(pinned))
+
+    def path(self, way: Collection[str], ends: set[str], row: str) -> Picture:
+        """The boxes on a path and the switches of its ends. These ports and the deciding row are listed even among many others."""
+        found = [
+            (port, switch) for port, switch in self.ports
+            if ends & {port.name, self.word_for(port), *((port.title, *port.addresses) if switch in way else ())}
+        ]  # fmt: skip
+        refs = (*way, *(switch for _, switch in found))
+        return self.only({ref: self.places[ref] for ref in refs if ref in self.places}, (row, *(port.name for port, _ in found)))
+
+
+def alone(place: Element) -> Group:
+    """The group of one box."""
+    return Group(place.id, place.kind, place.title, (place,))
+
+
+def _summary(place: Element) -> Element:
+    """A box that belongs to others too, without its ports and rules."""
+    count = len(place.ports)
+    return place._replace(notes=(*place.notes, *([f"{count:,} port{'s' * (count > 1)}"] if count else [])), ports=(), rules=())

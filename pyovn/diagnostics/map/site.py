@@ -1,0 +1,96 @@
+"""The server of the map: the page, its parts, questions and notices of changes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping
+from typing import Protocol
+
+from pyovn.core.machine import NEVER
+from pyovn.diagnostics.map.files import FILES
+from pyovn.diagnostics.map.http import Request, Response
+from pyovn.diagnostics.map.metrics import CONTENT_TYPE
+from pyovn.diagnostics.map.server import FIELDS, NOT_FOUND, Server
+from pyovn.diagnostics.map.view import refusal
+
+JSON, SVG, EVENTS = "application/json", "image/svg+xml", "text/event-stream"
+
+LOOK_S, BEAT_S = 1.0, 20.0
+"""How often watchers are told of changes, or that there are none."""
+
+Then = Callable[[bytes], None]
+Ask = Callable[[str, str, str, Then], bool]
+"""Asks whether the first reaches the second with some traffic, and passes on the answer; False if too many questions wait."""
+
+
+class Seen(Protocol):
+    """What the site shows."""
+
+    def look(self) -> int:
+        """The number of the picture, which changes with it."""
+
+    def state(self, query: Mapping[str, str]) -> bytes:
+        """The view of the page that the parameters choose, as JSON."""
+
+    def search(self, query: Mapping[str, str]) -> bytes:
+        """The results of a search, as JSON."""
+
+
+class Site(Server):
+    """Serves a view to browsers."""
+
+    def __init__(self, view: Seen, ask: Ask, metrics: Callable[[], str], names: Collection[str] = ()) -> None:
+        super().__init__(names)
+        self._view = view
+        self._ask = ask
+        self._metrics = metrics
+        self._watchers: dict[int, int] = {}
+        """The streams that follow changes, each with the number of the picture that it was last told of."""
+        self._look_at = self._beat_at = 0.0
+
+    def tick(self, now: float) -> None:
+        """Tell watchers of changes."""
+        self._watchers = {port: told for port, told in self._watchers.items() if port in self._streams}
+        if self._watchers and now >= self._look_at:
+            self._look_at = now + LOOK_S
+            number, is_beat = self._view.look(), now >= self._beat_at
+            self._beat_at = now + BEAT_S if is_beat else self._beat_at
+            for port, told in self._watchers.items():
+                if told != number or is_beat:
+                    self._watchers[port] = number
+                    self._effects.append((port, self._streams[port].connection.more(f"data: {number}\n\n".encode())))
+        super().tick(now)
+
+    def due(self) -> float:
+        """See `Machine`."""
+        return min(self._look_at if self._watchers.keys() & self._streams.keys() else NEVER, super().due())
+
+    def _answer(self, port: int, request: Request) -> None:
+        if request.path == "/events" and request.method == "GET":
+            stream = self._streams[port]
+            self._watchers[port], stream.is_waiting = -1, True
+            self._effects.append((port, stream.connection.begin(200, FIELDS | {"Content-Type": EVENTS})))
+        elif request.path == "/why":
+            self._question(port, request)
+        else:
+            self._send(port, self._page(request.path, request.query))
+
+    def _page(self, path: str, query: Mapping[str, str]) -> Response:
+        if path == "/state":
+            return Response(self._view.state(query), JSON)
+        if path == "/search":
+            return Response(self._view.search(query), JSON)
+        if path == "/metrics":
+            return Response(self._metrics().encode(), CONTENT_TYPE)
+        if path in FILES:
+            return Response(*FILES[path])
+        return NOT_FOUND
+
+    def _question(self, port: int, request: Request) -> None:
+        asked = [request.query.get(name, "").strip() for name in ("from", "to", "traffic")]
+        if not asked[0] or not asked[1]:
+            self._send(port, Response(refusal("Choose a source and a destination."), JSON))
+            return
+        respond = self._defer(port)
+        if not self._ask(asked[0], asked[1], asked[2] or "icmp", lambda answer: respond(Response(answer, JSON))):
+            self._streams[port].is_waiting = False
+            self._send(port, Response(refusal("Too many requests are waiting. Try again in a moment."), JSON, 503))

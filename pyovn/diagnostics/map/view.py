@@ -1,0 +1,97 @@
+"""The content of the page: the picture with its problems, rebuilt when rows have changed."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping, Sequence
+
+from pyovn.diagnostics.map.content import content
+from pyovn.diagnostics.map.parts import Parts
+from pyovn.diagnostics.map.search import Index
+from pyovn.diagnostics.picture.network import picture
+from pyovn.diagnostics.picture.picture import Picture
+from pyovn.diagnostics.why.result import Answer, Hop
+from pyovn.northd.problems.finder import Finder
+from pyovn.ovsdb.store import Store
+
+PLACES = {"outside": "physical network", "switch": "switch", "router": "router"}
+"""The kinds of hops on a packet's path, with the picture's names for them."""
+KEPT_VIEWS = 16
+
+
+class View:
+    """The network of two databases; without a southbound database, there are no hosts."""
+
+    def __init__(self, northbound: Store, southbound: Store | None, *, is_live: bool = True) -> None:
+        self.picture = Picture((), ())
+        self.number = 0
+        """Changes with the picture."""
+        self._is_live = is_live
+        self._connected: list[bool] = []
+        self._parts = Parts(self.picture)
+        self._index: Index | None = None
+        self._states: dict[frozenset[tuple[str, str]], bytes] = {}
+        """The latest views of this picture, by their parameters."""
+        self.show(northbound, southbound)
+
+    def show(self, northbound: Store, southbound: Store | None) -> None:
+        """Take other stores."""
+        self.northbound, self.southbound = northbound, southbound
+        self.stores = [store for store in (northbound, southbound) if store is not None]
+        self._finder = Finder(*self.stores)
+
+    def look(self) -> int:
+        """Follow the databases; returns the picture's number."""
+        connected = [store.connected for store in self.stores]
+        if self._finder.read_changes() or connected != self._connected:
+            found = picture(self.northbound, self.southbound, self._finder.find())
+            if found != self.picture or connected != self._connected:
+                self.number, self.picture, self._connected = self.number + 1, found, connected
+                self._parts, self._index, self._states = Parts(found), None, {}
+        return self.number
+
+    def is_connected(self) -> bool:
+        """Whether the rows of all databases are up to date."""
+        return all(store.connected for store in self.stores)
+
+    def seen(self) -> Picture:
+        """The picture as it is."""
+        self.look()
+        return self.picture
+
+    def state(self, query: Mapping[str, str]) -> bytes:
+        """One view of the page, as JSON; `content.py` describes the parameters."""
+        status = {"number": self.look(), "connected": all(self._connected), "live": self._is_live}
+        key = frozenset(query.items())
+        if key not in self._states:
+            self._states = dict(list(self._states.items())[-KEPT_VIEWS:])
+            self._states[key] = json.dumps(status | content(self._parts, query)).encode()
+        return self._states[key]
+
+    def search(self, query: Mapping[str, str]) -> bytes:
+        """The results for the words in the parameter `q`, as JSON; with `only=ports`, only ports."""
+        self._index = self._index or Index(self._parts)
+        return json.dumps(self._index.search(query.get("q", ""), only_ports=query.get("only") == "ports")).encode()
+
+    def answer(self, result: Answer) -> bytes:
+        """An answer of `pyovn why` with the boxes on its path, as JSON."""
+        way = [{"title": hop.name, "kind": hop.kind, "host": hop.host} for hop in result.way]
+        last = [] if result.reached else self._places(result.back or result.way)
+        return json.dumps({
+            "reached": result.reached, "sentence": result.sentence, "way": way, "places": self._places(result.way),
+            "back": self._places(result.back),
+            "row": f"{result.row.table} {result.row.name}, column {result.row.column}" if result.row else "",
+            "remedy": result.remedy, "depends": result.depends, "notes": result.notes, "certain": result.certain,
+            "stop": "".join(last[-1:]), "uuid": result.row.uuid if result.row else "", "owner": result.owner, "effect": result.effect,
+            "opens": result.opens, "closes": result.closes,
+        }).encode()  # fmt: skip
+
+    def _places(self, way: Sequence[Hop]) -> list[str]:
+        """The ids of the boxes on a path. Several switches or routers may have one name."""
+        named = {(str(place.kind), place.title): place.id for place in self.picture.places}
+        return [ref for hop in way if (ref := hop.uuid or named.get((PLACES.get(hop.kind, ""), hop.name)))]
+
+
+def refusal(text: str) -> bytes:
+    """A question that has no answer, as JSON."""
+    return json.dumps({"refused": text}).encode()

@@ -1,0 +1,144 @@
+"""The metrics of a node. Each collector either yields all its metrics, or is reported as failed: a value is never guessed."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+
+from pyovn.core.management import LEFT_OUT
+from pyovn.diagnostics.doctor.daemons import certificate_ends
+from pyovn.diagnostics.doctor.datapath import connection_table, limited_zones
+from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
+from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.map.metrics import Metric, configuration_numbers, connections, exposition, host_progress, traffic
+from pyovn.schemas.sb_settings import GlobalOptions
+
+Collector = Callable[[Node], Iterator[Metric]]
+
+_DATAPATH = re.compile(r"^(\S+):\n\s+lookups: hit:(\d+) missed:(\d+) lost:(\d+)\n\s+flows: (\d+)", re.M)
+_OF_A_DATAPATH = (
+    ("ovs_datapath_hit_packets_total", "counter", "Packets that matched a megaflow."),
+    ("ovs_datapath_missed_packets_total", "counter", "Packets that took the slow path."),
+    ("ovs_datapath_lost_packets_total", "counter", "Packets that were dropped on their way to the slow path or to ovn-controller."),
+    ("ovs_datapath_megaflows", "gauge", "Megaflows."),
+)
+
+
+def _local_daemons(node: Node) -> list[str]:
+    return (
+        ["ovsdb-server", "ovs-vswitchd"] * node.has_switch
+        + ["ovn-controller"] * node.is_host
+        + ["ovnnb_db", "ovnsb_db", "ovn-northd"] * node.has_northbound_server
+    )
+
+
+def _replies(node: Node, *words: str) -> dict[str, str]:
+    """The replies of the daemons that run and have a command."""
+    replies = {}
+    for daemon in _local_daemons(node):
+        with suppress(CannotCheck):
+            replies[daemon] = node.system.ask(daemon, *words)
+    return replies
+
+
+def daemons(node: Node) -> Iterator[Metric]:
+    """Whether the daemons answer, are responsive, and get their rows written."""
+    answering = _replies(node, "version")
+    samples = [({"daemon": name}, int(name in answering)) for name in _local_daemons(node)]
+    yield Metric("ovn_daemon_up", "gauge", "Whether the daemon answers.", samples)
+    samples = [({"daemon": name}, int(reply)) for name, reply in _replies(node, "coverage/read-counter", "long_poll_interval").items()]
+    yield Metric("ovn_daemon_long_iterations_total", "counter", "Iterations of the main loop that took a second or longer.", samples)
+    samples = [({"daemon": name}, len(reply.splitlines())) for name, reply in _replies(node, LEFT_OUT).items()]
+    yield Metric("ovn_daemon_refused_rows", "gauge", "Rows that the daemon cannot write, because a database refuses them.", samples)
+
+
+def databases(node: Node) -> Iterator[Metric]:
+    """Whether the node's databases answer. A host does not connect to the southbound one: `controller` reports its connection."""
+
+    def answers(database: str, table: str) -> bool:
+        with suppress(CannotCheck):
+            node.rows(database, table, "")
+            return True
+        return False
+
+    tables = [(SWITCH, SWITCH)] * node.has_switch + [(NORTHBOUND, "NB_Global"), (SOUTHBOUND, "SB_Global")] * node.is_central
+    yield connections({database: answers(database, table) for database, table in tables})
+
+
+def certificates(node: Node) -> Iterator[Metric]:
+    """The ends of the certificates."""
+    samples = [({"file": path}, end_s) for path, _, end_s in certificate_ends(node)]
+    yield Metric("ovn_certificate_expiry_timestamp_seconds", "gauge", "When the certificate expires.", samples)
+
+
+def controller(node: Node) -> Iterator[Metric]:
+    """The connection of ovn-controller."""
+    is_connected = node.system.ask("ovn-controller", "connection-status").strip() == "connected"
+    yield Metric("ovn_controller_connected", "gauge", "Whether ovn-controller has its southbound database.", [({}, is_connected)])
+
+
+def datapath(node: Node) -> Iterator[Metric]:
+    """The lookups of packets."""
+    found = _DATAPATH.findall(node.system.ask("ovs-vswitchd", "dpctl/show"))
+    for at, (name, kind, text) in enumerate(_OF_A_DATAPATH, 1):
+        yield Metric(name, kind, text, [({"datapath": each[0]}, int(each[at])) for each in found])
+
+
+def _datapaths(node: Node) -> list[str]:
+    return node.system.ask("ovs-vswitchd", "dpctl/dump-dps").split()
+
+
+def conntrack(node: Node) -> Iterator[Metric]:
+    """The occupancy of the connection tables."""
+    tables = [({"datapath": name}, connection_table(node, name)) for name in _datapaths(node)]
+    yield Metric("ovs_conntrack_connections", "gauge", "Tracked connections.", [(labels, each.connections) for labels, each in tables])
+    limits = [(labels, each.limit) for labels, each in tables if each.limit]
+    yield Metric("ovs_conntrack_limit", "gauge", "The size of the connection table.", limits)
+
+
+def conntrack_zones(node: Node) -> Iterator[Metric]:
+    """The occupancy of the zones that have a limit."""
+    found = ((name, zone) for name in _datapaths(node) for zone in limited_zones(node, name))
+    zones = [({"datapath": name, "zone": zone.number, "owner": zone.owner}, zone) for name, zone in found]
+    counts = [(labels, zone.connections) for labels, zone in zones]
+    yield Metric("ovs_conntrack_zone_connections", "gauge", "Tracked connections in a zone that has a limit.", counts)
+    yield Metric("ovs_conntrack_zone_limit", "gauge", "The limit of the zone.", [(labels, zone.limit) for labels, zone in zones])
+
+
+def interfaces(node: Node) -> Iterator[Metric]:
+    """The traffic of the switch's interfaces."""
+    rows = node.rows(SWITCH, "Interface", "name external_ids statistics")
+    return traffic({row["name"]: (row["external_ids"], row["statistics"]) for row in rows})
+
+
+def progress(node: Node) -> Iterator[Metric]:
+    """How far the latest configuration has come. Hosts are left out if they are told not to report it."""
+    for row in node.rows(NORTHBOUND, "NB_Global", "nb_cfg sb_cfg hv_cfg"):
+        yield configuration_numbers(row["nb_cfg"], row["sb_cfg"], row["hv_cfg"])
+    if all(GlobalOptions.enable_chassis_nb_cfg_update(row["options"]) for row in node.rows(SOUTHBOUND, "SB_Global", "options")):
+        local = {row["name"] for row in node.rows(SOUTHBOUND, "Chassis", "name other_config") if "is-remote" not in row["other_config"]}
+        rows = node.rows(SOUTHBOUND, "Chassis_Private", "name nb_cfg nb_cfg_timestamp")
+        yield from host_progress({row["name"]: (row["nb_cfg"], row["nb_cfg_timestamp"]) for row in rows if row["name"] in local})
+
+
+def _collectors(node: Node) -> Iterator[Collector]:
+    yield from (daemons, databases, certificates)
+    yield from (datapath, conntrack, interfaces) if node.has_switch else ()
+    yield from (controller, conntrack_zones) if node.is_host else ()
+    yield from (progress,) if node.is_central else ()
+
+
+def collect(node: Node) -> str:
+    """All metrics as text, with a comment for each failure; `CannotCheck` if the machine has neither a switch nor a central node."""
+    if not (node.has_switch or node.is_central):
+        raise CannotCheck("found neither a switch nor a northbound database; are the daemons started?")
+    texts, outcomes = [], []
+    for collector in _collectors(node):
+        try:
+            text, has_succeeded = exposition(collector(node)), True
+        except CannotCheck as error:
+            text, has_succeeded = f"# The collector {collector.__name__} failed: {' '.join(str(error).split())}\n", False
+        texts.append(text)
+        outcomes.append(({"collector": collector.__name__}, has_succeeded))
+    return "".join(texts) + exposition([Metric("ovn_collector_success", "gauge", "Whether a group of metrics could be read.", outcomes)])

@@ -1,0 +1,94 @@
+"""From the last logical flows of a packet to the reason for its drop. Southbound rows are all that a host has for this."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from pyovn.diagnostics.observe.event import Cause, Sampled
+from pyovn.diagnostics.why.stages import ACL_ACTION, ACL_EVAL, PORT_SECURITY, ROUTING, stage_named
+from pyovn.northd.pipeline import Stage
+from pyovn.northd.registers import ACL_DROP, ACL_REJECT
+from pyovn.northd.switch.acl import ABOVE_DEFAULTS
+from pyovn.query import Engine
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import FlowIds
+
+MAX_ACL_PRIORITY = 32767
+_REFUSING = re.compile(r"\b(?:drop;|drop \*/|(?:reject|tcp_reset|sctp_abort|icmp[46](?:_error)?) *\{)")
+"""Actions after which the packet itself goes no further, though it may be answered."""
+
+
+class TraceStep(NamedTuple):
+    """A logical flow that a packet has matched, and the switch or router, as `switch web`."""
+
+    flow: sb.LogicalFlow
+    place: str
+
+    @property
+    def stage(self) -> Stage | None:
+        """Its stage."""
+        return stage_named(FlowIds.stage_name(self.flow.external_ids))
+
+    def cause(self, kind: str, text: str) -> Cause:
+        """A cause that this flow stands for."""
+        return Cause(kind, text, FlowIds.stage_hint(self.flow.external_ids), self.flow.uuid)
+
+
+def is_refusal(last: TraceStep) -> bool:
+    """Whether a packet that went only to the agent is lost. Others are served, or wait for their next hop's address."""
+    return _REFUSING.search(last.flow.actions) is not None
+
+
+def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
+    """The reason for a drop by the last of these flows."""
+    last = passed[-1]
+    stage, flow = last.stage, last.flow
+    if stage in (*ACL_EVAL, *ACL_ACTION):
+        return _by_acl(passed)
+    if stage in PORT_SECURITY and is_refusal(last):
+        whose = (
+            f"the sender may not use {packet.eth_src} {packet.src}"
+            if flow.pipeline == "ingress"
+            else f"the port may not receive packets for {packet.dst}"
+        )
+        return last.cause("port-security", f"port security on {last.place}: {whose}".rstrip())
+    if stage in (Stage.LS_IN_LB, Stage.LR_IN_DNAT):
+        return last.cause("no-backend", f"load balancer {_balancer(db, packet, last)} has no backend")
+    if stage in ROUTING:
+        return last.cause(
+            "route", f"a route of {last.place} discards it" if flow.priority else f"{last.place} has no route to {packet.dst}"
+        )
+    if stage is Stage.LR_IN_POLICY:
+        return last.cause("policy", f"policy {flow.priority} of {last.place}")
+    if stage is Stage.LS_IN_L2_UNKNOWN and is_refusal(last):
+        return last.cause("unknown-address", f"no port of {last.place} has {packet.eth_dst}")
+    if "ip.ttl" in flow.match:
+        return last.cause("ttl", f"its TTL expires at {last.place}")
+    if is_refusal(last):
+        return last.cause("flow", f"{last.place} in {FlowIds.stage_name(flow.external_ids) or 'a stage'}: {flow.flow_desc or flow.match}")
+    return last.cause("undelivered", f"{last.place} has no path from this host to the port")
+
+
+def _by_acl(passed: Sequence[TraceStep]) -> Cause:
+    """An ACL's flow writes a verdict, which a later stage carries out."""
+    last = passed[-1]
+    judge = next((each for each in reversed(passed) if each.stage in ACL_EVAL), last)
+    flow, direction = judge.flow, "from-lport" if last.flow.pipeline == "ingress" else "to-lport"
+    if not (is_refusal(judge) or any(f"{bit} = 1" in flow.actions for bit in (ACL_DROP, ACL_REJECT))) or judge.stage not in ACL_EVAL:
+        return last.cause("acl-default", f"no {direction} ACL of {last.place} allows it, and default_acl_drop is set")
+    if not 0 <= flow.priority - ABOVE_DEFAULTS <= MAX_ACL_PRIORITY:
+        return judge.cause("conntrack", f"conntrack of {last.place}: the packet is invalid, or an ACL has ended its connection")
+    group = re.search(r"@([\w.]+)", flow.match)
+    whose = f"for port group {group[1]} on {last.place}" if group else f"of {last.place}"
+    return judge.cause("acl", f"ACL {direction} {flow.priority - ABOVE_DEFAULTS} {whose}")
+
+
+def _balancer(db: Engine, packet: Sampled, last: TraceStep) -> str:
+    """Its name, if the host has its row."""
+    vips = {packet.dst, f"[{packet.dst}]:{packet.dst_port}" if ":" in packet.dst else f"{packet.dst}:{packet.dst_port}"}
+    rows = [row for ref in db.every(sb.LoadBalancer) if (row := db.get(sb.LoadBalancer, ref)) and not vips.isdisjoint(row.vips)]
+    hint = FlowIds.stage_hint(last.flow.external_ids)
+    named = (row.name for row in rows if hint and row.external_ids.get("lb_id", row.uuid).startswith(hint))
+    return next(filter(None, named), f"for {packet.dst}")

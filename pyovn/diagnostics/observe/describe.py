@@ -1,0 +1,112 @@
+"""The agent's answer to `pyovn observe`: sampled packets in the words of the logical network."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import cache, partial
+
+from msgspec import DecodeError, json
+
+from pyovn.core.management import CommandError
+from pyovn.diagnostics.observe.causes import TraceStep, cause_of, is_refusal
+from pyovn.diagnostics.observe.ends import Directory, name_of
+from pyovn.diagnostics.observe.event import Answer, Cause, Described, End, Question, Sampled
+from pyovn.logical.tables import Table
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMPV6
+from pyovn.query import Engine
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import FlowIds
+
+MAX_COOKIES = 10_000
+_NEIGHBOR_DISCOVERY = range(130, 144)
+"""ICMPv6 types, with those of MLD."""
+_ON_PURPOSE = ("acl", "acl-default", "port-security")
+
+
+def reply(db: Engine, flows: dict[int, str], request: str) -> str:
+    """The `Answer` to a `Question`. `flows` remembers logical flows by their cookies, which are the first 32 bits of their uuids."""
+    try:
+        question = json.decode(request, type=Question)
+    except DecodeError as error:
+        raise CommandError(f"not a request of pyovn observe: {error}") from None
+    if len(flows) > MAX_COOKIES:
+        flows.clear()
+    trails = {packet.trail for packet in question.packets}
+    cookies = {cookie for trail in trails for table, cookie, _ in trail if cookie and _is_logical(table)}
+    if missing := {f"{cookie:08x}" for cookie in cookies if db.get(sb.LogicalFlow, flows.get(cookie, "")) is None}:
+        flows |= {int(ref[:8], 16): ref for ref in db.every(sb.LogicalFlow) if ref[:8] in missing}
+    directory = Directory(db)
+    unknown = [name for name in question.names if not directory.knows(name)]
+    passed = cache(partial(_passed, db, flows, directory))
+    return json.encode(Answer([_describe(db, directory, packet, passed(packet.trail)) for packet in question.packets], unknown)).decode()
+
+
+def _passed(db: Engine, flows: dict[int, str], directory: Directory, trail: Sequence[tuple[int, int, int]]) -> list[TraceStep]:
+    """Empty unless the last logical flow is known: an earlier one would be blamed wrongly."""
+    found: list[TraceStep] = []
+    for _, cookie, key in (each for each in trail if each[1] and _is_logical(each[0])):
+        flow, datapath = db.get(sb.LogicalFlow, flows.get(cookie, "")), directory.datapath(key)
+        if flow is None or datapath is None:
+            found.clear()
+        else:
+            is_router = FlowIds.stage_name(flow.external_ids).startswith("lr_")
+            found.append(TraceStep(flow, f"{'router' if is_router else 'switch'} {name_of(datapath)}"))
+    return found
+
+
+def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequence[TraceStep]) -> Described | None:
+    near = directory.datapath(next((key for _, _, key in packet.trail[::-1] if key), 0))
+    if packet.fate == "to-controller" and not (passed and is_refusal(passed[-1])):
+        return None
+    source, destination = packet.src or packet.eth_src, packet.dst or packet.eth_dst
+    receiver = directory.behind(packet.out_port) or directory.owner(destination, near)
+    to = directory.end(destination, receiver)
+    cause = by_switch(packet) or (cause_of(db, packet, passed) if passed else by_table(packet))
+    if cause.kind == "undelivered" and receiver is not None and not receiver.type and receiver.chassis is None:
+        cause = Cause(
+            "unbound", f"port {next(iter(to.names), receiver.logical_port)} is not bound to a host", logical_flow=cause.logical_flow
+        )
+    if (is_chatter(packet) and cause.kind not in _ON_PURPOSE) or (passed and _answers_too_big(passed[-1])):
+        return None
+    sender = directory.end(source, directory.behind(packet.in_port) or directory.owner(source, near))
+    return Described(sender, to, packet.fate != "new", cause)
+
+
+def without_agent(packet: Sampled) -> Described | None:
+    """What can be said of a packet from the switch's words alone."""
+    if packet.fate == "to-controller" or is_chatter(packet):
+        return None
+    ends = End(packet.src or packet.eth_src), End(packet.dst or packet.eth_dst)
+    return Described(*ends, packet.fate != "new", by_switch(packet) or by_table(packet))
+
+
+def by_switch(packet: Sampled) -> Cause | None:
+    """What needs no logical flow to be understood."""
+    return {
+        "new": Cause("forwarded", f"out by {packet.out_port}"),
+        "too-big": Cause("mtu", f"longer than the MTU of {packet.mtu}, reported by {packet.reporter}"),
+        "zone-full": Cause("zone-full", f"conntrack zone {packet.zone} is full, with {packet.limit} connections"),
+    }.get(packet.fate)
+
+
+def by_table(packet: Sampled) -> Cause:
+    """The last OpenFlow flow."""
+    if not packet.trail:
+        return Cause("openflow", f"no flow for packets of {packet.in_port or 'the switch itself'}")
+    table, cookie, _ = packet.trail[-1]
+    return Cause("openflow", f"at or after the flow with cookie {cookie:#x} in OpenFlow table {table}")
+
+
+def is_chatter(packet: Sampled) -> bool:
+    """Whether it is normal that such packets end somewhere: broadcasts, multicasts, ARP and neighbor discovery."""
+    is_discovery = packet.eth_type == ETH_IPV6 and packet.protocol == ICMPV6 and packet.src_port in _NEIGHBOR_DISCOVERY
+    return is_discovery or packet.eth_type not in (ETH_IPV4, ETH_IPV6) or bool(int(packet.eth_dst[:2], 16) & 1)
+
+
+def _answers_too_big(last: TraceStep) -> bool:
+    """Such a packet is reported by its ICMP error, like those that others find too long."""
+    return "frag_mtu" in last.flow.actions
+
+
+def _is_logical(table: int) -> bool:
+    return Table.INGRESS <= table < Table.OUTPUT_LARGE_PACKET_DETECT or Table.EGRESS <= table < Table.SAVE_INPORT

@@ -1,0 +1,104 @@
+"""Who is behind an address. Tenants may share addresses, so it is looked for near the packet first, and only in connected networks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cache
+
+from pyovn.diagnostics.observe.event import End
+from pyovn.diagnostics.why.words import machine_names, pod_name
+from pyovn.packet.address import format_mac
+from pyovn.packet.address_list import parse_address_lists
+from pyovn.query import Engine
+from pyovn.schemas import sb, vswitch
+from pyovn.schemas.sb_settings import DatapathIds, PortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds
+
+
+def name_of(datapath: sb.DatapathBinding) -> str:
+    """What people call a switch or router."""
+    return DatapathIds.name2(datapath.external_ids) or DatapathIds.name(datapath.external_ids) or str(datapath.tunnel_key)
+
+
+def _switch_names(datapath: sb.DatapathBinding) -> tuple[str, ...]:
+    return tuple(dict.fromkeys(filter(None, (name_of(datapath), DatapathIds.name(datapath.external_ids)))))
+
+
+class Directory:
+    """The ports that a host has rows of, at one moment."""
+
+    def __init__(self, db: Engine) -> None:
+        self._db = db
+        self._addresses = cache(self._addresses_in)
+        self._groups = cache(self._groups_of)
+
+    def datapath(self, key: int) -> sb.DatapathBinding | None:
+        """The switch or router with a tunnel key."""
+        return next((self._db.get(sb.DatapathBinding, ref) for ref in self._db.find(sb.DatapathBinding, "tunnel_key", key)), None)
+
+    def port(self, name: str) -> sb.PortBinding | None:
+        """A logical port."""
+        return next((self._db.get(sb.PortBinding, ref) for ref in self._db.find(sb.PortBinding, "logical_port", name)), None)
+
+    def behind(self, interface: str) -> sb.PortBinding | None:
+        """The logical port of one of the switch's interfaces, unless containers share it."""
+        rows = (self._db.get(vswitch.Interface, ref) for ref in self._db.find(vswitch.Interface, "name", interface))
+        name = next((InterfaceIds.iface_id(row.external_ids) for row in rows if row is not None), None)
+        return self.port(name) if name and not self._db.find(sb.PortBinding, "parent_port", name) else None
+
+    def owner(self, address: str, near: sb.DatapathBinding | None) -> sb.PortBinding | None:
+        """The nearest port with an IP or Ethernet address."""
+        datapaths: list[str] = [] if near is None else [near.uuid]
+        seen = set(datapaths)
+        for datapath in datapaths:
+            owners, neighbors = self._addresses(datapath)
+            if address in owners:
+                return owners[address]
+            datapaths += sorted(neighbors - seen)
+            seen |= neighbors
+        return None
+
+    def end(self, address: str, port: sb.PortBinding | None) -> End:
+        """An address with what is known of its port."""
+        datapath = None if port is None else self._db.get(sb.DatapathBinding, port.datapath or "")
+        if port is None or datapath is None:
+            return End(address)
+        return End(address, port.logical_port, name_of(datapath), self._groups(port.logical_port), _names_of(port), _switch_names(datapath))
+
+    def knows(self, name: str) -> bool:
+        """Whether a port, VM, switch or port group has this name, with or without `switch:` or `@`."""
+        datapaths = (row for ref in self._db.every(sb.DatapathBinding) if (row := self._db.get(sb.DatapathBinding, ref)))
+        switches = (each for row in datapaths for each in _switch_names(row))
+        groups = map(self._group_name, self._db.every(sb.PortGroup))
+        machines = (own for ref in self._db.every(sb.PortBinding) if (port := self._db.get(sb.PortBinding, ref)) for own in _names_of(port))
+        return (
+            self.port(name) is not None or name.removeprefix("switch:") in switches or name.removeprefix("@") in groups or name in machines
+        )
+
+    def _addresses_in(self, datapath: str) -> tuple[dict[str, sb.PortBinding], set[str]]:
+        """A datapath's ports by their addresses, and the datapaths that it is connected to."""
+        ports = [row for ref in self._db.find(sb.PortBinding, "datapath", datapath) if (row := self._db.get(sb.PortBinding, ref))]
+        peers = (self.port(name) for port in ports if (name := PortOptions.peer(port.options)))
+        machines_last = sorted(ports, key=lambda port: not port.type)
+        owners = {address: port for port in machines_last if port.type != "chassisredirect" for address in _addresses_of(port)}
+        return owners, {peer.datapath for peer in peers if peer is not None and peer.datapath}
+
+    def _groups_of(self, port: str) -> tuple[str, ...]:
+        return tuple(sorted(set(map(self._group_name, self._db.find(sb.PortGroup, "ports", port)))))
+
+    def _group_name(self, ref: str) -> str:
+        """Southbound groups are called KEY_NAME, one for each switch."""
+        row = self._db.get(sb.PortGroup, ref)
+        return "" if row is None else row.name.partition("_")[2]
+
+
+def _names_of(port: sb.PortBinding) -> tuple[str, ...]:
+    shown = port.external_ids.get("name") or pod_name(port.logical_port, port.external_ids)
+    others = machine_names(port.logical_port, port.external_ids, port.options)
+    return () if port.type not in ("", "virtual") else tuple(dict.fromkeys([shown or port.logical_port, *others]))
+
+
+def _addresses_of(port: sb.PortBinding) -> Iterator[str]:
+    for parsed in parse_address_lists(port.mac):
+        yield format_mac(parsed.mac)
+        yield from map(str, parsed.ips)

@@ -1,0 +1,183 @@
+"""Finds where the boxes and wires of a picture go.
+
+A place stands above the places below it in its tree, and all of these together fill a rectangle. Rectangles are packed into rows; where
+there are several, the wire to the lower ones runs at their left side. So wires of a tree never cross.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from math import ceil, sqrt
+from typing import NamedTuple
+from unicodedata import east_asian_width
+
+from pyovn.core.printable import printable
+from pyovn.diagnostics.picture.matches import LONGEST
+from pyovn.diagnostics.picture.picture import Element, Line, Link, Picture, limit_of, lines
+from pyovn.diagnostics.picture.tree import Trees, trees
+
+WIDTH, MAX_WIDTH, GAP = 232, 900, 36
+"""The least and the greatest width of a box, and the space between two."""
+TITLE_LETTER, NAME_LETTER, NOTE_LETTER = 9.0, 7.6, 7.0
+"""How wide letters are at most, on average."""
+TITLE_ROOM, LINE_ROOM, NOTE_ROOM = 64, 52, 24
+"""The space that a box needs beside its title, beside the two texts of a line, and beside a note."""
+RULE_LETTERS = 30
+"""The minimum number of letters that a box shows of a load balancer's backends."""
+HEAD, NOTE, LINE, FOOT = 30, 17, 22, 8
+"""The heights of a box's title, of a note, of a port, and of the space below."""
+MARGIN, HEADING = 24, 44
+MIN_WIDTH, ASPECT = 5 * (WIDTH + GAP), 1.6
+"""How wide a rectangle may be in any case, and otherwise its width for a height of 1."""
+
+Point = tuple[int, int]
+
+
+class Box(NamedTuple):
+    """A place with its position."""
+
+    place: Element
+    lines: tuple[Line, ...]
+    x: int
+    y: int
+    width: int
+    height: int
+    left: int
+    """The left edge of the rectangle of the place and all below it."""
+
+    @property
+    def middle(self) -> int:
+        """Where wires meet it."""
+        return self.x + self.width // 2
+
+
+class Wire(NamedTuple):
+    """A link with the corners of its route; one that crosses the picture is drawn as a curve."""
+
+    link: Link
+    corners: tuple[Point, ...]
+    is_curve: bool = False
+
+
+class Drawing(NamedTuple):
+    """A picture with positions."""
+
+    boxes: dict[str, Box]
+    wires: tuple[Wire, ...]
+    headings: tuple[tuple[str, int], ...]
+    """The titles of the sections, with their heights."""
+    width: int
+    height: int
+
+
+class _Block(NamedTuple):
+    """The rectangle of a place and of all that is below it."""
+
+    width: int
+    height: int
+    inner: tuple[tuple[str, int, int], ...]
+    """The places below, with the corners of their rectangles."""
+
+
+def draw(picture: Picture, limit: int | None = None) -> Drawing:
+    """Lay out a picture: the logical network above the hosts. A box lists up to `limit` ports; the default depends on their total."""
+    limit = limit_of(picture) if limit is None else limit
+    hosts = [place for place in picture.places if place.kind == "host"]
+    network = [place for place in picture.places if place.kind != "host"]
+    boxes, wires, headings, y, width = dict[str, Box](), list[Wire](), list[tuple[str, int]](), 0, MIN_WIDTH
+    for heading, places, shown in (("Network", network, limit), ("Hosts", hosts, 0 if network else limit)):
+        if not places:
+            continue
+        headings.append((heading, y + HEADING * 2 // 3))
+        forest = trees(places, picture.links)
+        listed = {ref: tuple(lines(place, shown, picture.pinned)) for ref, place in forest.places.items()}
+        sizes = {ref: _size(forest.places[ref], listed[ref]) for ref in listed}
+        blocks = _blocks(forest, sizes)
+        # The hosts are as wide as the network above them.
+        room = max(width, *(blocks[ref].width for ref in forest.roots), _room([blocks[ref] for ref in forest.roots]))
+        corners, width, height = _pack([(ref, blocks[ref]) for ref in forest.roots], room)
+        placed = dict(_boxes(forest, blocks, [(ref, x + MARGIN, top + y + HEADING) for ref, x, top in corners], listed, sizes))
+        boxes |= placed
+        wires += _wires(forest, placed)
+        y += HEADING + height + MARGIN
+    whole = max((box.x + box.width for box in boxes.values()), default=WIDTH) + MARGIN
+    return Drawing(boxes, tuple(wires), tuple(headings), whole, max(y, MARGIN))
+
+
+def letters(text: str) -> int:
+    """How many letters a text takes the room of; those of East Asia need two."""
+    shown = printable(text)
+    return len(shown) if shown.isascii() else sum(2 if east_asian_width(char) in "WF" else 1 for char in shown)
+
+
+def _size(place: Element, listed: Sequence[Line]) -> Point:
+    """The size of a box, wide enough to show names whole."""
+    details = map(_detail_letters, listed)
+    needs = [LINE_ROOM + letters(line.title) * NAME_LETTER + detail * NOTE_LETTER for line, detail in zip(listed, details)]
+    needs += [TITLE_ROOM + letters(place.title) * TITLE_LETTER, *(NOTE_ROOM + letters(note) * NOTE_LETTER for note in place.notes)]
+    return min(max(WIDTH, ceil(max(needs)) + 1), MAX_WIDTH), HEAD + NOTE * len(place.notes) + LINE * len(listed) + FOOT
+
+
+def _detail_letters(line: Line) -> int:
+    if line.brief:
+        return min(letters(line.brief), LONGEST)
+    return min(letters(line.detail), RULE_LETTERS) if line.uuid else letters(line.detail)
+
+
+def _room(blocks: Sequence[_Block]) -> int:
+    """How wide the rows of these rectangles should be."""
+    return max(MIN_WIDTH, int(sqrt(ASPECT * sum((block.width + GAP) * (block.height + GAP) for block in blocks))))
+
+
+def _pack(blocks: Sequence[tuple[str, _Block]], room: int) -> tuple[list[tuple[str, int, int]], int, int]:
+    """The rectangles in rows: the corner of each, and the width and height of all."""
+    x = y = lowest = widest = 0
+    corners = []
+    for ref, block in blocks:
+        if x and x + block.width > room:
+            x, y, lowest = 0, y + lowest + GAP, 0
+        corners.append((ref, x, y))
+        x, lowest = x + block.width + GAP, max(lowest, block.height)
+        widest = max(widest, x - GAP)
+    return corners, widest, y + lowest
+
+
+def _blocks(forest: Trees, sizes: dict[str, Point]) -> dict[str, _Block]:
+    """The rectangle of every place, from the leaves up."""
+    blocks: dict[str, _Block] = {}
+    for ref in reversed(forest.places):
+        inner = [(other, blocks[other]) for other in forest.below.get(ref, ())]
+        corners, width, height = _pack(inner, _room([block for _, block in inner]))
+        # Wires to lower rows need a place at the left.
+        shift = GAP if corners and corners[-1][2] else 0
+        top, whole = sizes[ref][1] + GAP, max(width + shift, sizes[ref][0])
+        moved = tuple((other, x + shift + (whole - width - shift) // 2, y + top) for other, x, y in corners)
+        blocks[ref] = _Block(whole, top + height if inner else sizes[ref][1], moved)
+    return blocks
+
+
+def _boxes(
+    forest: Trees, blocks: dict[str, _Block], corners: Sequence[tuple[str, int, int]], listed: dict[str, tuple[Line, ...]],
+    sizes: dict[str, Point],
+) -> Iterator[tuple[str, Box]]:  # fmt: skip
+    waiting = list(reversed(corners))
+    while waiting:
+        ref, x, y = waiting.pop()
+        block, place = blocks[ref], forest.places[ref]
+        yield ref, Box(place, listed[ref], x + (block.width - sizes[ref][0]) // 2, y, *sizes[ref], x)
+        waiting += [(other, x + left, y + top) for other, left, top in reversed(block.inner)]
+
+
+def _wires(forest: Trees, boxes: dict[str, Box]) -> Iterator[Wire]:
+    for (upper, lower), link in forest.links.items():
+        above, below = boxes[upper], boxes[lower]
+        start, turn = (above.middle, above.y + above.height), above.y + above.height + GAP // 2
+        way = [start, (above.middle, turn)]
+        if below.y > turn + GAP // 2:
+            way += [(above.left + GAP // 2, turn), (above.left + GAP // 2, below.y - GAP // 2)]
+        yield Wire(link, (*way, (below.middle, below.y - GAP // 2), (below.middle, below.y)))
+    for link in forest.others:
+        one, other = sorted((boxes[end] for end in link.ends), key=lambda box: box.y)
+        # Beside the middle, where the wires of the trees are.
+        side = GAP if other.middle >= one.middle else -GAP
+        yield Wire(link, ((one.middle + side, one.y + one.height), (other.middle - side, other.y)), is_curve=True)

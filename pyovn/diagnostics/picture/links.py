@@ -1,0 +1,54 @@
+"""Finds the links between switches, routers and physical networks."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping
+
+from pyovn.diagnostics.picture.picture import Link
+from pyovn.ovsdb.store import Store
+from pyovn.schemas import nb
+from pyovn.schemas.nb_settings import SwitchPortOptions
+
+NETWORK = "network "
+"""Before the name of a physical network, this is its id in the picture."""
+
+JOINTS = ("router", "switch", "localnet")
+"""Types of switch ports that connect places, and are links rather than ports in the picture."""
+
+
+def links(store: Store) -> list[Link]:
+    """All links; several between the same places are one."""
+    by_ends = defaultdict[tuple[str, str], list[str]](list)
+    switches: dict[str, str] = {port: row.uuid for row in store.rows(nb.LogicalSwitch).values() for port in row.ports}
+    routers: dict[str, str] = {port: row.uuid for row in store.rows(nb.LogicalRouter).values() for port in row.ports}
+    for port in store.rows(nb.LogicalSwitchPort).values():
+        for there, name in _of_switch(store, port, switches, routers) if port.uuid in switches else ():
+            by_ends[there, switches[port.uuid]].append(name)
+    for side in store.rows(nb.LogicalRouterPort).values():
+        for there, name in _of_router(store, side, routers) if side.uuid in routers else ():
+            by_ends[there, routers[side.uuid]].append(name)
+    return [Link(ends, tuple(names)) for ends, names in by_ends.items()]
+
+
+def _of_switch(
+    store: Store, port: nb.LogicalSwitchPort, switches: Mapping[str, str], routers: Mapping[str, str]
+) -> Iterator[tuple[str, str]]:
+    """The place that a switch's port connects to, and a title for the link."""
+    if port.type == "localnet":
+        yield f"{NETWORK}{SwitchPortOptions.network_name(port.options)}", port.name
+    elif port.type == "switch":
+        for peer in store.find(nb.LogicalSwitchPort, "name", port.peer):
+            if peer.uuid in switches and port.name < peer.name:
+                yield switches[peer.uuid], f"{port.name} – {peer.name}"
+    elif port.type == "router":
+        for other in store.find(nb.LogicalRouterPort, "name", SwitchPortOptions.router_port(port.options)):
+            if other.uuid in routers:
+                yield routers[other.uuid], f"{other.name} {' '.join(other.networks)}"
+
+
+def _of_router(store: Store, port: nb.LogicalRouterPort, routers: Mapping[str, str]) -> Iterator[tuple[str, str]]:
+    """The router that a router's port is connected to directly."""
+    for peer in store.find(nb.LogicalRouterPort, "name", port.peer) if port.peer else ():
+        if peer.uuid in routers and port.name < peer.name:
+            yield routers[peer.uuid], f"{port.name} – {peer.name}"

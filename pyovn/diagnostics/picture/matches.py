@@ -1,0 +1,65 @@
+"""Shortens the matches of the ACLs in one box, so that each row shows the part in which it differs from the others.
+
+The matches of clouds begin alike, with long generated names. A match that is too long first has these names abbreviated. Then it loses
+terms, starting with those that most rows have, but none that it needs to differ from another row. If a single term is still too long, the
+text starts shortly before its first difference.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Sequence
+
+from pyovn.diagnostics.reach.conjuncts import conjuncts
+
+WANTED, LONGEST = 44, 64
+"""The number of letters that a match should have, and that a box shows at most."""
+CONTEXT = 16
+"""The number of letters that are kept before a difference."""
+GAP = "…"
+_LONG_NAME = re.compile(r"[@$]\w{20,}")
+
+
+def shortened(matches: Sequence[str]) -> list[str]:
+    """A short text for each match."""
+    names = {name: f"{name[:10]}{GAP}{name[-4:]}" for match in matches for name in _LONG_NAME.findall(match)}
+    uses = Counter(names.values())
+    rows = [[_LONG_NAME.sub(lambda found: _name(found[0], names, uses), term) for term in _terms(match)] for match in matches]
+    texts = [match if len(match) <= WANTED else _without_shared_terms(row, rows) for match, row in zip(matches, rows)]
+    return [_from_difference(text, texts) for text in texts]
+
+
+def _name(name: str, short: dict[str, str], uses: Counter[str]) -> str:
+    return short[name] if uses[short[name]] == 1 else name
+
+
+def _terms(match: str) -> list[str]:
+    terms = list(conjuncts(match))
+    return [f"({term})" if "||" in term and len(terms) > 1 else term for term in terms]
+
+
+def _without_shared_terms(row: list[str], rows: Sequence[list[str]]) -> str:
+    others = [set(other) for other in rows if set(other) != set(row)]
+    kept = set(row)
+    for term in sorted(dict.fromkeys(row), key=lambda term: -sum(term in other for other in others)):
+        rest = kept - {term}
+        is_needed = not rest or any(rest <= other and not kept <= other for other in others)
+        if len(_joined(row, kept)) > WANTED and any(term in other for other in others) and not is_needed:
+            kept = rest
+    return _joined(row, kept)
+
+
+def _joined(row: list[str], kept: set[str]) -> str:
+    """The terms that are kept, with one gap for each run of the others."""
+    shown = [term if term in kept else GAP for at, term in enumerate(row) if term in kept or at == 0 or row[at - 1] in kept]
+    return " && ".join(shown).replace(f"&& {GAP}", GAP).replace(f"{GAP} &&", GAP)
+
+
+def _from_difference(text: str, texts: Sequence[str]) -> str:
+    alike = max((_common_length(text, other) for other in texts if other != text), default=0)
+    return f"{GAP}{text[alike - CONTEXT :]}" if len(text) > LONGEST and alike > LONGEST - CONTEXT else text
+
+
+def _common_length(one: str, other: str) -> int:
+    return next((at for at, (left, right) in enumerate(zip(one, other)) if left != right), min(len(one), len(other)))

@@ -1,0 +1,159 @@
+"""Makes a picture of the rows of a northbound and a southbound database."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from ipaddress import ip_interface
+
+from pyovn.diagnostics.picture.links import JOINTS, NETWORK, links
+from pyovn.diagnostics.picture.picture import Element, Picture, ShownPort, State
+from pyovn.diagnostics.picture.rules import Rules
+from pyovn.northd.flow import Problem
+from pyovn.ovsdb.store import Store
+from pyovn.packet.address_list import split_words
+from pyovn.schemas import nb, sb
+from pyovn.schemas.nb_settings import SwitchPortOptions
+
+OWNED = ("qos_rules", "nat", "policies", "static_routes", "forwarding_groups")
+"""The columns with the rows that belong to a switch or router; ACLs and load balancers have lines of their own."""
+
+BOUND = ("", "virtual", "external")
+"""Types of ports that are bound to one host."""
+
+TITLES = {nb.LogicalSwitch: "neutron:network_name", nb.LogicalRouter: "neutron:router_name", nb.LogicalSwitchPort: "neutron:port_name"}
+"""Where OpenStack has the name that people gave, in `external_ids`."""
+METADATA = "metadata service"
+
+Faults = Mapping[str, Sequence[Problem]]
+"""Problems by the uuid of their row."""
+
+
+def picture(northbound: Store, southbound: Store | None, problems: Sequence[Problem] = ()) -> Picture:
+    """The whole network; without a southbound database, there are no hosts."""
+    faults = defaultdict[str, list[Problem]](list)
+    for problem in problems:
+        faults[problem.uuid].append(problem)
+    hosts = _Hosts(southbound)
+    rules = Rules(northbound, faults)
+    switches = list(_switches(northbound, hosts, faults, rules))
+    found = links(northbound)
+    networks = {end for link in found for end in link.ends if end.startswith(NETWORK)}
+    routers = list(_routers(northbound, hosts, faults, rules))
+    outside = [Element(ref, "physical network", ref.removeprefix(NETWORK)) for ref in sorted(networks)]
+    ports = [port for switch in switches for port in switch.ports]
+    return Picture((*outside, *routers, *switches, *hosts.places(ports, faults)), tuple(found), tuple(problems))
+
+
+def part(whole: Picture, *, hosts: bool) -> Picture:
+    """Only the hosts, or only the logical network."""
+    places = tuple(place for place in whole.places if (place.kind == "host") is hosts)
+    return Picture(places, () if hosts else whole.links, whole.problems)
+
+
+def title(row: nb.LogicalSwitch | nb.LogicalRouter | nb.LogicalSwitchPort) -> str:
+    """The name that people gave the row; its uuid if it has none."""
+    is_metadata = row.external_ids.get("neutron:device_owner") == "network:distributed"
+    return row.external_ids.get(TITLES[type(row)]) or (METADATA if is_metadata else row.name or row.uuid)
+
+
+def natural(text: str) -> list[tuple[int, str]]:
+    """A key that sorts vm2 before vm10."""
+    return [(len(part), part) if part.isdecimal() else (0, part) for part in re.split(r"(\d+)", text)]
+
+
+class _Hosts:
+    """Which host has which port."""
+
+    def __init__(self, store: Store | None) -> None:
+        self.is_known = store is not None
+        self._chassis = dict(store.rows(sb.Chassis)) if store else {}
+        names = Counter(row.hostname for row in self._chassis.values())
+        self._titles = {
+            ref: row.hostname if names[row.hostname] == 1 and row.hostname else f"{row.hostname} {row.name}".strip()
+            for ref, row in self._chassis.items()
+        }
+        self._encaps = dict(store.rows(sb.Encap)) if store else {}
+        self._bound = {row.logical_port: row for row in store.rows(sb.PortBinding).values() if row.chassis} if store else {}
+
+    def of(self, port: str) -> str:
+        """The title of the host that a port is bound to; empty if there is none."""
+        row = self._bound.get(port)
+        return self._titles.get(row.chassis, "") if row and row.chassis else ""
+
+    def places(self, ports: Iterable[ShownPort], faults: Faults) -> Iterator[Element]:
+        """The hosts, with the ports that they have."""
+        bound = defaultdict[str, list[ShownPort]](list)
+        for port in ports:
+            bound[port.host].append(port)
+        for ref, name in sorted(self._titles.items(), key=lambda item: natural(item[1])):
+            found = [self._encaps[encap] for encap in self._chassis[ref].encaps if encap in self._encaps]
+            endpoints = tuple(dict.fromkeys(f"{encap.type} {encap.ip}" for encap in found))
+            yield Element(ref, "host", name, endpoints, tuple(bound[name]), tuple(faults.get(ref, ())))
+
+
+def _switches(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iterator[Element]:
+    networks = _networks(store)
+    ports = store.rows(nb.LogicalSwitchPort)
+    for row in sorted(store.rows(nb.LogicalSwitch).values(), key=lambda row: (natural(title(row)), row.uuid)):
+        name = title(row)
+        held = [ports[ref] for ref in row.ports if ref in ports]
+        guests = [_port(port, name, hosts, faults) for port in held if port.type not in JOINTS]
+        guests.sort(key=lambda port: natural(port.title))
+        wrong = _wrong(row, faults)
+        joints = [problem for port in held if port.type in JOINTS for problem in faults.get(port.uuid, ())]
+        yield Element(row.uuid, "switch", name, tuple(networks[row.uuid]), tuple(guests), (*wrong, *joints), rules.of(row))
+
+
+def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults) -> ShownPort:
+    host = hosts.of(row.name)
+    texts = [row.dynamic_addresses or ""] if any("dynamic" in text for text in row.addresses) else row.addresses
+    addresses = tuple(word for text in texts for word in split_words(text)[1:])
+    is_up = bool(host) or row.type not in BOUND or (not hosts.is_known and row.up is not False)
+    state: State = "disabled" if row.enabled is False else "up" if is_up else "down"
+    owners = row.external_ids.get("neutron:project_id", ""), row.external_ids.get("namespace", "")
+    return ShownPort(row.name, title(row), switch, addresses, host, state, tuple(faults.get(row.uuid, ())), *owners)
+
+
+def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Iterator[Element]:
+    ports = store.rows(nb.LogicalRouterPort)
+    for row in sorted(store.rows(nb.LogicalRouter).values(), key=lambda row: (natural(title(row)), row.uuid)):
+        held = [ports[ref] for ref in row.ports if ref in ports]
+        # A gateway router is bound with all its ports, a gateway port by its chassisredirect port.
+        gateways = dict.fromkeys(host for port in held if (host := hosts.of(f"cr-{port.name}") or hosts.of(port.name)))
+        notes = [f"gateway on {host}" for host in gateways]
+        notes += [f"{len(row.nat)} NAT rule{'s' if len(row.nat) > 1 else ''}"] if row.nat else []
+        notes += ["disabled"] if row.enabled is False else []
+        wrong = _wrong(row, faults)
+        joints = [problem for port in held for problem in faults.get(port.uuid, ())]
+        yield Element(row.uuid, "router", title(row), tuple(notes), (), (*wrong, *joints), rules.of(row))
+
+
+def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Problem]:
+    """The problems of a switch or router, and of what belongs to it."""
+    owned = (ref for column in OWNED for ref in getattr(row, column, ())) if faults else ()
+    for ref in (row.uuid, *owned):
+        yield from faults.get(ref, ())
+
+
+def _networks(store: Store) -> dict[str, list[str]]:
+    """The networks of each switch, as its routers have them, and its VLANs on physical networks."""
+    networks, ports = defaultdict[str, list[str]](list), store.rows(nb.LogicalSwitchPort)
+    for switch in store.rows(nb.LogicalSwitch).values():
+        for port in (ports[ref] for ref in switch.ports if ref in ports and ports[ref].type in JOINTS):
+            if port.type == "localnet" and port.tag:
+                networks[switch.uuid].append(f"VLAN {port.tag}")
+            for other in store.find(nb.LogicalRouterPort, "name", SwitchPortOptions.router_port(port.options) or port.name):
+                networks[switch.uuid] += [network for text in other.networks if (network := _network(text)) not in networks[switch.uuid]]
+        subnet = switch.other_config.get("subnet", "")
+        if subnet and subnet not in networks[switch.uuid]:
+            networks[switch.uuid].append(subnet)
+    return networks
+
+
+def _network(text: str) -> str:
+    try:
+        return str(ip_interface(text).network)
+    except ValueError:
+        return text

@@ -1,0 +1,172 @@
+"""The value of a picture: places, their ports and rules, and the links between them."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Callable, Container, Sequence
+from typing import Literal, NamedTuple, TypeVar
+
+from pyovn.diagnostics.picture.matches import shortened
+from pyovn.northd.flow import Problem
+
+Kind = Literal["physical network", "switch", "router", "host"]
+State = Literal["up", "down", "disabled"]
+RuleKind = Literal["load balancer", "ACL"]
+
+
+class ShownPort(NamedTuple):
+    """A port of a switch: a VM, a container or a service."""
+
+    name: str
+    """The logical port's name, which is unique."""
+    title: str
+    """The name for people."""
+    switch: str
+    """The switch's title."""
+    addresses: tuple[str, ...]
+    """Its IP addresses."""
+    host: str
+    """The title of the host that it is bound to; empty if there is none."""
+    state: State
+    problems: tuple[Problem, ...] = ()
+    project: str = ""
+    """The OpenStack project that owns it."""
+    namespace: str = ""
+    """The Kubernetes namespace of its pod."""
+
+
+class Rule(NamedTuple):
+    """An ACL or a load balancer."""
+
+    uuid: str
+    title: str
+    detail: str
+    problems: tuple[Problem, ...] = ()
+
+
+class RuleSet(NamedTuple):
+    """The ACLs or the load balancers of a switch, a router or a group."""
+
+    id: str
+    kind: RuleKind
+    title: str
+    """Empty for a place's own."""
+    rules: tuple[Rule, ...]
+    problems: tuple[Problem, ...] = ()
+    """The problems of all its rules."""
+
+
+class Element(NamedTuple):
+    """A box of the picture."""
+
+    id: str
+    """Unique in the picture: the row's uuid, or the name of a physical network."""
+    kind: Kind
+    title: str
+    notes: tuple[str, ...] = ()
+    """Further facts: networks, gateways, tunnel endpoints."""
+    ports: tuple[ShownPort, ...] = ()
+    problems: tuple[Problem, ...] = ()
+    rules: tuple[RuleSet, ...] = ()
+
+
+class Link(NamedTuple):
+    """A connection between two places."""
+
+    ends: tuple[str, str]
+    """The ids of the places."""
+    titles: tuple[str, ...] = ()
+    """The ports and addresses at its ends; several links between two places are shown as one."""
+
+
+class Picture(NamedTuple):
+    """A network as it is shown."""
+
+    places: tuple[Element, ...]
+    links: tuple[Link, ...]
+    problems: tuple[Problem, ...] = ()
+    """All mistakes, also those that belong to no place."""
+    pinned: frozenset[str] = frozenset()
+    """The names of ports and the uuids of rules that their boxes list even among many others."""
+
+
+class Line(NamedTuple):
+    """A line in a box: a port, an ACL or a load balancer, or a number of them that are not shown one by one."""
+
+    title: str
+    detail: str
+    state: State | RuleKind
+    problems: tuple[Problem, ...] = ()
+    port: str = ""
+    """The port's name; empty for several ports."""
+    uuid: str = ""
+    """The row of an ACL or load balancer."""
+    brief: str = ""
+    """For an ACL, the part of `detail` in which it differs from the other ACLs of the box."""
+
+
+Item = TypeVar("Item", ShownPort, Rule)
+FEW, SEVERAL, MANY = 4, 12, 300
+"""A box shows this many ports one by one: SEVERAL, or FEW in a picture with more than MANY ports."""
+
+
+def limit_of(picture: Picture) -> int:
+    """How many ports a box of this picture shows one by one."""
+    return SEVERAL if sum(len(place.ports) for place in picture.places if place.kind == "switch") <= MANY else FEW
+
+
+def lines(place: Element, limit: int, pinned: Container[str] = ()) -> list[Line]:
+    """The lines of a box: its ports, load balancers and ACLs. Of more than `limit`, it names only those that are pinned or have
+    problems."""
+    return [*_ports(place, limit, pinned), *_rules(place, "load balancer", limit, pinned), *_rules(place, "ACL", limit, pinned)]
+
+
+def _rules(place: Element, kind: RuleKind, limit: int, pinned: Container[str]) -> list[Line]:
+    sets = [each for each in place.rules if each.kind == kind]
+    rules, groups = [rule for each in sets for rule in each.rules], [each.title for each in sets if each.title]
+    shown = rules if len(rules) <= limit else _singled_out(rules, lambda rule: rule.uuid in pinned)
+    briefs = shortened([rule.detail for rule in shown]) if kind == "ACL" else [""] * len(shown)
+    found = [Line(rule.title, rule.detail, kind, rule.problems, uuid=rule.uuid, brief=brief) for rule, brief in zip(shown, briefs)]
+    rest = len(rules) - len(shown)
+    where = f"of {len(groups)} groups" if len(groups) > 1 else "".join(groups)
+    return [*found, Line(f"{rest:,} {kind}{'s' * (rest > 1)}", where, kind)] if rest else found
+
+
+def _singled_out(items: Sequence[Item], is_pinned: Callable[[Item], bool]) -> list[Item]:
+    return sorted((item for item in items if item.problems or is_pinned(item)), key=lambda item: not is_pinned(item))[:SEVERAL]
+
+
+def _ports(place: Element, limit: int, pinned: Container[str]) -> list[Line]:
+    """The ports, or how many there are in each switch or on each host."""
+    if len(place.ports) <= limit:
+        return [_line(port, place) for port in place.ports]
+    named = _singled_out(place.ports, lambda port: port.name in pinned)
+    groups = defaultdict[tuple[State, str], set[ShownPort]](set)
+    for port in set(place.ports) - set(named):
+        groups[port.state, _beside(port, place)].add(port)
+    if len(groups) > FEW:
+        states = {state for state, _ in groups}
+        for state in states:
+            groups[state, ""] = set[ShownPort]().union(*(groups.pop(key) for key in list(groups) if key[0] == state))
+    ordered = sorted(groups.items(), key=lambda item: (-len(item[1]), item[0]))
+    return [*(_line(port, place) for port in named), *(_group(place, state, name, ports) for (state, name), ports in ordered)]
+
+
+def _beside(port: ShownPort, place: Element) -> str:
+    """Where else the port is: in a switch's box its host, in a host's box its switch."""
+    return port.switch if place.kind == "host" else port.host
+
+
+def _group(place: Element, state: State, name: str, ports: set[ShownPort]) -> Line:
+    spread = len({_beside(port, place) for port in ports} - {""})
+    several = f"in {spread} switches" if place.kind == "host" else f"on {spread} hosts"
+    return Line(f"{len(ports):,} port{'s' if len(ports) > 1 else ''}", _joined(name or (several if spread > 1 else ""), state), state)
+
+
+def _line(port: ShownPort, place: Element) -> Line:
+    where = _beside(port, place) if port.state == "up" else ""
+    return Line(port.title, _joined(*port.addresses[:1], where, port.state), port.state, port.problems, port.name)
+
+
+def _joined(*words: str) -> str:
+    return "  ".join(word for word in words if word and word != "up")

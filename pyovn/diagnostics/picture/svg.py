@@ -1,0 +1,137 @@
+"""Writes a drawing as SVG. All text of users is escaped, and cut where a box has no room for it; its title has the whole."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from html import escape
+from itertools import accumulate
+
+from pyovn.core.printable import printable
+from pyovn.diagnostics.picture.layout import (
+    GAP,
+    HEAD,
+    LINE,
+    LINE_ROOM,
+    NAME_LETTER,
+    NOTE,
+    NOTE_LETTER,
+    NOTE_ROOM,
+    TITLE_LETTER,
+    TITLE_ROOM,
+    Box,
+    Drawing,
+    Point,
+    Wire,
+    letters,
+)
+from pyovn.diagnostics.picture.picture import Line
+from pyovn.northd.flow import Problem
+
+PADDING, DOT = 12, 4
+ICONS = {
+    "physical network": "M2 8h12M8 8V3M4 8v5M12 8v5", "switch": "M2 6h10l-3-3M14 10H4l3 3", "router": "M8 2v12M2 8h12M5 5l6 6M11 5l-6 6",
+    "host": "M3 3h10v4H3zM3 9h10v4H3zM5 5h1M5 11h1", "ACL": "M8 2l5 2v4c0 3-2 5-5 6c-3-1-5-3-5-6V4z",
+    "load balancer": "M1 8h13M6 8l8-5M6 8l8 5",
+}  # fmt: skip
+"""A sign for each kind of place and rule, in a square of 16."""
+
+
+def svg(drawing: Drawing, style: str = "") -> str:
+    """The picture; `style` is CSS for a file of its own, and empty within a page."""
+    width, height = drawing.width, drawing.height
+    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" width="{width}" height="{height}">']
+    parts += [f"<style>{style}</style>" if style else ""]
+    parts += (f'<text class="heading" x="24" y="{y}">{text}</text>' for text, y in drawing.headings)
+    parts += (_wire(wire) for wire in drawing.wires)
+    parts += (_box(box) for box in drawing.boxes.values())
+    return "".join([*parts, "</svg>\n"])
+
+
+def attribute(text: str) -> str:
+    """Text for an attribute or element."""
+    return escape(printable(text))
+
+
+def _title(*texts: str) -> str:
+    """An element's tooltip and its text for screen readers, with a line for each text."""
+    return f"<title>{chr(10).join(map(attribute, texts))}</title>"
+
+
+def cut(text: str, room: float) -> str:
+    """The text, shortened to the width of `room` letters."""
+    text = printable(text)
+    if letters(text) <= room:
+        return text
+    return text[: sum(1 for used in accumulate(map(letters, text[: int(room)])) if used <= room - 1)] + "…"
+
+
+def _wire(wire: Wire) -> str:
+    one, other = map(attribute, wire.link.ends)
+    way = _curve(*wire.corners) if wire.is_curve else _path(wire.corners)
+    kind = "wire far" if wire.is_curve else "wire"
+    return f'<path class="{kind}" data-ends="{one}|{other}" d="{way}">{_title(*wire.link.titles)}</path>'
+
+
+def _path(corners: Sequence[Point]) -> str:
+    """Straight lines through the corners, without those that change nothing."""
+    kept = [corners[0]]
+    for corner in corners[1:]:
+        if corner != kept[-1]:
+            kept.append(corner)
+    return "M" + "L".join(f"{x} {y}" for x, y in kept)
+
+
+def _curve(start: Point, end: Point) -> str:
+    """From below one box to above another."""
+    bend = max(GAP, abs(end[1] - start[1]) // 2)
+    return f"M{start[0]} {start[1]}C{start[0]} {start[1] + bend} {end[0]} {end[1] - bend} {end[0]} {end[1]}"
+
+
+def _box(box: Box) -> str:
+    place, width = box.place, box.width
+    kind = place.kind.replace(" ", "-")
+    return "".join([
+        f'<g class="place {kind}{_grade(place.problems)}" data-id="{attribute(place.id)}" transform="translate({box.x} {box.y})">',
+        _title(f"{place.kind} {place.title}", *place.notes, *(problem.text for problem in place.problems)),
+        f'<rect class="box" width="{width}" height="{box.height}" rx="6"/>',
+        f'<path class="icon" transform="translate({PADDING} 8)" d="{ICONS[place.kind]}"/>',
+        f'<text class="title" x="{PADDING + 24}" y="21">{escape(cut(place.title, (width - TITLE_ROOM) / TITLE_LETTER))}</text>',
+        _mark(width - PADDING - DOT, 16) if place.problems else "",
+        *_notes(box),
+        *(_line(line, width, HEAD + NOTE * len(place.notes) + LINE * number) for number, line in enumerate(box.lines)),
+        "</g>",
+    ])  # fmt: skip
+
+
+def _notes(box: Box) -> Iterator[str]:
+    for number, note in enumerate(box.place.notes):
+        shown = cut(note, (box.width - NOTE_ROOM) / NOTE_LETTER)
+        yield f'<text class="note" x="{PADDING}" y="{HEAD + NOTE * number + 11}">{escape(shown)}</text>'
+
+
+def _line(line: Line, width: int, y: int) -> str:
+    name = cut(line.title, (width - LINE_ROOM) / NAME_LETTER)
+    detail = cut(line.brief or line.detail, (width - LINE_ROOM - letters(name) * NAME_LETTER) / NOTE_LETTER)
+    data = f' data-port="{attribute(line.port)}"' if line.port else f' data-uuid="{attribute(line.uuid)}"' if line.uuid else ""
+    if line.state in ICONS:
+        kind, sign = "rule", f'<path class="icon" transform="translate({PADDING - 2} 5) scale(.75)" d="{ICONS[line.state]}"/>'
+    else:
+        kind, sign = f"port {line.state}", f'<circle cx="{PADDING + DOT}" cy="{LINE // 2}" r="{DOT}"/>'
+    return "".join([
+        f'<g class="{kind}{_grade(line.problems)}"{data} transform="translate(0 {y})">',
+        _title(f"{f'{line.state} ' * bool(line.uuid)}{line.title}  {line.detail}", *(problem.text for problem in line.problems)),
+        f'<rect class="row" x="4" width="{width - 8}" height="{LINE}" rx="4"/>',
+        sign,
+        f'<text class="name" x="{PADDING + 14}" y="15">{escape(name)}</text>',
+        f'<text class="detail" x="{width - PADDING}" y="15">{escape(detail)}</text>',
+        "</g>",
+    ])  # fmt: skip
+
+
+def _grade(problems: Sequence[Problem]) -> str:
+    """The class of something with these problems."""
+    return "" if not problems else " idle" if all(problem.is_idle for problem in problems) else " wrong"
+
+
+def _mark(x: int, y: int) -> str:
+    return f'<g class="mark" transform="translate({x} {y})"><circle r="8"/><text y="4">!</text></g>'

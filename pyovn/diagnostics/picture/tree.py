@@ -1,0 +1,50 @@
+"""Arranges linked places as trees: physical networks on top, and below each place those that are first reached through it."""
+
+from __future__ import annotations
+
+from collections import defaultdict, deque
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from pyovn.diagnostics.picture.picture import Element, Link
+
+
+class Trees(NamedTuple):
+    """Places with those below them. Every place comes after the one above it."""
+
+    places: dict[str, Element]
+    roots: tuple[str, ...]
+    below: dict[str, list[str]]
+    others: tuple[Link, ...]
+    """The links that are not between a place and one below it."""
+    links: dict[tuple[str, str], Link]
+    """The link between each place and one below it."""
+
+
+def trees(places: Sequence[Element], links: Sequence[Link]) -> Trees:
+    """The places as trees."""
+    known = {place.id: place for place in places}
+    near = defaultdict[str, dict[str, Link]](dict)
+    links = [link for link in links if known.keys() >= set(link.ends)]
+    for link in links:
+        one, other = link.ends
+        near[one][other] = near[other][one] = link
+    order = {ref: position for position, ref in enumerate(known)}
+    tops = [place.id for place in places if place.kind == "physical network"]
+    starts = sorted(places, key=lambda place: (place.kind != "router", -len(near[place.id])))
+    reached: dict[str, Element] = {}
+    roots, below, used = list[str](), defaultdict[str, list[str]](list), dict[tuple[str, str], Link]()
+    for start in (tops, *([place.id] for place in starts)):
+        fresh = [ref for ref in start if ref not in reached]
+        roots += fresh
+        reached.update((ref, known[ref]) for ref in fresh)
+        waiting = deque(fresh)
+        while waiting:
+            ref = waiting.popleft()
+            fresh = sorted((other for other in near[ref] if other not in reached), key=order.__getitem__)
+            reached.update((other, known[other]) for other in fresh)
+            used.update(((ref, other), near[ref][other]) for other in fresh)
+            below[ref] += fresh
+            waiting += fresh
+    others = tuple(link for link in links if link.ends not in used and link.ends[::-1] not in used)
+    return Trees(reached, tuple(roots), dict(below), others, used)

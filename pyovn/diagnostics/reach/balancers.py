@@ -1,0 +1,49 @@
+"""Load balancer addresses that cannot be read from the logical flows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import lru_cache
+
+from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.logical.templates import expand_templates
+from pyovn.schemas.nb_settings import LoadBalancerOptions
+
+
+@lru_cache(maxsize=1 << 14)
+def without_port(text: str) -> str:
+    """The address of a load balancer's VIP or backend: `IP`, `IP:PORT` or `[IP]:PORT`. Empty if the text has none."""
+    word = text.strip()
+    address = word[1:].partition("]")[0] if word.startswith("[") else word.partition(":")[0] if "." in word else word
+    return "" if "/" in address else str(parse_address(address) or "")
+
+
+def vips_of(network: ReadNetwork, balancer: Row) -> Iterator[tuple[str, str]]:
+    """A load balancer's VIPs with their backends. One with template variables counts once for each chassis."""
+    for vip, backends in balancer["vips"].items():
+        if "^" not in vip and "^" not in backends:
+            yield vip, backends
+            continue
+        for row in network.southbound.where("Chassis_Template_Var"):
+            address, colon, port = vip.partition(":") if vip.startswith("^") else (vip, "", "")
+            address, port, filled = (expand_templates(text, row["variables"]) for text in (address, port, backends))
+            yield f"[{address}]:{port}" if colon and ":" in address else f"{address}{colon}{port}", filled
+
+
+@remembered
+def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, int]:
+    """The `hairpin_snat_ip` for each VIP of a switch that has one."""
+    northbound, found = network.northbound, dict[int, int]()
+    owner = network.datapath(switch).northbound
+    rows = northbound.where("Logical_Switch", "_uuid", owner, columns="load_balancer load_balancer_group") if owner else []
+    groups = northbound.among("Load_Balancer_Group", "_uuid", [uuid for row in rows for uuid in as_list(row["load_balancer_group"])])
+    attached = {uuid for row in (*rows, *groups) for uuid in as_list(row["load_balancer"])}
+    for balancer in (row for row in northbound.where("Load_Balancer") if row["_uuid"] in attached):
+        sources = filter(None, map(parse_address, LoadBalancerOptions.hairpin_snat_ip(balancer["options"]).split()))
+        if source := next((each for each in sources if each.ipv6 == ipv6), None):
+            vips = (parse_address(without_port(vip)) for vip, _ in vips_of(network, balancer))
+            found |= {vip.ip: source.ip for vip in vips if vip and vip.ipv6 == ipv6}
+    return found

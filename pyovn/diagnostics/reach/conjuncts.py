@@ -1,0 +1,44 @@
+"""Splits the text of a match at `&&`, so that a part that many flows share is parsed only once."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from functools import lru_cache
+
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT
+
+_STRUCTURE = re.compile(r'"(?:[^"\\]|\\.)*"|[()]|&&|\|\||/[/*]')
+_IN_GROUP = re.compile(r"(in|out)port == @([A-Za-z_][\w.]*)")
+KEPT = 1 << 15
+"""The size of the caches that are keyed by the text of matches or actions."""
+
+
+def conjuncts(match: str) -> Iterator[str]:
+    """The operands of a match's top-level `&&`, including those of conjunctions in parentheses."""
+    text, depth, start, closed = match.strip(), 0, 0, 0
+    if "&&" not in text:
+        yield text
+        return
+    parts = []
+    for token in _STRUCTURE.finditer(text):
+        depth += (token[0] == "(") - (token[0] == ")")
+        if token[0][0] == "/" or depth < 0 or (token[0] == "||" and not depth):
+            yield text
+            return
+        if token[0] == "&&" and not depth:
+            parts.append(text[start : token.start()])
+            start = token.end()
+        closed = closed or (0 if depth else token.end())
+    if parts:
+        for part in (*parts, text[start:]):
+            yield from conjuncts(part)
+    else:
+        yield from conjuncts(text[1:-1]) if text.startswith("(") and closed == len(text) and text.count("(") < 100 else (text,)
+
+
+@lru_cache(maxsize=KEPT)
+def port_group_of(match: str) -> tuple[int, str] | None:
+    """If a match requires `inport` or `outport` to be in a port group: the slot of that field, and the group's name."""
+    found = next(filter(None, map(_IN_GROUP.fullmatch, conjuncts(match))), None) if "@" in match and "^" not in match else None
+    return found and (INPORT if found[1] == "in" else OUTPORT, found[2])

@@ -1,0 +1,216 @@
+"""The behavior of ordinary VMs: they send the first packet of a connection to their next hop, and reply to the packets that they
+receive."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+
+from pyovn.core.value import Value
+from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, tracking
+from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress
+from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
+from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, OUTWARD, PHYSICAL
+from pyovn.diagnostics.reach.origins import BitSource, Tabulated
+from pyovn.diagnostics.reach.packets import PacketSet, entering
+from pyovn.diagnostics.reach.physical import has_disabled_gateway, physical_routers, vm_addresses
+from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, TARGET, Box, Divided, divide, lowest, members, spread, subtract, tidy
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at, within
+from pyovn.diagnostics.reach.walk import SetWalk, WalkContext
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
+
+EFFECTS = (assignments, lookups, neighbors, output, tracking)
+"""Importing these modules registers the implementations of the actions."""
+TTL = 64
+_VARYING = {slot.NW_PROTO: BitSource(PROTOCOL, 8), slot.TP_SRC: BitSource(SOURCE_PORT, 16), slot.TP_DST: BitSource(PORT, 16)}
+_SYN, _SYN_ACK = (bits_of(Tabulated(PROTOCOL, 12, dict.fromkeys(range(256), 0) | {TCP: flags})) for flags in (0x02, 0x12))
+
+
+class Sending(Value, frozen=True):
+    """Packets that were sent to one next hop, with the result."""
+
+    packets: PacketSet
+    next_hop: Bits | None = None
+    """The receiver's address or a router's; None if the sender has no router."""
+    walk: SetWalk | None = None
+    """The packets' walk, or that of the ARP request if the next hop did not answer."""
+    arrivals: tuple[PacketSet, ...] = ()
+    is_resolved: bool = False
+
+
+def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
+    """Send the first packets of connections. The senders are on one switch."""
+    sender, target = context.sender, context.receiver
+    port, boxes = next(iter(sender.members.values())).port, [(sender.everybody, target.everybody, *box[PROTOCOL:]) for box in traffic]
+    assert port is not None
+    for host in (NO_HOST, *context.absent) if context.on_hosts else ():
+        boxes = having(sender.host, host, -1, boxes)[1]
+    packets = entering(context.network.datapath(port.datapath), sender.port, sender.host, boxes)
+    source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if sender.ipv6 else (slot.NW_SRC, slot.NW_DST)
+    packets.fields[source], packets.fields[destination] = sender.ip, target.ip
+    for at, origin in _VARYING.items():
+        values = spread(traffic, origin.dimension)
+        packets.fields[at] = lowest(values) if values > 0 and values.bit_count() == 1 else bits_of(origin)
+    return _send(context, _with_headers(packets, sender.mac, _SYN, ipv6=sender.ipv6), partial(_at_target, context, packets))
+
+
+def replies(context: WalkContext, arrival: PacketSet) -> Iterator[Sending]:
+    """Reply to packets that have arrived."""
+    port = arrival.fields[OUTPORT]
+    host = ANY_HOST if _kind(context, port) == "localnet" else arrival.fields[HOST]
+    packets = entering(arrival.datapath, port, host, arrival.boxes)
+    packets.connections, packets.choices = arrival.connections, arrival.choices
+    put_ends(packets.fields, turned(ends_of(arrival.fields)))
+    _with_headers(packets, arrival.fields[slot.ETH_DST], _SYN_ACK, ipv6=arrival.ipv6)
+    return _send(context.turned(), packets, lambda last: equal(last.fields[OUTPORT], context.sender.port, last.boxes)[0])
+
+
+def acknowledgment(context: WalkContext, request: Sending, reply: PacketSet) -> Sending | None:
+    """Send the third packet of the TCP handshake, where it can be treated differently from the first. Returns None otherwise.
+
+    That happens if the reply has bypassed conntrack, or if a switch's load balancer has chosen the backend. In the second case, the
+    sender's ACLs see the VIP in the first packet, and the backend in all later ones.
+    """
+    translating = (each.zone[0] for each in reply.connections if each.answer != turned(each.sent))
+    boxes = divide(reply.boxes, PROTOCOL, 1 << TCP)[0]
+    is_half_open = any(each.is_half_open for each in reply.connections)
+    if not boxes or (not is_half_open and all(context.network.datapath(each).is_router for each in translating)):
+        return None
+    packets = request.packets.copy(boxes)
+    packets.connections, packets.choices, packets.fields[slot.TCP_FLAGS] = reply.connections, reply.choices, tracking.ACK
+    return _forward(context, packets, request.next_hop, partial(_at_target, context, packets))
+
+
+def understood(request: PacketSet, reply: PacketSet) -> Divided:
+    """Divide packets by whether they are replies from the address and port to which the request was sent."""
+    return same_ends(turned(ends_of(request.fields)), ends_of(reply.fields), reply.boxes)
+
+
+def _with_headers(packets: PacketSet, mac: Bits, flags: Bits, *, ipv6: bool) -> PacketSet:
+    fields, protocol = packets.fields, packets.fields[slot.NW_PROTO]
+    fields[slot.ETH_SRC], fields[slot.ETH_TYPE], fields[slot.NW_TTL] = mac, ETH_IPV6 if ipv6 else ETH_IPV4, TTL
+    fields[slot.TCP_FLAGS] = number_at(flags, protocol) if isinstance(protocol, int) else flags
+    return packets
+
+
+def _kind(context: WalkContext, number: Bits) -> str:
+    """The type of a port."""
+    port = context.network.port_at(number) if isinstance(number, int) else None
+    return port.kind if port else ""
+
+
+def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[Box]:
+    """The packets that have reached their target: its port, or any port if the target is only an address."""
+    target, outport = context.receiver, last.fields[OUTPORT]
+    anywhere, boxes = divide(last.boxes, TARGET, target.portless)
+    if last.is_echo_reply:
+        return equal(outport, context.sender.port, anywhere)[0]
+    if ends_of(last.fields) == turned(ends_of(sent.fields)) and not any(each.mark for each in last.connections):
+        # The packet has no L4 ports and was sent to the router's SNAT address, so conntrack has mistaken it for a reply. Hairpin traffic of
+        # a load balancer looks the same, but has a mark.
+        return []
+    port = context.network.port_at(outport) if anywhere and isinstance(outport, int) else None
+    if port and port.kind in OUTWARD and outport == context.sender.port:
+        anywhere = []
+    elif port and (port.kind in OUTWARD or "unknown" in port.addresses) and last.destination == sent.destination:
+        # No machine has the address of a router, a NAT rule or a load balancer.
+        anywhere = divide(anywhere, TARGET, target.virtual)[1]
+    elif port and port.kind in PHYSICAL:
+        # A backend or NAT rule has the address of a VM, but a route or policy has sent the packet outside.
+        anywhere = within(last.destination, vm_addresses(context.network, last.ipv6), anywhere)[1]
+    return equal(outport, target.port, boxes)[0] + anywhere
+
+
+def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
+    """Send packets directly if their receiver is in the sender's subnet. Otherwise try each router of the subnet until they arrive."""
+    routers = [address for _, address in context.network.routers(packets.datapath.uuid) if address.ipv6 == packets.ipv6]
+    # A VM uses the routers of its own subnet. An external router can use any.
+    forwards = _kind(context, packets.fields[INPORT]) in OUTWARD
+    routed, alone = (packets.boxes, []) if forwards and routers else _within(packets.source, routers, packets.boxes)
+    if context.answering and routers and alone:
+        routed, alone, forwards = packets.boxes, [], True
+    near, far = _on_link(packets, routers, routed, forwards=forwards)
+    if _kind(context, packets.fields[INPORT]) in PHYSICAL and not context.tracing:
+        # The internet has no routes to private addresses. A traced packet is sent anyway, because its path shows which NAT rule is missing.
+        far = subtract(far, _within(packets.destination, PRIVATE, _from_internet(context, packets.copy(far), routers))[0])
+    beside, alone = _beside(context, packets.copy(alone)) if alone else ([], [])
+    if near or beside:
+        yield from _to_hop(context, packets.copy(tidy(near + beside)), packets.destination, arrived)
+    if alone:
+        yield Sending(packets.copy(alone))
+    for gateway in physical_routers(context.network, packets.datapath.uuid) if far and not forwards else ():
+        # On a provider network, the physical router is the VMs' default gateway.
+        private, public = _within(packets.destination, PRIVATE, far) if gateway.ipv6 == packets.ipv6 else (far, [])
+        yield from _to_hop(context, packets.copy(public), gateway.ip, arrived) if public else ()
+        far = private
+    for router in routers if far else ():
+        boxes = far if forwards else _within(packets.source, [router], far)[0]
+        for sending in _to_hop(context, packets.copy(boxes), router.ip, arrived) if boxes else ():
+            yield sending
+            far = [] if router is routers[-1] else subtract(far, (box for each in sending.arrivals for box in each.boxes))
+
+
+def _from_internet(context: WalkContext, packets: PacketSet, routers: list[PortAddress]) -> list[Box]:
+    """The packets of `internet`, and the replies of public addresses beyond the physical network."""
+    if context.answering:
+        return _within(packets.source, [*PRIVATE, *routers], packets.boxes)[1]
+    return divide(packets.boxes, context.sender.dimension, context.sender.internet)[0]
+
+
+def _within(address: Bits, networks: Sequence[PortAddress], boxes: list[Box]) -> Divided:
+    """Split packets by whether an address is in one of the networks."""
+    ipv6 = address >> 32 > 0 if isinstance(address, int) else sum(piece.bits for piece in address) > 32
+    inside: list[Box] = []
+    for network in (each for each in networks if each.ipv6 == ipv6):
+        more, boxes = having(address, network.ip & network.mask, network.mask, boxes)
+        inside += more
+    return inside, boxes
+
+
+def _on_link(packets: PacketSet, routers: list[PortAddress], boxes: list[Box], *, forwards: bool) -> Divided:
+    """Split packets by whether source and destination are in the same subnet of a router."""
+    near: list[Box] = []
+    for router in routers:
+        own, others = (boxes, []) if forwards else _within(packets.source, [router], boxes)
+        more, far = _within(packets.destination, [router], own)
+        near, boxes = near + more, others + far
+    return near, boxes
+
+
+def _beside(context: WalkContext, packets: PacketSet) -> Divided:
+    """Split the packets of VMs without a router by whether their receiver may be in the same L2 domain."""
+    ports, peers = context.network.ports(packets.datapath.uuid), context.network.peers(packets.datapath.uuid)
+    leads_outside = any(port.kind in PHYSICAL for port in ports) and not has_disabled_gateway(context.network, packets.datapath.uuid)
+    if leads_outside or not all(context.network.datapath(peer.datapath).is_router for peer in peers):
+        return packets.boxes, []
+    on_link: list[Box] = []
+    for port in (each for each in ports if each.kind not in PHYSICAL):
+        more, packets.boxes = output.owned(context, port, packets)
+        on_link += more
+    return on_link, packets.boxes
+
+
+def _to_hop(context: WalkContext, packets: PacketSet, hop: Bits, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
+    """Ask for the MAC address of the next hop, and send the packets there."""
+    asker = packets.copy()
+    if not packets.ipv6 and _kind(context, packets.fields[INPORT]) in OUTWARD:
+        # An external router sends ARP requests from its own address, and OVN routers answer only addresses in their subnet.
+        asker.fields[slot.NW_SRC] = _neighbor_of(hop, packets.boxes)
+    resolution = neighbors.Resolution(context, asker, hop)
+    yield from (_forward(context, ready, hop, arrived) for ready in resolution.packets(packets))
+    if resolution.left:
+        yield Sending(packets.copy(resolution.left), hop, resolution.walk)
+
+
+def _neighbor_of(address: Bits, boxes: list[Box]) -> Bits:
+    """Another IPv4 address in the same subnet. A request from the address itself would be a gratuitous ARP."""
+    dimension = dimension_of(address)
+    if dimension is None:
+        return number_at(address, 0) ^ 1
+    return bits_of(Tabulated(dimension, 32, {element: number_at(address, element) ^ 1 for element in members(spread(boxes, dimension))}))
+
+
+def _forward(context: WalkContext, packets: PacketSet, hop: Bits | None, arrived: Callable[[PacketSet], list[Box]]) -> Sending:
+    walk = SetWalk(context, [packets])
+    return Sending(packets, hop, walk, tuple(last.copy(boxes) for last in walk.delivered if (boxes := arrived(last))), is_resolved=True)

@@ -1,0 +1,197 @@
+"""The logical flows of datapaths. Flows are fetched and cached by owner, which is a datapath or a datapath group, so shared flows are
+stored once."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection, Iterable, Iterator
+from functools import lru_cache, partial
+from operator import itemgetter
+from typing import NamedTuple, TypeAlias
+
+from pyovn.diagnostics.reach.conjuncts import KEPT, port_group_of
+from pyovn.diagnostics.reach.flow_index import FlowIndex
+from pyovn.diagnostics.reach.memory import RowListCache
+from pyovn.diagnostics.reach.registers import Term, guard_of, loads_of
+from pyovn.diagnostics.reach.rows import FetchedRows, RowChange, only
+from pyovn.diagnostics.reach.space import Box
+from pyovn.diagnostics.reach.values import Bits
+from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.packet import slot
+
+TableId: TypeAlias = tuple[str, int]
+"""A pipeline and the number of a table in it."""
+
+COLUMNS = ("_uuid", "pipeline", "table_id", "priority", "match", "actions")
+_DROPS = re.compile(r"\bdrop\b|reject \{|reg8\[1[78]\] = 1")
+"""Matches actions that drop or reject a packet, or that record such an ACL verdict."""
+LARGE = 32
+"""An owner with more flows than this in one table gets its own index, which its datapaths share."""
+
+
+def precedence(flow: Row) -> tuple[int, bool, str]:
+    """The sort key for trying flows. OVN leaves the order of equal priorities undefined; here, a flow that drops comes first."""
+    return -flow["priority"], _lets_pass(flow["actions"]), flow["match"]
+
+
+@lru_cache(maxsize=KEPT)
+def _lets_pass(actions: str) -> bool:
+    return not _DROPS.search(actions)
+
+
+class PossibleFlows(NamedTuple):
+    """The flows of a table that remain possible for packets with certain register values."""
+
+    flows: list[Row]
+    """The unindexed flows that the packets may match, by precedence."""
+    loads: tuple[Term, ...] | None
+    """The register writes of the first flow, if all packets match it and it does nothing else."""
+    by_group: dict[int, dict[str, list[Row]]]
+    """Further flows, which apply only to members of a port group. Keyed by the slot of the port field, then by group name."""
+
+
+GroupsOf: TypeAlias = Callable[[int, Collection[str]], Iterable[str]]
+"""Given a slot and names of port groups, returns the groups that contain a port that the packets have in that slot."""
+
+
+class LogicalTable:
+    """One logical table, shared by the datapaths that have the same flows in it. Flows for specific addresses and ports are indexed."""
+
+    __slots__ = ("_guarded", "_indexes", "_listed", "_parts", "_possible", "_top", "is_idle")
+
+    def __init__(self, parts: list[FlowIndex]) -> None:
+        rest: dict[str, Row] = {}
+        for part in parts:
+            rest |= part.flows if len(part.flows) <= LARGE else {}
+        self._parts, indexes = parts, [*(part for part in parts if len(part.flows) > LARGE), FlowIndex(rest)]
+        flows = sorted((flow for index in indexes for flow in index.unkeyed()), key=precedence)
+        self._listed = [(flow, guard_of(flow["match"])) for flow in flows]
+        self._indexes = [index for index in indexes if index.top >= 0]
+        self._top = max(index.top for index in indexes)
+        self._guarded = itemgetter(slot.ETH_TYPE, *{at for _, guard in self._listed for at, _, _ in guard.terms})
+        self._possible: dict[object, PossibleFlows] = {}
+        self.is_idle = not self._indexes and [(flow["match"], flow["actions"]) for flow in flows[:1]] == [("1", "next;")]
+        """Whether the table only passes all packets to the next one."""
+
+    def possible_flows(self, fields: list[Bits]) -> PossibleFlows:
+        """The flows that are possible with these register values. The result is cached."""
+        key = self._guarded(fields)
+        return self._possible.get(key) or self._possible.setdefault(key, self._look(fields))
+
+    def _look(self, fields: list[Bits]) -> PossibleFlows:
+        left = [(flow, verdict) for flow, guard in self._listed if (verdict := guard.verdict(fields)) is not False]
+        flows, rival = [flow for flow, _ in left], max(self._top, left[1][0]["priority"] if len(left) > 1 else -1)
+        loads = loads_of(flows[0]["actions"]) if left and left[0][1] and flows[0]["priority"] > rival else None
+        by_group: dict[int, dict[str, list[Row]]] = {}
+        for flow in flows:
+            if group := port_group_of(flow["match"]):
+                by_group.setdefault(group[0], {}).setdefault(group[1], []).append(flow)
+        return PossibleFlows([flow for flow in flows if not port_group_of(flow["match"])], loads, by_group)
+
+    def candidates(
+        self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str], groups_of: GroupsOf = lambda at, names: names
+    ) -> list[Row]:
+        """The flows that some of these packets may match, in order. `name_of` names a port by its number."""
+        listed, _, by_group = self.possible_flows(fields)
+        keyed = [flow for index in self._indexes for flow in index.candidates(fields, boxes, name_of)]
+        for at, flows in by_group.items():
+            keyed += (flow for name in groups_of(at, flows) for flow in flows[name])
+        return sorted(keyed + listed, key=precedence) if keyed else listed
+
+    def any_uuid(self) -> str:
+        """The uuid of one of the flows; empty if there is none."""
+        return next((uuid for part in self._parts for uuid in part.flows), "")
+
+
+class LogicalTables:
+    """A cache of the logical tables of the datapaths that packets have reached."""
+
+    def __init__(self, southbound: FetchedRows, kept: RowListCache) -> None:
+        self._southbound, self._kept = southbound, kept
+        self._flows: dict[str, dict[TableId, FlowIndex]] = {}
+        """Keyed by datapath or datapath group."""
+        self._owners: dict[str, set[str]] = {}
+        self._parts: dict[str, dict[TableId, list[FlowIndex]]] = {}
+        """These two are keyed by datapath."""
+        self._tables: dict[tuple[str, TableId], LogicalTable] = {}
+        self._shared: dict[frozenset[FlowIndex], LogicalTable] = {}
+        """The tables by their parts, because most tables are equal on all switches."""
+
+    def table(self, place: tuple[str, TableId]) -> LogicalTable:
+        """One table of a datapath."""
+        found = self._tables.get(place)
+        if found is None:
+            parts = (self._parts.get(place[0]) or self._parts_of(place[0])).get(place[1], [])
+            key = frozenset(parts)
+            found = self._tables[place] = self._shared[key] = self._shared.get(key) or LogicalTable(parts)
+        return found
+
+    def _parts_of(self, datapath: str) -> dict[TableId, list[FlowIndex]]:
+        if datapath not in self._owners:
+            groups = self._southbound.prefetch("Logical_DP_Group", "datapaths", [datapath], columns="").found.get(datapath, {})
+            self._fetch("logical_datapath", [datapath])
+            self._fetch("logical_dp_group", groups)
+            self._owners[datapath] = {datapath, *groups}
+        parts = self._parts[datapath] = {}
+        for owner in self._owners[datapath]:
+            for table, part in self._flows[owner].items():
+                parts.setdefault(table, []).append(part)
+        return parts
+
+    def _fetch(self, column: str, owners: Iterable[str]) -> None:
+        missing = [owner for owner in owners if owner not in self._flows]
+        conditions = [[column, "==", ["uuid", owner]] for owner in missing]
+        for owner, flows in zip(missing, self._southbound.fetch("Logical_Flow", conditions, COLUMNS) if missing else ()):
+            self._flows[owner] = self._kept.get(owner, flows, partial(_by_table, flows))
+
+    def take(self, changes: list[RowChange]) -> list[tuple[str, Row]]:
+        """Apply the changes of one transaction. Returns each flow that a cached datapath has gained or lost, with the datapath."""
+        flows = [(old, new) for table, old, new in changes if table == "Logical_Flow"]
+        groups = [(old, new) for table, old, new in changes if table == "Logical_DP_Group"]
+        lost = [each for old, _ in flows if old for each in self._put(old, None)]
+        lost += [each for old, new in groups if old for each in self._leave(old, new)]
+        for old, new in groups:
+            if old and not new:
+                self._flows.pop(old["_uuid"], None)
+            elif new and not old:
+                self._flows.setdefault(new["_uuid"], {})
+        gained = [each for _, new in groups if new for each in self._join(new)]
+        gained += [each for _, new in flows if new for each in self._put(new, new)]
+        for datapath, flow in lost + gained:
+            self._tables.pop((datapath, (flow["pipeline"], flow["table_id"])), None)
+            self._parts.pop(datapath, None)
+            self._shared.clear()
+        # A flow that has only moved to another owner is unchanged for the datapaths that both owners cover.
+        before, after = ({(datapath, *map(flow.get, COLUMNS)): (datapath, flow) for datapath, flow in some} for some in (lost, gained))
+        return [before.get(key) or after[key] for key in before.keys() ^ after.keys()]
+
+    def _put(self, flow: Row, new: Row | None) -> list[tuple[str, Row]]:
+        owner = only(flow["logical_datapath"]) or only(flow["logical_dp_group"])
+        if owner not in self._flows:
+            return []
+        self._flows[owner].setdefault((flow["pipeline"], flow["table_id"]), FlowIndex({})).put(flow["_uuid"], new)
+        return [(datapath, flow) for datapath, owners in self._owners.items() if owner in owners]
+
+    def _leave(self, old: Row, new: Row | None) -> Iterator[tuple[str, Row]]:
+        staying = set(as_list(new["datapaths"]) if new else ())
+        for datapath in as_list(old["datapaths"]):
+            if datapath not in staying and old["_uuid"] in self._owners.get(datapath, ()):
+                self._owners[datapath].remove(old["_uuid"])
+                yield from self._all(datapath, old["_uuid"])
+
+    def _join(self, new: Row) -> Iterator[tuple[str, Row]]:
+        for datapath in as_list(new["datapaths"]):
+            if datapath in self._owners and new["_uuid"] not in self._owners[datapath]:
+                self._fetch("logical_dp_group", [new["_uuid"]])
+                self._owners[datapath].add(new["_uuid"])
+                yield from self._all(datapath, new["_uuid"])
+
+    def _all(self, datapath: str, owner: str) -> list[tuple[str, Row]]:
+        return [(datapath, flow) for index in self._flows[owner].values() for flow in index.flows.values()]
+
+
+def _by_table(flows: list[Row]) -> dict[TableId, FlowIndex]:
+    tables: dict[TableId, dict[str, Row]] = {}
+    for flow in flows:
+        tables.setdefault((flow["pipeline"], flow["table_id"]), {})[flow["_uuid"]] = flow
+    return {table: FlowIndex(some) for table, some in tables.items()}

@@ -1,0 +1,72 @@
+"""Connectivity that the logical flows do not describe: between hosts, and from a host to a physical network."""
+
+from __future__ import annotations
+
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, ReadNetwork, bridge_mappings
+from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
+from pyovn.schemas.sb_settings import ChassisReports, PortOptions
+
+_TUNNELS_DOWN = ChassisReports.ovn_tunnels_down
+
+
+def _private(network: ReadNetwork, chassis: Row) -> Row:
+    """The `Chassis_Private` row of a chassis, without `nb_cfg`, which changes often."""
+    return next(iter(network.southbound.where("Chassis_Private", "name", chassis["name"], columns="external_ids")), {"external_ids": {}})
+
+
+def reported(private: Row) -> list[str]:
+    """The problems that pyovn's ovn-controller reports in its `Chassis_Private` row."""
+    return ChassisReports.ovn_problems(private["external_ids"]).splitlines()
+
+
+@remembered
+def is_mapped(network: ReadNetwork, host: int, localnet: LogicalPort) -> bool:
+    """Whether a host has a bridge for a port's physical network."""
+    chassis, name = network.chassis(host), PortOptions.network_name(localnet.options)
+    if chassis is None or name not in bridge_mappings(chassis):
+        return host == ANY_HOST
+    return not any(line.endswith(f"not found for network '{name}'") for line in reported(_private(network, chassis)))
+
+
+@remembered
+def behind(network: ReadNetwork) -> frozenset[int]:
+    """The hosts whose `nb_cfg` is behind. They are down, or still use older flows."""
+    wanted = max((row["sb_cfg"] for row in network.northbound.where("NB_Global")), default=0)
+    late = [row["name"] for row in network.southbound.where("Chassis_Private", columns="name nb_cfg") if row["nb_cfg"] < wanted]
+    return frozenset(network.host_number(row["_uuid"]) for row in network.southbound.among("Chassis", "name", late))
+
+
+def is_compiled(network: ReadNetwork) -> bool:
+    """Whether `sb_cfg` has caught up with `nb_cfg`."""
+    return all(row["sb_cfg"] >= row["nb_cfg"] for row in network.northbound.where("NB_Global"))
+
+
+def share_zone(near: Row, far: Row) -> bool:
+    """Whether two chassis are in the same transport zone, or both in none."""
+    one, other = (set(as_list(row["transport_zones"])) for row in (near, far))
+    return one == other or not one.isdisjoint(other)
+
+
+def is_bfd_down(network: ReadNetwork, near: Row, far: Row) -> bool:
+    """Whether either chassis reports that BFD is down on the tunnel between them."""
+    both = (near, far), (far, near)
+    return any(other["name"] in _TUNNELS_DOWN(_private(network, one)["external_ids"]).split(",") for one, other in both)
+
+
+def is_linked(network: ReadNetwork, datapath: str, near: int, far: int) -> bool:
+    """Whether packets get to a host: through a tunnel, or from the physical network of their switch if they are on `ANY_HOST`."""
+    if near == far or far in (ANY_HOST, NO_HOST):
+        return far != NO_HOST
+    if near == ANY_HOST and not network.datapath(datapath).is_router and (localnets := network.localnets(datapath)):
+        return any(is_mapped(network, far, port) for port in localnets)
+    return _has_tunnel(network, near, far)
+
+
+@remembered
+def _has_tunnel(network: ReadNetwork, near: int, far: int) -> bool:
+    one, other = network.chassis(near), network.chassis(far)
+    if one is None or other is None:
+        return True
+    is_down = is_bfd_down(network, one, other)
+    return share_zone(one, other) and not network.tunnel_types(one).isdisjoint(network.tunnel_types(other)) and not is_down

@@ -1,0 +1,158 @@
+"""Compiles the text of a match to a predicate. Each `&&` operand is parsed once, and only when a packet has matched the earlier ones."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Collection
+from functools import lru_cache, partial
+
+from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.condition import ALWAYS, NEVER, Predicate, among, every, predicate_of
+from pyovn.diagnostics.reach.conjuncts import KEPT, conjuncts, port_group_of
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, ReadNetwork
+from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.space import Box, Divided
+from pyovn.diagnostics.reach.values import HOST, INPORT, cases, few_numbers, within
+from pyovn.diagnostics.trace.network import Row, as_list
+from pyovn.logical.actions.environment import Action
+from pyovn.logical.actions.read import parse_actions
+from pyovn.logical.actions.reader import ActionContext
+from pyovn.logical.annotate import annotate
+from pyovn.logical.lexer import LogicalError
+from pyovn.logical.parser import NO_SCOPE, Scope, parse
+from pyovn.logical.sets import Range, merge
+from pyovn.logical.symbols import SYMBOLS
+from pyovn.logical.tables import Pipeline
+
+_IN_SET = re.compile(r"ip([46])\.(src|dst) == \$([A-Za-z_][\w.]*)")
+_SET = re.compile(r"([$@])([A-Za-z_][\w.]*)")
+_IN_LABEL = re.compile(r"\bct_label\.(blocked|natted|skip_snat|force_snat|ecmp_reply_port)\b")
+"""Bits that releases up to 24.03 may keep in a connection's label, and later ones keep in its mark."""
+
+
+@lru_cache(maxsize=KEPT)
+def match_predicate(match: str) -> Predicate:
+    """The predicate for a match. A match that ovn-controller cannot parse matches nothing."""
+    parts = sorted(conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)), key=_cost)
+    later = list(map(_later, parts))
+    return every(later if "$" in parts[0] or "@" in parts[0] else [_plain(parts[0]), *later[1:]])
+
+
+@lru_cache(maxsize=KEPT)
+def is_unreadable(match: str) -> bool:
+    """Whether a part of a match fails to parse. Parts with sets or template variables are not checked."""
+    return any(_plain(part) is NEVER for part in conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)) if part != "0" and not {*"$@^"} & {*part})
+
+
+def _later(part: str) -> Predicate:
+    if group := port_group_of(part):
+        return partial(_split_group, *group)
+    return partial(_split_named if "$" in part or "@" in part else _split_plain, part)
+
+
+def _cost(part: str) -> int:
+    """The order of evaluation. Testing registers and logical ports first avoids most address sets and needless splits by L4 port."""
+    return 0 if part.startswith(("reg", "flags")) else 1 if part.startswith(("inport", "outport")) else 3 if "$" in part else 2
+
+
+def _split_plain(part: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+    return _plain(part)(network, packets, boxes)
+
+
+def _split_named(part: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+    key = packets.datapath.key if "@" in part else 0
+    if key and "inport" in part and packets.pipeline is Pipeline.EGRESS:
+        return _on_each_host(packets, boxes, lambda host, some: _named(network, part, key, host)(network, packets, some))
+    return _named(network, part, key, ANY_HOST)(network, packets, boxes)
+
+
+def _split_group(at: int, name: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
+    port, key = packets.fields[at], packets.datapath.key
+    if at == INPORT and packets.pipeline is Pipeline.EGRESS:
+        return _on_each_host(packets, boxes, lambda host, some: within(port, _members(network, key, name, host), some))
+    return within(port, _members(network, key, name, ANY_HOST), boxes)
+
+
+def _on_each_host(packets: PacketSet, boxes: list[Box], divide: Callable[[int, list[Box]], Divided]) -> Divided:
+    results = [divide(host, some) for host, some in cases(packets.fields[HOST], boxes)]
+    return [box for inside, _ in results for box in inside], [box for _, outside in results for box in outside]
+
+
+def _ports_for_host(network: ReadNetwork, group: Row, host: int) -> list[str]:
+    """ovn-controller leaves the VMs of other hosts out of a port group. So `inport == @GROUP` matches no packet from a tunnel."""
+    names = as_list(group["ports"])
+    if host <= NO_HOST:
+        return names
+    network.southbound.prefetch("Port_Binding", "logical_port", names)
+    return [port.name for port in map(network.port, names) if port and network.host_of(port) in (ANY_HOST, NO_HOST, host)]
+
+
+def groups_of(network: ReadNetwork, packets: PacketSet, at: int, names: Collection[str]) -> Collection[str]:
+    """Of these port groups, those that contain a port that the packets have in a slot. Returns all if the packets have many ports."""
+    ports = few_numbers(packets.fields[at], packets.boxes, len(names) // 2)
+    if ports is None:
+        return names
+    by_port = _groups_by_port(network, packets.datapath.key, tuple(names))
+    return {name: None for port in ports for name in by_port.get(port, ())}
+
+
+@remembered
+def _groups_by_port(network: ReadNetwork, datapath_key: int, names: tuple[str, ...]) -> dict[int, list[str]]:
+    found: dict[int, list[str]] = {}
+    for row in network.southbound.among("Port_Group", "name", [f"{datapath_key}_{name}" for name in names]):
+        for port in as_list(row["ports"]):
+            found.setdefault(network.port_number(port), []).append(row["name"].partition("_")[2])
+    return found
+
+
+@remembered
+def _members(network: ReadNetwork, datapath_key: int, name: str, host: int) -> tuple[Range, ...]:
+    """The port numbers of a group on one datapath, as seen by ovn-controller on a host."""
+    rows = network.southbound.where("Port_Group", "name", f"{datapath_key}_{name}")
+    return merge((port, port) for row in rows for port in map(network.port_number, _ports_for_host(network, row, host)))
+
+
+@lru_cache(maxsize=KEPT)
+def _plain(part: str) -> Predicate:
+    return _parsed(part, NO_SCOPE)
+
+
+def _parsed(part: str, scope: Scope) -> Predicate:
+    try:
+        return predicate_of(annotate(parse(part, scope), scope))
+    except LogicalError:
+        return NEVER
+
+
+@remembered
+def _named(network: ReadNetwork, part: str, datapath_key: int, host: int) -> Predicate:
+    """The predicate for a part with address sets or port groups. A port group has one southbound row for each datapath."""
+    sets: dict[str, dict[str, list[str]]] = {"$": {}, "@": {}}
+    for sign, name in _SET.findall(part):
+        table, own = ("Address_Set", name) if sign == "$" else ("Port_Group", f"{datapath_key}_{name}")
+        row = network.southbound.named(table, own)
+        if row is not None:
+            sets[sign][name] = as_list(row["addresses"]) if sign == "$" else _ports_for_host(network, row, host)
+    if (simple := _IN_SET.fullmatch(part)) and (predicate := _in_addresses(simple[1], simple[2], tuple(sets["$"].get(simple[3], ())))):
+        return predicate
+    return _parsed(part, Scope(sets["$"], sets["@"]))
+
+
+@lru_cache(maxsize=256)
+def _in_addresses(version: str, side: str, texts: tuple[str, ...]) -> Predicate | None:
+    """A fast predicate for `ip4.src == $set`. None unless all members are plain addresses or prefixes of that family."""
+    symbol = SYMBOLS[f"ip{version}.{side}"]
+    found = [each for each in map(parse_address, texts) if each and each.ipv6 == (version == "6")]
+    ranges = merge((each.ip & each.mask, each.ip | symbol.full & ~each.mask) for each in found)
+    return every([_plain(f"ip{version}"), among(symbol.subfield().field.slot, ranges)]) if len(found) == len(texts) else None
+
+
+@lru_cache(maxsize=KEPT)
+def actions_of(text: str, pipeline: Pipeline, table: int) -> tuple[tuple[Action, ...], Predicate]:
+    """A flow's actions and the predicate for their prerequisites. Actions that do not parse apply to no packet."""
+    try:
+        actions, needs = parse_actions(_IN_LABEL.sub(r"ct_mark.\1", text), ActionContext(pipeline, table))
+        return actions, ALWAYS if needs is None else predicate_of(annotate(needs))
+    except LogicalError:
+        return (), NEVER

@@ -1,0 +1,215 @@
+"""Address resolution by VMs and routers. ARP and neighbor discovery packets are followed through the logical flows, like any others."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, mac_in
+from pyovn.diagnostics.reach.assignments import symbolic
+from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, PHYSICAL
+from pyovn.diagnostics.reach.output import owned
+from pyovn.diagnostics.reach.packets import PacketSet, entering
+from pyovn.diagnostics.reach.physical import distributed_addresses
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.reach.space import Box, divide, subtract, tidy
+from pyovn.diagnostics.reach.values import (
+    HOST,
+    INPORT,
+    OUTPORT,
+    Bits,
+    cases,
+    cut,
+    equal,
+    is_chosen,
+    join,
+    looked_up,
+    number_at,
+    read,
+    write,
+)
+from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, effect
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.logical.actions import neighbors
+from pyovn.logical.actions.nested import Nested
+from pyovn.logical.actions.reader import subfield_of
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMPV6
+from pyovn.schemas.sb_settings import PortOptions
+
+BROADCAST, GROUPS, SOLICITED_NODE = 0xFFFFFFFFFFFF, 0x3333FF, 0xFF0200000000000000000001FF
+SOLICIT, ADVERT, REQUEST, REPLY = 135, 136, 1, 2
+
+
+class Resolution:
+    """Resolves the next hop of some packets by ARP or neighbor discovery. `asker` has the port, its host, and the source addresses.
+
+    A distributed gateway port accepts replies only on its `gateway` chassis.
+    """
+
+    def __init__(self, context: WalkContext, asker: PacketSet, target: Bits, gateway: int = ANY_HOST) -> None:
+        self._scene, self._port, self._target, self._gateway = context, asker.fields[INPORT], target, gateway
+        self.left = asker.boxes
+        """The packets whose next hop is unresolved."""
+        self.found: list[tuple[Bits, list[Box], tuple[tuple[Bits, str], ...]]] = []
+        """For the other packets: the MAC address, the packets, and the assumptions that were needed."""
+        self.request = _request(asker, target)
+        self.walk = SetWalk(context, [self.request], self._port)
+        """The walk of the request, or of the last reply."""
+        self._take_replies((), is_watched=False)
+        for received, assumed in self._owners(self.walk.delivered) if self.left or context.watched else ():
+            is_watched = context.network.port_number.names[number_at(received.fields[OUTPORT], 0)] in (context.watched or ())
+            received.boxes = received.boxes if is_watched and not assumed else subtract(received.boxes, subtract(received.boxes, self.left))
+            if received.boxes:
+                self.walk = SetWalk(context.turned(), [self._reply(received)], self._port)
+                self._take_replies(assumed, is_watched=is_watched)
+
+    def packets(self, waiting: PacketSet) -> Iterator[PacketSet]:
+        """The waiting packets whose next hop is resolved, with its MAC address as their destination."""
+        for mac, boxes, assumed in self.found:
+            ready = waiting.copy(boxes)
+            ready.fields[slot.ETH_DST] = mac
+            ready.assumed += assumed
+            yield ready
+
+    def _take_replies(self, assumed: tuple[tuple[Bits, str], ...], *, is_watched: bool) -> None:
+        """Record the replies that have reached the requesting port. The first reply wins, but a watched port is assumed able to be
+        first."""
+        for packets in filter(_is_reply, self.walk.delivered):
+            boxes = equal(packets.fields[OUTPORT], self._port, packets.boxes)[0]
+            if self._gateway > NO_HOST and packets.fields[HOST] not in (ANY_HOST, NO_HOST):
+                boxes = equal(packets.fields[HOST], self._gateway, boxes)[0]
+            boxes = boxes if is_watched else subtract(boxes, (box for _, known, _ in self.found for box in known))
+            if boxes:
+                self.found.append((packets.fields[slot.ARP_THA if packets.ipv6 else slot.ARP_SHA], boxes, assumed))
+                self.left = subtract(self.left, boxes)
+
+    def _owners(self, delivered: list[PacketSet]) -> list[tuple[PacketSet, tuple[tuple[Bits, str], ...]]]:
+        """The ports that may reply, in order of preference: the address's owner, the physical network, a VM with `unknown` addresses."""
+        candidates: list[tuple[int, PacketSet, tuple[tuple[Bits, str], ...]]] = []
+        receiver = self._scene.receiver
+        for received in (each for each in delivered if not _is_reply(each)):
+            for number, boxes in cases(received.fields[OUTPORT], received.boxes):
+                port = self._scene.network.port_at(number)
+                assert port is not None
+                there = received.copy(boxes)
+                there.fields[OUTPORT] = number
+                own, others = owned(self._scene, port, there)
+                candidates.append((0, _at_parent(self._scene, port, there.copy(own)), ()))
+                if port.kind in PHYSICAL or "unknown" in port.addresses:
+                    # No machine has the address of a router, a NAT rule or a load balancer.
+                    inside = equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0]
+                    others = subtract(others, inside) if inside else others
+                    candidates.append((1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),)))
+        return [(received, assumed) for _, received, assumed in sorted(candidates, key=lambda each: each[0])]
+
+    def _reply(self, received: PacketSet) -> PacketSet:
+        number, network = received.fields[OUTPORT], self._scene.network
+        port = network.port_at(number) if isinstance(number, int) else None
+        assert port is not None
+        reply = entering(received.datapath, number, received.fields[HOST], received.boxes)
+        reply.fields[: slot.REG0] = received.fields[: slot.REG0]
+        _turn(reply, mac_in(port.addresses))
+        return reply
+
+
+def _at_parent(context: WalkContext, port: LogicalPort, received: PacketSet) -> PacketSet:
+    """A request for the address of a virtual port is answered by the VM that has claimed it, with its own MAC address."""
+    row = context.network.southbound.one("Port_Binding", "logical_port", port.name) if port.kind == "virtual" else None
+    if row and (parent := context.network.port(only(row["virtual_parent"]) or "")):
+        received.fields[OUTPORT] = context.network.port_number(parent.name)
+    return received
+
+
+def _request(asker: PacketSet, target: Bits) -> PacketSet:
+    """The ARP request or neighbor solicitation for an address."""
+    request = entering(asker.datapath, asker.fields[INPORT], asker.fields[HOST], asker.boxes)
+    fields, request.hops = request.fields, asker.hops
+    fields[slot.ETH_SRC] = fields[slot.ARP_SHA] = asker.fields[slot.ETH_SRC]
+    if asker.ipv6:
+        # Solicit a freely chosen target by unicast, which routers and VMs also answer. Its low 24 bits alone are not a short list of
+        # ranges.
+        low = 0 if is_chosen(target) else cut(target, 0, 24), 24
+        fields[slot.ETH_DST], fields[slot.ETH_TYPE], fields[slot.NW_TTL] = join((low, (GROUPS, 24))), ETH_IPV6, 255
+        fields[slot.NW_PROTO], fields[slot.TP_SRC], fields[slot.ND_TARGET] = ICMPV6, SOLICIT, target
+        fields[slot.IPV6_SRC], fields[slot.IPV6_DST] = asker.source, target if is_chosen(target) else join((low, (SOLICITED_NODE, 104)))
+    else:
+        fields[slot.ETH_DST], fields[slot.ETH_TYPE], fields[slot.NW_PROTO] = BROADCAST, ETH_ARP, REQUEST
+        fields[slot.NW_SRC], fields[slot.NW_DST] = asker.source, target
+    return request
+
+
+def _turn(packets: PacketSet, mac: Bits) -> None:
+    """Turn requests into their replies."""
+    fields = packets.fields
+    fields[slot.ETH_SRC], fields[slot.ETH_DST] = mac, fields[slot.ETH_SRC]
+    if packets.ipv6:
+        fields[slot.TP_SRC], fields[slot.ARP_SHA], fields[slot.ARP_THA] = ADVERT, 0, mac
+        fields[slot.IPV6_SRC], fields[slot.IPV6_DST] = fields[slot.ND_TARGET], fields[slot.IPV6_SRC]
+    else:
+        fields[slot.NW_PROTO], fields[slot.NW_SRC], fields[slot.NW_DST] = REPLY, fields[slot.NW_DST], fields[slot.NW_SRC]
+        fields[slot.ARP_SHA], fields[slot.ARP_THA] = mac, fields[slot.ARP_SHA]
+
+
+def _is_reply(packets: PacketSet) -> bool:
+    return packets.fields[slot.TP_SRC] == ADVERT if packets.ipv6 else packets.fields[slot.NW_PROTO] == REPLY
+
+
+@effect(Nested)
+def replace(walk: SetWalk, packets: PacketSet, action: Nested) -> Sequence[PacketSet]:
+    """`nd_na { … };` answers a solicitation. Other nested actions reject the packet or request an unresolved next hop, so the packet is
+    lost."""
+    if action.keyword in ("nd_na", "nd_na_router"):
+        _turn(packets, packets.fields[slot.ETH_DST])
+        walk.act(packets, action.actions)
+    else:
+        walk.lost.append(packets)
+    return ()
+
+
+@effect(neighbors.GetMac)
+def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequence[PacketSet] | None:
+    """`get_arp(PORT, IP);` uses a MAC binding, or else resolves the address."""
+    network, ipv6 = walk.network, action.address.bits != 32
+    number, target = (read(packets.fields, subfield_of(ref)) for ref in (action.port, action.address))
+    port = network.port_at(number) if isinstance(number, int) else None
+    packets.fields[slot.ETH_DST] = 0
+    if port is None:
+        return None
+    parts, known = [], {ip: mac for (ip, family), mac in network.mac_bindings(port.name).items() if family == ipv6}
+    bound, left = looked_up(target, known, packets.boxes)
+    for ip, boxes in bound:
+        parts.append(packets.copy(boxes))
+        parts[-1].fields[slot.ETH_DST] = symbolic(known[ip], walk.context.receiver.mac, boxes)
+    peer, own = network.peer(port), next((each for each in addresses_in(port.addresses) if each.ipv6 == ipv6), None)
+    if left and peer is not None and own is not None:
+        # A distributed gateway port asks on its gateway chassis.
+        gateway = network.host_of(network.port(PortOptions.chassis_redirect_port(port.options)) or port)
+        resolution = Resolution(walk.context, _asker(walk.context, packets.copy(left), peer, own, gateway), target, gateway)
+        parts, left = [*parts, *resolution.packets(packets)], resolution.left
+        # For a VM with a distributed floating IP it asks on the VM's chassis, from that address.
+        for inner, floating in distributed_addresses(network, port.datapath) if left and gateway > NO_HOST else ():
+            boxes, others = equal(packets.source, inner.ip, left) if inner.ipv6 == packets.ipv6 == ipv6 else ([], left)
+            if boxes:
+                resolution = Resolution(walk.context, _asker(walk.context, packets.copy(boxes), peer, floating, ANY_HOST), target)
+                parts, left = [*parts, *resolution.packets(packets)], others + resolution.left
+    return [*parts, packets.copy(tidy(left))] if left else parts
+
+
+def _asker(context: WalkContext, waiting: PacketSet, side: LogicalPort, source: PortAddress, host: int) -> PacketSet:
+    """The source of a router's ARP request on a switch. Without `host`, it is sent on the host of the waiting packets."""
+    network = context.network
+    asker = entering(network.datapath(side.datapath), network.port_number(side.name), host or waiting.fields[HOST], waiting.boxes)
+    asker.fields[slot.ETH_SRC], asker.fields[slot.ETH_TYPE], asker.hops = source.mac, ETH_IPV6 if source.ipv6 else 0, waiting.hops + 1
+    asker.fields[slot.IPV6_SRC if source.ipv6 else slot.NW_SRC] = source.ip
+    return asker
+
+
+@effect(neighbors.GetFdb)
+def get_fdb(walk: SetWalk, packets: PacketSet, action: neighbors.GetFdb) -> Sequence[PacketSet] | None:
+    """`PORT = get_fdb(MAC);`"""
+    learned, target = {} if action.keyword == "get_remote_fdb" else walk.network.fdb(packets.datapath.uuid), subfield_of(action.target)
+    found, (known, others) = [], looked_up(read(packets.fields, subfield_of(action.mac)), learned, packets.boxes)
+    for mac, boxes in [*known, (-1, tidy(others))] if others else known:
+        found.append(packets.copy(boxes))
+        write(found[-1].fields, target, learned.get(mac, 0))
+    return found

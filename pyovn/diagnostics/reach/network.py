@@ -1,0 +1,213 @@
+"""Datapaths, ports and hosts, read from the databases on first use."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, parse_address
+from pyovn.diagnostics.reach.flows import LogicalTables
+from pyovn.diagnostics.reach.memory import ResultCache, RowListCache, remembered
+from pyovn.diagnostics.reach.rows import NORTHBOUND, SOUTHBOUND, Fetch, FetchedRows
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list, datapath_of, port_of
+from pyovn.packet.address import parse_mac
+from pyovn.schemas.nb_settings import GlobalOptions
+from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
+
+PAIRED = ("patch", "l3gateway")
+"""The port types that lead to another datapath."""
+PHYSICAL = ("localnet", "l2gateway", "vtep")
+"""The port types that lead to a physical network."""
+OUTWARD = (*PHYSICAL, "remote")
+"""The port types that lead to a physical network or to another availability zone."""
+MACHINES = ("", "virtual", "localport", "external")
+"""The port types that lead to a VM or another endpoint."""
+EVERYWHERE = ("patch", "localnet", "localport", "external")
+"""The port types that exist on every host."""
+
+ANY_HOST, NO_HOST = 0, 1
+"""The host numbers of packets from a physical network, and of packets from an unbound port."""
+STEPS_BETWEEN_CHORES = 10_000
+TRANSLATED = GlobalOptions.acl_ct_translation
+MAPPINGS = ChassisConfig.ovn_bridge_mappings
+
+
+class Numbering:
+    """Assigns consecutive numbers to names on first use."""
+
+    def __init__(self, *first: str) -> None:
+        self.names = list(first)
+        self._numbers = {name: number for number, name in enumerate(first)}
+
+    def __call__(self, name: str) -> int:
+        """The number of a name."""
+        number = self._numbers.setdefault(name, len(self.names))
+        if number == len(self.names):
+            self.names.append(name)
+        return number
+
+
+class ReadNetwork:
+    """A view of both databases. It numbers ports, multicast groups and chassis globally, not for each datapath."""
+
+    def __init__(self, northbound: Fetch, southbound: Fetch, *, watching: bool = False, indexes: RowListCache | None = None) -> None:
+        self.memory = ResultCache(watching=watching)
+        self.northbound = FetchedRows(northbound, NORTHBOUND, self.memory)
+        self.southbound = FetchedRows(southbound, SOUTHBOUND, self.memory)
+        self.tables = LogicalTables(self.southbound, indexes or RowListCache())
+        self.port_number = Numbering("none")
+        self.host_number = Numbering("any", "")
+        self.end_number = Numbering()
+        """Numbers the endpoints, as elements of the `SENDER` and `TARGET` dimensions."""
+        self.spoofer_number = Numbering()
+        """Numbers the spoofing senders. One endpoint can have several numbers."""
+        self.steps = 0
+        """A measure of work: how many flows were tried, with more weight for sets of many boxes."""
+        self.chores: list[Callable[[], None]] = []
+        """Functions to call periodically during a long analysis, for example to answer the servers' inactivity probes."""
+        self._paused_at = 0
+
+    def pause(self) -> None:
+        """Call the periodic functions if enough steps have passed since the last call."""
+        if self.steps > self._paused_at + STEPS_BETWEEN_CHORES:
+            self._paused_at = self.steps
+            for chore in self.chores:
+                chore()
+
+    @remembered
+    def datapath(self, uuid: str) -> Datapath:
+        """A switch or router; an empty one if it has just been deleted."""
+        return datapath_of(self.southbound.row("Datapath_Binding", uuid) or {"_uuid": uuid, "tunnel_key": 0, "external_ids": {}})
+
+    @remembered
+    def switches(self) -> list[Datapath]:
+        """All switches, by name."""
+        rows = self.southbound.where("Datapath_Binding")
+        self.southbound.note("Datapath_Binding", "_uuid", rows)
+        return sorted((each for row in rows if not (each := self.datapath(row["_uuid"])).is_router), key=lambda each: each.name)
+
+    @remembered
+    def port(self, name: str) -> LogicalPort | None:
+        """A port by name; the same object as long as it does not change."""
+        row = self.southbound.one("Port_Binding", "logical_port", name) if name else None
+        if row is not None and is_dynamic(row):
+            # Only the northbound database has the addresses that ovn-northd has assigned.
+            own = self.northbound.where("Logical_Switch_Port", "name", name, columns="dynamic_addresses")
+            assigned = [text for each in own for text in as_list(each["dynamic_addresses"])]
+            row = row | {"mac": assigned + [text for text in as_list(row["mac"]) if "dynamic" not in text]}
+        return port_of(row) if row else None
+
+    def port_at(self, number: int) -> LogicalPort | None:
+        """The port with this `port_number`."""
+        return self.port(self.port_number.names[number]) if number else None
+
+    def peer(self, port: LogicalPort) -> LogicalPort | None:
+        """The other end of a link between datapaths."""
+        return self.port(PortOptions.peer(port.options)) if port.kind in PAIRED else None
+
+    @remembered
+    def ports(self, datapath: str) -> list[LogicalPort]:
+        """The ports of a datapath, by name."""
+        rows = self.southbound.where("Port_Binding", "datapath", datapath)
+        self.southbound.note("Port_Binding", "logical_port", rows)
+        dynamic = [row["logical_port"] for row in rows if is_dynamic(row)]
+        self.northbound.prefetch("Logical_Switch_Port", "name", dynamic, columns="dynamic_addresses")
+        return [port for name in sorted(row["logical_port"] for row in rows) if (port := self.port(name))]
+
+    def peers(self, datapath: str) -> list[LogicalPort]:
+        """The ports of other datapaths that are linked to this one."""
+        sides = [port for port in self.ports(datapath) if PortOptions.peer in port.options]
+        self.southbound.prefetch("Port_Binding", "logical_port", [PortOptions.peer(port.options) for port in sides])
+        return list(filter(None, map(self.peer, sides)))
+
+    @remembered
+    def routers(self, switch: str) -> list[tuple[LogicalPort, PortAddress]]:
+        """The router ports in a switch's L2 domain, once for each of their addresses, sorted by address."""
+        joined, addresses = [switch], []
+        for port in (port for each in joined for port in self.peers(each)):
+            addresses += [(port, address) for address in addresses_in(port.addresses)]
+            if not addresses_in(port.addresses) and port.datapath not in joined and not self.datapath(port.datapath).is_router:
+                joined.append(port.datapath)
+        return sorted(addresses, key=lambda each: each[1].ip)
+
+    @remembered
+    def localnets(self, datapath: str) -> list[LogicalPort]:
+        """A switch's ports of type localnet."""
+        return [port for port in self.ports(datapath) if port.kind == "localnet"]
+
+    def segment(self, localnet: LogicalPort) -> tuple[str, int]:
+        """The physical network of a port, and its VLAN or 0."""
+        row = self.southbound.one("Port_Binding", "logical_port", localnet.name)
+        return PortOptions.network_name(localnet.options), sum(as_list(row["tag"])) if row else 0
+
+    @remembered
+    def multicast_group(self, datapath: str, name: str) -> list[LogicalPort]:
+        """The ports of a multicast group."""
+        rows = self.southbound.where("Multicast_Group", "datapath", datapath)
+        uuids = {uuid for row in rows if row["name"] == name for uuid in as_list(row["ports"])}
+        return [port for port in self.ports(datapath) if port.uuid in uuids]
+
+    @remembered
+    def mac_bindings(self, port: str) -> dict[tuple[int, bool], int]:
+        """The MAC bindings of a router port, keyed by IP address and whether that is IPv6."""
+        static, learned = (self.southbound.where(table, "logical_port", port) for table in ("Static_MAC_Binding", "MAC_Binding"))
+        rows = [*static, *learned, *(row for row in static if row["override_dynamic_mac"])]
+        return {(ip.ip, ip.ipv6): mac for row in rows if (ip := parse_address(row["ip"])) and (mac := parse_mac(row["mac"]))}
+
+    @remembered
+    def fdb(self, switch: str) -> dict[int, int]:
+        """The MAC addresses that a switch has learned, each with its port number."""
+        rows = self.southbound.where("FDB", "dp_key", self.datapath(switch).key)
+        names = {port.key: port.name for port in self.ports(switch)} if rows else {}
+        return {parse_mac(row["mac"]) or 0: self.port_number(names.get(row["port_key"], "none")) for row in rows}
+
+    @remembered
+    def translates_acls(self) -> bool:
+        """Whether stateful ACLs match the ports of a connection's first packet."""
+        return any(TRANSLATED(row["options"]) for row in self.northbound.where("NB_Global", columns="options"))
+
+    def is_translated(self, flow: Row) -> bool:
+        """Whether a flow belongs to an ACL that matches the connection's original destination port."""
+        if "p.dst" not in flow["match"] or not self.translates_acls():
+            return False
+        return any(TRANSLATED in row["tags"] for row in self.southbound.where("Logical_Flow", "_uuid", flow["_uuid"], columns="tags"))
+
+    # Hosts
+
+    def host_of(self, port: LogicalPort) -> int:
+        """The chassis where packets enter and leave by a port."""
+        return ANY_HOST if port.kind in EVERYWHERE else self.host_number(port.chassis)
+
+    def chassis(self, host: int) -> Row | None:
+        """The row of a chassis."""
+        return self.southbound.row("Chassis", self.host_number.names[host]) if host > NO_HOST else None
+
+    @remembered
+    def template_variables(self, host: int, datapath: str) -> list[dict[str, str]]:
+        """The template variables of a host. For an unknown host, use those of a gateway router's chassis, or else of every chassis."""
+        if chassis := self.chassis(host):
+            names = {chassis["name"]}
+        elif self.datapath(datapath).is_router:
+            names = {PortOptions.l3gateway_chassis(port.options) for port in self.ports(datapath)} - {""}
+        else:
+            names = set()
+        table = "Chassis_Template_Var"
+        rows = self.southbound.among(table, "chassis", sorted(names)) if names else self.southbound.where(table)
+        return [row["variables"] for row in sorted(rows, key=lambda row: row["chassis"])] or [{}]
+
+    def encapsulations(self, chassis: Row) -> list[Row]:
+        """The `Encap` rows of a chassis."""
+        return self.southbound.among("Encap", "_uuid", as_list(chassis["encaps"]))
+
+    def tunnel_types(self, chassis: Row) -> set[str]:
+        return {row["type"] for row in self.encapsulations(chassis)}
+
+
+def is_dynamic(binding: Row) -> bool:
+    """Whether ovn-northd assigns addresses to a port."""
+    return "dynamic" in "".join(binding["mac"])
+
+
+def bridge_mappings(chassis: Row | None) -> dict[str, str]:
+    """The bridge of each physical network of a host."""
+    mappings = MAPPINGS(chassis["other_config"]) if chassis else ""
+    return {name: bridge for name, _, bridge in (each.partition(":") for each in mappings.split(",")) if name}

@@ -1,0 +1,80 @@
+"""Sources of symbolic bits: a dimension itself, or an attribute of each sender or target, such as its address."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from functools import lru_cache
+
+from pyovn.diagnostics.reach.ranges import RangeSet, matching
+from pyovn.diagnostics.reach.space import LAST, numbers
+from pyovn.logical.sets import Range, contains
+
+
+class BitSource:
+    """A dimension whose values are the bits themselves: protocols or ports."""
+
+    def __init__(self, dimension: int, bits: int) -> None:
+        self.dimension, self.bits = dimension, bits
+
+    def at(self, element: int) -> int:
+        """The bits for one element of the dimension."""
+        return element
+
+    def having(self, value: int, mask: int) -> int | RangeSet:
+        """The elements that have these bits."""
+        return _numbers_with(value, mask, self.bits)
+
+    def within(self, ranges: Sequence[Range]) -> int | RangeSet:
+        """The elements whose bits are a number in one of the ranges."""
+        return numbers(ranges)
+
+
+@lru_cache(maxsize=1 << 10)
+def _numbers_with(value: int, mask: int, bits: int) -> int:
+    found = 1 << value
+    for bit in range(bits):
+        if not mask >> bit & 1:
+            found |= found << (1 << bit)
+    return found | -1 << LAST if found >> LAST else found
+
+
+class WideSource(BitSource):
+    """A source for a dimension whose sets are `RangeSet`s, such as addresses."""
+
+    def having(self, value: int, mask: int) -> RangeSet:
+        return matching(value, mask, self.bits)
+
+    def within(self, ranges: Sequence[Range]) -> RangeSet:
+        return RangeSet.of(ranges)
+
+
+class Tabulated(BitSource):
+    """A source with a table that maps each element of a dimension to a number."""
+
+    def __init__(self, dimension: int, bits: int, values: Mapping[int, int]) -> None:
+        super().__init__(dimension, bits)
+        self._values = values
+        self._by_mask: dict[int, dict[int, int]] = {}
+        self._within: dict[int, tuple[Sequence[Range], int]] = {}
+
+    def at(self, element: int) -> int:
+        return self._values[element]
+
+    def having(self, value: int, mask: int) -> int:
+        found = self._by_mask.get(mask)
+        if found is None:
+            found = self._by_mask[mask] = {}
+            for element, own in self._values.items():
+                found[own & mask] = found.get(own & mask, 0) | 1 << element
+        return found.get(value, 0)
+
+    def within(self, ranges: Sequence[Range]) -> int:
+        if id(ranges) not in self._within:
+            # Address sets are too long to hash on each call. Keeping a reference ensures that the id is not reused.
+            self._within[id(ranges)] = ranges, self._find(ranges)
+        return self._within[id(ranges)][1]
+
+    def _find(self, ranges: Sequence[Range]) -> int:
+        if len(ranges) < len(self._values) > sum(last - first for first, last in ranges):
+            return sum(self.having(value, (1 << self.bits) - 1) for first, last in ranges for value in range(first, last + 1))
+        return sum(1 << element for element, own in self._values.items() if contains(ranges, own))

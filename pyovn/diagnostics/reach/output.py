@@ -1,0 +1,231 @@
+"""Logical actions that forward packets: to another table, pipeline, host, port or datapath."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.diagnostics.reach.addresses import addresses_in
+from pyovn.diagnostics.reach.assignments import symbolic
+from pyovn.diagnostics.reach.connections import CT_SLOTS
+from pyovn.diagnostics.reach.headers import AS_SENT, AS_TRACKED
+from pyovn.diagnostics.reach.hosts import is_linked, is_mapped
+from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, PAIRED
+from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.physical import by_localnet, distribute, host_pairs, loses_inport
+from pyovn.diagnostics.reach.space import Box, Divided, subtract, tidy
+from pyovn.diagnostics.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, same_host, within, write
+from pyovn.diagnostics.reach.walk import SetWalk, WalkContext, effect
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.logical.actions import balance, flow
+from pyovn.logical.actions.reader import subfield_of
+from pyovn.logical.tables import Pipeline
+from pyovn.packet import slot
+from pyovn.schemas.sb_settings import PortOptions
+
+
+@effect(flow.Next)
+def to_table(walk: SetWalk, packets: PacketSet, action: flow.Next) -> None:
+    """`next;`, in this or the other pipeline."""
+    further = packets.onward()
+    further.pipeline, further.table = action.pipeline, action.table
+    further.hops += action.pipeline + action.table <= packets.pipeline + packets.table
+    walk.send(further)
+
+
+@effect(flow.Clone)
+def clone(walk: SetWalk, packets: PacketSet, action: flow.Clone) -> None:
+    """`clone { … };`"""
+    walk.act(packets.onward(), action.actions)
+
+
+@effect(flow.Output)
+def output(walk: SetWalk, packets: PacketSet, action: flow.Output) -> None:
+    """`output;`"""
+    (_to_outport if packets.pipeline is Pipeline.INGRESS else _leave)(walk, packets.onward())
+
+
+@effect(flow.Mirror)
+def mirror(walk: SetWalk, packets: PacketSet, action: flow.Mirror) -> None:
+    """`mirror(PORT);` matters only if the port is watched, because copies are not part of a connection."""
+    if action.port in (walk.context.watched or ()):
+        _to_egress(walk, packets.copy(), walk.network.port_number(action.port), ANY_HOST)
+
+
+def alternatives(packets: PacketSet, count: int) -> Iterator[PacketSet]:
+    """One copy for each of several alternatives, among which a hash chooses for each connection."""
+    for choice in range(count):
+        further = packets.onward()
+        further.choices += (choice,) if count > 1 else ()
+        yield further
+
+
+@effect(balance.FwdGroup)
+def forward_to_group(walk: SetWalk, packets: PacketSet, action: balance.FwdGroup) -> None:
+    """`fwd_group(…);`: to one of its ports."""
+    names = [name for name in action.ports if walk.network.port(name)]
+    for name, further in zip(names, alternatives(packets, len(names))):
+        further.fields[OUTPORT] = walk.network.port_number(name)
+        _to_outport(walk, further)
+
+
+@effect(balance.Select)
+def select(walk: SetWalk, packets: PacketSet, action: balance.Select) -> None:
+    """`R = select(…);`"""
+    for (value, _), further in zip(action.choices, alternatives(packets, len(action.choices))):
+        write(further.fields, subfield_of(action.target), value)
+        walk.go_on(further)
+
+
+def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
+    """From the ingress pipeline to the egress pipeline of each port that the packets are for."""
+    network, context, outport = walk.network, walk.context, packets.fields[OUTPORT]
+    if not isinstance(outport, int):
+        _to_port(walk, packets, outport, context.receiver.host if outport == context.receiver.port else context.sender.host)
+        return
+    port = network.port_at(outport)
+    if port is not None and port.datapath == packets.datapath.uuid:
+        name = PortOptions.distributed_port(port.options) if port.kind == "chassisredirect" else port.name
+        if name != port.name and PortOptions.redirect_type(port.options) == "bridged":
+            _bridge(walk, packets, network.port(name), network.host_of(port))
+        if context.watched and name in context.watched and network.host_of(port) == NO_HOST and packets.fields[HOST] != ANY_HOST:
+            # The port may be bound to any host, so its packets may also take the physical network.
+            for localnet in network.localnets(packets.datapath.uuid)[:1]:
+                _to_egress(walk, packets.copy(), network.port_number(localnet.name), ANY_HOST)
+        _to_port(walk, packets, network.port_number(name), network.host_of(port), is_redirected=name != port.name)
+        return
+    walk.lost.append(packets)
+    for port in network.multicast_group(packets.datapath.uuid, network.port_number.names[outport]):
+        # A VM ignores flooded packets unless it owns their destination address.
+        is_known = port.kind in MACHINES and "unknown" not in port.addresses and port.name not in (context.watched or ())
+        boxes = owned(context, port, packets)[0] if is_known else packets.boxes
+        if boxes:
+            member = symbolic(network.port_number(port.name), context.receiver.port, boxes)
+            further, host = packets.copy(boxes), network.host_of(port) if isinstance(member, int) else context.receiver.host
+            # The localnet port is a member, too, and carries the copies for other hosts.
+            further.boxes = subtract(boxes, (box for _, some in by_localnet(network, further, member, host) for box in some))
+            _to_egress(walk, further, member, host)
+
+
+def _to_port(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:
+    """Send packets to one port: on this host, through a tunnel, or by the physical network of its switch."""
+    for localnet, boxes in list(by_localnet(walk.network, packets, outport, host)):
+        packets.boxes = subtract(packets.boxes, boxes)
+        _to_egress(walk, packets.copy(boxes), walk.network.port_number(localnet.name), ANY_HOST)
+    _to_egress(walk, packets, outport, host, is_redirected=is_redirected)
+
+
+def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host: int) -> None:
+    """For `redirect-type=bridged`: move packets from other hosts to the gateway chassis over the physical network, where they are routed
+    again."""
+    network = walk.network
+    side = network.peer(gateway) if gateway else None
+    for localnet in network.localnets(side.datapath)[:1] if side else ():
+        packets.boxes, far = same_host(packets.fields[HOST], host, packets.boxes)
+        for near, boxes in cases(packets.fields[HOST], far):
+            further = _cleared(packets.copy(boxes))
+            further.fields[HOST] = host
+            if not walk.context.on_hosts or (is_mapped(network, near, localnet) and is_mapped(network, host, localnet)):
+                _enter(walk, further, localnet)
+
+
+def owned(context: WalkContext, port: LogicalPort, packets: PacketSet) -> Divided:
+    """Split packets by whether the VM behind a port owns their destination, or the address that they ask for."""
+    wanted, receiver = packets.fields[slot.ND_TARGET] or packets.destination, context.receiver
+    there, left = equal(receiver.port, context.network.port_number(port.name), packets.boxes)
+    matching, others = equal(receiver.ip, wanted, there)
+    left = left + others
+    if context.watched and port.name in context.watched:
+        return within(wanted, context.watched[port.name], packets.boxes)
+    for address in addresses_in(port.addresses):
+        if address.ipv6 == packets.ipv6:
+            more, left = equal(wanted, address.ip, left)
+            matching = matching + more
+    return matching, left
+
+
+def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:
+    """Start the egress pipeline of a port, on the chassis where the port is."""
+    fields, near = packets.fields, packets.fields[HOST]
+    if not packets.boxes:
+        return
+    if not cut(fields[FLAGS], 0, 1) and not is_redirected:
+        # Without flags.loopback, no packet leaves by the port that it came from.
+        _lose(walk, packets, equal(fields[INPORT], outport, packets.boxes)[0])
+    if walk.context.on_hosts and host != ANY_HOST:
+        pairs, datapath, absent = host_pairs(packets, host), packets.datapath.uuid, walk.context.absent
+        cut_off = (some for one, other, some in pairs if {one, other} & absent or not is_linked(walk.network, datapath, one, other))
+        _lose(walk, packets, [box for some in cut_off for box in some])
+    by_vxlan = [] if host == ANY_HOST else loses_inport(walk.network, packets, host)
+    fields[OUTPORT], fields[HOST] = outport, near if host == ANY_HOST else host
+    fields[slot.REG0 : slot.REG0 + 10] = [0] * 10
+    packets.pipeline, packets.table = Pipeline.EGRESS, 0
+    if by_vxlan:
+        further, packets.boxes = on_wire(_cleared(packets.copy(tidy(by_vxlan)))), subtract(packets.boxes, by_vxlan)
+        further.fields[INPORT] = 0
+        walk.send(further)
+    if near != ANY_HOST and (fields[FLAGS] or fields[slot.CT_STATE] or fields[slot.NW_FRAG] == AS_TRACKED):
+        # A tunnel carries only the packet and its logical ports, not the flags or the conntrack state.
+        packets.boxes, far = same_host(near, fields[HOST], packets.boxes)
+        if far:
+            walk.send(on_wire(_cleared(packets.copy(far))))
+    if packets.boxes:
+        walk.send(packets)
+
+
+def _lose(walk: SetWalk, packets: PacketSet, boxes: list[Box]) -> None:
+    """Move some packets from a set to the lost ones."""
+    if boxes:
+        walk.lost.append(packets.copy(tidy(boxes)))
+        packets.boxes = subtract(packets.boxes, walk.lost[-1].boxes)
+
+
+def _cleared(packets: PacketSet) -> PacketSet:
+    """Clear the packets' registers, flags and conntrack state."""
+    packets.fields[slot.REG0 : INPORT] = [0] * (INPORT - slot.REG0)
+    for at in CT_SLOTS:
+        packets.fields[at] = 0
+    return packets
+
+
+def on_wire(packets: PacketSet) -> PacketSet:
+    """Fragment the packets again if conntrack has reassembled them."""
+    packets.fields[slot.NW_FRAG] = packets.fields[slot.NW_FRAG] and AS_SENT
+    return packets
+
+
+def _leave(walk: SetWalk, packets: PacketSet) -> None:
+    """Leave by the port, or enter the datapath behind it."""
+    network, outport = walk.network, _cleared(packets).fields[OUTPORT]
+    port = network.port_at(outport) if isinstance(outport, int) else None
+    if port is not None and port.kind == "localnet":
+        _to_physical(walk, packets, port)
+    if not isinstance(outport, int) or (port is not None and (port.kind not in PAIRED or outport == walk.exit_port)):
+        walk.delivered += [packets] if packets.boxes else []
+    elif port is None or (peer := network.peer(port)) is None:
+        walk.lost.append(packets)
+    else:
+        _enter(walk, packets, peer)
+
+
+def _to_physical(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
+    """Send packets to a physical network, from hosts with a bridge mapping. Packets that enter OVN again are removed from the set."""
+    network = walk.network
+    if walk.context.on_hosts:
+        hosts = cases(packets.fields[HOST], packets.boxes)
+        _lose(walk, packets, [box for host, some in hosts if not is_mapped(network, host, port) for box in some])
+    if walk.follows_physical_networks and packets.boxes:
+        inside, outside = distribute(walk.context, packets, port)
+        for localnet, boxes in inside:
+            further = on_wire(packets.copy(boxes))
+            further.fields[HOST] = ANY_HOST
+            _enter(walk, further, localnet)
+        if not inside:
+            _lose(walk, packets, subtract(packets.boxes, outside))
+        packets.boxes = outside
+
+
+def _enter(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
+    packets.fields[INPORT], packets.fields[OUTPORT] = walk.network.port_number(port.name), 0
+    packets.datapath, packets.pipeline, packets.table = walk.network.datapath(port.datapath), Pipeline.INGRESS, 0
+    packets.hops += 1
+    walk.send(packets)

@@ -1,0 +1,95 @@
+"""A set of packets at one position in the logical pipeline."""
+
+from __future__ import annotations
+
+from typing import Any, TypeAlias
+
+from pyovn.diagnostics.reach.connections import ANSWERS, CommittedConnection
+from pyovn.diagnostics.reach.space import Box
+from pyovn.diagnostics.reach.values import HOST, INPORT, Bits
+from pyovn.diagnostics.trace.network import Datapath, Row
+from pyovn.logical.tables import Pipeline
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV6
+
+Trail: TypeAlias = "tuple[Trail, Datapath, Row, list[Bits]] | None"
+"""A linked list of visited tables: the earlier ones, then the datapath, the matching flow, and the fields before its actions. If no flow
+matched, the flow has only the `_uuid` of some flow of the table."""
+
+
+class PacketSet:
+    """Packets whose fields are equal as symbolic values."""
+
+    __slots__ = (
+        "assumed", "boxes", "choices", "connections", "datapath", "doubt", "fields", "gone", "hops", "pipeline", "stack", "table", "trail",
+    )  # fmt: skip
+
+    def __init__(self, datapath: Datapath, fields: list[Bits], boxes: list[Box]) -> None:
+        self.datapath, self.pipeline, self.table = datapath, Pipeline.INGRESS, 0
+        self.fields = fields
+        self.boxes = boxes
+        """The original packets that this set contains."""
+        self.hops = 0
+        self.connections: tuple[CommittedConnection, ...] = ()
+        """The conntrack entries that were committed on the path."""
+        self.stack: tuple[Bits, ...] = ()
+        self.choices: tuple[int, ...] = ()
+        """The index of each backend or next hop that was chosen among several."""
+        self.assumed: tuple[tuple[Bits, str], ...] = ()
+        """Addresses that are assumed to exist behind a port, each with the port's name."""
+        self.doubt = ""
+        """Describes a condition outside the databases on which this path depends, if any."""
+        self.trail: Trail = None
+        self.gone = False
+        """Whether copies were forwarded, in which case the end of the actions is not a drop."""
+
+    def copy(self, boxes: list[Box] | None = None) -> PacketSet:
+        """A copy of all or some of the packets, with its own fields."""
+        made = PacketSet(self.datapath, self.fields.copy(), self.boxes if boxes is None else boxes)
+        made.pipeline, made.table, made.hops, made.connections = self.pipeline, self.table, self.hops, self.connections
+        made.stack, made.choices, made.assumed, made.trail = self.stack, self.choices, self.assumed, self.trail
+        made.doubt = self.doubt
+        return made
+
+    def onward(self) -> PacketSet:
+        """A copy that is forwarded instead of these packets."""
+        self.gone = True
+        return self.copy()
+
+    def as_tracked(self) -> PacketSet:
+        """The packets with their destination port from before load balancing."""
+        first = self.fields[slot.CT_TP_DST]
+        if not first or first == self.fields[slot.TP_DST]:
+            return self
+        made = self.copy()
+        made.fields[slot.TP_DST] = first
+        return made
+
+    def state(self) -> tuple[Any, ...]:
+        """Sets at the same position can be merged if their states are equal."""
+        return (*self.fields, self.connections, self.stack, self.choices, self.assumed, self.doubt, id(self.trail))
+
+    @property
+    def ipv6(self) -> bool:
+        return self.fields[slot.ETH_TYPE] == ETH_IPV6
+
+    @property
+    def is_echo_reply(self) -> bool:
+        """Whether these are echo replies, such as a router generates for a ping to its own address."""
+        protocol = self.fields[slot.NW_PROTO]
+        return isinstance(protocol, int) and protocol in ANSWERS and self.fields[slot.TP_SRC] == ANSWERS[protocol][1]
+
+    @property
+    def source(self) -> Bits:
+        return self.fields[slot.IPV6_SRC if self.ipv6 else slot.NW_SRC]
+
+    @property
+    def destination(self) -> Bits:
+        return self.fields[slot.IPV6_DST if self.ipv6 else slot.NW_DST]
+
+
+def entering(datapath: Datapath, port: Bits, host: Bits, boxes: list[Box]) -> PacketSet:
+    """Packets that enter by a port, with all header fields zero."""
+    fields: list[Bits] = [0] * (HOST + 1)
+    fields[INPORT], fields[HOST] = port, host
+    return PacketSet(datapath, fields, boxes)

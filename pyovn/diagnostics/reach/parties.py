@@ -1,0 +1,71 @@
+"""The senders or the targets of an analysis. A party is many endpoints at once, so its addresses are symbolic values."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+
+from pyovn.core.value import Value
+from pyovn.diagnostics.reach.addresses import PortAddress, allowed_by
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, ReadNetwork
+from pyovn.diagnostics.reach.origins import Tabulated
+from pyovn.diagnostics.reach.values import Bits, bits_of
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.logical.port_security import entries_in_effect
+from pyovn.packet.address import link_local
+
+
+class PartyMember(Value, frozen=True):
+    """An endpoint with one of its addresses, or an address without a known port."""
+
+    port: LogicalPort | None
+    """None for a target whose location is unknown."""
+    address: PortAddress
+    is_internet: bool = False
+    """Whether it is on the internet, which has no routes to private addresses."""
+    is_virtual: bool = False
+    """Whether the address belongs to a router, a NAT rule or a load balancer, and therefore to no external host."""
+
+
+class Party:
+    """Endpoints of one address family, keyed by their element in a dimension."""
+
+    def __init__(self, network: ReadNetwork, dimension: int, members: Mapping[int, PartyMember]) -> None:
+        self.dimension, self.members = dimension, members
+        self.ipv6 = next(iter(members.values())).address.ipv6
+        self.port = self._bits(32, lambda each: network.port_number(each.port.name) if each.port else 0)
+        self.host = self._bits(32, lambda each: network.host_of(each.port) if each.port else ANY_HOST)
+        self.mac = self._bits(48, lambda each: each.address.mac)
+        self.ip = self._bits(128 if self.ipv6 else 32, lambda each: each.address.ip)
+        self.everybody = self._those(lambda each: True)
+        self.portless = self._those(lambda each: each.port is None)
+        self.internet = self._those(lambda each: each.is_internet)
+        self.virtual = self._those(lambda each: each.is_virtual)
+        self.entitled = self._those(_is_entitled)
+        """The members whose port security is known to allow their own addresses, so that it need not be evaluated."""
+
+    def _bits(self, bits: int, of: Callable[[PartyMember], int]) -> Bits:
+        values = {element: of(member) for element, member in self.members.items()}
+        distinct = set(values.values())
+        return distinct.pop() if len(distinct) == 1 else bits_of(Tabulated(self.dimension, bits, values))
+
+    def _those(self, test: Callable[[PartyMember], bool]) -> int:
+        return sum(1 << element for element, member in self.members.items() if test(member))
+
+
+@remembered
+def on_segments(network: ReadNetwork, party: Party) -> dict[LogicalPort, int]:
+    """Maps the localnet ports on the members' switches to the set of members on each switch."""
+    found: dict[LogicalPort, int] = {}
+    for element, member in party.members.items():
+        for localnet in network.localnets(member.port.datapath) if member.port and member.port.kind in MACHINES else ():
+            found[localnet] = found.get(localnet, 0) | 1 << element
+    return found
+
+
+def _is_entitled(member: PartyMember) -> bool:
+    security = member.port.security if member.port else ()
+    listed = allowed_by(security)
+    own = member.address
+    is_listed = own in listed or (own.ip == link_local(own.mac) and any(each.ipv6 and each.mac == own.mac for each in listed))
+    return is_listed or not entries_in_effect(security)

@@ -1,0 +1,102 @@
+"""Computes which packets reach their targets and get replies, and whether a changed flow can affect that result."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pyovn.diagnostics.reach.exchange import Sending, acknowledgment, replies, requests, understood
+from pyovn.diagnostics.reach.flows import TableId
+from pyovn.diagnostics.reach.forging import Attack
+from pyovn.diagnostics.reach.matches import match_predicate
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.rows import RowChange
+from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, holds, subtract, tidy
+from pyovn.diagnostics.reach.traffic import as_echo, as_traffic, is_ping
+from pyovn.diagnostics.reach.values import Bits, dimension_of, equal, number_at
+from pyovn.diagnostics.reach.walk import WalkContext
+from pyovn.packet import slot
+
+
+class Passage:
+    """The outcome of some traffic between the senders and targets of a context. Its boxes may overlap."""
+
+    def __init__(self, context: WalkContext, traffic: Sequence[Box]) -> None:
+        self.context = context
+        self.arrives: list[Box] = []
+        self.answered: list[Box] = []
+        """The packets that arrive and whose replies return."""
+        self.at_risk: list[Box] = []
+        """The packets that fail for some backends or next hops."""
+        self.strayed: list[tuple[WalkContext, PacketSet]] = []
+        """Requests and replies that leave the network by a port other than their receiver's."""
+        self.arrivals: list[PacketSet] = []
+        """The requests as they arrive."""
+        self._hops: list[tuple[Bits, list[Box]]] = []
+        pings = [as_echo(ipv6=context.sender.ipv6) for box in traffic if is_ping(box)]
+        for boxes in filter(None, ([box for box in traffic if not is_ping(box)], pings)):
+            for sending in requests(context, boxes):
+                self._reply(sending)
+        self.arrives, self.answered, self.at_risk = (tidy(as_traffic(boxes)) for boxes in (self.arrives, self.answered, self.at_risk))
+
+    def _reply(self, sending: Sending) -> None:
+        self._note_risk(sending)
+        self._note_strays(self.context, sending)
+        self._hops.append((sending.packets.fields[slot.ETH_DST], as_traffic(box for each in sending.arrivals for box in each.boxes)))
+        self.arrivals += sending.arrivals
+        for arrival in sending.arrivals:
+            answered = understood(sending.packets, arrival)[0] if arrival.is_echo_reply else []
+            for back in () if arrival.is_echo_reply else replies(self.context, arrival):
+                self._note_risk(back)
+                self._note_strays(self.context.turned(), back)
+                answered = answered + [box for reply in back.arrivals for box in self._established(sending, reply)]
+            # A VM ignores packets from its own address.
+            answered = subtract(answered, equal(arrival.source, arrival.destination, arrival.boxes)[0])
+            self.arrives += arrival.boxes
+            self.answered += answered
+            self.at_risk += subtract(arrival.boxes, answered) if arrival.choices else []
+
+    def _established(self, sending: Sending, reply: PacketSet) -> list[Box]:
+        """The replies that match the request, and after which the TCP handshake completes."""
+        boxes = understood(sending.packets, reply)[0]
+        later = acknowledgment(self.context, sending, reply.copy(boxes))
+        return subtract(boxes, subtract(later.packets.boxes, (box for each in later.arrivals for box in each.boxes))) if later else boxes
+
+    def _note_risk(self, sending: Sending) -> None:
+        for last in (*sending.walk.lost, *sending.walk.delivered) if sending.walk and sending.arrivals else ():
+            if last.choices != sending.packets.choices:
+                alike = (each for each in sending.arrivals if each.choices[: len(last.choices)] == last.choices)
+                self.at_risk += subtract(last.boxes, (box for each in alike for box in each.boxes))
+
+    def _note_strays(self, context: WalkContext, sending: Sending) -> None:
+        arrived = {box for each in sending.arrivals for box in each.boxes}
+        for last in sending.walk.delivered if sending.walk and sending.is_resolved else ():
+            if boxes := subtract([box for box in last.boxes if box not in arrived], arrived):
+                self.strayed.append((context, last.copy(boxes)))
+
+    def is_answered(self, packet: tuple[int, ...]) -> bool:
+        """Whether a packet arrives and its reply returns."""
+        return holds(self.answered, packet)
+
+    def first_hop(self, packet: tuple[int, ...]) -> int | None:
+        """The MAC address to which a packet has to be sent; None if it does not arrive."""
+        macs = (mac for mac, boxes in self._hops if holds(boxes, packet))
+        return next((number_at(mac, packet[SENDER if dimension_of(mac) == SENDER else TARGET]) for mac in macs), None)
+
+    def meets(self, flows: dict[tuple[str, TableId], set[str]]) -> bool:
+        """Whether any packet that has reached one of these tables satisfies one of the given matches."""
+        network, visits = self.context.network, self.context.visits or {}
+        tried = ((match, packets) for place in flows.keys() & visits.keys() for match in flows[place] for packets in visits[place])
+        views = ((match, seen) for match, packets in tried for seen in {packets, packets.as_tracked()})
+        return any("^" in match or match_predicate(match)(network, seen, seen.boxes)[0] for match, seen in views)
+
+
+def take_southbound(network: ReadNetwork, changes: list[RowChange]) -> None:
+    """Apply a transaction to a watched network, and invalidate the results that it can affect."""
+    network.southbound.take(changes)
+    flows: dict[tuple[str, TableId], set[str]] = {}
+    for datapath, flow in network.tables.take(changes):
+        flows.setdefault((datapath, (flow["pipeline"], flow["table_id"])), set()).add(flow["match"])
+    passages = [(key, each) for key, each in network.memory.results.items() if type(each) in (Passage, Attack)] if flows else []
+    # A new flow may start to match when an address set changes, so the result now depends on the flow's sets too.
+    network.memory.forget([key for key, passage in passages if network.memory.on_behalf(key, passage.meets, flows)])

@@ -1,0 +1,211 @@
+"""Physical networks and tunnels: how packets get from one host to another, which no logical flow tells.
+
+`ovn-controller` sends a packet for a port on another host through a tunnel, unless the port's switch has a localnet port whose network
+this host has a bridge to. Then the packet leaves by the localnet port, and enters the ingress pipeline again on the other hosts, with the
+localnet port as its input port. So does a packet that the switch itself sends to that port, on all switches of the same *segment*: the
+same physical network and VLAN. Packets that have just entered are on `ANY_HOST`, until a flow or a port ties them to one.
+
+A frame is followed back in only on the switches that may take it. Otherwise each ARP request for the physical router would visit the
+gateway routers of all hosts.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, mac_in, parse_address, text_of
+from pyovn.diagnostics.reach.hosts import is_mapped
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, PAIRED, ReadNetwork
+from pyovn.diagnostics.reach.outside import physical_ports
+from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.parties import on_segments
+from pyovn.diagnostics.reach.space import Box, divide, subtract, tidy
+from pyovn.diagnostics.reach.values import HOST, Bits, cases, cut, within
+from pyovn.diagnostics.reach.walk import MULTICAST_BIT, WalkContext
+from pyovn.diagnostics.trace.network import LogicalPort, as_list
+from pyovn.logical.sets import Range, merge
+from pyovn.packet import slot
+from pyovn.schemas.nb_settings import GlobalOptions, SwitchPortOptions
+from pyovn.schemas.sb_settings import PortOptions
+
+_DEFAULT_ROUTES = ("0.0.0.0/0", "::/0")
+
+
+def host_pairs(packets: PacketSet, far: Bits) -> Iterator[tuple[int, int, list[Box]]]:
+    """Split packets by their current host and their destination host."""
+    return ((one, other, some) for one, boxes in cases(packets.fields[HOST], packets.boxes) for other, some in cases(far, boxes))
+
+
+def by_localnet(network: ReadNetwork, packets: PacketSet, outport: Bits, far: Bits) -> Iterator[tuple[LogicalPort, list[Box]]]:
+    """The packets for a port on another host that do not take a tunnel, by the localnet port that they leave through."""
+    localnets = [] if far == ANY_HOST or packets.datapath.is_router else network.localnets(packets.datapath.uuid)
+    if not localnets or packets.fields[HOST] == ANY_HOST or _always_tunnels(network):
+        return
+    leaving: dict[LogicalPort, list[Box]] = {}
+    for one, other, boxes in host_pairs(packets, far):
+        if one != other and min(one, other) > NO_HOST and (localnet := localnet_on(network, localnets, one)):
+            leaving.setdefault(localnet, []).extend(boxes)
+    tunnelled = _tunnelled_ports(network, packets.datapath.uuid)
+    for localnet, boxes in leaving.items():
+        yield localnet, tidy(within(outport, tunnelled, boxes)[1] if tunnelled else boxes)
+
+
+def localnet_on(network: ReadNetwork, localnets: list[LogicalPort], host: int) -> LogicalPort | None:
+    """Of a switch's localnet ports, the one whose network a host has a bridge to."""
+    return next((port for port in localnets if is_mapped(network, host, port)), None)
+
+
+@remembered
+def _always_tunnels(network: ReadNetwork) -> bool:
+    return any(GlobalOptions.always_tunnel(row["options"]) for row in network.northbound.where("NB_Global", columns="options"))
+
+
+@remembered
+def _tunnelled_ports(network: ReadNetwork, switch: str) -> Sequence[Range]:
+    """The ports of migrating VMs and of network functions, which are always reached through a tunnel."""
+    rows = network.southbound.where("Port_Binding", "datapath", switch)
+    names = (row["logical_port"] for row in rows if as_list(row["additional_chassis"]) or SwitchPortOptions.is_nf(row["options"]))
+    return merge((number, number) for number in map(network.port_number, names))
+
+
+def loses_inport(network: ReadNetwork, packets: PacketSet, far: Bits) -> list[Box]:
+    """The packets that go to their host by VXLAN, which has no room for the input port."""
+    if packets.fields[HOST] == ANY_HOST or not _has_vxlan(network):
+        return []
+    return [box for one, other, boxes in host_pairs(packets, far) if one != other and _is_vxlan(network, one, other) for box in boxes]
+
+
+@remembered
+def _has_vxlan(network: ReadNetwork) -> bool:
+    return bool(network.southbound.where("Encap", "type", "vxlan"))
+
+
+@remembered
+def _is_vxlan(network: ReadNetwork, near: int, far: int) -> bool:
+    """Whether two hosts use VXLAN. They prefer Geneve if both support it."""
+    one, other = network.chassis(near), network.chassis(far)
+    return one is not None and other is not None and network.tunnel_types(one) & network.tunnel_types(other) == {"vxlan"}
+
+
+class Attachment(NamedTuple):
+    """A switch on a segment, with the addresses that its VMs and routers have there."""
+
+    localnet: LogicalPort
+    macs: Sequence[Range]
+    ips: Mapping[bool, Sequence[Range]]
+    """Keyed by whether the addresses are IPv6."""
+    has_routers: bool
+
+
+@remembered
+def attachments(network: ReadNetwork, segment: tuple[str, int]) -> list[Attachment]:
+    """The switches on a segment."""
+    localnets = (port for ports in physical_ports(network).values() for port in ports if port.kind == "localnet")
+    found = [port for port in localnets if network.segment(port) == segment]
+    network.southbound.prefetch("Port_Binding", "datapath", [port.datapath for port in found])
+    return [_attachment(network, port) for port in found]
+
+
+def _attachment(network: ReadNetwork, localnet: LogicalPort) -> Attachment:
+    # The machine of an `external` port is on the physical network.
+    ports = [port for port in network.ports(localnet.datapath) if port.kind in ("", "virtual")]
+    routers = [address for _, address in network.routers(localnet.datapath)]
+    addresses = [*routers, *(address for port in ports for address in addresses_in(port.addresses))]
+    macs = {address.mac for address in addresses} | {mac_in((entry,)) for port in ports for entry in port.addresses}
+    ips = {ipv6: merge((each.ip, each.ip) for each in addresses if each.ipv6 == ipv6) for ipv6 in (False, True)}
+    return Attachment(localnet, merge((mac, mac) for mac in macs - {UNKNOWN_MAC}), ips, bool(routers))
+
+
+@remembered
+def vm_addresses(network: ReadNetwork, ipv6: bool) -> Sequence[Range]:
+    """The IPv4 or IPv6 addresses of all VMs."""
+    rows = network.southbound.where("Port_Binding", "type", "", columns="mac")
+    return merge((each.ip, each.ip) for row in rows for each in addresses_in(tuple(as_list(row["mac"]))) if each.ipv6 == ipv6)
+
+
+@remembered
+def floating_macs(network: ReadNetwork) -> Sequence[Range]:
+    """The MAC addresses of distributed floating IPs."""
+    rows = network.northbound.where("NAT", "type", "dnat_and_snat", columns="external_mac")
+    return merge((mac, mac) for mac in {mac_in((text,)) for row in rows for text in as_list(row["external_mac"])} - {UNKNOWN_MAC})
+
+
+@remembered
+def distributed_addresses(network: ReadNetwork, router: str) -> list[tuple[PortAddress, PortAddress]]:
+    """The logical and the external address of each distributed floating IP of a router. The external one has its MAC address."""
+    owner = network.datapath(router).northbound
+    routers = network.northbound.where("Logical_Router", "_uuid", owner, columns="nat") if owner else []
+    found = []
+    for row in network.northbound.among("NAT", "_uuid", [uuid for each in routers for uuid in as_list(each["nat"])]):
+        inner = parse_address(row["logical_ip"])
+        outer = addresses_in(tuple(f"{mac} {row['external_ip']}" for mac in as_list(row["external_mac"])))
+        found += [(inner, outer[0])] if inner and outer and as_list(row["logical_port"]) else []
+    return found
+
+
+class Distribution(NamedTuple):
+    """The destinations of frames that have left by a localnet port."""
+
+    inside: list[tuple[LogicalPort, list[Box]]]
+    """The localnet ports by which they enter again."""
+    outside: list[Box]
+    """The frames that an external host may receive."""
+
+
+def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> Distribution:
+    """Divide unicast frames by their destination MAC address, and requests for a MAC address by the IP address that they ask for."""
+    network, mac = context.network, packets.fields[slot.ETH_DST]
+    is_request, asked = cut(mac, MULTICAST_BIT, 1) == 1, packets.fields[slot.ND_TARGET] or packets.destination
+    switches, outside = attachments(network, network.segment(localnet)), packets.boxes
+    entering: dict[LogicalPort, list[Box]] = {}
+    for switch in switches:
+        boxes = (within(asked, switch.ips[packets.ipv6], packets.boxes) if is_request else within(mac, switch.macs, packets.boxes))[0]
+        if boxes:
+            entering[switch.localnet], outside = boxes, subtract(outside, boxes)
+    # Routers also answer for their NAT and load balancer addresses.
+    if is_request:
+        for_routers = [] if not outside or _is_next_hop(network, asked, ipv6=packets.ipv6) else outside
+    else:
+        for_routers, outside = within(mac, floating_macs(network), outside) if outside and mac != UNKNOWN_MAC else ([], outside)
+    for switch in (each for each in switches if each.has_routers and for_routers):
+        entering[switch.localnet] = entering.get(switch.localnet, []) + for_routers
+    # The receiver may have addresses that are in no database.
+    for port, machines in on_segments(network, context.receiver).items() if outside else ():
+        if network.segment(port) == network.segment(localnet):
+            boxes = subtract(divide(outside, context.receiver.dimension, machines)[0], entering.get(port, ()))
+            entering[port] = entering.get(port, []) + boxes
+    # Without hosts, the switch has already given the frame to all of its own ports.
+    own = localnet.datapath if packets.fields[HOST] == NO_HOST else ""
+    return Distribution([(port, boxes) for port, boxes in entering.items() if boxes and port.datapath != own], outside)
+
+
+def _is_next_hop(network: ReadNetwork, address: Bits, *, ipv6: bool) -> bool:
+    if not isinstance(address, int):
+        return False
+    return bool(network.northbound.where("Logical_Router_Static_Route", "nexthop", text_of(address, ipv6=ipv6), columns=""))
+
+
+@remembered
+def physical_routers(network: ReadNetwork, switch: str) -> list[PortAddress]:
+    """The next hops on a switch's physical network that its routers have default routes to."""
+    localnets, routers = network.localnets(switch), network.routers(switch)
+    if not localnets or not routers:
+        return []
+    northbound, owners = network.northbound, [network.datapath(port.datapath).northbound for port, _ in routers]
+    rows = northbound.among("Logical_Router", "_uuid", list(filter(None, dict.fromkeys(owners))), columns="static_routes")
+    own = {uuid for row in rows for uuid in as_list(row["static_routes"])}
+    routes = (row for row in northbound.among("Logical_Router_Static_Route", "ip_prefix", _DEFAULT_ROUTES) if row["_uuid"] in own)
+    inside = {(address.ip, address.ipv6) for port in network.ports(switch) for address in addresses_in(port.addresses)}
+    inside |= {(address.ip, address.ipv6) for _, address in routers}
+    hops = filter(None, map(parse_address, sorted({row["nexthop"] for row in routes})))
+    return [hop for hop in hops if (hop.ip, hop.ipv6) not in inside and any(address.covers(hop) for _, address in routers)]
+
+
+@remembered
+def has_disabled_gateway(network: ReadNetwork, switch: str) -> bool:
+    """Whether the default gateway of a switch's VMs is a disabled router. A router whose uplink is on the switch is not their gateway."""
+    names = [PortOptions.peer(port.options) for port in network.ports(switch) if port.kind in PAIRED and network.peer(port) is None]
+    rows = network.northbound.among("Logical_Router_Port", "name", names)
+    return any(not as_list(row["gateway_chassis"]) and not as_list(row["ha_chassis_group"]) for row in rows)

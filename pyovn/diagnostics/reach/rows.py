@@ -1,0 +1,180 @@
+"""A cache of database rows. Rows are fetched on first use, and then updated from reported changes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from typing import Any, TypeAlias
+
+from pyovn.diagnostics.reach.memory import ResultCache
+from pyovn.diagnostics.trace.network import Row, as_list
+
+Fetch: TypeAlias = Callable[[str, Sequence[list[Any]], Sequence[str]], list[list[Row]]]
+"""(table, conditions, columns): for each `[column, function, value]` the rows that meet it; for `[]` all rows."""
+RowChange: TypeAlias = tuple[str, Row | None, Row | None]
+"""A table, and one of its rows before and after a change."""
+
+NORTHBOUND = {
+    "ACL": "name priority direction match action tier options",
+    "BFD": "dst_ip status",
+    "DHCP_Options": "cidr options",
+    "DHCP_Relay": "servers",
+    "DNS": "records",
+    "Forwarding_Group": "child_port",
+    "Gateway_Chassis": "name chassis_name priority",
+    "HA_Chassis": "chassis_name priority",
+    "HA_Chassis_Group": "name ha_chassis",
+    "Load_Balancer": "name vips protocol options",
+    "Load_Balancer_Group": "load_balancer",
+    "Logical_Router": "name enabled nat static_routes policies ports options load_balancer",
+    "Logical_Router_Policy": "priority match action nexthop nexthops chain",
+    "Logical_Router_Port": "name enabled mac networks peer options gateway_chassis ha_chassis_group",
+    "Logical_Router_Static_Route": "ip_prefix nexthop output_port policy route_table bfd",
+    "Logical_Switch": "name ports acls load_balancer load_balancer_group other_config",
+    "Logical_Switch_Port": "name type addresses dynamic_addresses enabled up options external_ids parent_name tag dhcpv4_options",
+    "Mirror": "type sink",
+    "NAT": "type external_ip logical_ip logical_port external_mac",
+    "NB_Global": "nb_cfg sb_cfg options",
+    "Network_Function": "inport outport",
+    "Port_Group": "name ports acls",
+}
+"""The columns that are read of each table, besides `_uuid`."""
+SOUTHBOUND = {
+    "Address_Set": "name addresses",
+    "Chassis": "name hostname encaps other_config transport_zones",
+    "Chassis_Private": "name nb_cfg external_ids",
+    "Chassis_Template_Var": "chassis variables",
+    "Datapath_Binding": "tunnel_key external_ids",
+    "Encap": "type ip",
+    "FDB": "dp_key mac port_key",
+    "Learned_Route": "ip_prefix nexthop",
+    "Logical_DP_Group": "datapaths",
+    "Logical_Flow": "logical_datapath logical_dp_group pipeline table_id priority match actions tags",
+    "MAC_Binding": "logical_port ip mac",
+    "Multicast_Group": "datapath name ports",
+    "Port_Binding": (
+        "logical_port type tunnel_key datapath options external_ids port_security chassis additional_chassis mac tag virtual_parent "
+        "parent_port"
+    ),
+    "Port_Group": "name ports",
+    "Static_MAC_Binding": "logical_port ip mac override_dynamic_mac",
+}
+
+_REFERENCES = ("_uuid", "datapath", "datapaths", "acls", "ports", "nat")
+"""The columns with uuids by which rows are looked up."""
+_SETS = ("datapaths", "acls", "ports", "nat")
+MANY = 400
+"""After this many look-ups by one column, the whole table is fetched instead."""
+FEW, SHORT_TABLES = 25, ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Logical_DP_Group")
+"""The lower limit for tables that grow only with the number of hosts, switches and routers."""
+
+
+class _Lookups:
+    """Cached rows of a table, keyed by the value of one column. Without a column, all rows have the key `""`."""
+
+    __slots__ = ("column", "columns", "found", "is_complete")
+
+    def __init__(self, column: str, columns: str) -> None:
+        self.column, self.columns = column, ("_uuid", *columns.split())
+        self.found: dict[Any, dict[str, Row]] = {}
+        self.is_complete = False
+
+    def values(self, row: Row | None) -> set[Any]:
+        """The keys of a row."""
+        return set() if row is None else set(as_list(row[self.column])) if self.column else {""}
+
+    def condition(self, value: Any) -> list[Any]:
+        """The OVSDB condition that selects the rows for a key."""
+        operand = ["uuid", value] if self.column in _REFERENCES else value
+        return [self.column, "includes" if self.column in _SETS else "==", operand] if self.column else []
+
+    def change(self, old: Row | None, new: Row | None) -> Iterator[Any]:
+        """Apply the change of a row, and yield the keys whose results have changed."""
+        before, after = self.values(old), self.values(new)
+        is_alike = old and new and all(old[column] == new[column] for column in self.columns)
+        for value in before ^ after if is_alike else before | after:
+            rows = self.found.setdefault(value, {}) if self.is_complete else self.found.get(value, {})
+            if new and value in after:
+                rows[new["_uuid"]] = new
+            elif old:
+                rows.pop(old["_uuid"], None)
+            yield value
+
+
+class FetchedRows:
+    """The cached rows of one database. The methods' `columns` argument selects fewer columns, to avoid fetching large ones."""
+
+    def __init__(self, fetch: Fetch, tables: dict[str, str], memory: ResultCache) -> None:
+        self.fetch = fetch
+        self._tables = tables
+        self._memory = memory
+        self._lookups: dict[str, dict[tuple[str, str | None], _Lookups]] = {table: {} for table in tables}
+
+    def where(self, table: str, column: str = "", value: Any = "", *, columns: str | None = None) -> list[Row]:
+        """The rows whose column has a value or includes it; all rows without a column."""
+        return self.among(table, column, (value,), columns=columns)
+
+    def among(self, table: str, column: str, values: Sequence[Any], *, columns: str | None = None) -> list[Row]:
+        """Like `where`, for several values in one request."""
+        lookups = self.prefetch(table, column, values, columns=columns)
+        for value in values:
+            self._memory.read((lookups, value))
+        return [row for value in values for row in lookups.found.get(value, {}).values()]
+
+    def prefetch(self, table: str, column: str, values: Iterable[Any], *, columns: str | None = None) -> _Lookups:
+        """Fetch the rows for several values in one request, without recording a dependency."""
+        lookups = self._by(table, column, columns)
+        missing = [] if lookups.is_complete else [value for value in values if value not in lookups.found]
+        if missing and len(lookups.found) + len(missing) > (FEW if table in SHORT_TABLES else MANY):
+            lookups.is_complete = True
+            # The whole table is read once, however many columns its rows are looked up by.
+            wider = columns if column in lookups.columns else " ".join((*lookups.columns[1:], column))
+            self._file(lookups, self.prefetch(table, "", [""], columns=wider).found[""].values())
+        elif missing:
+            for value, rows in zip(missing, self.fetch(table, list(map(lookups.condition, missing)), lookups.columns)):
+                lookups.found[value] = {row["_uuid"]: row for row in rows}
+        return lookups
+
+    def note(self, table: str, column: str, rows: Iterable[Row]) -> None:
+        """Add rows that were already fetched to the cache for a unique column."""
+        self._file(self._by(table, column, None), rows)
+
+    def _file(self, lookups: _Lookups, rows: Iterable[Row]) -> None:
+        for row in rows:
+            for value in as_list(row[lookups.column]):
+                lookups.found.setdefault(value, {})[row["_uuid"]] = row
+
+    def _by(self, table: str, column: str, columns: str | None) -> _Lookups:
+        known = self._lookups[table]
+        if (column, columns) not in known:
+            known[column, columns] = _Lookups(column, self._tables[table] if columns is None else columns)
+        return known[column, columns]
+
+    def one(self, table: str, column: str, value: Any) -> Row | None:
+        """A row whose column has a value or includes it."""
+        return next(iter(self.where(table, column, value)), None)
+
+    def named(self, table: str, name: str) -> Row | None:
+        """The row with a name."""
+        return self.one(table, "name", name)
+
+    def row(self, table: str, uuid: str) -> Row | None:
+        """The row with a uuid."""
+        return self.one(table, "_uuid", uuid)
+
+    def hinted(self, table: str, hint: str) -> Row | None:
+        """The row whose uuid begins with these digits."""
+        rows = self.where(table, columns="") if hint else ()
+        return next((self.row(table, row["_uuid"]) for row in rows if row["_uuid"].startswith(hint)), None)
+
+    def take(self, changes: Iterable[RowChange]) -> None:
+        """Apply row changes, and invalidate the results that depend on these rows."""
+        stale: list[Hashable] = []
+        for table, old, new in changes:
+            stale += [(lookups, value) for lookups in self._lookups[table].values() for value in lookups.change(old, new)]
+        self._memory.forget(stale)
+
+
+def only(value: Any) -> Any:
+    """The value of an optional column, or None."""
+    found = as_list(value)
+    return found[0] if found else None

@@ -1,0 +1,233 @@
+"""The conntrack actions: their effects on packets, and the entries that they commit for the replies."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from pyovn.diagnostics.reach import connections as ct
+from pyovn.diagnostics.reach import headers
+from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.balancers import hairpin_sources
+from pyovn.diagnostics.reach.connections import CommittedConnection, Ends, Zone, ends_of, put_ends, same_ends, turned
+from pyovn.diagnostics.reach.network import ANY_HOST
+from pyovn.diagnostics.reach.output import alternatives
+from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.space import divide, subtract
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, cases, cut, equal, having, looked_up, same_host, write
+from pyovn.diagnostics.reach.walk import SetWalk, effect
+from pyovn.logical.actions import balance, checks, conntrack, flow, learned
+from pyovn.logical.actions.environment import SNAT_ZONE
+from pyovn.logical.actions.reader import subfield_of
+from pyovn.logical.tables import Pipeline
+from pyovn.packet import slot
+
+ACK = 0x10
+_UNKNOWN = ct.NEW | ct.TRACKED
+
+
+def _zone(packets: PacketSet, of_router: str) -> Zone:
+    """The conntrack zone in use: one for each port of a switch, two for each router."""
+    if packets.datapath.is_router:
+        return nat_zone(packets, of_router)
+    return packets.datapath.uuid, ANY_HOST, packets.fields[INPORT if packets.pipeline is Pipeline.INGRESS else OUTPORT]
+
+
+def nat_zone(packets: PacketSet, of_router: str) -> Zone:
+    """A datapath's DNAT or SNAT zone."""
+    return packets.datapath.uuid, packets.fields[HOST] if packets.datapath.is_router else ANY_HOST, -2 if of_router == "dnat" else -1
+
+
+def _find(packets: PacketSet, zone: Zone, *, translated: bool = False) -> Iterator[tuple[PacketSet, CommittedConnection | None, bool]]:
+    """Split packets by conntrack entry, and say whether each part is a reply. With `translated`, the packets have already passed NAT."""
+    ends, left = ends_of(packets.fields), packets.boxes
+    for known in (each for each in packets.connections if each.zone[0] == zone[0]):
+        for theirs, is_reply in ((known.answer, True), (turned(known.answer) if translated else known.sent, False)):
+            if is_reply and _has_begun(packets, known):
+                continue
+            boxes = same_ends(theirs, ends, equal(known.zone[2], zone[2], left)[0])[0]
+            boxes = same_host(known.zone[1], zone[1], boxes)[0] if boxes else boxes
+            if boxes:
+                yield packets.copy(boxes), known, is_reply
+                left = [] if boxes is left else subtract(left, boxes)
+    if left:
+        yield packets.copy(left), None, False
+
+
+def _has_begun(packets: PacketSet, connection: CommittedConnection) -> bool:
+    """Whether a router has just applied DNAT to these first packets. If they hairpin to their sender, they look like replies."""
+    is_translated = packets.datapath.is_router and packets.fields[slot.CT_STATE] == _UNKNOWN | ct.DNAT
+    return is_translated and connection.sent == tuple(packets.fields[at] for at in ct.ORIGINAL)
+
+
+def _track(packets: PacketSet, state: int, connection: CommittedConnection | None) -> None:
+    """Set the packets' conntrack metadata."""
+    fields = packets.fields
+    fields[slot.CT_STATE], fields[slot.NW_FRAG] = state | ct.TRACKED, fields[slot.NW_FRAG] and headers.AS_TRACKED
+    fields[slot.CT_MARK], fields[slot.CT_LABEL] = (connection.mark, connection.label) if connection else (0, 0)
+    for at, value in zip(ct.ORIGINAL, connection.sent if connection else ends_of(fields)):
+        fields[at] = value
+
+
+def _look_up(packets: PacketSet, zone: Zone, *, nat: bool) -> Iterator[PacketSet]:
+    """The packets after a conntrack look-up. With `nat`, their connection's translation is applied."""
+    packets.gone = True
+    for part, known, is_reply in _find(packets, zone):
+        if known is None:
+            yield from _unknown(part)
+            continue
+        state = ct.ESTABLISHED | ct.REPLY if is_reply else ct.ESTABLISHED if part.fields[slot.TCP_FLAGS] == ACK else ct.NEW
+        if is_reply:
+            part.connections = tuple(each._replace(is_answered=True) if each is known else each for each in part.connections)
+        elif state == ct.ESTABLISHED and known.is_half_open:
+            state = ct.INVALID
+        if nat and known.answer != turned(known.sent):
+            before, after = (known.answer, turned(known.sent)) if is_reply else (known.sent, turned(known.answer))
+            state |= _translated(before, after)
+            put_ends(part.fields, after)
+        _track(part, state, known)
+        yield part
+
+
+def _unknown(packets: PacketSet) -> Iterator[PacketSet]:
+    """Mark packets without an entry as new or invalid. TCP and echo replies are invalid. For spoofed packets, `VALIDITY` decides."""
+    if len(packets.boxes[0]) > headers.VALIDITY:
+        divided = divide(packets.boxes, headers.VALIDITY, headers.INVALID)
+    else:
+        divided = (packets.boxes, []) if packets.is_echo_reply else having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)
+    for state, boxes in zip((ct.INVALID, ct.NEW), divided):
+        if boxes:
+            some = packets.copy(boxes)
+            _track(some, state, None)
+            yield some
+
+
+def _translated(before: Ends, after: Ends) -> int:
+    """The bits of ct_state for a translation."""
+    return (ct.SNAT if before[1::2] != after[1::2] else 0) | (ct.DNAT if before[2::2] != after[2::2] else 0)
+
+
+def _commit(packets: PacketSet, zone: Zone, sent: Ends, mark: int = 0) -> CommittedConnection:
+    """Commit a connection with the original tuple `sent`, translated to the packets' current tuple."""
+    new = CommittedConnection(zone, sent, turned(ends_of(packets.fields)), mark)
+    packets.connections = (*(known for known in packets.connections if known.zone != zone or known.sent != sent), new)
+    return new
+
+
+@effect(conntrack.CtNext)
+def ct_next(walk: SetWalk, packets: PacketSet, action: conntrack.CtNext) -> None:
+    """`ct_next(ZONE);`"""
+    for further in _look_up(packets, _zone(packets, action.zone), nat=False):
+        walk.go_on(further)
+
+
+@effect(conntrack.CtClear)
+def ct_clear(walk: SetWalk, packets: PacketSet, action: conntrack.CtClear) -> None:
+    """`ct_clear;`"""
+    for at in ct.CT_SLOTS:
+        packets.fields[at] = 0
+
+
+@effect(conntrack.CtCommit)
+def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> Sequence[PacketSet]:
+    """`ct_commit { … };`: mark and label are set in the connection, and the packets go on untracked."""
+    zone, parts = _zone(packets, "dnat"), []
+    for part, known, _ in _find(packets, zone, translated=True):
+        old = known or _commit(part, zone, ends_of(part.fields))
+        # Bits that the actions do not set keep the connection's values.
+        inner = part.copy()
+        inner.fields[slot.CT_MARK], inner.fields[slot.CT_LABEL] = old.mark, old.label
+        walk.act(inner, action.actions)
+        new = old._replace(mark=inner.fields[slot.CT_MARK], label=inner.fields[slot.CT_LABEL])
+        part.connections = tuple(new if each is old else each for each in part.connections)
+        ct_clear(walk, part, conntrack.CtClear())
+        parts.append(part)
+    return parts
+
+
+@effect(conntrack.CtCommitToZone, conntrack.CtCommitNat)
+def ct_commit_to_zone(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommitToZone | conntrack.CtCommitNat) -> None:
+    """`ct_commit_to_zone(ZONE);` and `ct_commit_nat(ZONE);`"""
+    zone = _zone(packets, action.zone)
+    for further in _look_up(packets, zone, nat=isinstance(action, conntrack.CtCommitNat)):
+        if further.fields[slot.CT_STATE] == _UNKNOWN:
+            _commit(further, zone, ends_of(further.fields))
+        walk.go_on(further)
+
+
+def _translate(packets: PacketSet, zone: Zone, side: str, to: tuple[str, int], mark: int = 0) -> None:
+    """Commit a connection with SNAT or DNAT to an address and port. Port 0 leaves the port unchanged."""
+    fields, address, sent = packets.fields, parse_address(to[0]), ends_of(packets.fields)
+    assert address is not None
+    ipv4, ipv6, port = (slot.NW_SRC, slot.IPV6_SRC, slot.TP_SRC) if side == "src" else (slot.NW_DST, slot.IPV6_DST, slot.TP_DST)
+    fields[ipv6 if address.ipv6 else ipv4], fields[port] = address.ip, to[1] or fields[port]
+    _track(packets, ct.NEW | _translated(sent, ends_of(fields)), _commit(packets, zone, sent, mark))
+
+
+@effect(conntrack.CtNat)
+def ct_nat(walk: SetWalk, packets: PacketSet, action: conntrack.CtNat) -> None:
+    """`ct_dnat;`, `ct_snat(IP);` and the like."""
+    side, register = conntrack.NAT_WORDS[action.keyword]
+    zone = nat_zone(packets, "snat" if register == SNAT_ZONE else "dnat")
+    for further in _look_up(packets, zone, nat=True):
+        # A connection that has been committed without a translation does not get one afterwards.
+        if action.address and further.fields[slot.CT_STATE] == _UNKNOWN and not any(known for _, known, _ in _find(further, zone)):
+            _translate(further, zone, side, (action.address, 0))
+        walk.go_on(further)
+
+
+@effect(balance.CtLb)
+def ct_lb(walk: SetWalk, packets: PacketSet, action: balance.CtLb) -> None:
+    """`ct_lb_mark;` or `ct_lb_mark(backends=…);`: each backend gets some of the connections."""
+    zone = _zone(packets, "dnat")
+    for further in _look_up(packets, zone, nat=True):
+        if not action.backends or further.fields[slot.CT_STATE] != _UNKNOWN:
+            walk.go_on(further)
+            continue
+        is_local = any(backend.lport for backend in action.backends)
+        for host, boxes in cases(further.fields[HOST] if is_local else ANY_HOST, further.boxes):
+            _balance(walk, further.copy(boxes), action, zone, host)
+
+
+def _balance(walk: SetWalk, packets: PacketSet, action: balance.CtLb, zone: Zone, host: int) -> None:
+    """Send packets to each backend. If a host is given, use only the backends on that host."""
+    network, backends = walk.network, [each for each in action.backends if (":" in each.address) == packets.ipv6]
+    if host != ANY_HOST:
+        backends = [each for each in backends if (port := network.port(each.lport)) and network.host_of(port) == host]
+    for backend, further in zip(backends, alternatives(packets, len(backends))):
+        _translate(further, zone, "dst", (backend.address, backend.port), balance.NATTED | balance.CT_FLAGS.get(action.flag, 0))
+        walk.go_on(further)
+    if not backends:
+        walk.lost.append(packets)
+
+
+@effect(learned.CommitLbAffinity)
+def commit_lb_affinity(walk: SetWalk, packets: PacketSet, action: learned.CommitLbAffinity) -> None:
+    """`commit_lb_aff(…);` consumes a client's first packet. The model follows the retransmission, which goes to the same backend."""
+    walk.go_on(packets.onward())
+
+
+_FIRST = {"ct_nw_dst": slot.CT_NW_DST, "ct_ip6_dst": slot.CT_IPV6_DST, "ct_tp_dst": slot.CT_TP_DST, "ct_proto": slot.CT_NW_PROTO}
+
+
+@effect(checks.CtOriginal)
+def ct_original(walk: SetWalk, packets: PacketSet, action: checks.CtOriginal) -> None:
+    """`R = ct_nw_dst();` and similar actions read the connection's original tuple."""
+    target = subfield_of(action.target)
+    write(packets.fields, target, cut(packets.fields[_FIRST.get(action.keyword, slot.CT_STATE)], 0, target.bits))
+
+
+@effect(flow.Resubmission)
+def resubmission(walk: SetWalk, packets: PacketSet, action: flow.Resubmission) -> Sequence[PacketSet] | None:
+    """`ct_snat_to_vip;`: a client that is its own backend sees the load balancer's `hairpin_snat_ip`, or else its VIP."""
+    if action.keyword != "ct_snat_to_vip":
+        return None
+    source, vip = (slot.IPV6_SRC, slot.CT_IPV6_DST) if packets.ipv6 else (slot.NW_SRC, slot.CT_NW_DST)
+    sent, parts = ends_of(packets.fields), []
+    sources = hairpin_sources(walk.network, packets.datapath.uuid, packets.ipv6)
+    known, others = looked_up(packets.fields[vip], sources, packets.boxes)
+    for address, boxes in (*((sources[key], some) for key, some in known), (packets.fields[vip], others)):
+        if boxes:
+            parts.append(packets.copy(boxes))
+            parts[-1].fields[source] = address
+            _commit(parts[-1], nat_zone(packets, "snat"), sent)
+    return parts

@@ -1,0 +1,230 @@
+"""Follows a set of packets through the tables of logical flows, until each of its packets is delivered or lost.
+
+Packets that are in the same table with the same fields are one set, however they got there. So the work depends on how many kinds of
+packets the network tells apart, not on how many packets there are.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from functools import partial
+from heapq import heappop, heappush
+from typing import Any, TypeAlias
+
+from pyovn.core.value import Value, replace
+from pyovn.diagnostics.reach.flows import TableId
+from pyovn.diagnostics.reach.hosts import is_linked
+from pyovn.diagnostics.reach.matches import actions_of, groups_of, match_predicate
+from pyovn.diagnostics.reach.network import ANY_HOST, ReadNetwork
+from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.parties import Party
+from pyovn.diagnostics.reach.space import Box, Divided, is_to_itself, tidy
+from pyovn.diagnostics.reach.values import HOST, Bits, cases, cut, number_at
+from pyovn.diagnostics.trace.network import Row
+from pyovn.logical.actions.environment import Action
+from pyovn.logical.sets import Range
+from pyovn.logical.tables import Pipeline
+from pyovn.logical.templates import expand_templates
+from pyovn.packet import slot
+
+MAX_HOPS = 40
+"""Packets that pass more datapaths than this are in a forwarding loop."""
+MULTICAST_BIT = 40
+RESIDENT = re.compile(r'(?<!!)is_chassis_resident\("([^"]+)"\)')
+_WORDS = {pipeline: pipeline.word for pipeline in Pipeline}
+
+Visits: TypeAlias = dict[tuple[str, TableId], list[PacketSet]]
+"""The packets that have reached each table of each datapath."""
+
+
+class WalkContext(Value, frozen=True):
+    """The network, the senders and the receivers of a walk, and its options."""
+
+    network: ReadNetwork
+    sender: Party
+    receiver: Party
+    on_hosts: bool = False
+    """Whether packets are lost at ports without a host, and where tunnels or bridges are missing."""
+    tracing: bool = False
+    """Whether each set records the tables that it visits."""
+    visits: Visits | None = None
+    answering: bool = False
+    """Whether the packets are replies."""
+    watched: Mapping[str, Sequence[Range]] | None = None
+    """For spoofing senders: the ports at which any packet counts, each with the addresses for which its VM answers ARP."""
+    absent: frozenset[int] = frozenset()
+    """Hosts that are assumed to be down."""
+
+    def turned(self) -> WalkContext:
+        """The context for the replies."""
+        return replace(self, sender=self.receiver, receiver=self.sender, answering=not self.answering)
+
+
+Effect: TypeAlias = Callable[["SetWalk", PacketSet, Any], Sequence[PacketSet] | None]
+"""Implements an action. It changes the packets in place and returns None, or returns the parts that run the next action."""
+EFFECTS: dict[type, Effect] = {}
+"""Keyed by action class. Actions without an entry do not affect forwarding."""
+
+
+def effect(*kinds: type) -> Callable[[Effect], Effect]:
+    """Register the function for these classes of actions."""
+
+    def register(function: Effect) -> Effect:
+        EFFECTS.update(dict.fromkeys(kinds, function))
+        return function
+
+    return register
+
+
+class SetWalk:
+    """Follows packet sets until all are delivered or lost. Packets for `exit_port` are delivered even if a router is behind it.
+
+    Sets wait in a priority queue, ordered by hop count and table. A set's position only increases, so all sets that can be merged in a
+    table have arrived before the table is visited. The hop limit ends forwarding loops.
+    """
+
+    follows_physical_networks = True
+    """Whether packets that leave by a localnet port are followed when they enter again."""
+
+    def __init__(self, context: WalkContext, sets: Iterable[PacketSet], exit_port: Bits = 0) -> None:
+        self.context, self.network, self.exit_port = context, context.network, exit_port
+        self.delivered: list[PacketSet] = []
+        """The packets that have left the network, through the port in their `outport`."""
+        self.lost: list[PacketSet] = []
+        """The packets that were dropped, rejected, or sent to ovn-controller."""
+        self._waiting: dict[tuple[int, int, str], list[PacketSet]] = {}
+        self._order: list[tuple[int, int, str]] = []
+        self.network.pause()
+        for packets in sets:
+            self.send(packets.copy())
+        while self._order:
+            for each in merged(self._waiting.pop(heappop(self._order))):
+                self._visit(each)
+        self.delivered = merged(self.delivered)
+
+    def send(self, packets: PacketSet) -> None:
+        """Queue packets for their current table."""
+        if packets.hops > MAX_HOPS:
+            self.lost.append(packets)
+            return
+        packets = self._skip_register_tables(packets)
+        place = packets.hops, packets.pipeline + packets.table, packets.datapath.uuid
+        if place in self._waiting:
+            self._waiting[place].append(packets)
+        else:
+            heappush(self._order, place)
+            self._waiting[place] = [packets]
+
+    def go_on(self, packets: PacketSet) -> None:
+        """Queue packets for the next table."""
+        packets.table += 1
+        self.send(packets)
+
+    def _skip_register_tables(self, packets: PacketSet) -> PacketSet:
+        """Advance packets past the tables that only test and set registers."""
+        table_at, visits, uuid, word = self.network.tables.table, self.context.visits, packets.datapath.uuid, _WORDS[packets.pipeline]
+        while True:
+            place, fields = (uuid, (word, packets.table)), packets.fields
+            if visits is not None:
+                visits.setdefault(place, []).append(packets)
+            table = table_at(place)
+            if table.is_idle:
+                packets.table += 1
+                continue
+            flows, loads, _ = table.possible_flows(fields)
+            if loads is None or (loads and not all(isinstance(fields[at], int) for at, _, _ in loads)):
+                return packets
+            if loads or self.context.tracing:
+                packets = self._matched(flows[0], packets, packets.boxes)
+            for at, value, mask in loads:
+                packets.fields[at] = number_at(fields[at], 0) & ~mask | value
+            packets.table += 1
+
+    def _visit(self, packets: PacketSet) -> None:
+        """Divide packets among the flows of their table."""
+        table = self.network.tables.table((packets.datapath.uuid, (_WORDS[packets.pipeline], packets.table)))
+        name_of, groups = self.network.port_number.names.__getitem__, partial(groups_of, self.network, packets)
+        if left := self._try_all(table.candidates(packets.fields, packets.boxes, name_of, groups), packets):
+            self.lost.append(self._matched({"_uuid": table.any_uuid()}, packets, left))
+
+    def _try_all(self, flows: list[Row], packets: PacketSet) -> list[Box]:
+        """Run on each packet the first flow that it matches; returns those that match none."""
+        left = packets.boxes
+        for flow in flows:
+            left = self._try(flow, packets, left)
+            if not left:
+                break
+        return left
+
+    def _split(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> Divided:
+        """Divide packets by whether they match a flow."""
+        seen = packets.as_tracked() if packets.fields[slot.CT_MARK] and self.network.is_translated(flow) else packets
+        return match_predicate(flow["match"])(self.network, seen, boxes)
+
+    def _try(self, flow: Row, packets: PacketSet, boxes: list[Box], *, is_filled: bool = False) -> list[Box]:
+        """Run a flow on the packets that it matches; returns the others."""
+        if not is_filled and ("^" in flow["match"] or "^" in flow["actions"]):
+            return self._try_template(flow, packets, boxes)
+        self.network.steps += 1 + len(boxes) // 8
+        inside, outside = self._split(flow, packets, boxes)
+        # Ignore matches of only a VM's packets to itself. Splitting them off would leave one box for each VM.
+        if not inside or (outside and all(map(is_to_itself, inside))):
+            return boxes
+        if flow["actions"] == "next;" and packets.fields[HOST] != ANY_HOST:
+            self.go_on(self._matched(flow, packets, inside if outside else boxes))
+            return outside
+        actions, needs = actions_of(flow["actions"], packets.pipeline, packets.table)
+        inside, unfit = needs(self.network, packets, inside)
+        if not inside:
+            return boxes
+        matched = self._matched(flow, packets, inside if outside or unfit else boxes)
+        if matched.fields[HOST] == ANY_HOST and (resident := RESIDENT.search(flow["match"])):
+            actions = actions if self._is_taken_by_host_of(resident[1], matched) else ()
+            # On the other hosts, a broadcast is matched against the remaining flows.
+            unfit = unfit + inside if cut(packets.fields[slot.ETH_DST], MULTICAST_BIT, 1) == 1 else unfit
+        self.lost += [each for each in self.act(matched, actions) if not each.gone]
+        return outside + unfit
+
+    def _is_taken_by_host_of(self, name: str, packets: PacketSet) -> bool:
+        """Tie packets from a physical network to the host of a port; returns whether they get there."""
+        port = self.network.port(name)
+        host = packets.fields[HOST] = self.network.host_number(port.chassis) if port else ANY_HOST
+        return not self.context.on_hosts or (
+            host not in self.context.absent and is_linked(self.network, packets.datapath.uuid, ANY_HOST, host)
+        )
+
+    def _try_template(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> list[Box]:
+        """Like `_try`, for a flow with template variables, which each chassis expands."""
+        left: list[Box] = []
+        for host, some in cases(packets.fields[HOST], boxes):
+            for variables in self.network.template_variables(host, packets.datapath.uuid):
+                filled = {column: expand_templates(flow[column], variables) for column in ("match", "actions")}
+                some = self._try(flow | filled, packets, some, is_filled=True) if some else some
+            left += some
+        return tidy(left)
+
+    def _matched(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> PacketSet:
+        matched = packets.copy(boxes if boxes is packets.boxes else tidy(boxes))
+        if self.context.tracing:
+            matched.trail = packets.trail, packets.datapath, flow, packets.fields
+        return matched
+
+    def act(self, packets: PacketSet, actions: Sequence[Action]) -> Sequence[PacketSet]:
+        """Run actions on packets. Returns the sets that reach the end of the actions."""
+        for at, action in enumerate(actions, 1):
+            function = EFFECTS.get(type(action))
+            parts = function(self, packets, action) if function else None
+            if parts is not None:
+                return [left for part in parts for left in self.act(part, actions[at:])]
+        return (packets,)
+
+
+def merged(sets: list[PacketSet]) -> list[PacketSet]:
+    """Merge the sets that differ only in their boxes."""
+    if len(sets) < 2:
+        return sets
+    alike: dict[tuple[Any, ...], list[PacketSet]] = {}
+    for packets in sets:
+        alike.setdefault((packets.datapath, packets.state()), []).append(packets)
+    return [some[0].copy(tidy([box for each in some for box in each.boxes])) if len(some) > 1 else some[0] for some in alike.values()]

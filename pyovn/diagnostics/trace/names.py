@@ -1,0 +1,37 @@
+"""Replaces the long names that cloud systems generate by the friendly names in `external_ids`."""
+
+from __future__ import annotations
+
+import re
+
+from pyovn.diagnostics.trace.network import Datapath, Network
+from pyovn.logical.actions.services import is_uuid
+
+SHORT = 6
+"""The number of digits of a shortened uuid."""
+
+_QUOTED = re.compile(r'"([^"]*)"')
+
+
+class Names:
+    """Replaces names within quotes by friendly ones."""
+
+    def __init__(self, network: Network, wanted: bool = True) -> None:
+        self._network = network
+        self._wanted = wanted
+        self._known: dict[str, str] = {}
+
+    def friendly(self, text: str) -> str:
+        """The text with friendly names."""
+        return _QUOTED.sub(lambda found: f'"{self._name(found[1])}"', text) if self._wanted and '"' in text else text
+
+    def datapath(self, datapath: Datapath) -> str:
+        """The name of a datapath; without friendly names, the uuid of its northbound row."""
+        return datapath.friendly or datapath.name if self._wanted else datapath.northbound
+
+    def _name(self, name: str) -> str:
+        if name not in self._known:
+            known = self._network.port(name) if name else None
+            friendly = known.friendly if known else ""
+            self._known[name] = friendly or (name[:SHORT] if is_uuid(name) else name)
+        return self._known[name]

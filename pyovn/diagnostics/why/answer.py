@@ -1,0 +1,132 @@
+"""Answers whether one endpoint reaches another, and finds the row that decides it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from pyovn.core.value import replace
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.parties import Party
+from pyovn.diagnostics.reach.rows import Fetch
+from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, TARGET, Box
+from pyovn.diagnostics.reach.traffic import BadTraffic, parse_traffic
+from pyovn.diagnostics.reach.walk import WalkContext
+from pyovn.diagnostics.why.causes.ordered import causes
+from pyovn.diagnostics.why.causes.owners import owner_of
+from pyovn.diagnostics.why.depends import depends
+from pyovn.diagnostics.why.endpoints import check_sender, find_end, member_of, unknown_name
+from pyovn.diagnostics.why.entry import aliases, entry_of, is_inside_address, seen_from_outside
+from pyovn.diagnostics.why.notes import doubts, notes
+from pyovn.diagnostics.why.packet_trace import packet_traces
+from pyovn.diagnostics.why.path import hops
+from pyovn.diagnostics.why.question import Question, kind_of
+from pyovn.diagnostics.why.result import Answer, Cause, Unclear
+from pyovn.diagnostics.why.unverified import unverified_features
+
+MAX_ADDRESSES = 8
+
+
+def answer(northbound: Fetch, southbound: Fetch, source: str, destination: str, traffic: str = "icmp", *, on_hosts: bool = True) -> Answer:
+    """Whether traffic from `source` reaches `destination`. Each is a port, a VM's name, an address, or `internet`.
+
+    The databases are on a server (`pyovn.cli.why.servers.fetch_through`), or in this process (`pyovn.diagnostics.reach.store.fetch_in`).
+    Raises `Unclear` if a name matches no port, or several.
+    """
+    network, asked = ReadNetwork(northbound, southbound), traffic_of([traffic])
+    start = find_end(network, source)
+    goal = find_end(network, destination, start)
+    if start is None or goal is None:
+        raise unknown_name(network, destination if start else source)
+    if not is_one_kind(asked):
+        raise Unclear(f"{traffic}: a port is required, for example tcp/443")
+    return decide(Question(network, start, goal, kind_of(asked[0]), on_hosts))
+
+
+def traffic_of(words: Sequence[str]) -> tuple[Box, ...]:
+    """Parse a description of traffic. Raises `Unclear`."""
+    try:
+        return parse_traffic(words)
+    except BadTraffic as error:
+        raise Unclear(str(error)) from None
+
+
+def is_one_kind(traffic: tuple[Box, ...]) -> bool:
+    """Whether this is one protocol and one port."""
+    return len(traffic) == 1 and all(traffic[0][at] > 0 and traffic[0][at].bit_count() == 1 for at in (PROTOCOL, PORT))
+
+
+def decide(question: Question) -> Answer:
+    """Like `explain`, but after a no, try the receiver's other addresses. For an external sender they can make it a yes; otherwise they add
+    a note."""
+    start, goal, first = question.start, question.goal, explain(question)
+    if first.reached:
+        return _by_family(question, first)
+    others = [goal.at(each) for each in goal.addresses[1:] if goal.port] if start.port else aliases(question.network, goal)
+    answers = (explain(replace(question, goal=other)) for other in others[:MAX_ADDRESSES] if goal.name not in goal.addresses)
+    working = next((each for each in answers if each.reached), None)
+    return replace(first, notes=(*first.notes, working.sentence)) if working and start.port else working or first
+
+
+def _by_family(question: Question, found: Answer) -> Answer:
+    """Qualify a yes as "by IPv4 only" if both endpoints have IPv6 too, and that fails."""
+    if len(question.families) < 2:
+        return found
+    other = explain(replace(question, goal=question.goal._replace(addresses=tuple(question.goal.family(ipv6=True)))))
+    if other.reached:
+        return found
+    return replace(found, sentence=f"{found.sentence}, by IPv4 only", notes=(*found.notes, f"by IPv6: {other.sentence}"))
+
+
+def explain(question: Question) -> Answer:
+    """Trace the packet and its reply, and explain the result."""
+    network, start = question.network, question.start
+    if start.port is question.goal.port and start.addresses == question.goal.addresses:
+        raise Unclear(f"the source and the destination are both {start.name}")
+    check_sender(network, start)
+    goal = question.goal if start.port else seen_from_outside(network, question.goal)
+    question = replace(question, goal=goal, entry=start.port or entry_of(network, goal))
+    attempts = [(each, list(causes(each))) for each in _sent(question)]
+    if all(reasons for _, reasons in attempts):
+        # One backend or route with an unknown end makes the answer unknown.
+        result = _no(*min(attempts, key=lambda attempt: attempt[1][0].certain))
+    else:
+        result = _yes([each for each, reasons in attempts if not reasons], [reasons[0] for _, reasons in attempts if reasons])
+    unverified = dict.fromkeys(line for each, _ in attempts for line in unverified_features(each))
+    return replace(result, notes=(*result.notes, *unverified), certain=False) if unverified else result
+
+
+def _sent(question: Question) -> list[Question]:
+    """One copy of the question for each backend or route, with the traced packets."""
+    if question.entry is None or not question.families:
+        return [question]
+    network, ipv6 = question.network, question.ipv6
+    sender = member_of(question.start, question.start.family(ipv6=ipv6)[0], question.entry)
+    is_inside = is_inside_address(network, question.goal)
+    target = member_of(question.goal, question.goal.family(ipv6=ipv6)[0], question.goal.port, is_virtual=is_inside)
+    context = WalkContext(network, Party(network, SENDER, {0: sender}), Party(network, TARGET, {1: target}), tracing=True)
+    traces = packet_traces(context, question.traffic.box(ipv6=ipv6))
+    return [replace(question, there=there, back=back, later=later) for there, back, later in traces]
+
+
+def _yes(working: list[Question], failing: list[Cause]) -> Answer:
+    """The answer if the packet and its reply arrive through at least one backend or route."""
+    question = working[0]
+    about = question.start.name, question.goal.name, str(question.traffic)
+    sentence = f"{question.start.name} reaches {question.goal.name}"
+    ways = hops(question, question.there), hops(question, question.back)
+    seen = dict.fromkeys([*(f"not always: {cause.sentence}" for cause in failing), *notes(question)])
+    rests_on = tuple(dict.fromkeys(line for each in working for line in depends(each)))
+    return Answer(*about, True, sentence, *ways, depends=rests_on, notes=tuple(seen), certain=not any(doubts(question)))
+
+
+def _no(question: Question, reasons: list[Cause]) -> Answer:
+    """The answer if the packet or its reply is lost. The first cause on the path decides."""
+    about = question.start.name, question.goal.name, str(question.traffic)
+    distinct: dict[object, Cause] = {}
+    for cause in reasons:
+        distinct.setdefault(cause.row or cause.sentence, cause)
+    first, *more = distinct.values()
+    ways = hops(question, question.there), hops(question, question.back)
+    seen = dict.fromkeys([*(cause.sentence for cause in more), *notes(question)])
+    owner = first.owner or owner_of(question, first.row)
+    return Answer(*about, False, first.sentence, *ways, first.row, first.remedy, notes=tuple(seen), certain=first.certain, owner=owner)

@@ -1,0 +1,193 @@
+"""Causes in load balancers that do not deliver a packet to a backend."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.core.value import replace
+from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.balancers import vips_of, without_port
+from pyovn.diagnostics.reach.network import PHYSICAL
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.trace.network import Datapath, as_list
+from pyovn.diagnostics.trace.network import Row as Columns
+from pyovn.diagnostics.why.causes.outside import by_nat, without_gateway
+from pyovn.diagnostics.why.causes.permissions import by_stateless
+from pyovn.diagnostics.why.endpoints import free_address, owners, plain_address
+from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.result import Cause, Row
+from pyovn.diagnostics.why.stages import REFUSING
+from pyovn.diagnostics.why.words import atom, called, nbctl, place
+from pyovn.northd.pipeline import Stage
+
+STAGES = (Stage.LS_IN_LB, Stage.LR_IN_DNAT)
+"""The stages that choose backends."""
+
+
+def used(question: Question, leg: Leg) -> Columns | None:
+    """The load balancer that has chosen a packet's receiver."""
+    hints = (table.hint for table in leg.tables if table.stage in STAGES)
+    return next((row for hint in hints if (row := question.northbound.hinted("Load_Balancer", hint)) is not None), None)
+
+
+def _name(question: Question, row: Columns) -> str:
+    """A load balancer's name, or its UUID if the name is not unique."""
+    is_unique = row["name"] and len(question.northbound.where("Load_Balancer", "name", row["name"], columns="")) == 1
+    return str(row["name" if is_unique else "_uuid"])
+
+
+def without_backend(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a VIP whose backends are missing or all offline."""
+    row = question.northbound.hinted("Load_Balancer", last.hint)
+    if row is None:
+        return Cause(f"a load balancer rejects it: {last.match}")
+    vips = _vips(question, row).items()
+    vip, backends = max(vips, key=lambda each: each[0].endswith(f":{question.traffic.port}"), default=("", ""))
+    decided = Row("Load_Balancer", _name(question, row), "vips", row["_uuid"])
+    if not backends:
+        remedy = nbctl("--may-exist", "lb-add", _name(question, row), vip, "IP:PORT")
+        return Cause(f"load balancer {_name(question, row)} has no backends for {vip}", decided, (remedy,))
+    fact = f"health checks say that all backends of load balancer {decided.name} are offline: {backends}"
+    return next(_unprobed(question, decided, backends, fact), Cause(fact, decided))
+
+
+def _unprobed(question: Question, decided: Row, backends: str, fact: str) -> Iterator[Cause]:
+    """Causes for health checks whose source is not a free address of the backend's subnet, so that the replies go elsewhere."""
+    network, addresses = question.network, set(map(without_port, backends.split(",")))
+    (rows,) = question.northbound.fetch("Load_Balancer", [["_uuid", "==", ["uuid", decided.uuid]]], ("_uuid", "ip_port_mappings"))
+    for key, mapping in (each for row in rows for each in row["ip_port_mappings"].items() if without_port(each[0]) in addresses):
+        port, source = network.port(mapping.partition(":")[0]), parse_address(without_port(mapping.partition(":")[2]))
+        subnets = [own for _, own in network.routers(port.datapath)] if port else []
+        if port is None or source is None or source.ipv6:
+            continue
+        is_taken = any(each.datapath == port.datapath for each in owners(network, str(source)))
+        if is_taken or (subnets and not any(own.covers(source) for own in subnets)):
+            setting = f"ip_port_mappings:{atom(key)}={atom(f'{port.name}:{free_address(network, port)}')}"
+            sentence, row = (
+                f"{fact}; the probes' source {source} is not a free address in the subnet",
+                replace(decided, column="ip_port_mappings"),
+            )
+            yield Cause(sentence, row, (nbctl("set", "Load_Balancer", decided.name, setting),))
+
+
+def missing_backend(question: Question, leg: Leg, address: str) -> Cause | None:
+    """The cause if no port has the address of the chosen backend."""
+    row = used(question, leg)
+    if row is None:
+        return None
+    fitting = [(vip, backends) for vip, backends in vips_of(question.network, row) if address in map(without_port, backends.split(","))]
+    if not fitting:
+        return None
+    vip, backends = fitting[0]
+    others = ",".join(each for each in backends.split(",") if without_port(each) != address) or "IP:PORT"
+    decided = Row("Load_Balancer", _name(question, row), "vips", row["_uuid"])
+    remedy = nbctl("--may-exist", "lb-add", _name(question, row), vip, others)
+    return Cause(f"no port has the address {address}, a backend of load balancer {_name(question, row)}", decided, (remedy,))
+
+
+def _vips(question: Question, row: Columns) -> dict[str, str]:
+    """The VIPs of a load balancer that have the question's destination address."""
+    address = question.goal.addresses[0]
+    return {vip: backends for vip, backends in vips_of(question.network, row) if without_port(vip) == address}
+
+
+def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
+    """Causes for a packet that was sent to a VIP but not load balanced."""
+    if question.goal.port is not None or leg.is_understood or used(question, leg) is not None:
+        return
+    if leg.seen_destination != leg.destination if leg.resolved else leg.next_hop != leg.destination:
+        # A NAT rule has the same address, or the packet did not reach a router.
+        return
+    if not leg.departed and leg.tables and leg.tables[-1].stage in REFUSING:
+        # The packet was dropped before the load balancing stage.
+        return
+    traffic, address = question.traffic, question.goal.addresses[0]
+    rows = [row for row in question.northbound.where("Load_Balancer") if _vips(question, row)]
+    if fitting := [row for row in rows if _services(question, row) & {"all", str(traffic)}]:
+        yield _unmet(question, leg, fitting[0])
+    elif rows:
+        row = max(rows, key=lambda row: _protocol(row) == traffic.protocol)
+        name = _name(question, row)
+        decided = Row("Load_Balancer", name, "vips", row["_uuid"])
+        if traffic.protocol == "icmp":
+            yield Cause(f"{address} is an address of load balancer {name}, which does not answer ping", decided)
+        else:
+            fact = f"load balancer {name} has {address} for {' and '.join(sorted(_services(question, row)))}, not for {traffic}"
+            yield Cause(fact, decided, (_more(question, leg, row),) if traffic.port else ())
+
+
+def _protocol(row: Columns) -> str:
+    return str(only(row["protocol"]) or "tcp")
+
+
+def _services(question: Question, row: Columns) -> set[str]:
+    """The services that a load balancer has on the question's destination address."""
+    return {"all" if plain_address(vip) else f"{_protocol(row)}/{vip.rpartition(':')[2]}" for vip in _vips(question, row)}
+
+
+def _home(question: Question, leg: Leg) -> Datapath:
+    """The datapath that must have the load balancer: the packet's first switch, or a router for external senders and for VIPs that need
+    ARP."""
+    switch = question.network.datapath(leg.port.datapath)
+    routers = question.routers(switch) if leg.port.kind in PHYSICAL or not leg.resolved else []
+    return question.network.datapath(routers[0][0].datapath) if routers else switch
+
+
+def _attached(question: Question, home: Datapath, row: Columns, fact: str) -> Cause | None:
+    """The cause if a load balancer is not attached to a switch or router."""
+    table, command = ("Logical_Router", "lr-lb-add") if home.is_router else ("Logical_Switch", "ls-lb-add")
+    holders = question.northbound.where(table, "_uuid", home.northbound, columns="load_balancer")
+    if any(row["_uuid"] in as_list(each["load_balancer"]) for each in holders):
+        return None
+    remedy = nbctl(command, question.record(home), _name(question, row))
+    return Cause(fact, Row(table, called(home), "load_balancer", home.northbound), (remedy,))
+
+
+def _unmet(question: Question, leg: Leg, row: Columns) -> Cause:
+    """Explain why a load balancer with a matching VIP did not handle the packet."""
+    name, home = _name(question, row), _home(question, leg)
+    fact, decided = f"{leg.destination} is load balancer {name}", Row("Load_Balancer", name, "vips", row["_uuid"])
+    unanswered = Cause(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
+    if not leg.resolved and not home.is_router:
+        return unanswered
+    cause = _attached(question, home, row, f"{fact}, which {place(home)} does not have")
+    cause = cause or by_stateless(question, home, f"{fact}, which the packet does not reach")
+    if cause is None and leg.port.kind in PHYSICAL:
+        cause = without_gateway(question, home.uuid, leg.port.datapath, f"{fact}: {called(home)} has it")
+    return cause or (Cause(f"{fact}, which {place(home)} does not apply to it", decided) if leg.resolved else unanswered)
+
+
+def wrong_reply_source(question: Question, back: Leg) -> Iterator[Cause]:
+    """Causes for a reply whose source is not the requested address, because it bypassed the load balancer or NAT rule."""
+    if back.is_understood or question.there is None:
+        return
+    row, switch = used(question, question.there), question.network.datapath(question.there.port.datapath)
+    fact = f"the reply comes from {back.seen_source}, not from {question.there.destination}, to which the request was sent"
+    cause = None
+    if row is not None:
+        name = _name(question, row)
+        fact = f"{fact}: it bypasses load balancer {name}"
+        cause = None if question.there.port.kind in PHYSICAL else _attached(question, switch, row, fact)
+        cause = cause or by_stateless(question, switch, fact) or Cause(fact, Row("Load_Balancer", name, "vips", row["_uuid"]))
+    yield cause or by_nat(question, question.there, fact)
+
+
+def hairpin(question: Question, there: Leg) -> Cause:
+    """The cause for a packet that a router has sent back to its sender. Only a switch's load balancer rewrites the source of such
+    packets."""
+    row, fact = used(question, there), f"it returns to its sender with the sender's own address {there.seen_source}"
+    return (row and _attached(question, question.network.datapath(there.port.datapath), row, fact)) or by_nat(question, there, fact)
+
+
+def _more(question: Question, leg: Leg, row: Columns) -> str:
+    """The command that adds the question's traffic to a load balancer."""
+    address, traffic = question.goal.addresses[0], question.traffic
+    vip = f"[{address}]:{traffic.port}" if ":" in address else f"{address}:{traffic.port}"
+    known = next(iter(_vips(question, row).values())).split(",")
+    backends = ",".join(f"{each.rpartition(':')[0]}:{traffic.port}" for each in known if each)
+    if traffic.protocol == _protocol(row):
+        return nbctl("lb-add", _name(question, row), vip, backends)
+    name, home = f"{_name(question, row)}-{traffic.protocol}", _home(question, leg)
+    attach = "lr-lb-add" if home.is_router else "ls-lb-add", question.record(home), name
+    return nbctl("lb-add", name, vip, backends, traffic.protocol, "--", *attach)

@@ -1,0 +1,180 @@
+"""Causes on hosts: a missing gateway chassis, bridge mapping or tunnel."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+
+from pyovn.diagnostics.reach.hosts import is_bfd_down, is_mapped, share_zone
+from pyovn.diagnostics.reach.network import ANY_HOST, MAPPINGS, bridge_mappings
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT
+from pyovn.diagnostics.reach.walk import RESIDENT
+from pyovn.diagnostics.trace.network import LogicalPort, as_list
+from pyovn.diagnostics.trace.network import Row as Columns
+from pyovn.diagnostics.why.endpoints import owners
+from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.why.path import host_name
+from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.result import Cause, Row
+from pyovn.diagnostics.why.words import atom, called, nbctl, on_host, set_port, some_of, vsctl
+from pyovn.packet.address_list import is_loopback
+from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
+
+
+def host_faults(question: Question, leg: Leg) -> Iterator[Cause]:
+    """The host faults on a packet's path."""
+    if question.on_hosts:
+        yield from _gateways(question, leg)
+        yield from _physical(question, leg)
+        checked = tunnels(question, question.there) if question.there and leg is question.back else []
+        for near, far in tunnels(question, leg):
+            yield from () if (far, near) in checked else _tunnel(question, near, far)
+
+
+def _gateways(question: Question, leg: Leg) -> Iterator[Cause]:
+    """Causes for gateway ports and distributed floating IPs that are not bound to a host."""
+    network = question.network
+    takers = [network.port(name) for table in leg.tables if table.packet[HOST] == ANY_HOST for name in RESIDENT.findall(table.match)]
+    for port in dict.fromkeys((*takers, *(network.port_at(table.packet[OUTPORT]) for table in leg.tables))):
+        if port is None or port.chassis:
+            continue
+        if port.kind in ("chassisredirect", "l3gateway"):
+            yield _no_gateway(question, port)
+        elif port in takers and port is not question.goal.port and (rule := question.northbound.one("NAT", "logical_port", port.name)):
+            decided = Row("NAT", f"{rule['type']} {rule['external_ip']}", "logical_port", rule["_uuid"])
+            fact = f"{rule['external_ip']} is served by the host of {port.name}, but that port is not bound to a host"
+            home = next((each.name for each in owners(network, rule["logical_ip"])), "PORT")
+            yield Cause(fact, decided, (nbctl("set", "NAT", rule["_uuid"], f"logical_port={atom(home)}"),) if home != port.name else ())
+
+
+def _no_gateway(question: Question, port: LogicalPort) -> Cause:
+    hosts, nb = sorted(row["name"] for row in question.southbound.where("Chassis")), question.northbound
+    if port.kind == "l3gateway":
+        both = [question.network.datapath(each.datapath) for each in (port, question.network.peer(port)) if each]
+        router, wanted = max(both, key=lambda each: each.is_router), [PortOptions.l3gateway_chassis(port.options)]
+        remedy = nbctl("set", "Logical_Router", question.record(router), f"options:chassis={_other(hosts, wanted)}")
+        fact = f"gateway router {called(router)} is assigned to host {wanted[0]}, {_but(hosts, wanted)}"
+        return Cause(fact, Row("Logical_Router", called(router), "options", router.northbound), (remedy,))
+    name = PortOptions.distributed_port(port.options) or port.name
+    row = nb.named("Logical_Router_Port", name) or {"gateway_chassis": [], "ha_chassis_group": [], "_uuid": ""}
+    groups = nb.among("HA_Chassis_Group", "_uuid", as_list(row["ha_chassis_group"]))
+    table, uuids = ("HA_Chassis", groups[0]["ha_chassis"]) if groups else ("Gateway_Chassis", row["gateway_chassis"])
+    wanted = sorted(each["chassis_name"] for each in nb.among(table, "_uuid", as_list(uuids)))
+    other = _other(hosts, wanted)
+    remedy = nbctl("ha-chassis-group-add-chassis", groups[0]["name"], other, 1) if groups else nbctl("lrp-set-gateway-chassis", name, other)
+    fact = f"no host is the gateway of {name}: it is assigned to {some_of(wanted)}, {_but(hosts, wanted)}"
+    return Cause(fact, Row("Logical_Router_Port", name, "ha_chassis_group" if groups else "gateway_chassis", row["_uuid"]), (remedy,))
+
+
+def _other(hosts: list[str], wanted: list[str]) -> str:
+    return next((host for host in hosts if host not in wanted), "HOST")
+
+
+def _but(hosts: list[str], wanted: list[str]) -> str:
+    return f"but the hosts are {some_of(hosts)}" if set(hosts).isdisjoint(wanted) else "whose ovn-controller has not claimed it"
+
+
+def _enters_from_localnet(question: Question, before: TraceStep, after: TraceStep) -> bool:
+    """Whether a packet has crossed a physical network between two tables."""
+    port = question.network.port_at(after.packet[INPORT])
+    is_same_pass = before.is_ingress and before.datapath == after.datapath
+    return after.is_ingress and not is_same_pass and port is not None and port.kind == "localnet"
+
+
+def tunnels(question: Question, leg: Leg) -> list[tuple[int, int]]:
+    """The pairs of hosts between which a packet crosses a tunnel."""
+    moves = ((one, other) for one, other in pairwise(leg.tables) if one.host and other.host and one.host != other.host)
+    return [(one.host, other.host) for one, other in moves if not _enters_from_localnet(question, one, other)]
+
+
+def _crossings(question: Question, leg: Leg) -> Iterator[tuple[int, list[LogicalPort]]]:
+    """The hosts on which a packet leaves for a physical network or enters from it again, each with the switch's localnet ports."""
+    localnets = question.network.localnets
+    for at, (before, after) in enumerate(pairwise(leg.tables)):
+        if _enters_from_localnet(question, before, after):
+            yield before.host, localnets(before.datapath.uuid) or localnets(after.datapath.uuid)
+            yield next((table.host for table in leg.tables[at + 1 :] if table.host), ANY_HOST), localnets(after.datapath.uuid)
+
+
+def _physical(question: Question, leg: Leg) -> Iterator[Cause]:
+    """Causes for hosts on the path that lack a bridge mapping."""
+    first = next((table.host for table in leg.tables if table.host), ANY_HOST)
+    needed = [(first, [leg.port])] if leg.port.kind == "localnet" else []
+    needed += _crossings(question, leg)
+    needed += [(leg.tables[-1].host, [leg.departed])] if leg.arrived and leg.departed and leg.departed.kind == "localnet" else []
+    for host, ports in needed:
+        if not any(_has_bridge(question, host, port) for port in question.network.localnets(ports[0].datapath)):
+            yield _unmapped(question, ports[0], host_name(question, host), bridge_mappings(question.network.chassis(host)))
+
+
+def _has_bridge(question: Question, host: int, port: LogicalPort) -> bool:
+    """Whether a host has its mapped bridge. Upstream's ovn-controller does not report a missing one, so check the local interfaces too."""
+    bridge = bridge_mappings(question.network.chassis(host)).get(PortOptions.network_name(port.options))
+    is_missing = _is_here(question, host) and all(row["name"] != bridge for row in question.interfaces)
+    return is_mapped(question.network, host, port) and not is_missing
+
+
+def _is_here(question: Question, host: int) -> bool:
+    """Whether the command runs on this host, as shown by the interface of either endpoint."""
+    plugged, ports = {InterfaceIds.iface_id(row["external_ids"]) for row in question.interfaces}, (question.start.port, question.goal.port)
+    return any(port.chassis and port.name in plugged and question.network.host_of(port) == host for port in filter(None, ports))
+
+
+def _unmapped(question: Question, port: LogicalPort, host: str, mapped: dict[str, str]) -> Cause:
+    network, decided = PortOptions.network_name(port.options), Row("Chassis", host, "other_config")
+    if network in mapped:
+        remedy = vsctl("add-br", mapped[network], "--", "add-port", mapped[network], "DEVICE")
+        return Cause(f"{host} has no bridge {mapped[network]} for the physical network {network}", decided, (on_host(remedy, host),))
+    fact = f"{host} maps no bridge to the physical network {network or '(none is named)'} of {port.name}"
+    bridge = next((each[network] for each in map(bridge_mappings, question.southbound.where("Chassis")) if network in each), "")
+    if not bridge and len(mapped) == 1:
+        # The host maps exactly one network, so the port's name for it is probably wrong.
+        (name,) = mapped
+        remedy = set_port(port.name, "options:network_name", name)
+        return Cause(f"{fact}, only to {name}", Row("Logical_Switch_Port", port.name, "options"), (remedy,))
+    wanted = ",".join(f"{name}:{own}" for name, own in {**mapped, network: bridge or "br-ex"}.items())
+    return Cause(fact, decided, (_setting(host, MAPPINGS, wanted),))
+
+
+def _setting(host: str, key: str, value: str) -> str:
+    words = ("set", f"external_ids:{key}={value}") if value else ("remove", "external_ids", key)
+    return on_host(vsctl(words[0], "Open_vSwitch", ".", *words[1:]), host)
+
+
+def own_tunnel(question: Question, near: int, far: int) -> Columns | None:
+    """The interface of a tunnel that begins on this host."""
+    chassis = question.network.chassis(far)
+    if chassis is None or not _is_here(question, near):
+        return None
+    addresses = {row["ip"] for row in question.network.encapsulations(chassis)}
+    return next((row for row in question.interfaces if InterfaceOptions.remote_ip(row["options"]) in addresses), None)
+
+
+def _tunnel(question: Question, near: int, far: int) -> Iterator[Cause]:
+    """Causes for a tunnel that is missing or down."""
+    network = question.network
+    first, second = network.chassis(near), network.chassis(far)
+    if first is None or second is None:
+        return
+    names = host_name(question, near), host_name(question, far)
+    kinds = [sorted(network.tunnel_types(row)) for row in (first, second)]
+    if set(kinds[0]).isdisjoint(kinds[1]):
+        details = " and ".join(f"{name} has {'/'.join(kind)}" for name, kind in zip(names, kinds))
+        remedy = _setting(names[1], "ovn-encap-type", ",".join(kinds[0]))
+        yield Cause(f"no tunnel between {names[0]} and {names[1]}: {details}", Row("Chassis", names[1], "encaps"), (remedy,))
+    if not share_zone(first, second):
+        zones = [as_list(row["transport_zones"]) for row in (first, second)]
+        details = " and ".join(f"{name} is in {'/'.join(zone) or 'none'}" for name, zone in zip(names, zones))
+        fact = f"no tunnel between {names[0]} and {names[1]}: they have no transport zone in common ({details})"
+        yield Cause(fact, Row("Chassis", names[1], "transport_zones"), (_setting(names[1], "ovn-transport-zones", ",".join(zones[0])),))
+    endpoints = [sorted({each["ip"] for each in network.encapsulations(row)}) for row in (first, second)]
+    for name, other, ips, other_ips in zip(names, names[::-1], endpoints, endpoints[::-1]):
+        if ips and all(map(is_loopback, ips)) and not any(map(is_loopback, other_ips)):
+            fact = f"{other} cannot reach the tunnel endpoint of {name}, which is the loopback address {ips[0]}"
+            yield Cause(fact, Row("Chassis", name, "encaps"), (_setting(name, "ovn-encap-ip", "ADDRESS"),))
+    own = filter(None, (own_tunnel(question, near, far), own_tunnel(question, far, near)))
+    if is_bfd_down(network, first, second) or any(row["bfd_status"].get("state") == "down" for row in own):
+        ends = " and ".join(f"{name} ({own})" for name, own in zip(names, map(some_of, endpoints)))
+        fact = f"BFD is down on the tunnel between {ends}: a host is down, its address is wrong, or a firewall drops {'/'.join(kinds[0])}"
+        yield Cause(fact, Row("Chassis", names[1], "encaps"), (on_host("ovs-appctl bfd/show", names[0]),))

@@ -1,0 +1,194 @@
+"""Causes that disconnect a VM for all traffic, and that the logical flows do not show."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, addresses_in, mac_in, parse_address
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.trace.network import LogicalPort, as_list
+from pyovn.diagnostics.trace.network import Row as Columns
+from pyovn.diagnostics.why.endpoints import ips_of
+from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.result import Cause, Row
+from pyovn.diagnostics.why.words import atom, called, nbctl, nearest, on_host, set_port, some_of, vsctl
+from pyovn.packet.address import format_mac, parse_mac
+from pyovn.packet.address_list import parse_address_lists, split_words
+from pyovn.schemas.nb_settings import SwitchPortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds, InterfaceOptions
+
+REQUESTED = SwitchPortOptions.requested_chassis
+
+
+def port_faults(question: Question, port: LogicalPort | None) -> Iterator[Cause]:
+    """The faults of the port itself."""
+    row = question.northbound.named("Logical_Switch_Port", port.name) if port else None
+    if port is not None and row is not None:
+        for check in CHECKS:
+            yield from check(question, port, row)
+
+
+def _of(row: Columns, column: str) -> Row:
+    return Row("Logical_Switch_Port", row["name"], column, row["_uuid"])
+
+
+def disabled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    if only(row["enabled"]) is False:
+        yield Cause(f"{port.name} is disabled", _of(row, "enabled"), (nbctl("lsp-set-enabled", port.name, "enabled"),))
+
+
+def no_addresses(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """The port has no addresses, so its switch cannot deliver to it."""
+    listed = ", ".join(as_list(row["addresses"]))
+    if port.kind or "unknown" in port.addresses or parse_address_lists(port.addresses):
+        return
+    if "dynamic" in listed:
+        switch = question.network.datapath(port.datapath)
+        subnet = next((str(own.network) for _, own in question.routers(switch) if own.version == 4), "SUBNET")
+        fact = f"{port.name} was assigned no dynamic address: switch {called(switch)} has no other_config:subnet, or it is full"
+        remedy = nbctl("set", "Logical_Switch", question.record(switch), f"other_config:subnet={subnet}")
+        yield Cause(fact, Row("Logical_Switch", called(switch), "other_config", switch.northbound), (remedy,))
+    else:
+        fact = f"the addresses of {port.name} do not begin with a MAC address ({listed})" if listed else f"{port.name} has no addresses"
+        remedy = nbctl("lsp-set-addresses", port.name, "MAC IP" if listed else "unknown")
+        yield Cause(f"{fact}, so its switch sends it nothing", _of(row, "addresses"), (remedy,))
+
+
+def missing_type(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """The port has the options of a type, but not that type."""
+    for option, kind in ((SwitchPortOptions.network_name, "localnet"), (SwitchPortOptions.router_port, "router")):
+        if option in row["options"] and not row["type"] and not port.chassis:
+            remedy = nbctl("lsp-set-type", port.name, kind)
+            yield Cause(f"{port.name} has options:{option}, but not the type {kind}", _of(row, "type"), (remedy,))
+
+
+def missing_tag(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """A container port has no VLAN tag."""
+    if only(row["parent_name"]) and not only(row["tag"]):
+        fact = f"{port.name} is a container in {only(row['parent_name'])}, and has no VLAN tag"
+        yield Cause(fact, _of(row, "tag_request"), (set_port(port.name, "tag_request", "VLAN"),))
+
+
+def wrong_mac(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """The `attached-mac` of the local interface differs from the port's MAC address."""
+    macs = {mac_in((each,)) for each in port.addresses}
+    for ids in (each["external_ids"] for each in question.interfaces if InterfaceIds.iface_id(each["external_ids"]) == port.name):
+        mac = parse_mac(ids.get("attached-mac", ""))
+        if mac and macs and mac not in macs and "unknown" not in port.addresses:
+            configured, *ips = split_words(port.addresses[0]) or [""]
+            remedy = nbctl("lsp-set-addresses", port.name, " ".join([format_mac(mac), *ips]), *port.addresses[1:])
+            yield Cause(f"{port.name} has the MAC address {configured}, but its VM has {format_mac(mac)}", _of(row, "addresses"), (remedy,))
+
+
+def unbound(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """The port is not bound to a host."""
+    if port.kind not in ("", "virtual") or port.chassis or not question.on_hosts:
+        return
+    if port.kind == "virtual":
+        parents = SwitchPortOptions.virtual_parents(row["options"]) or "none"
+        fact = f"{port.name} is a virtual port, and none of its parents has announced its address yet: {parents}"
+        yield Cause(fact, _of(row, "options"), certain=SwitchPortOptions.virtual_parents not in row["options"])
+        return
+    parent = only(row["parent_name"])
+    if parent:
+        yield from _in_vm(question, row, parent)
+        return
+    hosts = {str(name) for each in question.southbound.where("Chassis") for name in (each["name"], each["hostname"])}
+    wanted = REQUESTED(row["options"])
+    remedy = nbctl("remove", "Logical_Switch_Port", port.name, "options", REQUESTED)
+    if wanted and hosts.isdisjoint(wanted.split(",")):
+        fact = f"{port.name} may only be on host {wanted}, which does not exist; the hosts are {some_of(sorted(hosts - {''}))}"
+        yield Cause(fact, _of(row, "options"), (remedy,))
+    elif wanted and _is_plugged_on_another_host(question, port, wanted.split(",")):
+        yield Cause(f"{port.name} may only be on host {wanted}, but its interface is on this host", _of(row, "options"), (remedy,))
+    else:
+        yield _unplugged(question, port, row)
+
+
+def _is_plugged_on_another_host(question: Question, port: LogicalPort, wanted: list[str]) -> bool:
+    """Whether this host has the port's interface but is not a requested chassis. It has tunnels to all of those."""
+    if all(InterfaceIds.iface_id(each["external_ids"]) != port.name for each in question.interfaces):
+        return False
+    remote = {InterfaceOptions.remote_ip(each["options"]) for each in question.interfaces}
+    hosts = (row for row in question.southbound.where("Chassis") if row["name"] in wanted or row["hostname"] in wanted)
+    return all(any(encap["ip"] in remote for encap in question.network.encapsulations(row)) for row in hosts)
+
+
+def _in_vm(question: Question, row: Columns, parent: str) -> Iterator[Cause]:
+    """Causes for a container whose parent port is missing or unbound."""
+    vm = question.northbound.named("Logical_Switch_Port", parent)
+    port = question.network.port(parent)
+    if vm is not None and port is not None and not only(vm["parent_name"]):
+        yield from unbound(question, port, vm)
+        return
+    names = {each["name"] for each in question.northbound.where("Logical_Switch_Port", "type", "")} - {row["name"]}
+    near = (nearest(parent, sorted(names), 0.5) or ["VM"])[0]
+    remedy = set_port(row["name"], "parent_name", near)
+    yield Cause(f"{row['name']} is a container in {parent}, and there is no port {parent}", _of(row, "parent_name"), (remedy,))
+
+
+def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
+    """The cause if no interface has claimed the port. It looks for a local interface with a wrong or misspelled `iface-id`."""
+    iface_ids = {each["name"]: InterfaceIds.iface_id(each["external_ids"]) for each in question.interfaces}
+    broken = next((each for each in question.interfaces if iface_ids[each["name"]] == port.name), None)
+    wanted, version = REQUESTED(row["options"]), SwitchPortOptions.iface_id_ver(row["options"])
+    if broken is not None and version and InterfaceIds.iface_id_ver(broken["external_ids"]) != version:
+        fact = f"{port.name} is not bound to a host: it needs external_ids:iface-id-ver={version}, which interface {broken['name']} lacks"
+        remedy = vsctl("set", "Interface", broken["name"], f"external_ids:iface-id-ver={atom(version)}")
+        return Cause(fact, Row("Interface", broken["name"], "external_ids"), (remedy,))
+    if broken is not None:
+        requested = f" Is this host {wanted}, which options:requested-chassis names?" if wanted else ""
+        reason = only(broken["error"]) or f"is ovn-controller running, and the interface on its bridge?{requested}"
+        fact = f"{port.name} is not bound to a host, although interface {broken['name']} on this host names it: {reason}"
+        return Cause(fact, Row("Interface", broken["name"], "error" if only(broken["error"]) else "external_ids"))
+    # An `iface-id` that names another port is not a misspelling.
+    iface_ids = {name: iface_id for name, iface_id in iface_ids.items() if question.network.port(iface_id) is None}
+    near = nearest(port.name, iface_ids.values(), 0.7)
+    device = (
+        port.name if port.name in iface_ids else next((name for name, iface_id in iface_ids.items() if near and iface_id == near[0]), "")
+    )
+    ids = {InterfaceIds.iface_id: port.name} | ({InterfaceIds.iface_id_ver: version} if version else {})
+    needed = " and ".join(f"external_ids:{key}={value}" for key, value in ids.items())
+    fact = f"{port.name} is not bound to a host: no interface {f'on its requested-chassis {wanted} ' if wanted else ''}has {needed}"
+    fact += f"; interface {device} has {iface_ids[device] or 'none'}" if device else ""
+    fact += "; if the VM runs on another host, requested-chassis is wrong" if wanted and not device else ""
+    remedy = vsctl("set", "Interface", device or "DEVICE", *(f"external_ids:{key}={atom(value)}" for key, value in ids.items()))
+    return Cause(fact, _of(row, "name"), (remedy if device else on_host(remedy, wanted.partition(",")[0] or "its host"),))
+
+
+def not_up(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """The port is bound, but not yet up."""
+    if question.on_hosts and port.kind == "" and port.chassis and only(row["up"]) is False:
+        yield Cause(f"{port.name} is bound to a host, but is not up yet", _of(row, "up"), (nbctl("--wait=hv", "sync"),))
+
+
+def duplicate_address(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """Another port on the switch has the same IP or MAC address."""
+    own, mac = {(each.ip, each.ipv6) for each in addresses_in(port.addresses)}, mac_in(port.addresses)
+    for other in (each for each in question.network.ports(port.datapath) if each.kind == port.kind == "" and each is not port):
+        decided = Row("Logical_Switch_Port", other.name, "addresses")
+        for address in (each for each in addresses_in(other.addresses) if (each.ip, each.ipv6) in own):
+            remedy = nbctl("lsp-set-addresses", other.name, format_mac(mac_in(other.addresses)))
+            yield Cause(f"{port.name} and {other.name} both have the address {address}", decided, (remedy,))
+        if mac_in(other.addresses) == mac != UNKNOWN_MAC:
+            remedy = nbctl("lsp-set-addresses", other.name, " ".join(["MAC", *ips_of(other)]))
+            yield Cause(f"{port.name} and {other.name} both have the MAC address {format_mac(mac)}", decided, (remedy,))
+
+
+def no_dhcp_router(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
+    """The port's DHCP options have no router, so the VM gets no default route."""
+    ref, end = only(row["dhcpv4_options"]), question.goal if port is question.start.port else question.start
+    options = question.northbound.row("DHCP_Options", ref) if ref else None
+    subnet = parse_address(options["cidr"]) if options else None
+    others = filter(None, map(parse_address, end.family(ipv6=False)))
+    far = [each for each in others if subnet and not subnet.covers(each)]
+    if options is not None and far and not {"router", "classless_static_route"} & options["options"].keys():
+        switch = question.network.datapath(port.datapath)
+        router = next((str(address.ip) for _, address in question.routers(switch) if address.version == 4), "ROUTER")
+        remedy = nbctl("set", "DHCP_Options", options["_uuid"], f"options:router={router}")
+        decided = Row("DHCP_Options", options["cidr"], "options", options["_uuid"])
+        yield Cause(f"DHCP gives {port.name} no router, so it has no route to {far[0]}", decided, (remedy,))
+
+
+CHECKS = (disabled, missing_type, no_addresses, unbound, missing_tag, not_up, wrong_mac, duplicate_address, no_dhcp_router)
+"""In order of precedence."""

@@ -1,0 +1,70 @@
+"""Lists all causes that keep a packet from arriving, in the order of its path."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.diagnostics.reach.values import OUTPORT
+from pyovn.diagnostics.why.causes.balancing import bypassed, hairpin, wrong_reply_source
+from pyovn.diagnostics.why.causes.dropped import dropped
+from pyovn.diagnostics.why.causes.hosts import host_faults
+from pyovn.diagnostics.why.causes.machines import port_faults
+from pyovn.diagnostics.why.causes.outside import private_source, unknown_outside, untranslated, without_snat
+from pyovn.diagnostics.why.causes.permissions import arp_blocked
+from pyovn.diagnostics.why.endpoints import INTERNET
+from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.result import Cause, Row
+from pyovn.diagnostics.why.words import nbctl
+from pyovn.northd.pipeline import Stage
+
+
+def causes(question: Question) -> Iterator[Cause]:
+    """All causes; the first one decides."""
+    yield from port_faults(question, question.start.port)
+    yield from no_common_path(question)
+    yield from unknown_outside(question)
+    there, back = question.there, question.back
+    if there is not None:
+        yield from bypassed(question, there)
+        yield from host_faults(question, there)
+        if not there.arrived:
+            # A fault of the receiver's port explains why its switch cannot deliver.
+            is_undelivered = there.tables and there.tables[-1].stage in (Stage.LS_IN_L2_LKUP, Stage.LS_IN_L2_UNKNOWN)
+            is_unanswered = not there.resolved and there.next_hop == there.destination
+            yield from port_faults(question, question.goal.port or question.receiver(there)) if is_undelivered or is_unanswered else ()
+            yield from arp_blocked(question, there) if is_unanswered or there.resolved else ()
+            yield from untranslated(question, there)
+            yield dropped(question, there)
+        elif back is None:
+            yield from wrong_reply_source(question, there)
+        elif there.seen_source == there.seen_destination:
+            yield hairpin(question, there)
+            return
+        yield from private_source(question, there)
+        yield from without_snat(question, there)
+    yield from port_faults(question, there.departed if there and there.arrived else question.goal.port)
+    if back is not None:
+        yield from host_faults(question, back)
+        # A reply from another address is dropped by the stateful ACLs of the last port, or else by the VM.
+        is_home = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
+        if back.arrived or (is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)):
+            yield from wrong_reply_source(question, back)
+        yield from () if back.arrived else [dropped(question, back)]
+    if question.later is not None and not question.later.arrived:
+        yield dropped(question, question.later)
+
+
+def no_common_path(question: Question) -> Iterator[Cause]:
+    """Causes that prevent any packet: no way in from outside, or no common address family."""
+    start, goal = question.start, question.goal
+    if question.entry is None:
+        outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "
+        yield Cause(f"{outside}no physical network leads to {goal.name}: no connected switch has a port of type localnet")
+    elif not start.addresses or not goal.addresses:
+        yield Cause(f"{(goal if start.addresses else start).name} has no IP address")
+    elif not question.families:
+        kinds = ["IPv6" if ":" in end.addresses[0] else "IPv4" for end in (start, goal)]
+        fact = f"{start.name} has only an {kinds[0]} address, and {goal.name} only an {kinds[1]} one"
+        port, missing = (goal.port, kinds[0]) if goal.port else (start.port, kinds[1])
+        remedy = (nbctl("lsp-set-addresses", port.name, f"{port.addresses[0]} {missing.upper()}"),) if port and port.addresses else ()
+        yield Cause(fact, Row("Logical_Switch_Port", port.name, "addresses") if port else None, remedy)

@@ -1,0 +1,151 @@
+"""Causes in NAT and in the addresses that are visible on physical networks."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from ipaddress import ip_address
+
+from pyovn.core.value import replace
+from pyovn.diagnostics.reach.addresses import is_private, is_within, text_of
+from pyovn.diagnostics.reach.links import distances
+from pyovn.diagnostics.reach.network import PHYSICAL, bridge_mappings
+from pyovn.diagnostics.trace.network import LogicalPort, as_list
+from pyovn.diagnostics.trace.network import Row as Columns
+from pyovn.diagnostics.why.causes.route_commands import network_of
+from pyovn.diagnostics.why.endpoints import INTERNET, ips_of
+from pyovn.diagnostics.why.entry import balanced, external_addresses
+from pyovn.diagnostics.why.packet_trace import Leg
+from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.result import Cause, Row
+from pyovn.diagnostics.why.words import atom, called, nbctl, some_of
+from pyovn.northd.pipeline import Stage
+from pyovn.schemas.sb_settings import PortOptions
+
+
+def unknown_outside(question: Question) -> Iterator[Cause]:
+    """The cause for a packet from the internet to a private address."""
+    port, address = question.goal.port, next(iter(question.goal.family(ipv6=question.ipv6)), "")
+    if question.start.key != INTERNET.key or not is_private(address) or (question.there and question.there.next_hop == address):
+        return
+    if port is None or address not in ips_of(port):
+        yield Cause(f"{address} is a private address, to which the internet has no route; name an external machine by its address")
+    else:
+        router, free = _free_address(question, port)
+        remedy = _published(question, router, free, address)
+        fact = (
+            f"{question.goal.name} has only the address {address}, which is unreachable from outside: "
+            "no NAT rule gives it an external address"
+        )
+        yield Cause(fact, Row("Logical_Router", router, "nat"), (remedy,))
+
+
+def _published(question: Question, router: str, outside: str, inside: str) -> str:
+    """The command that exposes a VM externally: a load balancer for one L4 port, or else a NAT rule."""
+    traffic = question.traffic
+    if not traffic.port:
+        return nbctl("lr-nat-add", router, "dnat_and_snat", outside, inside)
+    name, ends = f"{question.goal.name}-{traffic.protocol}-{traffic.port}", (f"[{ip}]" if ":" in ip else ip for ip in (outside, inside))
+    return nbctl("lb-add", name, *(f"{ip}:{traffic.port}" for ip in ends), traffic.protocol, "--", "lr-lb-add", router, name)
+
+
+def _free_address(question: Question, machine: LogicalPort) -> tuple[str, str]:
+    """The VM's nearest router on a physical network, and an address there that is unused according to the databases."""
+    network = question.network
+    routers = question.routers(network.datapath(question.entry.datapath)) if question.entry else []
+    if question.entry is None or not routers:
+        return "ROUTER", "EXTERNAL_IP"
+    far = distances(network, machine.datapath)
+    port, address = min(routers, key=lambda each: far.get(each[0].datapath, len(far)))
+    used = {row["external_ip"] for row in question.northbound.where("NAT")} | {str(own.ip) for _, own in routers} | balanced(network).keys()
+    used |= {row["nexthop"] for row in question.northbound.where("Logical_Router_Static_Route")}
+    used |= {ip for each in network.ports(question.entry.datapath) for ip in ips_of(each)}
+    used |= {text_of(ip, ipv6=ipv6) for ip, ipv6 in network.mac_bindings(port.name)}
+    free = next((str(each) for each in address.network.hosts() if str(each) not in used), "EXTERNAL_IP")
+    return question.record(network.datapath(port.datapath)), free
+
+
+def untranslated(question: Question, leg: Leg) -> Iterator[Cause]:
+    """Causes for a NAT rule on a router without a gateway chassis."""
+    if leg.port.kind in PHYSICAL:
+        for router in external_addresses(question.network).get(leg.destination, ()):
+            fact = f"{called(question.network.datapath(router))} has a NAT rule for {leg.destination}"
+            yield from filter(None, [without_gateway(question, router, leg.port.datapath, fact)])
+
+
+def without_gateway(question: Question, router: str, switch: str, fact: str) -> Cause | None:
+    """The cause if a router's port on a switch has no gateway chassis, so that no host applies its NAT rules."""
+    ports = [port for port, _ in question.network.routers(switch) if port.datapath == router]
+    if not ports or any(port.kind == "l3gateway" or PortOptions.chassis_redirect_port in port.options for port in ports):
+        return None
+    networks = {PortOptions.network_name(port.options) for port in question.network.localnets(switch)}
+    hosts = sorted((networks.isdisjoint(bridge_mappings(row)), row["name"]) for row in question.southbound.where("Chassis"))
+    remedy = nbctl("lrp-set-gateway-chassis", ports[0].name, hosts[0][1] if hosts else "HOST")
+    decided = Row("Logical_Router_Port", ports[0].name, "gateway_chassis")
+    return Cause(f"{fact}, but no port with a gateway chassis, where it would apply", decided, (remedy,))
+
+
+def _applied(question: Question, leg: Leg, stage: Stage) -> Columns | None:
+    """The last NAT rule that a packet matched in a stage."""
+    return next(filter(None, (question.of_router(table, "NAT", "nat") for table in reversed(leg.tables) if table.stage == stage)), None)
+
+
+def _rule(row: Columns, column: str) -> Row:
+    return Row("NAT", f"{row['type']} {row['external_ip']}", column, row["_uuid"])
+
+
+def by_nat(question: Question, there: Leg, fact: str) -> Cause:
+    """The cause if a NAT rule translates only the request or only the reply."""
+    if rule := _applied(question, there, Stage.LR_IN_DNAT):
+        return Cause(f"{fact}: the {rule['type']} rule for {rule['logical_ip']} translates only the request", _rule(rule, "logical_ip"))
+    if question.back and (rule := _applied(question, question.back, Stage.LR_OUT_SNAT)):
+        return Cause(f"{fact}: the {rule['type']} rule for {rule['logical_ip']} translates only the reply", _rule(rule, "logical_ip"))
+    return Cause(fact)
+
+
+def without_snat(question: Question, leg: Leg) -> Iterator[Cause]:
+    """The cause for a packet that leaves without SNAT, because the rule's router has no gateway chassis."""
+    if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or leg.seen_source != leg.source:
+        return
+    for router in dict.fromkeys(table.datapath for table in leg.tables if table.datapath.is_router):
+        if port := next((port for port, _ in question.network.routers(leg.departed.datapath) if port.datapath == router.uuid), None):
+            fact = f"only an external route can bring replies back to {leg.source}: {called(router)} has a snat rule for it"
+            found = without_gateway(question, port.datapath, leg.departed.datapath, fact)
+            if found and any(is_within(leg.source, rule["logical_ip"]) for rule in _sources(question, router.northbound)):
+                yield replace(found, certain=False)
+
+
+def private_source(question: Question, leg: Leg) -> Iterator[Cause]:
+    """Causes for a packet that leaves with a private source address, to which external hosts cannot reply."""
+    if not leg.arrived or leg.departed is None or leg.departed.kind not in PHYSICAL or is_private(leg.seen_destination):
+        return
+    source, routers = leg.seen_source, question.routers(question.network.datapath(leg.departed.datapath))
+    is_near = any(ip_address(each) in address.network for each in (source, leg.seen_destination) for _, address in routers)
+    if not is_private(source) or not routers or is_near or leg.is_understood:
+        return
+    passed = {table.datapath.uuid for table in leg.tables}
+    port, own = max(routers, key=lambda each: each[0].datapath in passed)
+    router = question.network.datapath(port.datapath)
+    remedy = nbctl("lr-nat-add", question.record(router), "snat", own.ip, network_of(question, source) or source)
+    problem = f"it leaves with its own address {source}, to which external machines cannot reply"
+    rules = _sources(question, router.northbound)
+    fitting = next((rule for rule in rules if is_within(source, rule["logical_ip"])), None)
+    if (applied := _applied(question, leg, Stage.LR_OUT_SNAT)) and applied in rules and source != leg.source:
+        fact = f"it leaves with the address {source}, to which external machines cannot reply: {port.name} is on {own.network}"
+        yield Cause(fact, _rule(applied, "external_ip"), (nbctl("set", "NAT", applied["_uuid"], f"external_ip={atom(str(own.ip))}"),))
+    elif fitting is not None:
+        fact = f"{problem}: {called(router)} has a {fitting['type']} rule for it"
+        found = without_gateway(question, router.uuid, leg.departed.datapath, fact)
+        yield found or Cause(f"{fact}, which does not apply at {port.name}", _rule(fitting, "external_ip"))
+    elif rules:
+        fact = f"{problem}: the snat rule of {called(router)} is for {some_of([rule['logical_ip'] for rule in rules])}"
+        yield Cause(fact, _rule(rules[0], "logical_ip"), (remedy,))
+    else:
+        row = Row("Logical_Router", called(router), "nat", router.northbound)
+        yield Cause(f"{problem}: {called(router)} has no snat rule", row, (remedy,))
+
+
+def _sources(question: Question, router: str) -> list[Columns]:
+    """A router's `snat` and `dnat_and_snat` rules."""
+    row = question.northbound.row("Logical_Router", router)
+    own = as_list(row["nat"]) if row else []
+    return [rule for rule in question.northbound.where("NAT") if rule["_uuid"] in own and rule["type"] != "dnat"]

@@ -1,0 +1,73 @@
+"""Finds the Neutron or Kubernetes object that owns a row. These systems revert manual changes, so a fix must be made there."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from pyovn.diagnostics.reach.rows import NORTHBOUND
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.why.packet_trace import Leg
+from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.result import Row
+from pyovn.diagnostics.why.words import pod_name, some_of
+
+DEFAULT_DROP = "neutron_pg_drop"
+"""The port group whose ACLs drop all traffic that no security group allows."""
+KUBERNETES = "k8s.ovn.org/"
+NEUTRON_IDS = {
+    "neutron:security_group_rule_id": "security group rule", "neutron:security_group_id": "security group", "neutron:fip_id": "floating IP",
+    "subnet_id": "subnet", "neutron:subnet_id": "subnet",
+}  # fmt: skip
+"""The keys of `external_ids` that hold the id of a Neutron object."""
+NEUTRON_NAMES = {"Logical_Switch": "network", "Logical_Router": "router", "Logical_Switch_Port": "port", "Logical_Router_Port": "port"}
+"""The tables whose rows have that id in their names."""
+
+
+def _columns(question: Question, table: str, uuid: str, name: str) -> tuple[str, Mapping[str, str]]:
+    """The name, where the table is one of `NEUTRON_NAMES`, and the `external_ids` of a row."""
+    is_named = table in NEUTRON_NAMES
+    if table not in NORTHBOUND or not (uuid or is_named):
+        return "", {}
+    condition = ["_uuid", "==", ["uuid", uuid]] if uuid else ["name", "==", name]
+    (rows,) = question.northbound.fetch(table, [condition], ("_uuid", "external_ids", *["name"] * is_named))
+    return (rows[0].get("name", ""), rows[0]["external_ids"]) if rows else ("", {})
+
+
+def owner_of(question: Question, row: Row | None) -> tuple[str, ...]:
+    """Describe the cloud object that owns a row. Empty if there is none."""
+    name, ids = _columns(question, row.table, row.uuid, row.name) if row else ("", {})
+    # The CNI plugin names its ports with Neutron's key, because the tools show that one.
+    if row is not None and "cni-container" not in ids and any(key.startswith("neutron:") for key in ids):
+        kinds = [f"{kind} {ids[key]}" for key, kind in NEUTRON_IDS.items() if ids.get(key)]
+        own = f"{NEUTRON_NAMES[row.table]} {name.removeprefix('neutron-').removeprefix('lrp-')}" if name else "database"
+        return (f"Neutron's {kinds[0] if kinds else own}; Neutron reverts changes that are made in OVN",)
+    found = _of_kubernetes(name, ids)
+    return (f"Kubernetes' {found}; ovn-kubernetes reverts changes that are made in OVN",) if found else ()
+
+
+def _of_kubernetes(name: str, ids: Mapping[str, str]) -> str:
+    own = {key.removeprefix(KUBERNETES): value for key, value in ids.items() if key.startswith(KUBERNETES)}
+    kind, title = own.get("owner-type") or own.get("kind"), own.get("name") or own.get("owner", "")
+    if pod := pod_name(name, ids):
+        return f"Pod {pod}"
+    if kind == "NetpolNamespace":
+        return f"NetworkPolicies of the namespace {title}, which select this pod; none of them allows the traffic"
+    if kind:
+        return f"{kind} {title.replace(':', '/') if kind == 'NetworkPolicy' else title}".strip()
+    return f"network {own['network']}" if "network" in own else ""
+
+
+def security_groups(question: Question, leg: Leg, port: LogicalPort, direction: str) -> tuple[str, ...]:
+    """For a drop by `DEFAULT_DROP`: the port's security groups, and the rule that one of them lacks."""
+    groups = _columns(question, "Logical_Switch_Port", "", port.name)[1].get("neutron:security_group_ids", "").split()
+    fact = (
+        f"Neutron, which reverts changes that are made in OVN; no rule allows it in the security groups of {port.name}: {some_of(groups)}"
+    )
+    if leg is not question.there:
+        return (fact,)
+    way, remote = ("--ingress", leg.seen_source) if direction == "to-lport" else ("--egress", leg.seen_destination)
+    traffic, ipv6 = question.traffic, question.ipv6
+    protocol = "ipv6-icmp" if ipv6 and traffic.protocol == "icmp" else traffic.protocol.removeprefix("ip/")
+    words = way, f"--ethertype IPv{6 if ipv6 else 4} --protocol {protocol}", *[f"--dst-port {traffic.port}"] * bool(traffic.port)
+    rule = " ".join([*words, f"--remote-ip {remote}/{128 if ipv6 else 32}", groups[0] if groups else "GROUP"])
+    return fact, f"openstack security group rule create {rule}"

@@ -1,0 +1,214 @@
+"""Packets that are refused on purpose: by an ACL, or by port security."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.core.value import Value
+from pyovn.diagnostics.reach.addresses import allowed_by, parse_address, text_of
+from pyovn.diagnostics.reach.matches import is_unreadable
+from pyovn.diagnostics.reach.network import MACHINES
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.reach.traffic import NAMES
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort
+from pyovn.diagnostics.trace.network import Row as Columns
+from pyovn.diagnostics.why.causes.machines import disabled
+from pyovn.diagnostics.why.causes.owners import DEFAULT_DROP, security_groups
+from pyovn.diagnostics.why.endpoints import ips_of
+from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.result import Cause, Row
+from pyovn.diagnostics.why.stages import ACL_EVAL, REFUSING
+from pyovn.diagnostics.why.words import called, nbctl, place
+from pyovn.logical.lexer import quote
+from pyovn.northd.pipeline import Stage
+from pyovn.packet import slot
+from pyovn.packet.address import format_mac
+from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, Flow
+from pyovn.schemas.nb_settings import ACLOptions
+
+ALIKE = ("priority", "direction", "action", "tier")
+HIGHEST = 32767
+PRIORITY_OFFSET = 1000
+"""The difference between a flow's priority and its ACL's."""
+OPPOSITE = {"from-lport": "to-lport", "to-lport": "from-lport"}
+
+
+class HeldAcl(Value, frozen=True):
+    """An ACL with the switch or port group that has it."""
+
+    row: Columns
+    kind: str
+    holder: str
+
+    @property
+    def title(self) -> str:
+        """`ACL to-lport 1000 of switch web`."""
+        return f"ACL {self.row['direction']} {self.row['priority']} of {self.kind} {self.holder}"
+
+
+def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
+    """The ACL whose flow a packet has matched. Equal flows of several switches share one row, whose hint names any of their ACLs."""
+    nb, switch = question.northbound, table.datapath
+    if not table.hint or table.stage not in (*ACL_EVAL, Stage.LS_IN_PRE_ACL, Stage.LS_OUT_PRE_ACL):
+        return None
+    row, direction = nb.hinted("ACL", table.hint), "from-lport" if table.is_ingress else "to-lport"
+    if row is not None:
+        alike = [each for each in nb.where("ACL", "match", row["match"]) if all(each[column] == row[column] for column in ALIKE)]
+    else:
+        # See `Question.of_router`.
+        ranked = nb.where("ACL", "priority", table.priority - PRIORITY_OFFSET) if 0 <= table.priority - PRIORITY_OFFSET <= HIGHEST else []
+        alike = [each for each in ranked if each["direction"] == direction and f"({each['match']})" in f"({table.match})"]
+    for acl in sorted(alike, key=lambda each: not each["_uuid"].startswith(table.hint)):
+        for group in nb.where("Port_Group", "acls", acl["_uuid"], columns="name"):
+            if question.southbound.named("Port_Group", f"{switch.key}_{group['name']}"):
+                return HeldAcl(acl, "port group", group["name"])
+        if any(each["_uuid"] == switch.northbound for each in nb.where("Logical_Switch", "acls", acl["_uuid"], columns="")):
+            return HeldAcl(acl, "switch", switch.name)
+    return HeldAcl(row, "switch", switch.name) if row else None
+
+
+def by_acl(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop in an ACL stage."""
+    chosen = next((table for table in reversed(leg.tables) if table.stage in ACL_EVAL), last)
+    acl = acl_behind(question, chosen)
+    is_invalid = acl is None and "ct.inv" in chosen.match
+    subject = f"{acl.title} {acl.row['action']}s" if acl else f"{place(last.datapath)} drops"
+    if leg is question.back and leg.resolved and (found := by_stateless(question, last.datapath, f"{subject} the reply")):
+        return found
+    if is_invalid and leg is question.later:
+        fact = (
+            f"{subject} it as invalid from the second packet on: the reply has bypassed conntrack, "
+            "for example through an allow-stateless ACL"
+        )
+        return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
+    if is_invalid:
+        fact = f"{subject} the reply from {leg.seen_source} as invalid: it matches no request that conntrack has seen at this port"
+        return Cause(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
+    if broken := _unreadable(question, chosen):
+        fact = f"{subject} it{_when(question, leg)}, and the ACL {broken['priority']} that may be meant to allow it does not parse"
+        decided = Row("ACL", f"{broken['direction']} {broken['priority']}", "match", broken["_uuid"])
+        return Cause(f"{fact}: {broken['match']}", decided, (nbctl("set", "ACL", broken["_uuid"], "match=MATCH"),))
+    if acl is None or acl.row["action"] not in ("drop", "reject"):
+        return _by_default(question, leg, last)
+    row = acl.row
+    decided = Row("ACL", f"{acl.holder} {row['direction']} {row['priority']}", "match", row["_uuid"])
+    owner = security_groups(question, leg, _port_at(question, leg, last), row["direction"]) if acl.holder == DEFAULT_DROP else ()
+    return Cause(f"{subject} it{_when(question, leg)}: {row['match']}", decided, (_allow(question, leg, last, acl),), owner=owner)
+
+
+def by_stateless(question: Question, switch: Datapath, fact: str) -> Cause | None:
+    """The cause if an `allow-stateless` ACL made the request bypass a switch's conntrack. `fact` describes the consequence."""
+    acls = (acl_behind(question, table) for table in (question.there.tables if question.there else ()) if table.datapath is switch)
+    row = next((acl.row for acl in acls if acl and acl.row["action"] == "allow-stateless"), None)
+    if row is None:
+        return None
+    decided = Row("ACL", f"{row['direction']} {row['priority']}", "action", row["_uuid"])
+    remedy = nbctl("set", "ACL", row["_uuid"], "action=allow-related")
+    return Cause(f"{fact}, because the request was allowed statelessly: {row['match']}", decided, (remedy,))
+
+
+def _when(question: Question, leg: Leg) -> str:
+    if leg is question.later:
+        return f" from the second packet on, which has the backend's address {leg.seen_destination}"
+    return " on the return path" if leg is question.back else ""
+
+
+def _by_default(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop by `default_acl_drop`."""
+    fact = f"no ACL of {place(last.datapath)} allows it{_when(question, leg)}, and NB_Global has default_acl_drop=true"
+    options = {ACLOptions.apply_after_lb: "true"} if last.stage == Stage.LS_IN_ACL_AFTER_LB_ACTION else {}
+    # `acl-add` treats ACLs that differ only in this option as duplicates, so vary the priority too.
+    lowest = {"direction": "from-lport" if last.is_ingress else "to-lport", "priority": len(options), "tier": 0, "options": options}
+    return Cause(fact, Row("NB_Global", ".", "options"), (_allow(question, leg, last, HeldAcl(lowest, "switch", "")),))
+
+
+def _unreadable(question: Question, table: TraceStep) -> Columns | None:
+    """An allowing ACL that would take precedence if its match could be parsed."""
+    network, (direction, pipeline) = question.network, ("from-lport", "ingress") if table.is_ingress else ("to-lport", "egress")
+    flows = network.tables.table((table.datapath.uuid, (pipeline, table.number))) if table.stage in ACL_EVAL else None
+    for flow in flows.candidates(list(table.packet), [], network.port_number.names.__getitem__) if flows else ():
+        if flow["priority"] > table.priority and is_unreadable(flow["match"]):
+            rows = question.northbound.where("ACL", "priority", flow["priority"] - PRIORITY_OFFSET)
+            fitting = [row for row in rows if row["direction"] == direction and row["match"] in flow["match"] and "allow" in row["action"]]
+            if fitting:
+                return fitting[0]
+    return None
+
+
+def _port_at(question: Question, leg: Leg, table: TraceStep) -> LogicalPort:
+    """The port to which a table's ACLs apply."""
+    return question.network.port_at(table.packet[INPORT if table.is_ingress else OUTPORT]) or leg.port
+
+
+def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
+    """The command that adds an ACL above the one that decided, for just this traffic."""
+    acl, holder = held.row, question.record(last.datapath) if held.kind == "switch" else held.holder
+    is_ambiguous = all(question.northbound.where(table, "name", holder, columns="") for table in ("Logical_Switch", "Port_Group"))
+    options = [f"--type={held.kind.replace(' ', '-')}"] if is_ambiguous else []
+    options += [f"--tier={acl['tier']}"] if acl["tier"] else []
+    # A reply needs no ACL if a stateful ACL allows the request at the same port. That does not work on router ports, which have no
+    # conntrack state. Nor on a switch without stateful ACLs, where the first one would let replies bypass all others.
+    port, is_reply = _port_at(question, leg, last), leg is question.back and leg.resolved
+    is_tracked = port.kind in MACHINES and any(each.packet[slot.CT_STATE] for each in leg.tables if each.datapath is last.datapath)
+    is_turned = is_reply and is_tracked
+    direction = OPPOSITE[acl["direction"]] if is_turned else acl["direction"]
+    options += ["--apply-after-lb"] if ACLOptions.apply_after_lb(acl["options"]) and not is_turned else []
+    side, far = ("inport", "dst") if direction == "from-lport" else ("outport", "src")
+    packet = last.packet.copy()
+    if not is_reply and packet[slot.CT_MARK] and question.network.translates_acls():
+        packet[slot.TP_DST] = packet[slot.CT_TP_DST]
+    traffic = match_for(packet, (far,) if port.kind in MACHINES else ("src", "dst"), is_reply=is_reply, is_turned=is_turned)
+    match, verdict = f"{side} == {quote(port.name)} && {traffic}", "allow-related" if is_tracked and traffic != "arp" else "allow"
+    return nbctl(*make_room("ACL", acl), *options, "acl-add", holder, direction, min(acl["priority"] + 1, HIGHEST), match, verdict)
+
+
+def make_room(table: str, row: Columns) -> tuple[str, ...]:
+    """If an ACL or policy has the highest priority, the command words that lower it by one."""
+    return ("set", table, row["_uuid"], f"priority={HIGHEST - 1}", "--") if row["priority"] == HIGHEST else ()
+
+
+def match_for(packet: Flow, sides: tuple[str, ...], *, is_reply: bool, is_turned: bool = False) -> str:
+    """A match on a packet's service and some of its addresses. With `is_turned`, it matches the request that the packet replies to."""
+    if packet[slot.ETH_TYPE] == ETH_ARP:
+        return "arp"
+    ipv6, protocol = packet[slot.ETH_TYPE] == ETH_IPV6, packet[slot.NW_PROTO]
+    source, target = (slot.IPV6_SRC, slot.IPV6_DST) if ipv6 else (slot.NW_SRC, slot.NW_DST)
+    slots = {"src": target, "dst": source} if is_turned else {"src": source, "dst": target}
+    addresses = " && ".join(f"ip{6 if ipv6 else 4}.{side} == {text_of(packet[slots[side]], ipv6=ipv6)}" for side in sides)
+    if protocol in (ICMP, ICMPV6):
+        kind = f".type == {packet[slot.TP_SRC]}" if is_reply and not is_turned else ""
+        return f"{addresses} && icmp{6 if ipv6 else 4}{kind}"
+    if protocol not in NAMES:
+        return f"{addresses} && ip.proto == {protocol}"
+    service = packet[slot.TP_SRC if is_reply else slot.TP_DST]
+    return f"{addresses} && {NAMES[protocol]}.{'src' if is_reply and not is_turned else 'dst'} == {service}"
+
+
+def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop by port security, which also drops the packets of disabled ports."""
+    sends, port = last.is_ingress, _port_at(question, leg, last)
+    row = question.northbound.named("Logical_Switch_Port", port.name)
+    if row is not None and only(row["enabled"]) is False:
+        return next(disabled(question, port, row))
+    packet, ipv6 = last.packet, last.packet[slot.ETH_TYPE] == ETH_IPV6
+    mac = format_mac(packet[slot.ETH_SRC if sends else slot.ETH_DST])
+    at = (slot.IPV6_SRC if ipv6 else slot.NW_SRC) if sends else (slot.IPV6_DST if ipv6 else slot.NW_DST)
+    used = f"{mac} {text_of(packet[at], ipv6=ipv6)}"
+    fact = f"port_security of {port.name} does not let it {'send from' if sends else 'receive for'} {used}"
+    remedy = nbctl("lsp-set-port-security", port.name, *port.security, used)
+    decided = Row("Logical_Switch_Port", port.name, "port_security", row["_uuid"] if row else "")
+    return Cause(f"{fact}, only {' or '.join(port.security)}", decided, (remedy,))
+
+
+def arp_blocked(question: Question, leg: Leg) -> Iterator[Cause]:
+    """The cause if port security does not let a VM answer ARP for an additional address."""
+    port, address, last = question.goal.port, parse_address(leg.seen_destination), leg.tables[-1] if leg.tables else None
+    if port is None or address is None or leg.seen_destination in ips_of(port) or (last and last.stage in REFUSING):
+        return
+    listed = allowed_by(port.security)
+    if listed and not any(each.covers(address) for each in listed) and leg.seen_destination in question.goal.addresses:
+        fact = f"port_security of {port.name} does not let it answer for {address}, only for {' or '.join(port.security)}"
+        remedy = nbctl("lsp-set-port-security", port.name, *port.security, f"{format_mac(listed[0].mac)} {address}")
+        yield Cause(fact, Row("Logical_Switch_Port", port.name, "port_security"), (remedy,))

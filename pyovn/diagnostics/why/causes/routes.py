@@ -1,0 +1,168 @@
+"""Causes in routing: a missing route, a policy, or an unreachable next hop."""
+
+from __future__ import annotations
+
+from pyovn.core.value import replace
+from pyovn.diagnostics.reach.addresses import is_within
+from pyovn.diagnostics.reach.network import PHYSICAL
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.reach.values import OUTPORT
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort, as_list
+from pyovn.diagnostics.trace.network import Row as Columns
+from pyovn.diagnostics.why.causes import route_commands as commands
+from pyovn.diagnostics.why.causes.attachments import cut_off, lacks_localnet, unattached, without_localnet
+from pyovn.diagnostics.why.causes.balancing import missing_backend
+from pyovn.diagnostics.why.causes.machines import port_faults
+from pyovn.diagnostics.why.causes.neighbors import no_such_address
+from pyovn.diagnostics.why.causes.route_commands import destination_of, network_of
+from pyovn.diagnostics.why.endpoints import ips_of
+from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.result import Cause, Row
+from pyovn.diagnostics.why.stages import ROUTING
+from pyovn.diagnostics.why.words import called, nbctl, some_of
+from pyovn.northd.pipeline import Stage
+from pyovn.packet.address_list import split_words
+from pyovn.schemas.sb_settings import PortOptions
+
+ROUTE, POLICY = "Logical_Router_Static_Route", "Logical_Router_Policy"
+
+
+def _route(router: Datapath, row: Columns, column: str = "nexthop") -> Row:
+    return Row(ROUTE, f"{called(router)} {row['ip_prefix']}", column, row["_uuid"])
+
+
+def unrouted(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop in the routing stage."""
+    router, destination = last.datapath, destination_of(last)
+    if (route := question.of_router(last, ROUTE, "static_routes")) and route["nexthop"] == "discard":
+        fact = f"the route {route['ip_prefix']} of {called(router)} discards packets to {destination}"
+        return Cause(fact, _route(router, route), (commands.route_removal(question, router, route),))
+    return _missing(question, leg, last, f"{called(router)} has no route to {destination}")
+
+
+def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Cause:
+    """Explain why a router has no usable route for a packet."""
+    router, destination, table = last.datapath, destination_of(last), commands.route_table(question, last)
+    for route in commands.routes_for(question, last):
+        fault, column = _fault(question, router, route)
+        if fault:
+            remedy = nbctl("clear", ROUTE, route["_uuid"], column)
+            remedy = commands.route_change(question, leg, last, route) if column == "nexthop" else remedy
+            fact = f"{called(router)} does not use its route {route['ip_prefix']} via {route['nexthop']}: {fault}"
+            return Cause(fact, _route(router, route, column), (remedy,))
+    prefix = network_of(question, destination) or ("::/0" if ":" in destination else "0.0.0.0/0")
+    words = "lr-route-add", question.record(router), prefix, commands.next_hop(question, leg, router)
+    decided = Row("Logical_Router", called(router), "static_routes", router.northbound)
+    remedy = nbctl(*commands.route_options(table), *words)
+    return cut_off(question, leg) or Cause(f"{fact} in the route table {table}" if table else fact, decided, (remedy,))
+
+
+def _fault(question: Question, router: Datapath, route: Columns) -> tuple[str, str]:
+    """The reason why a route is not used, and the responsible column."""
+    ports = [port for port in question.network.ports(router.uuid) if port.kind != "chassisredirect"]
+    port = only(route["output_port"])
+    if port and port not in [each.name for each in ports]:
+        return f"its output_port {port} is not a port of this router", "output_port"
+    if not port and not any(
+        is_within(route["nexthop"], word) for each in ports for entry in each.addresses for word in split_words(entry)[1:]
+    ):
+        return "no port of the router is on the network of the next hop", "nexthop"
+    session = question.northbound.row("BFD", only(route["bfd"]) or "") if only(route["bfd"]) else None
+    if session is not None and only(session["status"]) != "up":
+        return f"BFD says that the next hop is {only(session['status']) or 'unknown'}", "bfd"
+    return "", ""
+
+
+def by_policy(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a drop by a routing policy."""
+    name = called(last.datapath)
+    row = question.of_router(last, POLICY, "policies")
+    if row is None:
+        return Cause(f"a routing policy of {name} drops packets to {destination_of(last)}")
+    decided = Row(POLICY, f"{name} {row['priority']}", "match", row["_uuid"])
+    remedy = commands.policy_exception(question, leg, last, row)
+    return Cause(f"the routing policy {row['priority']} of {name} drops it: {row['match']}", decided, (remedy,))
+
+
+def unresolved(question: Question, leg: Leg, last: TraceStep) -> Cause:
+    """The cause for a next hop whose MAC address the router cannot resolve."""
+    address, network = destination_of(last), question.network
+    port = network.port_at(last.packet[OUTPORT])
+    port = network.port(PortOptions.distributed_port(port.options) or port.name) if port else None
+    side = network.peer(port) if port else None
+    if port is not None and (found := unattached(question, leg, port)):
+        return found
+    beyond = network.datapath(side.datapath) if side else last.datapath
+    here = [each for each in leg.tables if each.datapath is last.datapath]
+    if question.goal.port is None and lacks_localnet(question, beyond):
+        return without_localnet(question, beyond)
+    if chosen := _chosen(question, leg, here):
+        return replace(chosen, sentence=f"no port has the address {chosen.sentence}")
+    found = next(port_faults(question, question.receiver(leg)), None) or no_such_address(question, beyond, address)
+    is_nobody = found.certain and not found.remedy
+    return (missing_backend(question, leg, address) or _nowhere_translated(question, here, address) or found) if is_nobody else found
+
+
+def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:
+    """The cause for a packet that has left the network by a port other than its receiver's."""
+    receiver, routed = question.receiver(leg), [table for table in leg.tables if table.stage == Stage.LR_IN_IP_ROUTING]
+    if found := next(port_faults(question, receiver), None):
+        return found
+    where = f"the physical network {PortOptions.network_name(port.options)}" if port.kind == "localnet" else port.name
+    decided = Row("Logical_Switch_Port", port.name, "addresses")
+    if port.kind in PHYSICAL and receiver is not None and question.network.localnets(receiver.datapath):
+        return Cause(
+            f"it leaves by {where}, and the databases do not show whether that leads to the network of {receiver.name}", certain=False
+        )
+    if not routed or leg.seen_destination in ips_of(port):
+        return Cause(f"it arrives at {where} instead", decided)
+    chosen = _chosen(question, leg, [table for table in leg.tables if table.datapath is routed[-1].datapath])
+    if chosen is None:
+        return cut_off(question, leg) or Cause(f"it arrives at {where} instead", decided)
+    what = "the reply" if leg is question.back else "it"
+    if port.kind not in PHYSICAL:
+        return replace(chosen, sentence=f"{what} goes to {where}, which would have to forward it: to {chosen.sentence}", certain=False)
+    if chosen.row and chosen.row.name.endswith("/0") and receiver is not None:
+        fact = f"{called(routed[-1].datapath)} has no better route to {leg.seen_destination} than to {where}"
+        return _missing(question, leg, routed[-1], fact)
+    return replace(chosen, sentence=f"{what} goes to {where} instead: to {chosen.sentence}")
+
+
+def _nowhere_translated(question: Question, tables: list[TraceStep], address: str) -> Cause | None:
+    """The cause if a NAT rule translates to an address that no port has."""
+    hint = next((table.hint for table in tables if table.stage == Stage.LR_IN_DNAT), "")
+    row = question.northbound.hinted("NAT", hint)
+    if row is None:
+        return None
+    router = question.record(tables[0].datapath)
+    remedy = nbctl("lr-nat-del", router, row["type"], row["external_ip"])
+    decided = Row("NAT", f"{row['type']} {row['external_ip']}", "logical_ip", row["_uuid"])
+    return Cause(f"{row['external_ip']} is translated to {address}, which no port has", decided, (remedy,))
+
+
+def _chosen(question: Question, leg: Leg, tables: list[TraceStep]) -> Cause | None:
+    """The route or policy that chose the next hop. The caller must complete the cause's sentence with a prefix."""
+    for table in reversed(tables):
+        router, name = table.datapath, called(table.datapath)
+        policy = question.of_router(table, POLICY, "policies") if table.stage in (Stage.LR_IN_POLICY, Stage.LR_IN_POLICY_ECMP) else None
+        if policy is not None and policy["action"] == "reroute":
+            fact = f"{', '.join(as_list(policy['nexthops']))}, to which policy {policy['priority']} of {name} reroutes it"
+            decided = Row(POLICY, f"{name} {policy['priority']}", "nexthops", policy["_uuid"])
+            return Cause(fact, decided, (commands.policy_exception(question, leg, table, policy),))
+        if table.stage in ROUTING and (route := question.of_router(table, ROUTE, "static_routes")):
+            fact = f"{route['nexthop']}, the next hop of {name}'s route {route['ip_prefix']}"
+            return Cause(fact, _route(router, route), (commands.route_change(question, leg, table, route),))
+    return None
+
+
+def looping(question: Question, leg: Leg) -> Cause:
+    """The cause for a routing loop."""
+    circle = {table.datapath: table for table in leg.tables[len(leg.tables) // 2 :] if table.stage == Stage.LR_IN_IP_ROUTING}
+    fact = f"it loops between {some_of(sorted(map(called, circle)))}"
+    routes = [(row, each) for each in circle if (row := question.of_router(circle[each], ROUTE, "static_routes"))]
+    if not routes:
+        return Cause(fact)
+    row, router = max(routes, key=lambda each: circle[each[1]].priority)
+    decided, remedy = _route(router, row), commands.route_removal(question, router, row)
+    return Cause(f"{fact}: {called(router)} has the route {row['ip_prefix']} via {row['nexthop']}", decided, (remedy,))

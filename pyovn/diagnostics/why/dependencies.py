@@ -1,0 +1,166 @@
+"""The requirements of a change that flows do not show: on running VMs, hosts and physical networks.
+
+Each column is either covered by `difference.py`, has no effect on packets, or is reported here. Reporting is the default, so a column that
+is not listed is never mistaken for harmless.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from typing import Any
+
+from pyovn.core.value import Value
+from pyovn.diagnostics.reach.network import MACHINES
+from pyovn.ovsdb.change import Change, changed_columns
+from pyovn.ovsdb.row import defaults_of, table_schema
+from pyovn.ovsdb.store import Store
+from pyovn.schemas import nb
+
+PORT, ROUTER_PORT, ROUTE, POLICY = "Logical_Switch_Port", "Logical_Router_Port", "Logical_Router_Static_Route", "Logical_Router_Policy"
+
+FOLLOWED = {
+    "ACL": "priority direction match action tier options log severity meter label sample_new sample_est",
+    "Address_Set": "addresses",
+    "Load_Balancer": "vips protocol selection_fields options",
+    "Load_Balancer_Group": "load_balancer",
+    "Logical_Router": "ports static_routes policies enabled nat load_balancer load_balancer_group",
+    "Logical_Switch": "ports acls load_balancer load_balancer_group other_config:subnet other_config:exclude_ips other_config:ipv6_prefix",
+    "NAT": "logical_ip type allowed_ext_ips exempted_ext_ips gateway_port priority match options",
+    "NB_Global": "options:default_acl_drop options:acl_ct_translation nb_cfg sb_cfg nb_cfg_timestamp sb_cfg_timestamp",
+    "Port_Group": "ports acls",
+    POLICY: "priority chain match action jump_chain nexthop nexthops output_port",
+    PORT: "enabled port_security peer up tag_request options:router-port options:virtual-ip options:virtual-parents",
+    ROUTE: "route_table ip_prefix policy nexthop output_port selection_fields",
+    ROUTER_PORT: "enabled peer options:route_table",
+}
+"""The columns and keys whose effects the comparison covers, or that have none. `name` and `external_ids` never have any."""
+
+_LEASE = "its VMs get different DHCP replies, or none, when their leases expire"
+_GATEWAY = "the new gateway host must be up and connected to the physical network"
+NEEDS = {
+    (PORT, "addresses"): "its VM must use {new} instead of {old}",
+    (PORT, "dynamic_addresses"): "its VM must use {new} instead of {old}",
+    (PORT, "dhcpv4_options"): "its VM gets a different DHCP reply, or none, when its lease expires",
+    (PORT, "dhcpv6_options"): "its VM gets a different DHCPv6 reply, or none, when its lease expires",
+    (PORT, "options:network_name"): "hosts need a bridge to the physical network {new}, which must reach the same neighbors as {old}",
+    (PORT, "options:requested-chassis"): "its VM must run on {new}",
+    (PORT, "parent_name"): "its VM must run in {new}",
+    (PORT, "tag"): "the devices behind it must use the VLAN tag {new} instead of {old}",
+    (ROUTER_PORT, "mac"): "its neighbors must learn the MAC address {new}",
+    (ROUTER_PORT, "networks"): "VMs that use {old} as their gateway must use {new}",
+    (ROUTER_PORT, "gateway_chassis"): _GATEWAY,
+    (ROUTER_PORT, "ha_chassis_group"): _GATEWAY,
+    ("Logical_Router", "options:chassis"): _GATEWAY,
+    ("Gateway_Chassis", ""): _GATEWAY,
+    ("HA_Chassis", ""): _GATEWAY,
+    ("HA_Chassis_Group", ""): _GATEWAY,
+    ("DHCP_Options", ""): _LEASE,
+    ("NAT", "external_ip"): "external routers must route {new} to this network",
+}
+"""The requirement that follows from a change of a column or key. The empty name stands for any column."""
+OWN_ADDRESSES = ("addresses", "dynamic_addresses", "networks")
+"""Columns in which only a removed value matters."""
+
+
+class Dependency(Value, frozen=True):
+    """A condition that must hold for a change to have only the reported effect."""
+
+    table: str
+    row: str
+    column: str
+    sentence: str
+    ports: tuple[str, ...] = ()
+    """The ports that lose their traffic if it does not hold, where known."""
+
+
+def dependencies(after: Store, changes: Sequence[Change]) -> list[Dependency]:
+    """The dependencies of changes that `after` already contains."""
+    found = [each for change in _by_name(changes) for each in (*_of_columns(after, change), *_of_way_out(after, change))]
+    return sorted(set(found), key=lambda each: (each.table, each.row, each.column, each.sentence))
+
+
+def _by_name(changes: Sequence[Change]) -> Iterator[Change]:
+    """The changes, with a deleted and re-created port treated as a modified one."""
+    gone = {(each.table, _name(each.old)): each.old for each in changes if each.new is None and each.table.__table__ in (PORT, ROUTER_PORT)}
+    return (each._replace(old=each.old or gone.get((each.table, _name(each.new)))) for each in changes)
+
+
+def _name(row: Any) -> str:
+    return str(next(filter(None, (getattr(row, column, "") for column in ("name", "ip_prefix", "external_ip", "cidr"))), row.uuid[:8]))
+
+
+def _of_columns(after: Store, change: Change) -> Iterator[Dependency]:
+    table, row = change.table.__table__, change.new or change.old
+    if table in FOLLOWED and change.new is None:
+        return
+    if table not in FOLLOWED and not (change.old and change.new):
+        # Skip rows of non-root tables, because the row that refers to them has changed too.
+        if table_schema(change.table).is_root and table not in ("DHCP_Options", "HA_Chassis_Group"):
+            yield Dependency(table, _name(row), "", "its effect is not examined")
+        return
+    for key, old, new in _changed(change):
+        column, need = key.partition(":")[0], NEEDS.get((table, key)) or NEEDS.get((table, ""))
+        if not {key, column}.isdisjoint(("name", "external_ids", *FOLLOWED.get(table, "").split())) or _is_harmless(change, key, old, new):
+            continue
+        sentence = need.format(old=_shown(old), new=_shown(new)) if need else f"the effect of {key} is not examined"
+        yield Dependency(table, _name(row), key, sentence, tuple(sorted(_ports(after, row))) if need or table == PORT else ())
+
+
+def _changed(change: Change) -> Iterator[tuple[str, Any, Any]]:
+    """Each changed column or settings key, with its old and new value."""
+    for column in changed_columns(change):
+        old, new = getattr(change.old, column) if change.old else defaults_of(change.table)[column], getattr(change.new, column)
+        if column in ("options", "other_config"):
+            yield from ((f"{column}:{key}", old.get(key), new.get(key)) for key in {key for key, _ in old.items() ^ new.items()})
+        elif old != new:
+            yield column, old, new
+
+
+def _is_harmless(change: Change, key: str, old: Any, new: Any) -> bool:
+    """Whether no running VM or device can have relied on the old value."""
+    row = change.new
+    if change.old is None and isinstance(row, nb.LogicalSwitchPort):
+        return row.type in (*MACHINES, "router") or key in ("type", "addresses")
+    if key in OWN_ADDRESSES:
+        return _words(old) - {"unknown", "router", "dynamic"} <= _words(new)
+    return change.old is None and key == "mac"
+
+
+def _words(value: Any) -> set[str]:
+    return set(_shown(value or "").lower().replace(",", " ").split()) - {"none"}
+
+
+def _shown(value: Any) -> str:
+    return (", ".join(value) if isinstance(value, tuple) else str(value or "")) or "none"
+
+
+def _ports(after: Store, row: Any) -> Iterable[str]:
+    """The ports that depend on a row."""
+    routers, switches = after.rows(nb.LogicalRouterPort).values(), after.rows(nb.LogicalSwitchPort).values()
+    if isinstance(row, nb.LogicalSwitchPort | nb.LogicalRouterPort):
+        return [row.name]
+    if isinstance(row, nb.LogicalRouter):
+        return [port.name for port in routers if port.uuid in row.ports]
+    if isinstance(row, nb.DHCPOptions):
+        return [port.name for port in switches if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)]
+    groups = {each.uuid for each in after.rows(nb.HAChassisGroup).values() if row.uuid in (each.uuid, *each.ha_chassis)}
+    return [port.name for port in routers if row.uuid in port.gateway_chassis or port.ha_chassis_group in groups]
+
+
+def _of_way_out(after: Store, change: Change) -> Iterator[Dependency]:
+    """The dependencies of routes, policies and NAT rules on external routers."""
+    table, row = change.table.__table__, change.new or change.old
+    if set(changed_columns(change)) <= {"external_ids"}:
+        return
+    if isinstance(row, nb.NAT) and change.new is None and row.type != "dnat":
+        yield Dependency(table, _name(row), "", f"external routers must route {row.logical_ip} here, unless another rule applies")
+    if not isinstance(row, nb.LogicalRouterStaticRoute | nb.LogicalRouterPolicy):
+        return
+    hops = {row.nexthop, *getattr(row, "nexthops", ())} - {None, "", "discard"}
+    own = {text.partition("/")[0] for port in after.rows(nb.LogicalRouterPort).values() for text in port.networks} if hops else set()
+    if hops and change.new is None:
+        yield Dependency(table, _name(row), "", "the next hop of another route, if one applies, must forward its packets")
+    elif hops - own:
+        yield Dependency(
+            table, _name(row), "nexthop", f"a next hop at {', '.join(sorted(map(str, hops - own)))} must exist and forward packets"
+        )

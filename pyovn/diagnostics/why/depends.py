@@ -1,0 +1,100 @@
+"""Lists the conditions of a yes: the rows that allow the traffic, and the assumptions beyond the databases."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import pairwise
+
+from pyovn.diagnostics.reach.addresses import text_of
+from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, PHYSICAL
+from pyovn.diagnostics.reach.values import OUTPORT, number_at, read
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.why.causes.hosts import tunnels
+from pyovn.diagnostics.why.causes.permissions import acl_behind
+from pyovn.diagnostics.why.endpoints import ips_of
+from pyovn.diagnostics.why.notes import machine_mtu, overhead
+from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
+from pyovn.diagnostics.why.path import host_name
+from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.words import called
+from pyovn.logical.symbols import SYMBOLS
+from pyovn.northd.pipeline import Stage
+from pyovn.packet import slot
+from pyovn.packet.address import format_mac
+
+DESCRIPTIONS = {
+    "Load_Balancer": "load balancer {name}",
+    "Logical_Router_Policy": "routing policy {priority} of router {router}: {match}",
+    "Logical_Router_Static_Route": "route {ip_prefix} via {nexthop} of router {router}",
+    "NAT": "{type} of router {router}: {logical_ip} has the external address {external_ip}",
+}
+"""The text for a row of each table."""
+
+DECIDING: dict[Stage | None, tuple[str, ...]] = {
+    Stage.LS_IN_LB: ("Load_Balancer",),
+    Stage.LR_IN_DNAT: ("Load_Balancer", "NAT"),
+    Stage.LR_IN_IP_ROUTING: ("Logical_Router_Static_Route",),
+    Stage.LR_IN_IP_ROUTING_ECMP: ("Logical_Router_Static_Route",),
+    Stage.LR_IN_POLICY: ("Logical_Router_Policy",),
+    Stage.LR_OUT_SNAT: ("NAT",),
+}
+"""Maps the stages in which a northbound row decides to the tables of such rows."""
+_NEXT_HOP = {False: SYMBOLS["reg0"].subfield(), True: SYMBOLS["xxreg0"].subfield()}
+
+
+def depends(question: Question) -> Iterator[str]:
+    """The conditions for the request and the reply. Some lines are repeated."""
+    for leg in question.legs:
+        yield from deciding_rows(question, leg)
+        routers = {port.name for port, _ in question.routers(question.network.datapath(leg.port.datapath))}
+        if leg.port.kind in PHYSICAL and leg.next_hop != leg.destination:
+            yield f"a route to {leg.destination} via {leg.next_hop} outside"
+        elif len(routers) > 1 and leg.next_hop != leg.destination:
+            yield f"a route of {leg.source} via {leg.next_hop}, one of {len(routers)} routers on its network"
+        yield from (f"a machine with the address {address} behind {port}" for address, port in leg.assumed)
+        yield from _mac_bindings(question, leg)
+        yield from _of_exit(question, leg, leg.departed) if leg.departed else ()
+    for pair in (pair for leg in question.legs for pair in tunnels(question, leg)):
+        names, mtu = sorted(host_name(question, host) for host in pair), machine_mtu(question)
+        yield f"the tunnel {' – '.join(names)}, which needs an MTU of {mtu + overhead(question, max(pair))} if the VMs use {mtu}"
+
+
+def _mac_bindings(question: Question, leg: Leg) -> Iterator[str]:
+    """The MAC addresses that routers have learned for their next hops."""
+    for table, following in pairwise(leg.tables):
+        port = question.network.port_at(table.packet[OUTPORT]) if "get_arp(" in table.actions or "get_nd(" in table.actions else None
+        known = question.network.mac_bindings(port.name) if port else {}
+        hop = number_at(read(list(table.packet), _NEXT_HOP["get_nd(" in table.actions]), 0), "get_nd(" in table.actions
+        if port and known.get(hop) == following.packet[slot.ETH_DST]:
+            yield f"the MAC binding of {port.name}: {text_of(hop[0], ipv6=hop[1])} has {format_mac(known[hop])}"
+
+
+def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:
+    """The assumptions about the port by which a packet leaves."""
+    address, end = leg.seen_destination, question.start if leg is question.back else question.goal
+    if port.kind == "localport":
+        yield f"an interface for {port.name} on {host_name(question, leg.tables[-1].host) or 'the same host'}"
+    if port.kind == "remote":
+        yield f"the availability zone behind {port.name}; check that zone too"
+    if port.kind == "localnet" and (vlan := question.network.segment(port)[1]):
+        yield f"VLAN {vlan} behind {port.name}"
+    if port.kind in MACHINES and end.port is None and not leg.is_understood and ips_of(port) and address not in ips_of(port):
+        yield f"that {port.name} has the address {address}, or forwards to it"
+    elif port.kind in OUTWARD and address != leg.destination:
+        yield f"a machine with the address {address} behind {port.name}"
+
+
+def deciding_rows(question: Question, leg: Leg) -> Iterator[str]:
+    """The northbound rows that have decided a packet's path."""
+    return (line for table in leg.tables for line in _of_row(question, table))
+
+
+def _of_row(question: Question, table: TraceStep) -> Iterator[str]:
+    """The northbound row that decided in a table, if any."""
+    acl = acl_behind(question, table)
+    if acl is not None:
+        yield f"{acl.title}, {acl.row['action']}: {acl.row['match']}"
+    for kind in DECIDING.get(table.stage, ()):
+        row = question.northbound.hinted(kind, table.hint)
+        if row is not None:
+            yield DESCRIPTIONS[kind].format(router=called(table.datapath), **row | {"name": row.get("name") or row["_uuid"]})

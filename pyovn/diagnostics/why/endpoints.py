@@ -1,0 +1,179 @@
+"""Resolves the names and addresses in a question to endpoints."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from pyovn.diagnostics.reach.addresses import (
+    NO_UNICAST,
+    UNKNOWN_MAC,
+    PortAddress,
+    addresses_in,
+    allowed_by,
+    is_within,
+    mac_in,
+    parse_address,
+    text_of,
+)
+from pyovn.diagnostics.reach.links import distances
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import MACHINES, PAIRED, ReadNetwork, is_dynamic
+from pyovn.diagnostics.reach.parties import PartyMember
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.trace.network import LogicalPort, as_list
+from pyovn.diagnostics.why.result import Unclear
+from pyovn.diagnostics.why.words import machine_names, nearest, some_of
+
+LINK_LOCAL = PortAddress(0xA9FE0000, False, 0xFFFF0000)
+
+
+class End(NamedTuple):
+    """An endpoint: a VM behind a port, or an address that no port has."""
+
+    key: str
+    """An unambiguous name for it in questions."""
+    name: str
+    port: LogicalPort | None
+    addresses: tuple[str, ...]
+    """The VM's IP addresses, or the one that the question names."""
+    is_guessed: bool = False
+    """Whether the databases have no address for it, so that a free one is assumed."""
+
+    def family(self, *, ipv6: bool) -> list[str]:
+        return [each for each in self.addresses if (":" in each) == ipv6]
+
+    def at(self, address: str) -> End:
+        """The same VM with only this address."""
+        return End(f"{self.key}@{address}", f"{self.name}@{address}", self.port, (address,))
+
+
+INTERNET = End("internet", "the internet", None, ("1.1.1.1", "2606:4700:4700::1111"))
+"""For single packets, the internet is represented by these two addresses."""
+NEIGHBOR = End("physical", "a neighbor outside", None, ())
+"""Any host on a physical network or in another availability zone. It has no addresses, and only `never` lines accept it."""
+
+
+def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End | None:
+    """Resolve a port name, VM name or address. If several tenants have the address, choose the one nearest to `asker`.
+
+    Raises `Unclear` if the result is ambiguous.
+    """
+    port, address = network.port(text), plain_address(text)
+    name, _, own = text.rpartition("@")
+    if text == INTERNET.key:
+        return INTERNET
+    if port is not None and port.kind == "localnet":
+        raise Unclear(f"{text} leads to a physical network; name an address there, or internet")
+    if any(is_within(address, each) for each in NO_UNICAST):
+        raise Unclear(f"{text} is not a unicast address")
+    if port is not None:
+        return end_of(network, port)
+    if name and plain_address(own):
+        end = find_end(network, name)
+        return end and end.at(plain_address(own))._replace(name=end.name)
+    ports = owners(network, address) if address else ports_called(network, text)
+    if len(ports) > 1 and address and asker and asker.port:
+        far = distances(network, asker.port.datapath)
+        nearest_links = min(far.get(each.datapath, len(far)) for each in ports)
+        ports = [each for each in ports if far.get(each.datapath, len(far)) == nearest_links]
+    if len(ports) > 1:
+        fits = "is the address of" if address else "fits"
+        raise Unclear(f"{text} {fits} {len(ports)} ports; name one of them: {some_of([each.name for each in ports])}")
+    end = end_of(network, ports[0]) if ports else None
+    return End(end.key if end else address, address, end.port if end else None, (address,)) if address else end
+
+
+def end_of(network: ReadNetwork, port: LogicalPort) -> End:
+    """The endpoint for a port."""
+    if port.kind in (*PAIRED, "chassisredirect"):
+        # The endpoint is the router itself.
+        own = port if network.datapath(port.datapath).is_router else network.peer(port) or port
+        return End(port.name, port.name, None, ips_of(own))
+    name, addresses = port.friendly or port.name, ips_of(port) or tuple(map(str, allowed_by(port.security)))
+    row = network.southbound.one("Port_Binding", "logical_port", port.name) if port.kind == "virtual" else None
+    holder = network.port(only(row["virtual_parent"]) or "") if row else None
+    return End(port.name, name, holder or port, addresses or (free_address(network, port),), not addresses)
+
+
+def check_sender(network: ReadNetwork, end: End) -> None:
+    """Raise `Unclear` if the endpoint is a router port, which opens no connections."""
+    if end.port is None and end.key != INTERNET.key and network.port(end.key):
+        raise Unclear(f"{end.name} is a router port, which does not open connections; name a VM")
+
+
+def ips_of(port: LogicalPort) -> tuple[str, ...]:
+    return tuple(map(str, addresses_in(port.addresses)))
+
+
+def free_address(network: ReadNetwork, port: LogicalPort) -> str:
+    """An address to assume for a port that has none. It comes from the top of the router's subnet, and differs for each port."""
+    routers, ports = [address for _, address in network.routers(port.datapath)], network.ports(port.datapath)
+    subnet = next(iter(routers), LINK_LOCAL)
+    taken = {address.ip for each in ports for address in addresses_in(each.addresses)} | {address.ip for address in routers}
+    ip = subnet.ip | (subnet.mask & -subnet.mask or 1 << 32) - 1
+    for _ in range(sum(each.kind in MACHINES and each.key <= port.key and not addresses_in(each.addresses) for each in ports) or 1):
+        ip = next((free for free in range(ip - 1, 0, -1) if free not in taken), ip)
+    return text_of(ip, ipv6=subnet.ipv6)
+
+
+def plain_address(text: str) -> str:
+    """An IP address in canonical form. Empty if the text is not an address."""
+    return "" if "/" in text else str(parse_address(text) or "")
+
+
+def member_of(end: End, address: str, port: LogicalPort | None, *, is_virtual: bool = False) -> PartyMember:
+    """Convert an endpoint with one of its addresses to a member of a `Party`."""
+    asked = parse_address(address, mac_in((*end.port.addresses, *end.port.security)) if end.port else UNKNOWN_MAC)
+    assert asked is not None, address
+    own = next((each for each in addresses_in(end.port.addresses) if each.ip == asked.ip), asked) if end.port else asked
+    return PartyMember(port, own, end.key == INTERNET.key, is_virtual)
+
+
+def owners(network: ReadNetwork, address: str) -> list[LogicalPort]:
+    """The VM ports that have an IP address."""
+    rows = network.southbound.where("Port_Binding", columns="logical_port mac")
+    # An IPv6 address has several spellings, but all of them contain its last group.
+    digits = address.rpartition(":")[2]
+    near = [row for row in rows if digits in "".join(row["mac"]).lower()]
+    names = {row["logical_port"] for row in near if address in map(str, addresses_in(tuple(as_list(row["mac"]))))}
+    if any(map(is_dynamic, rows)):
+        assigned = network.northbound.where("Logical_Switch_Port", columns="name dynamic_addresses")
+        names |= {row["name"] for row in assigned if address in "".join(row["dynamic_addresses"]).split()}
+    return [port for name in sorted(names) if (port := network.port(name)) and port.kind in MACHINES]
+
+
+def ports_called(network: ReadNetwork, text: str) -> list[LogicalPort]:
+    """The ports whose VM has this name, or that have the address of this name in the `DNS` table."""
+    found = list(filter(None, map(network.port, _machine_names(network).get(text, ()))))
+    records = (row["records"].get(text.lower(), "") for row in ([] if found else network.northbound.where("DNS")))
+    addresses = filter(None, (plain_address(word) for record in records for word in record.replace(",", " ").split()))
+    return sorted({*found, *(port for address in addresses for port in owners(network, address))}, key=lambda port: port.name)
+
+
+@remembered
+def _machine_names(network: ReadNetwork) -> dict[str, list[str]]:
+    found: dict[str, list[str]] = {}
+    for row in network.northbound.where("Logical_Switch_Port", columns="name options external_ids"):
+        for name in machine_names(row["name"], row["external_ids"], row["options"]) if row["options"] or row["external_ids"] else ():
+            found.setdefault(name, []).append(row["name"])
+    return found
+
+
+def unknown_name(network: ReadNetwork, text: str) -> Unclear:
+    """The error for a name that matches nothing, with suggestions."""
+    rows = [row for row in network.northbound.where("Logical_Switch_Port", columns="name type") if row["type"] != "router"]
+    if any(row["name"] == text for row in rows):
+        return Unclear(
+            f"{text} is not in the southbound database; is ovn-northd running? `pyovn problems` shows whether it skipped the port"
+        )
+    if router := network.northbound.named("Logical_Router", text):
+        ports = network.northbound.among("Logical_Router_Port", "_uuid", as_list(router["ports"]))
+        return Unclear(f"{text} is a router; name one of its ports: {some_of(sorted(row['name'] for row in ports))}")
+    groups = [row["name"] for row in network.northbound.where("Port_Group", columns="name")]
+    switches = [each.friendly or each.name for each in network.switches()]
+    if text in (*groups, *switches):
+        kind = "port group" if text in groups else "switch"
+        return Unclear(f"{text} is a {kind}; name one of its VMs, or ask about all of them with `pyovn why --from` and `--to`")
+    near = nearest(text, {*(row["name"] for row in rows), *_machine_names(network), *groups, *switches, INTERNET.key}, 0.6)
+    advice = f"did you mean {' or '.join(near)}?" if near else "`ovn-nbctl show` lists the ports"
+    return Unclear(f"there is no port, VM or address {text}; {advice}")

@@ -1,0 +1,158 @@
+"""The network as seen from outside: the ports where packets enter, and the addresses that NAT and load balancers give to VMs."""
+
+from __future__ import annotations
+
+from pyovn.diagnostics.reach.addresses import PortAddress, parse_address
+from pyovn.diagnostics.reach.balancers import vips_of, without_port
+from pyovn.diagnostics.reach.links import links
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.outside import physical_ports
+from pyovn.diagnostics.trace.network import LogicalPort, Row, as_list
+from pyovn.diagnostics.why.endpoints import INTERNET, End, plain_address
+from pyovn.schemas.sb_settings import DatapathIds
+
+
+def entry_of(network: ReadNetwork, goal: End) -> LogicalPort | None:
+    """The port by which external packets for an endpoint enter."""
+    asked = parse_address(goal.addresses[0]) if goal.addresses else None
+    near = external_addresses(network).get(str(asked), []) + ([goal.port.datapath] if goal.port else [])
+    if asked is not None and not near:
+        near = [port.datapath for name in _router_port_for(network, asked) if (port := network.port(name))]
+    if asked is not None and not near and str(asked) in balanced(network):
+        return next(iter(physical_ports(network).values()), [None])[0]
+    found = next(filter(None, (_nearest_outside(network, datapath) for datapath in near)), [])
+    on_link = (port for port in found for _, own in network.routers(port.datapath) if asked and own.covers(asked))
+    return next(on_link, found[0]) if found else None
+
+
+@remembered
+def external_addresses(network: ReadNetwork) -> dict[str, list[str]]:
+    """Maps each external NAT address to the datapaths of the routers that have rules for it."""
+    by_address: dict[str, list[str]] = {}
+    rules = {row["_uuid"]: row for rows in _inward_rules(network).values() for row in rows}
+    routers = {row["_uuid"]: as_list(row["nat"]) for row in network.northbound.where("Logical_Router", columns="nat")} if rules else {}
+    for row in network.southbound.where("Datapath_Binding") if rules else ():
+        for uuid in rules.keys() & routers.get(DatapathIds.logical_router(row["external_ids"]), ()):
+            by_address.setdefault(plain_address(rules[uuid]["external_ip"]), []).append(row["_uuid"])
+    return by_address
+
+
+def _router_port_for(network: ReadNetwork, address: PortAddress) -> list[str]:
+    """The router port that has an address. Else one on its subnet, preferably of a router that has a load balancer for it."""
+    ports = sorted((own.ip != address.ip, name) for name, own in _router_addresses(network) if own.covers(address))
+    names = [name for _, name in ports]
+    if len(ports) > 1 and ports[0][0] and str(address) in balanced(network):
+        owners = _balancers_by_address(network)[str(address)]
+        names.sort(key=lambda name: owners.isdisjoint(_balancers_by_router_port(network).get(name, ())))
+    return names[:1]
+
+
+@remembered
+def _balancers_by_address(network: ReadNetwork) -> dict[str, set[str]]:
+    """The uuids of the load balancers for each VIP, and of their groups."""
+    groups, found = network.northbound.where("Load_Balancer_Group"), dict[str, set[str]]()
+    members = {group["_uuid"]: set(as_list(group["load_balancer"])) for group in groups}
+    for row in network.northbound.where("Load_Balancer"):
+        owners = {row["_uuid"], *(group for group, balancers in members.items() if row["_uuid"] in balancers)}
+        for vip, _ in vips_of(network, row):
+            found.setdefault(without_port(vip), set()).update(owners)
+    return found
+
+
+@remembered
+def _balancers_by_router_port(network: ReadNetwork) -> dict[str, set[str]]:
+    """The uuids of the load balancers and groups of each port's router."""
+    names = {row["_uuid"]: row["name"] for row in network.northbound.where("Logical_Router_Port", columns="name networks")}
+    found: dict[str, set[str]] = {}
+    for router in network.northbound.where("Logical_Router", columns="ports load_balancer load_balancer_group"):
+        attached = {*as_list(router["load_balancer"]), *as_list(router["load_balancer_group"])}
+        found |= {names[port]: attached for port in as_list(router["ports"]) if port in names}
+    return found
+
+
+@remembered
+def _router_addresses(network: ReadNetwork) -> list[tuple[str, PortAddress]]:
+    rows = network.northbound.where("Logical_Router_Port", columns="name networks")
+    return [(row["name"], own) for row in rows for text in as_list(row["networks"]) if (own := parse_address(text))]
+
+
+@remembered
+def _nearest_outside(network: ReadNetwork, datapath: str) -> list[LogicalPort]:
+    """The ports to physical networks that are the fewest links away from a datapath."""
+    seen, frontier, physical, linked = {datapath}, {datapath}, physical_ports(network), links(network)
+    while frontier and frontier.isdisjoint(physical):
+        frontier = {other for each in frontier for other in linked.get(each, ())} - seen
+        seen |= frontier
+    return [port for each, ports in physical.items() if each in frontier for port in ports]
+
+
+@remembered
+def _inward_rules(network: ReadNetwork) -> dict[str, list[Row]]:
+    """The NAT rules that translate destinations, by their logical address."""
+    found: dict[str, list[Row]] = {}
+    for row in network.northbound.among("NAT", "type", ("dnat", "dnat_and_snat")):
+        if plain_address(row["external_ip"]):
+            found.setdefault(plain_address(row["logical_ip"]), []).append(row)
+    return found
+
+
+def floating(network: ReadNetwork, end: End) -> list[str]:
+    """A VM's external NAT addresses. Tenants can share logical addresses, so ignore routers that have this subnet on another switch."""
+    found = []
+    for address in end.addresses if end.port else ():
+        for external in (plain_address(row["external_ip"]) for row in _inward_rules(network).get(address, ())):
+            routers = external_addresses(network).get(external, ())
+            found += [external] if any(_may_mean(network, router, end, address) for router in routers) else []
+    return sorted(found)
+
+
+def _may_mean(network: ReadNetwork, router: str, end: End, address: str) -> bool:
+    asked, switches = parse_address(address), links(network).get(router, set())
+    if end.port is None or asked is None or end.port.datapath in switches:
+        return True
+    return not any(port.datapath == router and own.covers(asked) for switch in switches for port, own in network.routers(switch))
+
+
+def seen_from_outside(network: ReadNetwork, goal: End) -> End:
+    """The endpoint with its external addresses, if it has any."""
+    return goal._replace(addresses=tuple(floating(network, goal)) or goal.addresses)
+
+
+@remembered
+def balanced(network: ReadNetwork) -> dict[str, list[str]]:
+    """Maps each VIP address to its lists of backends."""
+    found: dict[str, list[str]] = {}
+    for row in network.northbound.where("Load_Balancer"):
+        for vip, backends in vips_of(network, row):
+            found.setdefault(without_port(vip), []).append(backends)
+    found.pop("", None)
+    return found
+
+
+@remembered
+def _vips_by_backend(network: ReadNetwork) -> dict[str, set[str]]:
+    found: dict[str, set[str]] = {}
+    for vip, lists in balanced(network).items():
+        for backend in ",".join(lists).split(","):
+            found.setdefault(without_port(backend), set()).add(vip)
+    return found
+
+
+def is_inside_address(network: ReadNetwork, end: End) -> bool:
+    """Whether an endpoint is an address of a router, a NAT rule or a load balancer, which no external host can have."""
+    if end.port is not None or end.key == INTERNET.key or not end.addresses:
+        return False
+    return any(address in balanced(network) or address in _addresses_of_routers(network) for address in end.addresses)
+
+
+@remembered
+def _addresses_of_routers(network: ReadNetwork) -> set[str]:
+    translated = (plain_address(row["external_ip"]) for row in network.northbound.where("NAT", columns="external_ip"))
+    return {*translated, *(str(own) for _, own in _router_addresses(network))}
+
+
+def aliases(network: ReadNetwork, end: End) -> list[End]:
+    """One endpoint for each VIP or NAT address that translates to the VM."""
+    vips = (vip for address in end.addresses for vip in _vips_by_backend(network).get(address, ()))
+    return [end.at(address) for address in sorted({*floating(network, end), *vips})] if end.port else []

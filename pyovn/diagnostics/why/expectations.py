@@ -1,0 +1,183 @@
+"""Parses and checks expectations, the `must` and `never` lines of `pyovn check`."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from pyovn.core.value import Value, replace
+from pyovn.diagnostics.reach.hosts import behind, is_compiled
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.ranges import Undecidable
+from pyovn.diagnostics.reach.space import Box, subtract
+from pyovn.diagnostics.why.answer import traffic_of
+from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
+from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
+from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, ends_in, find_group, grouped
+from pyovn.diagnostics.why.listing import TrafficLine, explained, lines, single_families
+from pyovn.diagnostics.why.notes import NOT_COMPILED, not_following
+from pyovn.diagnostics.why.result import Answer, Unclear
+from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
+from pyovn.diagnostics.why.unknown import is_stranger, may_be_outside, undecided
+from pyovn.diagnostics.why.witness import Exposed, best_witness
+
+OK, FAILED, UNCLEAR = "ok", "failed", "unclear"
+NOT_EXAMINED = (
+    "ARP, IPv6 neighbor discovery, MLD and other frames that are not IP",
+    "packets of existing connections, and OVN's own replies to forged addresses",
+    "packets that VMs forward on their own, and VM addresses that are in no database",
+)
+"""The limits of every `never` line."""
+TRUSTED = (
+    "senders that forge addresses or headers, or send to broadcast or link-local addresses; machines on physical networks (--well-behaved)"
+)
+SAMPLED = f"for `must`, internet addresses other than {' and '.join(INTERNET.addresses)}"
+_COMMENT = re.compile(r"""('[^']*'|"(?:\\.|[^"\\])*"|\\.)|(?<!\S)#.*""")
+"""Matches quoted text or a comment. `shlex` would also start a comment in the middle of a word."""
+
+
+class Expectation(NamedTuple):
+    """One line of a file."""
+
+    line: int
+    text: str
+    must: bool
+    source: str
+    destination: str
+    traffic: tuple[Box, ...]
+
+
+class CheckResult(Value, frozen=True):
+    """Whether an expectation holds."""
+
+    line: int
+    expectation: str
+    result: str
+    error: str = ""
+    """The reason if the result is unclear."""
+    against: tuple[TrafficLine, ...] = ()
+    """The traffic that violates the expectation."""
+    example: Answer | None = None
+    """The explanation for one such packet."""
+    unknown: tuple[TrafficLine, ...] = ()
+    """Traffic that may pass over a path outside OVN."""
+    not_examined: tuple[str, ...] = ()
+    """The limits of a result that is `ok`."""
+    only_ipv4: tuple[TrafficLine, ...] = ()
+    only_ipv6: tuple[TrafficLine, ...] = ()
+    """For `must`: traffic that passes in only one address family, although both endpoints have both."""
+
+
+def parse_expectations(name: str, text: str) -> list[Expectation]:
+    """Parse lines of the form `must|never SRC DST [TRAFFIC…]`, with a shell's quotes and comments. Raises `Unclear` for the first invalid
+    one."""
+    expectations = []
+    for number, line in enumerate(re.split("\r\n?|\n", text.removeprefix("\ufeff").replace("\xa0", " ")), 1):
+        try:
+            words = shlex.split(_COMMENT.sub(r"\1", line))
+            expectations += [_expectation(number, words)] if words else []
+        except (Unclear, ValueError) as error:
+            raise Unclear(f"{name}:{number}: {error}") from None
+    if not expectations:
+        raise Unclear(f"{name} contains no expectations; write lines such as: must web db tcp/5432")
+    return expectations
+
+
+def _expectation(number: int, words: list[str]) -> Expectation:
+    if len(words) < 3 or words[0] not in ("must", "never"):
+        raise Unclear("a line is `must SRC DST [TRAFFIC...]` or `never SRC DST [TRAFFIC...]`")
+    must = words[0] == "must"
+    return Expectation(number, shlex.join(words), must, words[1], words[2], traffic_of(words[3:] or ["icmp" if must else "all"]))
+
+
+def check(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_behaved: bool = False) -> CheckResult:
+    """Check one expectation. A `never` line does not hold merely because a host is down or replies are lost."""
+    found = _by_flows(network, expected, on_hosts, well_behaved)
+    doubt = _outdated(network, expected) if found.result == OK and on_hosts else ""
+    return CheckResult(expected.line, expected.text, UNCLEAR, doubt) if doubt else found
+
+
+def groups_of(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
+    """The senders and the targets of a line. Raises `Unclear`."""
+    return [find_group(network, text, not expected.must) for text in (expected.source, expected.destination)]
+
+
+@remembered
+def _by_flows(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_behaved: bool) -> CheckResult:
+    try:
+        groups = groups_of(network, expected)
+        if len(ends_in(groups[0]) | ends_in(groups[1])) == 1:
+            raise Unclear("the source and the destination are the same")
+        return _must(network, expected, groups, on_hosts) if expected.must else _never(network, expected, groups, well_behaved)
+    except (Unclear, Undecidable) as error:
+        return CheckResult(expected.line, expected.text, UNCLEAR, str(error))
+
+
+def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], on_hosts: bool) -> CheckResult:
+    parts = survey(network, groups[0], groups[1], SurveyTerms(expected.traffic, on_hosts))
+    found = _judged(network, expected, parts, on_hosts=on_hosts)
+    if found.result != OK:
+        return found
+    only_ipv4, only_ipv6 = single_families(network, parts)
+    limits = (SAMPLED,) if any(INTERNET in group.get(OUTSIDE, ()) for group in groups) else ()
+    return replace(found, not_examined=limits, only_ipv4=only_ipv4, only_ipv6=only_ipv6)
+
+
+def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> CheckResult:
+    """Check ordinary packets between known addresses first, because they are few and easiest to explain. Then check spoofed ones."""
+    limits = list(_strangers(network, {end for group in groups for end in group.get(OUTSIDE, ())}))
+    known = [grouped(end for end in ends_in(group) if end.addresses) for group in groups]
+    parts = survey(network, known[0], known[1], SurveyTerms(expected.traffic, False, by_aliases=True)) if all(known) else []
+    plain = _judged(network, expected, parts, on_hosts=False)
+    if plain.result == FAILED:
+        return plain
+    arrived = list(arrivals(network, ends_in(groups[0]), ends_in(groups[1]), ExposureTerms(expected.traffic, well_behaved)))
+    sure = [each for each in arrived if not each.doubt]
+    if not sure and (plain.result != OK or not arrived):
+        return replace(plain, not_examined=(*limits, *[TRUSTED] * well_behaved, *NOT_EXAMINED)) if plain.result == OK else plain
+    example, listed = best_witness(sure or arrived).answer(), lines(network, [Exposed(network, sure or arrived)], lambda part: part.boxes)
+    if sure:
+        return CheckResult(expected.line, expected.text, FAILED, against=listed, example=example)
+    return CheckResult(expected.line, expected.text, UNCLEAR, example.sentence, example=example, unknown=listed)
+
+
+@remembered
+def _outdated(network: ReadNetwork, expected: Expectation) -> str:
+    """A warning if a line depends on hosts that are behind or down. Otherwise empty."""
+    if not is_compiled(network):
+        return NOT_COMPILED
+    late, groups = behind(network), groups_of(network, expected)
+    if late and expected.must:
+        terms = SurveyTerms(expected.traffic, absent=late)
+        late = late if any(part.missing for part in survey(network, groups[0], groups[1], terms)) else frozenset()
+    elif late and OUTSIDE not in groups[0] | groups[1]:
+        late &= {network.host_of(end.port) for group in groups for end in ends_in(group) if end.port}
+    return not_following(network, late) if late else ""
+
+
+def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachability], *, on_hosts: bool) -> CheckResult:
+    """A line fails only on certain results. Otherwise it is unclear if the outcome of any packet is unknown."""
+    doubts = {part: undecided(network, part) for part in parts}
+    unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
+    wrong = {part: subtract(part.missing, unknown[part]) if expected.must else part.arrives for part in parts}
+    failing = [part for part in parts if wrong[part]]
+    if failing:
+        example = explained(network, failing[0], min(wrong[failing[0]]), on_hosts=on_hosts)
+    elif any(doubts.values()):
+        example = next(answer for part in parts for _, answer in doubts[part])
+    else:
+        return CheckResult(expected.line, expected.text, OK)
+    result, error = (FAILED, "") if example.certain or (failing and not expected.must) else (UNCLEAR, example.sentence)
+    against, undetermined = lines(network, failing, wrong.__getitem__), lines(network, parts, unknown.__getitem__)
+    return CheckResult(expected.line, expected.text, result, error, against, example, undetermined)
+
+
+def _strangers(network: ReadNetwork, portless: set[End]) -> Iterator[str]:
+    """Notes on the addresses that were treated as external. Raises `Unclear` for one that cannot be external, which is probably a typo."""
+    for text in sorted(end.key for end in portless if end != NEIGHBOR and is_stranger(network, end)):
+        if not may_be_outside(network, text):
+            raise Unclear(f"there is no VM in {text}" if "/" in text else f"no port has the address {text}")
+        yield f"whether a machine has {'an address in' if '/' in text else 'the address'} {text}; it was treated as external"

@@ -1,0 +1,202 @@
+"""Formats packet sets as table lines of senders, targets and traffic."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import accumulate
+from operator import or_
+from typing import Protocol, TypeVar
+
+from pyovn.core.value import Value
+from pyovn.diagnostics.reach.network import NO_HOST, ReadNetwork
+from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, is_to_itself, members, subtract
+from pyovn.diagnostics.reach.traffic import ALL, describe
+from pyovn.diagnostics.why.answer import explain
+from pyovn.diagnostics.why.endpoints import End
+from pyovn.diagnostics.why.groups import find_group, grouped, machines_on
+from pyovn.diagnostics.why.question import PacketKind, Question, kind_of
+from pyovn.diagnostics.why.result import Answer
+from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
+from pyovn.diagnostics.why.unknown import undecided
+from pyovn.diagnostics.why.words import called, in_order
+
+
+class TrafficLine(Value, frozen=True):
+    """Traffic that is the same from each of the senders to each of the targets, except from an endpoint to itself."""
+
+    senders: tuple[str, ...]
+    targets: tuple[str, ...]
+    traffic: str
+    pairs: int
+    senders_briefly: tuple[str, ...]
+    """For display: `switch NAME` replaces the list of all its VMs."""
+    targets_briefly: tuple[str, ...]
+    packet: str = ""
+    """The microflow of an example packet, if the traffic arrives."""
+    how: str = ""
+    """Describes that packet if an ordinary sender would not send it."""
+
+
+class Part(Protocol):
+    """A partial result, with the endpoint for each element of the sender and target dimensions."""
+
+    senders: dict[int, End]
+    targets: dict[int, End]
+
+    def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
+        """An example packet that arrives: both endpoints, its microflow, and its unusual properties."""
+
+
+P = TypeVar("P", bound=Part)
+
+
+class TrafficTable(Value, frozen=True):
+    """The traffic between two groups."""
+
+    source: str
+    destination: str
+    traffic: str
+    reached: bool
+    """Whether any packet arrives and gets a reply."""
+    passes: tuple[TrafficLine, ...]
+    sometimes: tuple[TrafficLine, ...]
+    """Traffic that passes for only some backends or next hops."""
+    one_way: tuple[TrafficLine, ...]
+    """Traffic that arrives, but whose replies do not."""
+    nothing: tuple[TrafficLine, ...]
+    """The pairs between which none of the traffic arrives."""
+    example: Answer | None
+    """The explanation for one pair of `nothing` or `unknown`."""
+    on_no_host: tuple[str, ...]
+    unknown: tuple[TrafficLine, ...] = ()
+    """Traffic that may pass over a path outside OVN."""
+    certain: bool = True
+    """False if nothing is known to pass, but something may."""
+    only_ipv4: tuple[TrafficLine, ...] = ()
+    only_ipv6: tuple[TrafficLine, ...] = ()
+    """Traffic that passes in only one address family, although both endpoints have both."""
+
+
+def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyTerms) -> TrafficTable:
+    """Follow all packets from one group to another. Raises `Unclear`."""
+    parts = survey(network, find_group(network, source), find_group(network, destination), terms)
+    passes = lines(network, parts, lambda part: part.reliable)
+    sometimes = lines(network, parts, lambda part: subtract(part.answered, part.reliable) if part.at_risk else [])
+    doubts = {part: undecided(network, part) for part in parts}
+    unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
+    blocked = {part: subtract(part.asked, {(*box[:PROTOCOL], -1, -1, -1) for box in (*part.arrives, *unknown[part])}) for part in parts}
+    first = next(((part, box) for part in parts for box in blocked[part] if not is_to_itself(box)), None)
+    ends = _ends(parts).values() if terms.on_hosts else ()
+    unbound = {end.port.friendly or end.port.name for end in ends if end.port and network.host_of(end.port) == NO_HOST}
+    doubt, reached = next((answer for part in parts for _, answer in doubts[part]), None), bool(passes or sometimes)
+    example = doubt or (explained(network, *first, on_hosts=terms.on_hosts) if first else None)
+    # From outside, a single question uses the VM's floating IP, which has its own line.
+    example = None if example and example.reached else example
+    return TrafficTable(
+        source, destination, describe(terms.traffic), reached, passes, sometimes,
+        lines(network, parts, lambda part: subtract(part.one_way, unknown[part])), lines(network, parts, blocked.__getitem__),
+        example, tuple(in_order(unbound)), lines(network, parts, unknown.__getitem__), reached or example is None or example.certain,
+        *single_families(network, parts),
+    )  # fmt: skip
+
+
+def single_families(network: ReadNetwork, parts: Sequence[Reachability]) -> tuple[tuple[TrafficLine, ...], tuple[TrafficLine, ...]]:
+    """The traffic that passes only by IPv4, and only by IPv6, between dual-stack endpoints."""
+    return lines(network, parts, lambda part: part.only_by(ipv6=False)), lines(network, parts, lambda part: part.only_by(ipv6=True))
+
+
+def passing(question: Question) -> str:
+    """Describe all traffic that passes between the question's endpoints and gets replies."""
+    terms = SurveyTerms(ALL, question.on_hosts, families=question.families[:1])
+    return describe(Reachability(question.network, frozenset([question.start]), frozenset([question.goal]), terms).answered)
+
+
+def explained(network: ReadNetwork, part: Reachability, box: Box, *, on_hosts: bool) -> Answer:
+    """The full answer for one packet of a set."""
+    sender, target, probe = _sample(part, box)
+    start, goal, *_ = part.witness(sender, target, probe) or (part.senders[sender], part.targets[target])
+    return explain(Question(network, start, goal, probe, on_hosts))
+
+
+def _sample(part: Part, box: Box) -> tuple[int, int, PacketKind]:
+    """Choose a packet from a set, with the endpoints whose names sort first."""
+    senders = sorted(members(box[SENDER]), key=lambda number: part.senders[number].key)
+    sender = next(each for each in senders if 1 << each != box[TARGET])
+    return sender, min(members(box[TARGET] & ~(1 << sender)), key=lambda number: part.targets[number].key), kind_of(box)
+
+
+def _ends(parts: Sequence[Part]) -> dict[int, End]:
+    distinct = {id(ends): ends for part in parts for ends in (part.senders, part.targets)}
+    return {number: end for ends in distinct.values() for number, end in ends.items()}
+
+
+def lines(network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[Box]]) -> tuple[TrafficLine, ...]:
+    """Format the chosen packets of each part as few lines. No pair of endpoints appears twice."""
+    by_targets: dict[tuple[int, str], tuple[int, P, Box]] = {}
+    for part in parts:
+        for box, traffic in _cells(chosen(part)):
+            known = by_targets.get((box[TARGET], traffic), (0, part, box))
+            by_targets[box[TARGET], traffic] = known[0] | box[SENDER], known[1], known[2]
+    by_senders: dict[tuple[int, str], tuple[int, P, Box]] = {}
+    for (targets, traffic), (senders, part, box) in by_targets.items():
+        known = by_senders.get((senders, traffic), (0, part, box))
+        by_senders[senders, traffic] = known[0] | targets, known[1], known[2]
+    ends, rows = _ends(parts) if by_senders else {}, []
+    for (senders, traffic), (targets, part, box) in by_senders.items():
+        some, others = ([ends[number] for number in members(_without(*pair))] for pair in ((senders, targets), (targets, senders)))
+        pairs, witness = senders.bit_count() * targets.bit_count() - (senders & targets).bit_count(), part.witness(*_sample(part, box))
+        briefly = _briefly(network, some), _briefly(network, others)
+        rows.append(TrafficLine(_keys(some), _keys(others), traffic, pairs, *briefly, *(witness[2:] if witness else ())))
+    return tuple(sorted(rows, key=lambda line: (-line.pairs, line.senders, line.targets)))
+
+
+def _without(ends: int, others: int) -> int:
+    """One side of a line, without the endpoint that is alone on the other side."""
+    return ends & ~others if others.bit_count() == 1 else ends
+
+
+def _cells(boxes: list[Box]) -> Iterator[tuple[Box, str]]:
+    """Group senders and targets that have the same traffic. Yields a box with a sample of that traffic, and its full description."""
+    words: dict[frozenset[Box], str] = {}
+    for senders, theirs in _classes(boxes, SENDER):
+        alike: dict[str, Box] = {}
+        for targets, own in _classes(theirs, TARGET):
+            kinds = frozenset(box[PROTOCOL:] for box in own)
+            traffic = words[kinds] = words.get(kinds) or describe(own)
+            alike[traffic] = (senders, targets | alike.get(traffic, (0, 0))[TARGET], *min(kinds))
+        yield from ((box, traffic) for traffic, box in alike.items() if not is_to_itself(box))
+
+
+def _classes(boxes: list[Box], dimension: int) -> list[tuple[int, list[Box]]]:
+    """Partition the senders or targets into classes that are in the same boxes. Returns each class with its boxes."""
+    by_elements: dict[int, list[Box]] = {}
+    for box in boxes:
+        by_elements.setdefault(box[dimension], []).append(box)
+    order = sorted(by_elements, key=int.bit_count, reverse=True)
+    # A class is final as soon as no later box has any of its elements.
+    later = list(accumulate(reversed(order), or_, initial=0))[:-1]
+    final: list[tuple[int, list[Box]]] = []
+    open_: list[tuple[int, list[Box]]] = [(-1, [])]
+    for elements, coming in zip(order, reversed(later)):
+        refined = [(known & elements, own + by_elements[elements]) for known, own in open_ if known & elements]
+        refined += [(rest, own) for known, own in open_ if (rest := known ^ known & elements)]
+        final += [each for each in refined if not each[0] & coming]
+        open_ = [each for each in refined if each[0] & coming]
+    return [each for each in final if each[1]]
+
+
+def _keys(ends: Iterable[End]) -> tuple[str, ...]:
+    return tuple(sorted(end.key for end in ends))
+
+
+def _briefly(network: ReadNetwork, ends: list[End]) -> tuple[str, ...]:
+    switches: list[str] = []
+    names: list[str] = []
+    for datapath, some in grouped(ends).items():
+        whole = machines_on(network, datapath) if datapath and len(some) > 2 else frozenset()
+        others = in_order(end.name for end in whole - some)
+        is_whole = len(whole) > max(2, 4 * len(others)) and len(others) <= 3 and not {end.name for end in some}.intersection(others)
+        exception = f" (but {', '.join(others)})" if others else ""
+        switches += [f"switch {called(network.datapath(datapath))}{exception}"] if is_whole else []
+        names += (end.name for end in (some - whole if is_whole else some))
+    return (*in_order(switches), *in_order(names))

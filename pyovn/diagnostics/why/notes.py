@@ -1,0 +1,108 @@
+"""Notes for an answer: daemons that are behind, problems that hosts report for the two ports, and MTU problems."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from pyovn.core.number import whole_number
+from pyovn.diagnostics.reach.hosts import behind, is_compiled, reported
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.reach.values import INPORT, OUTPORT
+from pyovn.diagnostics.trace.network import LogicalPort, Row
+from pyovn.diagnostics.why.causes.hosts import own_tunnel, tunnels
+from pyovn.diagnostics.why.endpoints import INTERNET
+from pyovn.diagnostics.why.path import host_name
+from pyovn.diagnostics.why.question import Question
+from pyovn.diagnostics.why.words import in_order, nbctl, some_of
+from pyovn.schemas.nb_settings import RouterPortOptions
+from pyovn.schemas.vswitch_settings import InterfaceIds
+
+NOT_COMPILED = "the southbound database lacks the latest changes; is ovn-northd running?"
+ETHERNET_MTU = 1500
+OVERHEAD = {"geneve": 58, "vxlan": 50}
+"""The bytes that a tunnel over IPv4 adds to a packet, including the inner Ethernet header and OVN's Geneve option."""
+MORE_FOR_IPV6 = 20
+
+
+def notes(question: Question) -> Iterator[str]:
+    """Facts that do not decide the answer but may matter."""
+    for end in (end for end in (question.start, question.goal) if end.is_guessed):
+        yield f"{end.name} has no IP address in the databases, so {end.addresses[0]} is assumed; give its address as {end.key}@ADDRESS"
+    if question.start.port is None and question.entry is not None and question.start.key != INTERNET.key:
+        yield f"{question.start.name} is not a VM of this network, so its packets are assumed to enter through {question.entry.name}"
+    yield from _narrow_gateways(question)
+    if question.on_hosts:
+        yield from _narrow_tunnels(question)
+        yield from doubts(question)
+        yield from _reports(question)
+
+
+def doubts(question: Question) -> Iterator[str]:
+    """Warnings about daemons that have not applied the latest `nb_cfg`, so that older flows are in effect."""
+    if question.on_hosts and not is_compiled(question.network):
+        yield NOT_COMPILED
+    if question.on_hosts and (late := behind(question.network) & {table.host for leg in question.legs for table in leg.tables}):
+        yield not_following(question.network, late)
+
+
+def not_following(network: ReadNetwork, hosts: Iterable[int]) -> str:
+    """The warning for hosts that are behind."""
+    names = in_order(str(row["hostname"] or row["name"]) for row in map(network.chassis, hosts) if row)
+    return f"{some_of(names)} {'has' if len(names) == 1 else 'have'} not applied the latest changes; is ovn-controller running there?"
+
+
+def _reports(question: Question) -> Iterator[str]:
+    """The problems that any ovn-controller reports for the two ports."""
+    names = [end.port.name for end in (question.start, question.goal) if end.port]
+    for row in question.southbound.where("Chassis_Private"):
+        lines = (line for line in reported(row) if any(f"lport {name}{after}" in line for name in names for after in ", "))
+        yield from (f"chassis {row['name']} reports: {line}" for line in lines)
+
+
+def overhead(question: Question, host: int) -> int:
+    """The encapsulation overhead of a host's tunnels, in bytes."""
+    chassis = question.network.chassis(host)
+    encaps = question.network.encapsulations(chassis) if chassis else []
+    return max((OVERHEAD.get(row["type"], 0) + MORE_FOR_IPV6 * (":" in row["ip"]) for row in encaps), default=OVERHEAD["geneve"])
+
+
+def _dhcp(question: Question, port: LogicalPort | None) -> Row | None:
+    row = question.northbound.named("Logical_Switch_Port", port.name) if port else None
+    uuid = only(row["dhcpv4_options"]) if row else None
+    return question.northbound.row("DHCP_Options", uuid) if uuid else None
+
+
+def machine_mtu(question: Question) -> int:
+    """The smaller MTU of the two VMs, from DHCP or their local interfaces. The default is Ethernet's."""
+    known = []
+    for port in filter(None, (question.start.port, question.goal.port)):
+        options = _dhcp(question, port)
+        known += [whole_number(options["options"].get("mtu", ""))] if options else []
+        known += [only(row["mtu"]) for row in question.interfaces if InterfaceIds.iface_id(row["external_ids"]) == port.name]
+    return min(filter(None, known), default=ETHERNET_MTU)
+
+
+def _too_long(question: Question, mtu: int, fact: str) -> Iterator[str]:
+    if 0 < mtu < machine_mtu(question):
+        options = _dhcp(question, question.start.port) or _dhcp(question, question.goal.port)
+        remedy = f": {nbctl('set', 'DHCP_Options', options['_uuid'], f'options:mtu={mtu}')}" if options else ""
+        yield f"packets longer than {mtu} bytes do not fit: {fact}; set that MTU in the VMs{remedy}"
+
+
+def _narrow_gateways(question: Question) -> Iterator[str]:
+    """Notes on router ports whose `gateway_mtu` is below the VMs' MTU."""
+    for table in (table for leg in question.legs for table in leg.tables if "check_pkt_larger" in table.actions):
+        port = question.network.port_at(table.packet[OUTPORT] or table.packet[INPORT])
+        row = question.northbound.named("Logical_Router_Port", port.name) if port else None
+        mtu = RouterPortOptions.gateway_mtu(row["options"]) if row else 0
+        yield from _too_long(question, mtu, f"router port {port and port.name} has options:gateway_mtu={mtu}")
+
+
+def _narrow_tunnels(question: Question) -> Iterator[str]:
+    """Notes on local tunnels whose egress device has too small an MTU."""
+    for near, far in (pair for leg in question.legs for pair in tunnels(question, leg)):
+        row, added = own_tunnel(question, near, far), overhead(question, far)
+        if row is not None and only(row["mtu"]):
+            device = f"{row['status'].get('tunnel_egress_iface')} of {host_name(question, near)}"
+            yield from _too_long(question, only(row["mtu"]) - added, f"a tunnel adds {added}, and {device} has the MTU {only(row['mtu'])}")

@@ -1,0 +1,158 @@
+"""Traces one packet and its reply table by table, as a one-element set of `pyovn.diagnostics.reach`."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import cast
+
+from pyovn.core.value import Value
+from pyovn.diagnostics.reach.addresses import text_of
+from pyovn.diagnostics.reach.exchange import Sending, acknowledgment, replies, requests, understood
+from pyovn.diagnostics.reach.network import NO_HOST, ReadNetwork
+from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.rows import only
+from pyovn.diagnostics.reach.space import Box
+from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, number_at, number_in
+from pyovn.diagnostics.reach.walk import MAX_HOPS, WalkContext
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row
+from pyovn.diagnostics.why.stages import stage_named
+from pyovn.northd.pipeline import Stage
+from pyovn.packet.flow import Flow
+from pyovn.schemas.sb_settings import FlowIds
+
+MAX_CHOICES = 16
+"""The maximum number of backends or routes that are traced."""
+
+
+class TraceStep(Value, frozen=True):
+    """One table of a trace: the packet before the actions, and the flow that it matched. The flow's texts are empty if none matched."""
+
+    datapath: Datapath
+    packet: Flow
+    uuid: str = ""
+    priority: int = 0
+    match: str = ""
+    actions: str = ""
+    stage_name: str = ""
+    hint: str = ""
+    """The first eight digits of the uuid of the flow's northbound row."""
+    description: str = ""
+    """The flow's `flow_desc`, which says why it drops."""
+    number: int = -1
+    """The table number."""
+
+    @property
+    def stage(self) -> Stage | None:
+        """None for a stage that this release does not know."""
+        return stage_named(self.stage_name)
+
+    @property
+    def is_ingress(self) -> bool:
+        return self.stage is not None and self.stage.pipeline == "ingress"
+
+    @property
+    def host(self) -> int:
+        """The chassis that the packet is on, or 0 if that is not determined."""
+        return self.packet[HOST] if self.packet[HOST] > NO_HOST else 0
+
+
+class Leg(Value, frozen=True):
+    """The trace of one packet between two endpoints."""
+
+    port: LogicalPort
+    """The port that sent it."""
+    source: str
+    destination: str
+    next_hop: str = ""
+    """The receiver's or a router's address in the sender's subnet. Empty if there is no router."""
+    resolved: bool = False
+    """Whether the next hop answered. If not, the remaining fields describe the ARP request."""
+    tables: tuple[TraceStep, ...] = ()
+    """The path of the copy that got furthest."""
+    departed: LogicalPort | None = None
+    """The port by which it left the network."""
+    arrived: bool = False
+    """Whether that port is its receiver's."""
+    seen_source: str = ""
+    seen_destination: str = ""
+    """The addresses that it had at the end of its path."""
+    is_understood: bool = False
+    """Whether it is a reply from the address and port to which the request was sent."""
+    is_looping: bool = False
+    assumed: tuple[tuple[str, str], ...] = ()
+    """Addresses that are assumed to exist, each with the port that leads there."""
+
+
+def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
+    """For each backend or route, trace the packet, its reply, and the third packet if that can be treated differently."""
+    sending = _best(requests(context, [packet]))
+    for last in _ends(sending):
+        there = _leg(context.network, sending, last, sending.packets)
+        if not there.arrived or last.is_echo_reply:
+            yield there, None, None
+            continue
+        back = _best(replies(context, last))
+        for reply in _ends(back):
+            returned = _leg(context.network, back, reply, sending.packets)
+            later = acknowledgment(context, sending, reply) if returned.arrived and returned.is_understood else None
+            yield there, returned, _leg(context.network, later, (later.arrivals or _ends(later))[0], sending.packets) if later else None
+
+
+def _best(sendings: Iterator[Sending]) -> Sending:
+    """The attempt with the router by which the packet arrives, else with the first one."""
+    return max(sendings, key=lambda each: bool(each.arrivals))
+
+
+def _ends(sending: Sending) -> list[PacketSet]:
+    """For each backend or route, the copy of the packet that arrived or got furthest."""
+    others = [*sending.walk.lost, *sending.walk.delivered] if sending.walk else []
+    found = {each.choices: each for each in (*sorted(others, key=lambda each: len(_steps(each))), *sending.arrivals)}
+    begun = {choices[:length] for choices in found for length in range(len(choices))}
+    return [found[choices] for choices in sorted(found.keys() - begun)[:MAX_CHOICES]] or [sending.packets]
+
+
+def _steps(packets: PacketSet) -> list[tuple[Datapath, Row, list[Bits]]]:
+    found, trail = [], packets.trail
+    while trail is not None:
+        found.append(trail[1:])
+        trail = trail[0]
+    return found[::-1]
+
+
+def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: PacketSet) -> Leg:
+    sent = sending.packets
+
+    def text(address: Bits) -> str:
+        return text_of(number_at(address, 0), ipv6=sent.ipv6)
+
+    port = network.port_at(number_at(sent.fields[INPORT], 0))
+    assert port is not None
+    if sending.next_hop is None or sending.walk is None:
+        return Leg(port, text(sent.source), text(sent.destination))
+    arrived = last in sending.arrivals
+    departed = network.port_at(number_at(last.fields[OUTPORT], 0)) if arrived or last in sending.walk.delivered else None
+    return Leg(
+        port, text(sent.source), text(sent.destination), text(sending.next_hop), sending.is_resolved, tables_passed(network, last),
+        departed, arrived, text(last.source), text(last.destination), bool(understood(request, last)[0]), last.hops > MAX_HOPS,
+        tuple((text(address), name) for address, name in last.assumed),
+    )  # fmt: skip
+
+
+def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] = ()) -> tuple[TraceStep, ...]:
+    """The tables that a packet visited, with each flow's stage and hint. For a spoofed set, `packet` selects one packet as in
+    `number_in`."""
+    steps = _steps(last)
+    conditions = [["_uuid", "==", ["uuid", uuid]] for uuid in {flow["_uuid"] for _, flow, _ in steps if flow["_uuid"]}]
+    fetched = network.southbound.fetch("Logical_Flow", conditions, ("_uuid", "external_ids", "flow_desc"))
+    notes = {row["_uuid"]: row for rows in fetched for row in rows}
+    tables = []
+    for datapath, flow, fields in steps:
+        row = notes.get(flow["_uuid"], {"external_ids": {}, "flow_desc": []})
+        seen = [number_in(value, packet) for value in fields] if packet else cast("Flow", fields)
+        stage, hint = FlowIds.stage_name(row["external_ids"]), FlowIds.stage_hint(row["external_ids"])
+        if "match" in flow:
+            columns = flow["_uuid"], flow["priority"], flow["match"], flow["actions"]
+            tables.append(TraceStep(datapath, seen, *columns, stage, hint, only(row["flow_desc"]) or "", flow["table_id"]))
+        else:
+            tables.append(TraceStep(datapath, seen, stage_name=stage))
+    return tuple(tables)

@@ -1,0 +1,131 @@
+"""The state of one question: its two endpoints, and the traced packets."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from ipaddress import IPv4Interface, IPv6Interface, ip_interface
+
+from pyovn.core.value import Value
+from pyovn.diagnostics.reach.addresses import parse_address
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.rows import FetchedRows
+from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, Box, lowest
+from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NAMES, as_echo, with_ports
+from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row, as_list
+from pyovn.diagnostics.why.endpoints import End, ips_of, owners
+from pyovn.diagnostics.why.packet_trace import Leg, TraceStep
+from pyovn.packet.flow import ICMP
+
+
+class PacketKind(Value, frozen=True):
+    """The protocol and ports of one packet. Pings of both families have the protocol number of ICMP."""
+
+    number: int = ICMP
+    source_port: int = 0
+    port: int = 0
+
+    @property
+    def protocol(self) -> str:
+        """The protocol's name, as in `parse_traffic`."""
+        return "icmp" if self.number == ICMP else NAMES.get(self.number, f"ip/{self.number}")
+
+    def __str__(self) -> str:
+        return f"{self.protocol}/{self.port}" if self.port else self.protocol
+
+    def fields(self, *, ipv6: bool) -> dict[str, int]:
+        """Its fields, named as in logical matches."""
+        if self.number == ICMP:
+            return {"icmp6.type": 128} if ipv6 else {"icmp4.type": 8}
+        ports = {f"{self.protocol}.src": self.source_port, f"{self.protocol}.dst": self.port}
+        return ports | ({"tcp.flags": 2} if self.protocol == "tcp" else {}) if self.number in NAMES else {"ip.proto": self.number}
+
+    def box(self, *, ipv6: bool) -> Box:
+        """The set of just this packet."""
+        return as_echo(ipv6=ipv6) if self.number == ICMP else with_ports(self.number, 1 << self.port, 1 << self.source_port)
+
+
+def kind_of(box: Box) -> PacketKind:
+    """Choose one packet from a set."""
+    sources = box[SOURCE_PORT]
+    return PacketKind(lowest(box[PROTOCOL]), CLIENT_PORT if sources >> CLIENT_PORT & 1 else lowest(sources), lowest(box[PORT]))
+
+
+class Question(Value, frozen=True):
+    """A question about traffic from `start` to `goal`."""
+
+    network: ReadNetwork
+    start: End
+    goal: End
+    traffic: PacketKind
+    on_hosts: bool = True
+    """Whether the state of hosts is considered, in addition to the logical network."""
+    interfaces: Sequence[Row] = ()
+    """The `Interface` rows of the local switch, if there is one. A tunnel's `mtu` is that of its egress device."""
+    entry: LogicalPort | None = None
+    """The port by which the first packet enters. None if an external sender has no way in."""
+    there: Leg | None = None
+    back: Leg | None = None
+    later: Leg | None = None
+    """The sender's second packet, if it can be treated differently from the first."""
+
+    @property
+    def northbound(self) -> FetchedRows:
+        return self.network.northbound
+
+    @property
+    def southbound(self) -> FetchedRows:
+        return self.network.southbound
+
+    @property
+    def families(self) -> tuple[bool, ...]:
+        """The address families that both ends have: IPv4 (False) and IPv6 (True)."""
+        return tuple(ipv6 for ipv6 in (False, True) if self.start.family(ipv6=ipv6) and self.goal.family(ipv6=ipv6))
+
+    @property
+    def ipv6(self) -> bool:
+        return self.families[:1] == (True,)
+
+    @property
+    def legs(self) -> list[Leg]:
+        """The traces of the request and the reply."""
+        return [leg for leg in (self.there, self.back) if leg]
+
+    def routers(self, switch: Datapath) -> list[tuple[LogicalPort, IPv4Interface | IPv6Interface]]:
+        """The addresses of routers on a switch, with the routers' ports."""
+        found = self.network.routers(switch.uuid)
+        return [(port, ip_interface(f"{own}/{own.mask.bit_count()}")) for port, own in found if own.ipv6 == self.ipv6]
+
+    def receiver(self, leg: Leg) -> LogicalPort | None:
+        """The VM port that has the packet's final destination address."""
+        end = self.start if leg is self.back else self.goal
+        if end.port is not None:
+            return end.port if end.is_guessed or leg.seen_destination in ips_of(end.port) else None
+        found = owners(self.network, leg.seen_destination) if leg.seen_destination not in ("", leg.destination) else []
+        return found[0] if len(found) == 1 else None
+
+    def record(self, datapath: Datapath) -> str:
+        """How a command must name a switch or router: by name, or by UUID if the name is not unique."""
+        rows = self.northbound.where("Logical_Router" if datapath.is_router else "Logical_Switch", "name", datapath.name, columns="")
+        return datapath.name if datapath.name and len(rows) == 1 else datapath.northbound
+
+    def of_router(self, table: TraceStep, kind: str, column: str) -> Row | None:
+        """The row behind a router's flow. Equal flows of several routers share one row, whose hint can name another router's row."""
+        row, router = self.northbound.hinted(kind, table.hint), self.northbound.row("Logical_Router", table.datapath.northbound)
+        if row is None and router is not None and table.hint:
+            # Upstream keeps a flow's hint when an equal row replaces the one that it names.
+            return next((each for each in self.northbound.among(kind, "_uuid", as_list(router[column])) if _fits(each, table)), None)
+        if row is None or router is None or row["_uuid"] in as_list(router[column]):
+            return row
+        twins = self.northbound.among(kind, "_uuid", as_list(router[column]))
+        return next((twin for twin in twins if twin | {"_uuid": row["_uuid"]} == row), row)
+
+
+def _fits(row: Row, table: TraceStep) -> bool:
+    """Whether a flow could have been generated from this route, policy or NAT rule."""
+    if "priority" in row:
+        return bool(row["priority"] == table.priority and row["match"] in table.match)
+    if "external_ip" in row:
+        return {row["external_ip"], row["logical_ip"]} <= set(re.split(r"[ (),;=]", f"{table.match} {table.actions}"))
+    prefix, action = parse_address(row["ip_prefix"]), "drop;" if row["nexthop"] == "discard" else f"reg0 = {row['nexthop']};"
+    return prefix is not None and table.match.endswith(f" {prefix}/{prefix.mask.bit_count()}") and action in table.actions

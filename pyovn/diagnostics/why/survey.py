@@ -1,0 +1,190 @@
+"""Computes the traffic between two groups of endpoints. All senders of one switch are followed together, to all targets at once."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cached_property
+from typing import NamedTuple
+
+from pyovn.diagnostics.reach.addresses import text_of
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import OUTWARD, ReadNetwork
+from pyovn.diagnostics.reach.parties import Party, PartyMember
+from pyovn.diagnostics.reach.passage import Passage
+from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, divide, is_to_itself, subtract, tidy
+from pyovn.diagnostics.reach.traffic import as_traffic
+from pyovn.diagnostics.reach.values import OUTPORT, cases
+from pyovn.diagnostics.reach.walk import Visits, WalkContext
+from pyovn.diagnostics.trace.network import LogicalPort
+from pyovn.diagnostics.why.endpoints import End, check_sender, member_of
+from pyovn.diagnostics.why.entry import aliases, entry_of, is_inside_address, seen_from_outside
+from pyovn.diagnostics.why.groups import OUTSIDE, EndGroup, EndSet, ends_in
+from pyovn.diagnostics.why.question import PacketKind
+from pyovn.logical.lexer import quote
+from pyovn.packet import slot
+from pyovn.packet.address import format_mac
+
+MAX_PARTS = 1000
+"""While watching, up to this many pairs of switches are computed separately, so that a change invalidates few results."""
+
+
+class SurveyTerms(NamedTuple):
+    """The options of a survey."""
+
+    traffic: tuple[Box, ...]
+    on_hosts: bool = True
+    """See `WalkContext`."""
+    by_aliases: bool = False
+    """Whether the targets' VIPs and NAT addresses are targets too."""
+    families: tuple[bool, ...] = (False, True)
+    """The address families: False for IPv4, True for IPv6."""
+    absent: frozenset[int] = frozenset()
+    """See `WalkContext`."""
+
+
+class Landing(NamedTuple):
+    """A port to which traffic is delivered, with its translated address and L4 port, if any."""
+
+    name: str
+    address: str
+    port: int
+
+
+class Reachability:
+    """The traffic from some endpoints to others, between any of their addresses. Boxes may overlap."""
+
+    def __init__(self, network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> None:
+        self.senders, self.targets = _numbered(network, senders), _numbered(network, targets)
+        self.asked = [(_elements(network, senders), _elements(network, targets), *box[PROTOCOL:]) for box in terms.traffic]
+        self.passages = list(_passages(network, senders, targets, terms))
+        self.at_risk = _real([box for each in self.passages for box in each.at_risk])
+        own: list[Box] = []
+        if terms.by_aliases and (others := _aliases(network, targets)):
+            self.targets = self.targets | _numbered(network, others)
+            self.passages += _passages(network, senders, others, terms)
+            pairs = ((end, alias) for end in senders for alias in aliases(network, end) if alias in others)
+            own = [(1 << network.end_number(end.key), 1 << network.end_number(alias.key), -1, -1, -1) for end, alias in pairs]
+        self.arrives = _real(subtract([box for each in self.passages for box in each.arrives], own))
+        self.answered = _real(subtract([box for each in self.passages for box in each.answered], own))
+
+    @cached_property
+    def reliable(self) -> list[Box]:
+        """The packets that always arrive and get replies."""
+        return subtract(self.answered, self.at_risk)
+
+    @cached_property
+    def missing(self) -> list[Box]:
+        """The requested packets that are not reliable."""
+        return _real(subtract(self.asked, self.reliable))
+
+    @cached_property
+    def one_way(self) -> list[Box]:
+        """The packets that arrive but get no reply."""
+        return _real(subtract(self.arrives, self.answered))
+
+    def only_by(self, *, ipv6: bool) -> list[Box]:
+        """The packets that succeed in this address family and fail in the other."""
+        own, others = ([each for each in self.passages if each.context.sender.ipv6 == family] for family in (ipv6, not ipv6))
+        tried = {(each.context.sender.everybody, each.context.receiver.everybody) for each in others}
+        boxes = [box for each in own for box in each.answered] if tried else []
+        return _real(subtract(subtract(boxes, subtract(boxes, tried)), (box for each in others for box in each.answered)))
+
+    def assumed(self) -> set[tuple[str, str]]:
+        """The next hops that are assumed to exist, each with the port that leads there."""
+        found = ((hop, each.ipv6) for passage in self.passages for each in passage.arrivals for hop in each.assumed)
+        return {(text_of(address, ipv6=ipv6), port) for (address, port), ipv6 in found if isinstance(address, int)}
+
+    def landings(self) -> Iterator[tuple[Landing, list[Box]]]:
+        """The receivers of the traffic for addresses without a port. Traffic that leaves OVN untranslated is omitted."""
+        for context, each in ((passage.context, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply):
+            outport, address, port = each.fields[OUTPORT], each.destination, each.fields[slot.TP_DST]
+            there = context.network.port_at(outport) if isinstance(outport, int) else None
+            for target, boxes in cases(context.receiver.ip, divide(each.boxes, TARGET, context.receiver.portless)[0]):
+                text = text_of(address, ipv6=each.ipv6) if isinstance(address, int) and address != target else ""
+                if there is not None and (text or there.kind not in OUTWARD):
+                    yield Landing(there.name, text, port if isinstance(port, int) and text else 0), as_traffic(boxes)
+
+    def witness(self, sender: int, target: int, probe: PacketKind) -> tuple[End, End, str, str] | None:
+        """An example packet that arrives: both endpoints with only its addresses, and its microflow for `ovn-trace` and `inject-pkt`."""
+        packet = sender, target, probe.number, probe.source_port, probe.port
+        for passage in sorted(self.passages, key=lambda each: not each.is_answered(packet)):
+            hop = passage.first_hop(packet)
+            if hop is not None:
+                start, goal = passage.context.sender.members[sender], passage.context.receiver.members[target]
+                version, source, destination = 6 if start.address.ipv6 else 4, str(start.address), str(goal.address)
+                words = {
+                    "inport": quote(start.port.name if start.port else ""), "eth.src": format_mac(start.address.mac),
+                    "eth.dst": format_mac(hop), f"ip{version}.src": source, f"ip{version}.dst": destination, "ip.ttl": 64,
+                    **probe.fields(ipv6=start.address.ipv6),
+                }  # fmt: skip
+                return *self.ends(passage, sender, target), " && ".join(f"{field} == {value}" for field, value in words.items()), ""
+        return None
+
+    def ends(self, passage: Passage, sender: int, target: int) -> tuple[End, End]:
+        """Two endpoints with only the addresses that they use in a passage."""
+        source, destination = passage.context.sender.members[sender].address, passage.context.receiver.members[target].address
+        return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(addresses=(str(destination),))
+
+
+def _real(boxes: list[Box]) -> list[Box]:
+    return [box for box in tidy(boxes) if not is_to_itself(box)]
+
+
+def survey(network: ReadNetwork, senders: EndGroup, targets: EndGroup, terms: SurveyTerms) -> list[Reachability]:
+    """The traffic from one group to another, in parts by switch."""
+    for end in senders.get(OUTSIDE, ()):
+        check_sender(network, end)
+    is_fine = network.memory.watching and len(senders) * len(targets) <= MAX_PARTS
+    parts = list(targets.values()) if is_fine else [ends_in(targets)]
+    return [_part(network, some, others, terms) for some in senders.values() for others in parts]
+
+
+@remembered
+def _part(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Reachability:
+    return Reachability(network, senders, targets, terms)
+
+
+@remembered
+def _numbered(network: ReadNetwork, ends: EndSet) -> dict[int, End]:
+    return {network.end_number(end.key): end for end in sorted(ends, key=lambda end: end.key)}
+
+
+@remembered
+def _elements(network: ReadNetwork, ends: EndSet) -> int:
+    return sum(1 << number for number in _numbered(network, ends))
+
+
+@remembered
+def _aliases(network: ReadNetwork, ends: EndSet) -> EndSet:
+    return frozenset(alias for end in ends for alias in aliases(network, end)) - ends
+
+
+def _passages(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[Passage]:
+    """Follow the traffic from each sender address to each target address. External senders use the nearest entry port."""
+    by_entry: dict[LogicalPort | None, EndSet] = {None: targets}
+    if any(end.port is None for end in senders):
+        behind: dict[LogicalPort | None, list[End]] = {}
+        for end in (end if terms.by_aliases else seen_from_outside(network, end) for end in targets):
+            behind.setdefault(entry_of(network, end), []).append(end)
+        by_entry = {entry: frozenset(ends) for entry, ends in behind.items() if entry}
+    for entry, ends, ipv6 in ((*way, ipv6) for way in by_entry.items() for ipv6 in terms.families):
+        for sender in _parties(network, senders, SENDER, ipv6, entry):
+            for target in _parties(network, ends, TARGET, ipv6, None):
+                yield _passage(network, sender, target, terms._replace(by_aliases=False, families=()))
+
+
+@remembered
+def _parties(network: ReadNetwork, ends: EndSet, dimension: int, ipv6: bool, entry: LogicalPort | None) -> list[Party]:
+    """One party with each endpoint's first address of a family, another with the second addresses, and so on."""
+    ranks: dict[int, dict[int, PartyMember]] = {}
+    for number, end in _numbered(network, ends).items():
+        is_virtual = dimension == TARGET and is_inside_address(network, end)
+        for rank, address in enumerate(end.family(ipv6=ipv6)):
+            ranks.setdefault(rank, {})[number] = member_of(end, address, end.port or entry, is_virtual=is_virtual)
+    return [Party(network, dimension, members) for members in ranks.values()]
+
+
+@remembered
+def _passage(network: ReadNetwork, sender: Party, target: Party, terms: SurveyTerms) -> Passage:
+    visits: Visits | None = {} if network.memory.watching else None
+    return Passage(WalkContext(network, sender, target, terms.on_hosts, visits=visits, absent=terms.absent), terms.traffic)

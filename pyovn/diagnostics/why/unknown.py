@@ -1,0 +1,72 @@
+"""Finds the parts of a result that the databases cannot decide: packets that leave OVN, and addresses without an owner."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress, parse_address
+from pyovn.diagnostics.reach.network import OUTWARD, PHYSICAL, ReadNetwork
+from pyovn.diagnostics.reach.output import owned
+from pyovn.diagnostics.reach.packets import PacketSet
+from pyovn.diagnostics.reach.passage import Passage
+from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, is_to_itself, members, subtract
+from pyovn.diagnostics.reach.traffic import as_traffic
+from pyovn.diagnostics.reach.values import OUTPORT, cases
+from pyovn.diagnostics.reach.walk import WalkContext
+from pyovn.diagnostics.why.answer import explain
+from pyovn.diagnostics.why.endpoints import INTERNET, End
+from pyovn.diagnostics.why.entry import balanced, external_addresses
+from pyovn.diagnostics.why.question import Question, kind_of
+from pyovn.diagnostics.why.result import Answer
+from pyovn.diagnostics.why.survey import Reachability
+
+
+def undecided(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box], Answer]]:
+    """The packets whose answer is *unknown* because they or their replies leave by an unexpected port. Each set has an example answer."""
+    results = []
+    for passage in part.passages:
+        for boxes in (boxes for context, packets in passage.strayed for boxes in _may_return(context, packets)):
+            boxes = [box for box in subtract(as_traffic(boxes), part.answered) if not is_to_itself(box)]
+            answer = _explained(network, part, passage, min(boxes)) if boxes else None
+            if answer and not answer.certain:
+                results.append((boxes, answer))
+    return results
+
+
+def _may_return(context: WalkContext, packets: PacketSet) -> Iterator[list[Box]]:
+    """For each port, the packets that might be forwarded to their receiver from there: by a VM, or by a physical network."""
+    network, receiver = context.network, context.receiver
+    for number, boxes in cases(packets.fields[OUTPORT], packets.boxes):
+        port = network.port_at(number)
+        if port is not None and port.kind in PHYSICAL:
+            beside = sum(1 << at for at, member in receiver.members.items() if member.port and network.localnets(member.port.datapath))
+            yield divide(boxes, receiver.dimension, beside)[0]
+        elif port is not None:
+            yield owned(context, port, packets.copy(boxes))[1]
+
+
+def _explained(network: ReadNetwork, part: Reachability, passage: Passage, box: Box) -> Answer:
+    sender = next(each for each in members(box[SENDER]) if 1 << each != box[TARGET])
+    target = next(iter(members(box[TARGET] & ~(1 << sender))))
+    return explain(Question(network, *part.ends(passage, sender, target), kind_of(box), passage.context.on_hosts))
+
+
+def is_stranger(network: ReadNetwork, end: End) -> bool:
+    """Whether an endpoint is an address that no port, router, NAT rule or load balancer has."""
+    if end.port or end.key == INTERNET.key or network.port(end.key) or end.key in (*balanced(network), *external_addresses(network)):
+        return False
+    return not any(str(own) == end.key for switch in network.switches() for _, own in network.routers(switch.uuid))
+
+
+def may_be_outside(network: ReadNetwork, address: str) -> bool:
+    """Whether an external host may have an address: it is public, or its switch (any switch, if it has none) leads outside."""
+    parsed, switches = parse_address(address), [each.uuid for each in network.switches()]
+    assert parsed is not None, address
+    own_switches = [each for each in switches if any(_covers(own, parsed) for _, own in network.routers(each))]
+    if not own_switches and not any(_covers(private, parsed) for private in PRIVATE):
+        return True
+    return any(port.kind in OUTWARD for each in own_switches or switches for port in network.ports(each))
+
+
+def _covers(subnet: PortAddress, address: PortAddress) -> bool:
+    return subnet.ipv6 == address.ipv6 and not (subnet.ip ^ address.ip) & subnet.mask

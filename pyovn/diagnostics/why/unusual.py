@@ -1,0 +1,103 @@
+"""Compares unusual packets before and after a change: those that `never` covers and ordinary VMs do not send.
+
+Every packet that arrives only after the change is reported. Of those that arrive only before, spoofed ones are ignored.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from pyovn.diagnostics.reach import headers
+from pyovn.diagnostics.reach.addresses import PortAddress
+from pyovn.diagnostics.reach.forging import Spoofer
+from pyovn.diagnostics.reach.headers import ANY_ADDRESS, ANY_MAC, ETH_SRC, IP_DST, IP_SRC
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import PHYSICAL, ReadNetwork
+from pyovn.diagnostics.reach.outside import PUBLIC, physical_ports, subnets
+from pyovn.diagnostics.reach.ranges import RangeSet, exactly
+from pyovn.diagnostics.reach.space import PORT, SENDER, TARGET, Box, divide, members, spread, subtract, tidy
+from pyovn.diagnostics.reach.traffic import ANY_PORT, is_ping
+from pyovn.diagnostics.reach.values import OUTPORT, is_chosen, number_at
+from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End
+from pyovn.diagnostics.why.exposure import Arrival, protocols_of
+from pyovn.diagnostics.why.groups import ends_in, everybody
+from pyovn.diagnostics.why.watched import span_of
+
+
+def only_in(some: Iterable[Arrival], others: Iterable[Arrival], reported: list[Box], *, is_loss: bool) -> Iterator[Arrival]:
+    """The packets that arrive in `some`, but not or less certainly in `others`. The ordinary traffic in `reported` is omitted."""
+    theirs: dict[tuple[str, bool], list[Arrival]] = {}
+    for each in others:
+        theirs.setdefault((each.target.key, each.packets.ipv6), []).append(each)
+    for each in some:
+        rivals = [other for other in theirs.get((each.target.key, each.packets.ipv6), ()) if each.doubt or not other.doubt]
+        known = {box for other in rivals for box in _as_sent_by(each, other)}
+        boxes = subtract([box for box in each.packets.boxes if box not in known], known)
+        boxes = subtract(boxes, _widened(each, reported)) if boxes else []
+        boxes = divide(boxes, IP_DST, PUBLIC[each.packets.ipv6])[1] if _is_also_internet(each) else boxes
+        boxes = _genuine(each, boxes) if is_loss else boxes
+        yield from [each._replace(packets=each.packets.copy(tidy(boxes)))] if boxes else []
+
+
+def _is_also_internet(arrival: Arrival) -> bool:
+    """Whether an arrival at external neighbors repeats its public destinations in the arrival at `internet`."""
+    port = arrival.attack.network.port_at(number_at(arrival.packets.fields[OUTPORT], 0))
+    return arrival.target == NEIGHBOR and port is not None and port.kind in PHYSICAL and is_chosen(arrival.packets.destination)
+
+
+def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
+    """The packets of `other`, expressed with the sender elements of `own`. These differ if port security lists sources on only one side."""
+    yield from other.packets.boxes
+    new = [each for each in members(spread(own.packets.boxes, SENDER)) if each not in other.senders]
+    for element, twin in ((each, twin) for each in new for twin in members(spread(other.packets.boxes, SENDER))):
+        mine, theirs = own.attack.spoofers[element], other.attack.spoofers[twin]
+        if _entry_key(own.senders[element], mine) != _entry_key(other.senders[twin], theirs) or (mine.sources is None) == (
+            theirs.sources is None
+        ):
+            continue
+        address = (mine if mine.sources is None else theirs).member.address
+        pinned = {SENDER: 1 << twin, IP_SRC: exactly([address.ip]), ETH_SRC: exactly([address.mac])}
+        free = {IP_SRC: ANY_ADDRESS[address.ipv6], ETH_SRC: ANY_MAC} if mine.sources is None else {}
+        for box in headers.restricted(other.packets.boxes, dict(pinned)):
+            yield tuple(({SENDER: 1 << element} | free).get(at, values) for at, values in enumerate(box))
+
+
+def _entry_key(end: End, spoofer: Spoofer) -> tuple[str, str]:
+    return end.key, spoofer.member.port.name if spoofer.member.port else ""
+
+
+def _widened(arrival: Arrival, reported: list[Box]) -> Iterator[Box]:
+    """All packets with the endpoints, protocols and ports of some ordinary traffic."""
+    number, everything = arrival.attack.network.end_number, _everything(ipv6=arrival.packets.ipv6)
+    for box in (box for box in reported if box[TARGET] >> number(arrival.target.key) & 1):
+        senders = sum(1 << element for element, end in arrival.senders.items() if box[SENDER] >> number(end.key) & 1)
+        ports = -1 if is_ping(box) or box[PORT] in (ANY_PORT, 1) else box[PORT]
+        yield from [(senders, -1, protocols_of(box, ipv6=arrival.packets.ipv6), -1, ports, *everything)] if senders else []
+
+
+def _everything(*, ipv6: bool) -> Box:
+    """All values of the dimensions after the ports."""
+    return tuple(each if isinstance(each, RangeSet) else -1 for each in headers.all_packets(ipv6=ipv6)[0][PORT + 1 :])
+
+
+def _genuine(arrival: Arrival, boxes: list[Box]) -> list[Box]:
+    """The packets whose source addresses are not spoofed."""
+    network, ipv6, found = arrival.attack.network, arrival.packets.ipv6, []
+    for element in members(spread(boxes, SENDER)):
+        end, spoofer, own = arrival.senders[element], arrival.attack.spoofers[element], dict[int, object]()
+        if end.port is None:
+            own = {IP_SRC: PUBLIC[ipv6] if end == INTERNET else _of_neighbors(network, ipv6)}
+        elif spoofer.sources is not None:
+            own = {IP_SRC: span_of(end, ipv6=ipv6), ETH_SRC: exactly([spoofer.member.address.mac])}
+        found += headers.restricted(boxes, {SENDER: 1 << element, **own})
+    return found
+
+
+@remembered
+def _of_neighbors(network: ReadNetwork, ipv6: bool) -> RangeSet:
+    """The possible addresses of external neighbors: those of the physical subnets, and private ones that are not used inside."""
+    outward, closed = list[PortAddress](), list[PortAddress]()
+    for switch in network.switches():
+        (outward if switch.uuid in physical_ports(network) else closed).extend(own for _, own in network.routers(switch.uuid))
+    machines = RangeSet.of(each for end in ends_in(everybody(network)) if end.port for each in span_of(end, ipv6=ipv6).ranges())
+    return (ANY_ADDRESS[ipv6] - PUBLIC[ipv6] - subnets(closed, ipv6=ipv6) | subnets(outward, ipv6=ipv6)) - machines

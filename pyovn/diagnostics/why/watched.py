@@ -1,0 +1,187 @@
+"""Decides where spoofed packets count as delivered, and which destination addresses can lead there.
+
+On a target's own switch, any destination can. Elsewhere a packet must pass a router, which sends it to the target only if its next hop has
+the target's MAC address. So it needs one of the target's addresses, or one that NAT or a load balancer translates to these. That argument
+fails for a target to which routes, policies or mirrors divert packets. For such a target, all destinations are followed everywhere.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from pyovn.diagnostics.reach.addresses import UNKNOWN_MAC, PortAddress, addresses_in, allowed_by, mac_in, parse_address
+from pyovn.diagnostics.reach.balancers import without_port
+from pyovn.diagnostics.reach.forging import Watch
+from pyovn.diagnostics.reach.headers import ANY_ADDRESS, MULTICAST
+from pyovn.diagnostics.reach.memory import remembered
+from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, PHYSICAL, ReadNetwork
+from pyovn.diagnostics.reach.outside import PUBLIC, physical_ports, subnets
+from pyovn.diagnostics.reach.ranges import NOTHING, RangeSet, exactly
+from pyovn.diagnostics.reach.walk import MULTICAST_BIT
+from pyovn.diagnostics.trace.network import LogicalPort, as_list
+from pyovn.diagnostics.why.endpoints import INTERNET, NEIGHBOR, End, end_of
+from pyovn.diagnostics.why.entry import balanced, external_addresses
+from pyovn.diagnostics.why.groups import EndSet
+from pyovn.packet.address import link_local, parse_mac
+from pyovn.schemas.nb_settings import SwitchPortOptions
+
+
+def span_of(end: End, *, ipv6: bool) -> RangeSet:
+    """The addresses of an endpoint."""
+    if end.key in (INTERNET.key, NEIGHBOR.key) and end.port is None:
+        return (PUBLIC if end.key == INTERNET.key else ANY_ADDRESS)[ipv6]
+    return _parsed(end.addresses or [end.key], ipv6=ipv6)
+
+
+def _parsed(texts: Iterable[str], *, ipv6: bool) -> RangeSet:
+    return subnets(map(parse_address, texts), ipv6=ipv6)
+
+
+def is_whole(network: ReadNetwork, end: End) -> bool:
+    """Whether an endpoint is a VM with all of its addresses."""
+    return end.port is not None and end == end_of(network, end.port)
+
+
+@remembered
+def outward_ports(network: ReadNetwork) -> list[LogicalPort]:
+    """The ports to physical networks and to other availability zones."""
+    rows = network.southbound.among("Port_Binding", "type", OUTWARD, columns="logical_port")
+    physical_ports(network)
+    return list(filter(None, map(network.port, sorted(row["logical_port"] for row in rows))))
+
+
+@remembered
+def children(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
+    """Maps a port's name to the container and mirror ports that share its device."""
+    found: dict[str, list[LogicalPort]] = {}
+    for row in network.southbound.where("Port_Binding", columns="logical_port parent_port"):
+        for parent in as_list(row["parent_port"]):
+            found.setdefault(parent, []).extend(filter(None, [network.port(row["logical_port"])]))
+    return found
+
+
+def ports_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
+    """The ports at which an endpoint receives packets."""
+    if end.port is None:
+        return [port for port in outward_ports(network) if port.kind in PHYSICAL or end.key != INTERNET.key]
+    if end.port.kind == "virtual":
+        return list(filter(None, map(network.port, SwitchPortOptions.virtual_parents(end.port.options).split(","))))
+    mirrors = children(network).get(end.port.name, []) if _has_port_mirrors(network) else []
+    return [end.port, *(port for port in mirrors if port.kind == "mirror")]
+
+
+def addresses_of(network: ReadNetwork, port: LogicalPort, *, ipv6: bool) -> RangeSet:
+    """All addresses that the databases list for a port. If they list none, any address."""
+    listed = [*addresses_in(port.addresses), *allowed_by(port.security)]
+    if not listed:
+        return ANY_ADDRESS[ipv6]
+    # A `port_security` entry with host bits allows only that address.
+    own = [PortAddress(each.ip, each.ipv6, -1 if each.ip & ~each.mask else each.mask) for each in listed]
+    return subnets([*own, *_virtual_addresses(network, port.datapath).get(port.name, ())], ipv6=ipv6)
+
+
+@remembered
+def _virtual_addresses(network: ReadNetwork, switch: str) -> dict[str, list[PortAddress | None]]:
+    found: dict[str, list[PortAddress | None]] = {}
+    for port in (each for each in network.ports(switch) if each.kind == "virtual"):
+        for parent in SwitchPortOptions.virtual_parents(port.options).split(","):
+            found.setdefault(parent, []).append(parse_address(SwitchPortOptions.virtual_ip(port.options)))
+    return found
+
+
+@remembered
+def watch_of(network: ReadNetwork, targets: EndSet, ipv6: bool) -> Watch:
+    """The `Watch` that catches every packet of one family that reaches these endpoints."""
+    ports = {port.name: port for end in targets for port in ports_of(network, end)}
+    machines = [port for port in ports.values() if port.kind not in OUTWARD]
+    owned = dict.fromkeys(ports, NOTHING) | {port.name: addresses_of(network, port, ipv6=ipv6) for port in machines}
+    owned |= {port.name: owned[port.name] | _link_local(port) for port in machines if ipv6}
+    named = [span_of(end, ipv6=ipv6) for end in targets]
+    addresses = _union([*named, *(own for own in owned.values() if own != ANY_ADDRESS[ipv6])])
+    resolved = _union([addresses, *owned.values(), *_by_mac(network, machines, ipv6=ipv6)])
+    is_transit = _diverts(network) or bool(_next_hops(network, ipv6) & resolved) or any("unknown" in port.addresses for port in machines)
+    destinations = ANY_ADDRESS[ipv6] if is_transit else _leading_to(network, resolved, ipv6=ipv6) | MULTICAST[ipv6]
+    virtual = {*balanced(network), *external_addresses(network)}
+    translated = _parsed((each for end in targets if end.port is None for each in end.addresses if each in virtual), ipv6=ipv6)
+    return Watch(ipv6, owned, _near(network, ports.values()), destinations, addresses, translated, _relays(network))
+
+
+def _union(sets: Iterable[RangeSet]) -> RangeSet:
+    return RangeSet.of(each for some in sets for each in some.ranges())
+
+
+def _link_local(port: LogicalPort) -> RangeSet:
+    """The link-local addresses that a VM derives from its MAC addresses."""
+    return exactly(map(link_local, {mac_in((entry,)) for entry in (*port.addresses, *port.security)} - {UNKNOWN_MAC}))
+
+
+def _by_mac(network: ReadNetwork, machines: list[LogicalPort], *, ipv6: bool) -> Iterator[RangeSet]:
+    """Further IP addresses that routers resolve to one of the VMs' MAC addresses, or to a multicast address."""
+    macs = {mac_in((entry,)) for port in machines for entry in port.addresses}
+    for switch in {port.datapath for port in machines}:
+        yield subnets((own for port in network.ports(switch) for own in addresses_in(port.addresses) if own.mac in macs), ipv6=ipv6)
+    for table in ("MAC_Binding", "Static_MAC_Binding") if machines else ():
+        bound = ((row["ip"], parse_mac(row["mac"]) or 0) for row in network.southbound.where(table))
+        yield _parsed((ip for ip, mac in bound if mac in macs or mac >> MULTICAST_BIT & 1), ipv6=ipv6)
+
+
+@remembered
+def _next_hops(network: ReadNetwork, ipv6: bool) -> RangeSet:
+    """The next hops of all routes, policies and DHCP relays. Any address, if some route has a next hop of the other family."""
+    nb = network.northbound
+    rows = [*nb.where("Logical_Router_Static_Route", columns="ip_prefix nexthop"), *network.southbound.where("Learned_Route")]
+    if any((":" in row["ip_prefix"]) == ipv6 != (":" in row["nexthop"]) and parse_address(row["nexthop"]) for row in rows):
+        return ANY_ADDRESS[ipv6]
+    policies = nb.where("Logical_Router_Policy", columns="nexthop nexthops")
+    hops = [*(row["nexthop"] for row in rows), *(hop for row in policies for key in ("nexthop", "nexthops") for hop in as_list(row[key]))]
+    return _parsed([*hops, *(server for row in nb.where("DHCP_Relay") for server in as_list(row["servers"]))], ipv6=ipv6)
+
+
+def _diverts(network: ReadNetwork) -> bool:
+    """Whether the network has features that divert packets in ways that this module does not analyze."""
+    nb = network.northbound
+    is_template = any("^" in text for row in nb.where("Load_Balancer") for pair in row["vips"].items() for text in pair)
+    return is_template or bool(_has_port_mirrors(network) or nb.where("Forwarding_Group") or nb.where("Network_Function"))
+
+
+def _has_port_mirrors(network: ReadNetwork) -> bool:
+    """Servers before OVN 25.09 refuse a condition on the type `lport`, because their schema lacks it."""
+    return any(row["type"] == "lport" for row in network.northbound.where("Mirror"))
+
+
+def _relays(network: ReadNetwork) -> frozenset[str]:
+    uuids = [row[side] for row in network.northbound.where("Network_Function") for side in ("inport", "outport")]
+    return frozenset(row["name"] for row in network.northbound.among("Logical_Switch_Port", "_uuid", uuids, columns="name"))
+
+
+@remembered
+def _translations(network: ReadNetwork, ipv6: bool) -> list[tuple[int, int]]:
+    """Each destination that NAT or a load balancer translates, with the result."""
+    texts = [(row["external_ip"], row["logical_ip"]) for row in network.northbound.among("NAT", "type", ("dnat", "dnat_and_snat"))]
+    texts += [(vip, without_port(each)) for vip, lists in balanced(network).items() for each in ",".join(lists).split(",")]
+    pairs = ((parse_address(outer), parse_address(inner)) for outer, inner in texts)
+    return [(outer.ip, inner.ip) for outer, inner in pairs if outer and inner and outer.ipv6 == ipv6]
+
+
+def _leading_to(network: ReadNetwork, addresses: RangeSet, *, ipv6: bool) -> RangeSet:
+    """These addresses, and all that are translated to them in any number of steps."""
+    while more := exactly(outer for outer, inner in _translations(network, ipv6) if addresses.has(inner)) - addresses:
+        addresses |= more
+    return addresses
+
+
+def _near(network: ReadNetwork, ports: Iterable[LogicalPort]) -> frozenset[str]:
+    """The switches of some ports, and all switches in the same L2 domains."""
+    switches = list({port.datapath for port in ports if port.kind in (*MACHINES, *OUTWARD, "mirror")})
+    seen = set(switches)
+    for switch in switches:
+        joined = {peer.datapath for peer in network.peers(switch) if not network.datapath(peer.datapath).is_router}
+        joined |= {other for port in network.localnets(switch) for other in _on_segment(network, network.segment(port))}
+        switches += joined - seen
+        seen |= joined
+    return frozenset(seen)
+
+
+@remembered
+def _on_segment(network: ReadNetwork, segment: tuple[str, int]) -> set[str]:
+    return {switch for switch, ports in physical_ports(network).items() if segment in map(network.segment, ports)}

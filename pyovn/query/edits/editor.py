@@ -1,0 +1,126 @@
+"""A machine that reads the changes of several databases, and writes the edits that queries derive from them.
+
+It keeps no state besides the databases: started in the place of another, it finds nothing to do. It writes only while it is connected to
+all of them and holds their locks. An edit that a database refuses is left out, and holds up no other (`writer.py`).
+"""
+
+from __future__ import annotations
+
+import logging
+from collections.abc import Collection, Mapping
+from typing import Any, NamedTuple
+
+from pyovn.core.machine import NEVER
+from pyovn.ovsdb.store import Store
+from pyovn.query import Each, Engine
+from pyovn.query.edits.values import Edit, New, Remove, operations
+from pyovn.query.edits.writer import Key, Units, Writer, subject
+
+MAX_ROUNDS = 64
+"""How often a tick starts over because its own transactions were answered at once."""
+
+
+class Fed(NamedTuple):
+    """A change of a row that is in no database."""
+
+    table: type[Any]
+    uuid: str
+    old: Any
+    new: Any
+
+
+def key_of(edit: Edit) -> Key:
+    """The key of an edit. The edit's own operation is the last one, after the inserts of the rows that it refers to."""
+    *_, own = operations([edit if isinstance(edit, New) else Remove(edit.table, edit.row)])
+    return Key(subject([own]), edit)
+
+
+class Editor:
+    """Reads the `tables` of `stores`, which are keyed by schema module. Writes `edits` or, if that is empty, the first collection in
+    `later` that is not."""
+
+    def __init__(
+        self, stores: Mapping[str, Store], tables: Mapping[str, tuple[type, ...]], edits: Each[Edit], *later: Each[Edit],
+        log: logging.Logger,
+    ) -> None:  # fmt: skip
+        self.stores = stores
+        self.paused = False
+        self.db = Engine()
+        self._tables = tables
+        self._edits = (edits, *later)
+        units = Units[Edit](operations, key_of, lambda edit: edit in self._wanted)
+        self._writers = {module: Writer(module.rpartition(".")[2].upper(), store, units, log) for module, store in stores.items()}
+        self._wanted: dict[Edit, None] = {}
+        self._has_changes = True
+        """A database has changed since the edits were read."""
+        self._now = 0.0
+
+    # The `Machine` interface
+
+    def receive(self, port: Any, data: Any, now: float) -> None:
+        """Nothing is received: the stores change by themselves."""
+
+    def due(self) -> float:
+        """Without a change only an edit that failed is tried again."""
+        return min(writer.due(self._now) for writer in self._writers.values()) if self._may_write else NEVER
+
+    def take(self) -> list[Any]:
+        """No effects: transactions go through the stores."""
+        return []
+
+    def tick(self, now: float) -> None:
+        """Reads changes and writes missing edits; harmless without any."""
+        self._now = now
+        for _ in range(MAX_ROUNDS):
+            self._read_changes()
+            before = self.transactions
+            if self._may_write:
+                self._write(now)
+            if self.transactions == before:
+                return
+
+    @property
+    def transactions(self) -> int:
+        """The number of transactions sent."""
+        return sum(writer.count for writer in self._writers.values())
+
+    @property
+    def is_active(self) -> bool:
+        """All databases are connected, and their locks, if any, are held."""
+        return all(store.connected and store.has_lock for store in self.stores.values())
+
+    @property
+    def left_out(self) -> list[str]:
+        """A line for each edit that a database refuses."""
+        return [line for writer in self._writers.values() for line in writer.left_out] if self._may_write else []
+
+    @property
+    def _may_write(self) -> bool:
+        return self.is_active and not self.paused
+
+    def _read_changes(self) -> None:
+        """Reads changes of all databases."""
+        for module, store in self.stores.items():
+            changes = store.take_changes() if store.synced else []
+            self._has_changes = self._has_changes or bool(changes)
+            self.db.feed(change for change in changes if change.table in self._tables[module])
+
+    # Writing
+
+    def remember(self) -> None:
+        """A hook called before edits are read, in which a subclass can feed its own state to the engine as rows."""
+
+    def missing(self) -> Collection[Edit]:
+        """The edits to write."""
+        return next((found for found in map(self.db.items, self._edits) if found), ())
+
+    def _write(self, now: float) -> None:
+        """Writes missing edits, once all databases have answered: an edit of one may follow from that of another."""
+        if any(writer.is_waiting for writer in self._writers.values()):
+            return
+        if self._has_changes:
+            self.remember()
+            self._has_changes, self._wanted = False, dict.fromkeys(self.missing())
+        for module, writer in self._writers.items():
+            if writer.ready(now):
+                writer.send((edit for edit in self._wanted if edit.table.__module__ == module), now)

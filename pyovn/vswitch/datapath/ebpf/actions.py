@@ -1,0 +1,171 @@
+"""Encodes datapath actions for the eBPF program."""
+
+from __future__ import annotations
+
+from array import array
+from collections.abc import Mapping, Sequence
+from struct import Struct
+from typing import NamedTuple, TypeAlias
+from zlib import crc32
+
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_VLAN
+from pyovn.vswitch.datapath import actions as dp
+from pyovn.vswitch.datapath.actions import DpAction, Shape
+from pyovn.vswitch.datapath.ebpf import keys
+from pyovn.vswitch.datapath.ebpf.program import choice, conntrack, nat
+from pyovn.vswitch.datapath.ebpf.program.actions import CHANGES, Kind
+from pyovn.vswitch.datapath.ebpf.program.encap import Encap, Header
+from pyovn.vswitch.datapath.ebpf.program.key import Address, Label, Tuple
+from pyovn.vswitch.datapath.ebpf.program.meter import MAX_BANDS
+from pyovn.vswitch.host.shaping import priority_of
+from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.meters import MeterState
+from pyovn.vswitch.tunnel.encap import header_of
+
+_CHANGE = Struct("=3q")
+_LINK_SLOTS = frozenset((slot.PKT_MARK, slot.ETH_SRC, slot.ETH_DST, slot.VLAN_TCI))
+_IP_SLOTS = _LINK_SLOTS | {slot.NW_TOS, slot.NW_TTL, slot.TP_SRC, slot.TP_DST}
+_WRITABLE = {ETH_IPV4: _IP_SLOTS | {slot.NW_SRC, slot.NW_DST}, ETH_IPV6: _IP_SLOTS | {slot.IPV6_SRC, slot.IPV6_DST, slot.IPV6_LABEL}}
+_NAT_KINDS = {"": nat.AS_COMMITTED, "src": nat.SNAT, "dst": nat.DNAT}
+_Subject: TypeAlias = dp.Output | dp.TunnelOutput | MeterState
+
+
+class UnsupportedError(Exception):
+    """The kernel has no such action."""
+
+
+class Step(NamedTuple):
+    """An action of the kernel."""
+
+    kind: Kind
+    number: int
+    other: Steps | int
+    arguments: bytes
+    subject: _Subject | None
+    """The object that the daemon needs if it has to send the packet itself, or the meter of a meter action."""
+
+
+Steps: TypeAlias = tuple[Step, ...]
+
+
+def _before(
+    kind: Kind, rest: Steps, number: int = 0, other: Steps | int = 0, arguments: bytes = b"", *, subject: _Subject | None = None
+) -> Steps:
+    return Step(kind, number, other, arguments, subject), *rest
+
+
+def encode(actions: Sequence[DpAction], eth_type: int, ports: Mapping[str, int]) -> Steps:
+    """For packets of an Ethernet type, with the numbers of devices; `UnsupportedError` if the kernel lacks an action."""
+    rest: Steps = ()
+    for action in reversed(actions):
+        if isinstance(action, dp.Clone):
+            rest = _on_copy(encode(action.actions, eth_type, ports), rest)
+        else:
+            rest = _encode(action, rest, eth_type, ports)
+    return rest
+
+
+def _on_copy(steps: Steps, rest: Steps) -> Steps:
+    return _before(Kind.CLONE, rest, other=steps) if steps and rest else steps or rest
+
+
+def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, int]) -> Steps:
+    match action:
+        case dp.SetFields(slots):
+            return _set(slots, rest, eth_type)
+        case dp.Output(port, 0, queue):
+            return _before(Kind.OUTPUT, rest, ports.get(port.name, 0), priority_of(queue), subject=action)
+        case dp.TunnelOutput(max_len=0):
+            number = ports.get(datapath_name(action.port), 0)
+            return _before(Kind.TUNNEL, rest, number, priority_of(action.queue), bytes(_encap(action)), subject=action)
+        case dp.Ct(then=point):
+            after = rest if point is None else _on_copy(_before(Kind.RECIRC, (), point.recirc_id), rest)
+            return _before(Kind.CT, after, arguments=bytes(_ct(action)))
+        case dp.CtClear():
+            return rest and _before(Kind.CT_CLEAR, rest)
+        case dp.Recirc(point, basis, chosen):
+            step = (*(() if chosen is None else _choice(chosen, eth_type)), *_before(Kind.RECIRC, (), point.recirc_id))
+            return _on_copy(step if basis is None else _before(Kind.HASH, step, basis), rest)
+        case dp.CheckPktLen(length, longer, other):
+            ways = [_before(Kind.RECIRC, (), each.recirc_id) for each in (other, longer)]
+            return _on_copy(_before(Kind.CHECK_PKT_LEN, ways[0], length, ways[1]), rest)
+        case dp.Reshape(Shape.PUSH_VLAN, tpid):
+            return _before(Kind.PUSH_VLAN, rest, (tpid or ETH_VLAN) << 16)
+        case dp.Reshape(Shape.POP_VLAN):
+            return _before(Kind.POP_VLAN, rest)
+        case dp.Meter(meter) if len(meter.buckets) <= MAX_BANDS:
+            return _before(Kind.METER, rest, subject=meter)
+        case dp.Controller(meter=MeterState() as meter, userdata=userdata) if len(meter.buckets) <= MAX_BANDS:
+            return _before(Kind.METER, _before(Kind.USERSPACE, rest, userdata, subject=meter), other=True, subject=meter)
+        case dp.Sample(probability, _, userdata):
+            return _before(Kind.USERSPACE, rest, userdata, int((1 - probability) * 0xFFFFFFFF))
+        case dp.Controller(meter=None, userdata=userdata) | dp.SlowPath(userdata=userdata):
+            return _before(Kind.PROTOCOL if isinstance(action, dp.SlowPath) else Kind.USERSPACE, rest, userdata)
+    raise UnsupportedError
+
+
+def _set(slots: Sequence[tuple[int, int, int]], rest: Steps, eth_type: int) -> Steps:
+    fields, written, values = keys.fields_for(eth_type), 0, 0
+    for at, keep, value in slots:
+        if at not in _WRITABLE.get(eth_type, _LINK_SLOTS):
+            raise UnsupportedError
+        shift, ones = fields[at]
+        written |= (~keep & ones) << shift
+        values = values & ~((~keep & ones) << shift) | value << shift
+    words = enumerate(zip(keys.words_of(written | values), keys.words_of(values)))
+    changes = [_CHANGE.pack(word, ~bits, value) for word, (bits, value) in words if bits]
+    for at in range(0, len(changes), CHANGES):
+        some = changes[at : at + CHANGES]
+        rest = _before(Kind.SET, rest, len(some), arguments=b"".join(some))
+    return rest
+
+
+def _choice(wanted: dp.Choice, eth_type: int) -> Steps:
+    fields, hashed = keys.fields_for(eth_type), choice.Fields(crc32(f"({wanted.seed}, [".encode()))
+    for place, at in zip(hashed.at, wanted.slots):
+        place.size = fields[at].ones.bit_length() // 8
+        place.offset = keys.SIZE - fields[at].shift // 8 - place.size
+    steps = _before(Kind.HASH_FIELDS, (), len(wanted.slots), arguments=bytes(hashed))
+    for at in range(0, len(wanted.bucket_ids), choice.BUCKETS_A_STEP):
+        some = wanted.bucket_ids[at : at + choice.BUCKETS_A_STEP]
+        steps += _before(Kind.DRAW, (), len(some), arguments=array("I", some).tobytes())
+    return steps
+
+
+def address(number: int) -> Address:
+    """An address of either family."""
+    return Address.from_buffer_copy(number.to_bytes(16))
+
+
+def _ct(action: dp.Ct) -> conntrack.Ct:
+    ct = conntrack.Ct(action.zone, action.commit, action.commit and action.force)
+    if action.commit:
+        ct.mark, ct.mark_mask = action.mark or (0, 0)
+        ct.label, ct.label_mask = (Label.from_buffer_copy(each.to_bytes(16)) for each in action.label or (0, 0))
+    if (wanted := action.nat) is not None:
+        # A range ends where its low 32 bits do.
+        addresses = min(max(wanted.first, wanted.last), wanted.first | 0xFFFFFFFF) - wanted.first + 1 if wanted.first else 0
+        ports = wanted.first_port, max(wanted.first_port, wanted.last_port)
+        ct.nat = nat.Nat(address(wanted.first), min(addresses, 0xFFFFFFFF), *ports, _NAT_KINDS[wanted.kind], wanted.random)
+    return ct
+
+
+def path_key(action: dp.TunnelOutput) -> Tuple | None:
+    """The key in `PATHS`; None if only the daemon can send such datagrams."""
+    config = action.port.tunnel
+    if config is None or not config.port or len(header_of(action)) > len(bytes(Header())):
+        return None
+    return Tuple(address(action.local), address(action.remote), 0, config.port, 0, action.family)
+
+
+def _encap(action: dp.TunnelOutput) -> Encap:
+    ends, config = path_key(action), action.port.tunnel
+    if ends is None or config is None:
+        return Encap()
+    header = header_of(action)
+    padded = Header.from_buffer_copy(header.ljust(len(bytes(Header())), b"\0"))
+    has_checksum = config.has_checksum(action.family)
+    # The program itself writes no UDP checksum, which over IPv6 has to be asked for (RFC 8926, 3.3).
+    flags = config.may_fragment, config.tos is None, has_checksum, config.ipsec or (has_checksum and action.family == 6)
+    return Encap(ends, padded, len(header) - 8, config.tos or 0, config.ttl or 0, *flags)

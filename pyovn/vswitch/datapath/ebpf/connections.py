@@ -1,0 +1,229 @@
+"""The daemon's view of the kernel's connections. It reads their memory, and runs a program to find, add and end them."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import compress, count
+from mmap import mmap
+
+from pyovn.ebpf.language import Atomic, Struct, offsetof, sizeof
+from pyovn.openflow.message import CtFlush
+from pyovn.packet.flow import ICMP, ICMPV6, TCP
+from pyovn.runtime.linux import bpf
+from pyovn.runtime.linux.bpf_loader import SharedArray, fence
+from pyovn.vswitch.conntrack.entry import CtEntry
+from pyovn.vswitch.conntrack.key import Key
+from pyovn.vswitch.conntrack.selection import matches
+from pyovn.vswitch.datapath.ebpf.actions import address
+from pyovn.vswitch.datapath.ebpf.kernel import Kernel
+from pyovn.vswitch.datapath.ebpf.program import connections, upkeep
+from pyovn.vswitch.datapath.ebpf.program.connections import BUSY, SECOND, STAGE, Policy
+from pyovn.vswitch.datapath.ebpf.program.index import NUMBER, scaled
+from pyovn.vswitch.datapath.ebpf.program.key import Label, Tuple
+from pyovn.vswitch.datapath.ebpf.program.nat import nat_bits
+from pyovn.vswitch.datapath.ebpf.program.stages import timeouts_of
+from pyovn.vswitch.datapath.ebpf.program.upkeep import ADOPT, END, FIND, SLOTS_AT_ONCE, Request, Term
+from pyovn.vswitch.datapath.interface import Connection, DatapathError, ZoneLimit
+from pyovn.vswitch.datapath.python.provider import describe
+
+SLOT_SIZE = sizeof(connections.Connection)
+_EXISTS_AT = offsetof(connections.Connection, "exists")
+_RUNS_AT_ONCE, _DECODED_AT_ONCE = 8, 100
+"""Between two pauses: runs of the program that find little, and connections that become objects."""
+
+
+class KernelConnections:
+    """See `Connections`."""
+
+    def __init__(self, kernel: Kernel) -> None:
+        maps = kernel.maps
+        self._slots, self._zones = maps.array(connections.CONNECTIONS), maps.array(connections.ZONES)
+        self._index = maps.array(connections.CONNECTION_INDEX)
+        self._policies, self._request = maps.array(connections.POLICIES), maps.array(upkeep.REQUEST)
+        self._kernel, self._settings, self._found, self._hand = kernel, kernel.settings, maps.array(upkeep.FOUND)[0], 0
+        self._policies[0] = _policy({})
+
+    def adopt(self, slots: bytes) -> None:
+        """Fill a new table, which no packet has reached yet, with the slots of another."""
+        self._slots.memory[: len(slots)] = slots
+        for first in range(0, len(slots) // SLOT_SIZE, SLOTS_AT_ONCE):
+            self._run(Request(first, len(slots) // SLOT_SIZE - 1, ADOPT))
+
+    def dump(self, zone: int | None, now: float) -> Iterator[Connection | None]:
+        """See `Connections`."""
+        return (found and describe(found[1], now) for found in self._find(CtFlush(zone=zone), now))
+
+    def count(self, now: float) -> Iterator[int]:
+        """See `Connections`."""
+        return map(len, self._walk(_request(FIND, CtFlush(), now), range(self._slots.length)))
+
+    def _find(self, wanted: CtFlush, now: float) -> Iterator[tuple[int, CtEntry] | None]:
+        """The matching connections with their slots, and pauses. A slot may have changed since the program found it."""
+        for slots in self._walk(_request(FIND, wanted, now), self._slots_for(wanted.zone)):
+            for position, slot in enumerate(slots, 1):
+                if (each := _entry(self._slots.memory, slot, now)) and matches(wanted, each.key, each.answer, each.mark, each.label):
+                    yield slot, each
+                if not position % _DECODED_AT_ONCE:
+                    yield None
+            yield None
+
+    def _slots_for(self, zone: int | None) -> range:
+        return range(self._slots.length if zone is None or self._zones[zone].count.value else 0)
+
+    def has(self, key: Key, now: float) -> bool:
+        """See `Connections`."""
+        ends = _tuple(key)
+        bucket = self._index[scaled(connections.digest_of(ends, self._settings.secret), self._index.length)]
+        places = (entry.value & NUMBER for entry in bucket.entries if entry.value)
+        found = ((self._slots[place >> 1], place & 1) for place in places)
+        return any(stored.tuples[direction] == ends and stored.state.value > now * SECOND for stored, direction in found)
+
+    def flush(self, request: CtFlush) -> Iterator[None]:
+        """See `Connections`."""
+        ending = _request(END, request)
+        if _is_exact(request):
+            yield from (None for _ in self._walk(ending, self._slots_for(request.zone)))
+            return
+        for found in self._find(request, time.monotonic()):
+            if found is None:
+                yield
+            else:
+                ending.first = ending.last = found[0]
+                self._run(ending)
+
+    def sweep(self, share: float) -> Iterator[object]:
+        """End the expired connections in the next part of the table, so that the zones' counts stay true. The caller may pause."""
+        first, length = self._hand, self._slots.length
+        self._hand = min(first + 1 + int(share * length), length) % length
+        return self._walk(Request(task=END, until=time.monotonic_ns()), range(first, self._hand or length))
+
+    def _walk(self, request: Request, slots: range) -> Iterator[list[int]]:
+        """The slots that the program finds or ends, for each slice of its work."""
+        found: list[int] = []
+        request.last = slots.stop - 1
+        for runs, request.first in enumerate(slots[::SLOTS_AT_ONCE], 1):
+            found += self._run(request)
+            if len(found) >= SLOTS_AT_ONCE // 4 or not runs % _RUNS_AT_ONCE:
+                yield found
+                found = []
+        if found:
+            yield found
+
+    def _run(self, request: Request) -> list[int]:
+        if self._kernel.upkeep < 0:
+            raise DatapathError("the datapath has been replaced meanwhile")
+        self._request[0] = request
+        bpf.test_run(self._kernel.upkeep, bytes(64))
+        return self._found.slots[: self._found.count]
+
+    def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
+        """See `Connections`."""
+        default = self._settings.default_zone_limit
+        asked = {zone: self._zones[zone] for zone in zones or zones_with(self._zones, "limit")}
+        return default, [ZoneLimit(zone, each.limit - 1 if each.limit else default, each.count.value) for zone, each in asked.items()]
+
+    def set_limit(self, zone: int | None, limit: int | None) -> None:
+        """See `Connections`."""
+        if zone is None:
+            self._settings.default_zone_limit = limit or 0
+        else:
+            self._zones[zone].limit = 0 if limit is None else min(limit + 1, 0xFFFFFFFF)
+
+    def set_timeouts(self, policies: Mapping[int, Mapping[str, int]]) -> None:
+        """See `Connections`. Zones whose policies find no room have the default."""
+        numbers = {bytes(_policy({})): 0}
+        of_zones = {zone: numbers.setdefault(bytes(_policy(each)), len(numbers)) for zone, each in policies.items()}
+        for policy, number in numbers.items():
+            if number < self._policies.length:
+                self._policies[number] = policy
+        fence()
+        for zone in {*of_zones, *zones_with(self._zones, "policy")}:
+            number = of_zones.get(zone, 0)
+            self._zones[zone].policy = number if number < self._policies.length else 0
+
+
+def zones_with(zones: SharedArray[connections.Zone], name: str) -> list[int]:
+    """The zones in which a field is not 0."""
+    return list(compress(count(), memoryview(zones.memory).cast("I")[offsetof(connections.Zone, name) // 4 :: zones.stride // 4]))
+
+
+def _policy(timeouts: Mapping[str, int]) -> Policy:
+    policy = Policy()
+    for stage, seconds in timeouts_of(timeouts).items():
+        policy.seconds[stage] = seconds
+    return policy
+
+
+def _request(task: int, wanted: CtFlush, since: float = 0.0) -> Request:
+    """Its terms are met by all connections that match, and with `_is_exact` by no others."""
+    value, mask = connections.Connection(), connections.Connection()
+    for direction, ends in enumerate((wanted.original, wanted.reply)):
+        fields = {"src": ends.src, "dst": ends.dst, "sport": ends.src_port or None, "dport": ends.dst_port or None}
+        fields |= {"zone": wanted.zone, "family": wanted.family or None, "protocol": wanted.protocol or None} if not direction else {}
+        for name, number in fields.items():
+            for stored, bits in ((value, number), (mask, (1 << 128) - 1)) if number is not None else ():
+                setattr(stored.tuples[direction], name, address(bits) if name in ("src", "dst") else bits)
+    value.mark, mask.mark = wanted.mark or (0, 0)
+    value.label, mask.label = (Label.from_buffer_copy(each.to_bytes(16)) for each in wanted.labels or (0, 0))
+    words = enumerate(zip(*(memoryview(bytes(each)).cast("q") for each in (mask, value))))
+    terms = [Term(word, bits, number & bits) for word, (bits, number) in words if bits]
+    request = Request(task=task, since=int(since * SECOND), until=BUSY - 1, count=len(terms))
+    request.terms[: len(terms)] = terms
+    return request
+
+
+def _is_exact(wanted: CtFlush) -> bool:
+    """Whether the request has no condition that depends on the connection being ICMP, whose fields are stored as ports."""
+    both = wanted.original, wanted.reply
+    if any(field is not None for ends in both for field in (ends.icmp_id, ends.icmp_type, ends.icmp_code)):
+        return False
+    ports = {port for ends in both for port in (ends.src_port, ends.dst_port)} - {None}
+    return not ports or (0 not in ports and wanted.protocol not in (0, ICMP, ICMPV6))
+
+
+def unpack(slots: bytes, now: float) -> Iterator[CtEntry]:
+    """The live connections in a copy of a table."""
+    return filter(None, (_entry(slots, slot, now) for slot in compress(count(), slots[_EXISTS_AT::SLOT_SIZE])))
+
+
+def _entry(slots: bytes | mmap, slot: int, now: float) -> CtEntry | None:
+    stored = connections.Connection.from_buffer_copy(slots, slot * SLOT_SIZE)
+    state = stored.state.value
+    if not (stored.exists and now * SECOND < state < BUSY):
+        return None
+    rest = bool(stored.is_replied), stored.mark, int.from_bytes(bytes(stored.label)), bool(stored.is_assured)
+    conversation = stored.tcp if stored.tuples[0].protocol == TCP else None
+    return CtEntry(_key(stored.tuples[0]), _key(stored.tuples[1]), state & STAGE, stored.began_s, state / SECOND, *rest, conversation)
+
+
+def pack(entries: Iterable[CtEntry]) -> bytes:
+    """Connections as the slots of a table."""
+    return b"".join(bytes(_slot(each)) for each in entries)
+
+
+def _slot(entry: CtEntry) -> connections.Connection:
+    state, label = Atomic(int(entry.expires * SECOND) & ~STAGE | entry.stage), Label.from_buffer_copy(entry.label.to_bytes(16))
+    stored = connections.Connection(state, (_tuple(entry.key), _tuple(entry.answer)), label, entry.mark, int(entry.began))
+    stored.exists, stored.is_replied, stored.is_assured, stored.nat = True, entry.replied, entry.assured, nat_bits(stored)
+    if entry.tcp is not None:
+        for side, target in zip(entry.tcp.sides, stored.tcp.sides):
+            _copy_numbers(side, target)
+        _copy_numbers(entry.tcp, stored.tcp)
+    return stored
+
+
+def _copy_numbers(source: Struct, target: Struct) -> None:
+    """The source may be a dataclass with the same fields."""
+    for name, *_ in target._fields_:
+        if isinstance(value := getattr(source, name), int):
+            setattr(target, name, value)
+
+
+def _key(ends: Tuple) -> Key:
+    src, dst = int.from_bytes(bytes(ends.src)), int.from_bytes(bytes(ends.dst))
+    return Key(ends.zone, ends.family, ends.protocol, src, dst, ends.sport, ends.dport)
+
+
+def _tuple(key: Key) -> Tuple:
+    return Tuple(address(key.src), address(key.dst), key.sport, key.dport, key.protocol, key.family, key.zone)

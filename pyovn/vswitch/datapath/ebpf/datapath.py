@@ -1,0 +1,345 @@
+"""The eBPF datapath behind the datapath interface: megaflows become the kernel's flows, and its upcalls the switch's packets.
+
+A port has room for a limited number of masks at each recirculation id, and senders can provoke many: one for each combination of prefix
+lengths. So the last places are reserved. A megaflow whose mask does not fit is *narrowed*: the kernel gets a flow with whole fields
+instead of prefixes or, in the very last place, with the exact mask. Such a flow matches only packets that the megaflow matches, so it is
+always correct. But one megaflow can need many of them, which `flow-limit` does not count, so the oldest go beyond `MAX_NARROWED`.
+"""
+
+from __future__ import annotations
+
+import logging
+import secrets
+import time
+from collections import OrderedDict
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field
+from functools import partial
+from typing import NamedTuple
+
+from pyovn.core.coverage import counter
+from pyovn.openflow.message import MeterFlag
+from pyovn.packet import slot
+from pyovn.packet.flow import SCTP, empty_flow
+from pyovn.packet.fragmentation import fragment
+from pyovn.packet.offload import whole_frames
+from pyovn.packet.packet import Packet
+from pyovn.vswitch.datapath.actions import DpAction, Meter, Output, TunnelOutput, flattened
+from pyovn.vswitch.datapath.ebpf import keys
+from pyovn.vswitch.datapath.ebpf.actions import UnsupportedError, encode
+from pyovn.vswitch.datapath.ebpf.connections import KernelConnections
+from pyovn.vswitch.datapath.ebpf.kernel import Kernel, Upcall
+from pyovn.vswitch.datapath.ebpf.ports import Ports
+from pyovn.vswitch.datapath.ebpf.program.counters import Reason
+from pyovn.vswitch.datapath.ebpf.tables import REST_S, Actions, ActionTable, FlowTable, FullError, KernelFlow, MasksFullError
+from pyovn.vswitch.datapath.ebpf.tunnels import Tunnels
+from pyovn.vswitch.datapath.inheritance import InheritedFlow
+from pyovn.vswitch.datapath.interface import DpPacket, Usage
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.model.meters import MeterState
+from pyovn.vswitch.model.port import BridgePort
+
+log = logging.getLogger("bridge")
+
+TABLE_FULL, STALE = counter("ebpf_flow_table_full", "dpif_flow_put_error"), counter("ebpf_drop_stale_upcall")
+REFUSED = counter("ebpf_drop_execute_refused", "dpif_execute_error")
+NARROWED = counter("ebpf_flow_narrowed")
+RESERVED_MASKS, MAX_NARROWED = 32, 4096
+_DUMPED_AT_ONCE, _COUNTED_AT_ONCE = 200, 2000
+_TAG = keys.field("headers.inner_tag.tci")
+_FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
+
+
+class _Handle(NamedTuple):
+    key: int
+    mru: int
+
+
+@dataclass(slots=True, eq=False)
+class _Installed:
+    """The kernel's flows for one megaflow, by mask and masked key."""
+
+    megaflow: Megaflow
+    flows: dict[tuple[int, int], tuple[KernelFlow, Actions]] = field(default_factory=dict)
+    packets: int = 0
+    octets: int = 0
+    used: float = 0.0
+    """The usage that has not been reported to the switch yet."""
+
+
+class EbpfDatapath:
+    """See `Datapath`."""
+
+    follows_tracker = chooses_buckets = True
+    first_id = 0
+    """The flows of a previous process are distinguished by their generation, not by their recirculation ids."""
+
+    def __init__(self, kernel: Kernel, ports: Ports, tunnels: Tunnels) -> None:
+        settings = kernel.settings
+        self._kernel, self._ports, self._tunnels = kernel, ports, tunnels
+        self.connections = KernelConnections(kernel)
+        self.description = "eBPF"
+        self._flows, self._actions = FlowTable(kernel.maps, settings.secret), ActionTable(kernel.maps)
+        self._installed: dict[Megaflow, _Installed] = {}
+        self._narrowed: OrderedDict[KernelFlow, tuple[_Installed, tuple[int, int]]] = OrderedDict()
+        """The narrowed flows, oldest first, each with its key in `_Installed.flows`."""
+        self.inherited = list(self._flows.inherit())
+        """The flows of a previous process."""
+        for flow in self.inherited:
+            self._actions.inherit(self._flows.array[flow.number].first_action)
+        kernel.inherited_ports = self._flows.inherited_ports | self._actions.inherited_ports
+        # If the previous process never had OpenFlow flows, only the flows that it had inherited itself are worth keeping.
+        settings.inherited_generation = (settings.inherited_generation or settings.generation) if self.inherited else 0
+        settings.generation = settings.generation % 0xFFFF + 1
+        self._generation = settings.generation << keys.GENERATION.shift
+
+    def inherited_flows(self) -> Iterator[InheritedFlow]:
+        """The inherited flows that packets can still match."""
+        for flow in self.inherited:
+            key, first_action = self._flows.read(flow)
+            if keys.GENERATION.of(key) == self._kernel.settings.inherited_generation:
+                ids, used = tuple(self._actions.recirc_ids(first_action)), self._flows.take_usage(flow)[2]
+                yield InheritedFlow(keys.RECIRC_ID.of(key), ids, used, partial(self._packet_of, key))
+
+    def _packet_of(self, key: int) -> DpPacket:
+        key = key & ~keys.GENERATION.bits | self._generation
+        flow = empty_flow()
+        for at, place in keys.fields_for(keys.ETH_TYPE.of(key)).items():
+            flow[at] = place.of(key)
+        tunnel = keys.read_metadata(key, flow)
+        return DpPacket(b"", flow, self._kernel.names.get(keys.IN_PORT.of(key), ""), 0, 0, tunnel, _Handle(key, 0))
+
+    def delete_inherited(self) -> Iterator[None]:
+        """Deactivate the inherited flows at once. The returned iterator frees their slots in steps."""
+        self._kernel.settings.inherited_generation = 0
+        return self._free_inherited()
+
+    def _free_inherited(self) -> Iterator[None]:
+        while self.inherited:
+            self._flows.delete(self.inherited.pop())
+            if not len(self.inherited) % _DUMPED_AT_ONCE:
+                yield
+        self._actions.forget_inherited()
+        self._kernel.inherited_ports = set()
+
+    def add_port(self, port: BridgePort) -> None:
+        """See `Datapath`. Devices have their number since they were opened."""
+        if port.tunnel is not None:
+            self._tunnels.add(port, port.tunnel.port)
+
+    def remove_port(self, port: BridgePort) -> None:
+        """See `Datapath`."""
+        if port.tunnel is not None:
+            self._tunnels.remove(port)
+
+    def count_ports(self) -> None:
+        """See `Datapath`. Ports count the packets of the megaflows that name them; of very many, as of the last `dump`."""
+        for installed in self._installed.values() if len(self._installed) <= _COUNTED_AT_ONCE else ():
+            self._collect(installed)
+
+    def count_too_long(self, ports: Iterable[BridgePort]) -> None:
+        """Subtract the frames that exceeded the ports' MTUs from their transmit counters."""
+        self.count_ports()
+        for port in ports:
+            counted = self._kernel.ports[self._kernel.numbers.get(port.name, 0)]
+            packets, octets = counted.too_long.take(), counted.too_long_octets.take()
+            port.tx_packets, port.tx_bytes = max(port.tx_packets - packets, 0), max(port.tx_bytes - octets, 0)
+            port.tx_dropped += packets
+
+    def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
+        """See `Datapath`."""
+        _count_received(megaflow, bool(packet.frame), len(packet.frame))
+        key = packet.handle.key & ~keys.RECIRC_ID.bits | megaflow.point.recirc_id << keys.RECIRC_ID.shift
+        installed = self._installed.get(megaflow) or self._installed.setdefault(megaflow, _Installed(megaflow))
+        try:
+            self._install(installed, key, keys.mask_of(megaflow.mask, key))
+        except FullError:
+            _count_full_table()
+        except UnsupportedError:
+            pass
+
+    def _install(self, installed: _Installed, key: int, wanted: int) -> None:
+        """Add a flow with the widest mask that fits. None fits only while the masks of a previous process fill the list."""
+        for mask, reserve in _masks_for(wanted, key):
+            if (place := (mask, key & mask)) in installed.flows:
+                return
+            actions = self._place(_actions_of(installed.megaflow), keys.ETH_TYPE.of(key))
+            try:
+                flow = self._flows.put(key, mask, actions.first, reserve)
+            except MasksFullError:
+                continue
+            installed.flows[place] = flow, actions
+            actions.users += 1
+            if mask != wanted:
+                self._add_narrowed(flow, installed, place)
+            return
+
+    def _add_narrowed(self, flow: KernelFlow, installed: _Installed, place: tuple[int, int]) -> None:
+        if not NARROWED.count:
+            log.info("the eBPF datapath has too many masks, so some megaflows are cached for single addresses or connections")
+        NARROWED.count += 1
+        self._narrowed[flow] = installed, place
+        if len(self._narrowed) > MAX_NARROWED:
+            owner, oldest = next(iter(self._narrowed.values()))
+            self._delete_flow(owner, oldest)
+
+    def _delete_flow(self, installed: _Installed, place: tuple[int, int]) -> None:
+        flow, actions = installed.flows.pop(place)
+        self._flows.delete(flow)
+        self._narrowed.pop(flow, None)
+        actions.users -= 1
+        self._collect_flow(installed, flow)
+
+    def _place(self, actions: Sequence[DpAction], eth_type: int) -> Actions:
+        return self._actions.place(encode(actions, eth_type, self._kernel.numbers))
+
+    def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
+        """See `Datapath`."""
+        usages = []
+        for old, new in changes:
+            installed = self._installed.get(old)
+            if installed is not None and not new.is_slow:
+                usages.append(self._usage(installed))
+                with suppress(FullError, UnsupportedError):
+                    self._change(installed, _actions_of(new))
+                    self._installed[new], installed.megaflow = self._installed.pop(old), new
+        return [*(usage for usage in usages if usage.packets), *self.delete([old for old, _ in changes])]
+
+    def _change(self, installed: _Installed, actions: Sequence[DpAction]) -> None:
+        for (mask, key), (flow, old) in installed.flows.items():
+            new = self._place(actions, keys.ETH_TYPE.of(key))
+            self._flows.set_actions(flow, new.first)
+            installed.flows[mask, key] = flow, new
+            old.users -= 1
+            new.users += 1
+
+    def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
+        """See `Datapath`."""
+        usages = []
+        for megaflow in megaflows:
+            if (installed := self._installed.pop(megaflow, None)) is not None:
+                for place in list(installed.flows):
+                    self._delete_flow(installed, place)
+                usages.append(self._usage(installed))
+        return [usage for usage in usages if usage.packets]
+
+    def dump(self, now: float) -> Iterator[Usage | None]:
+        """See `Datapath`."""
+        self._actions.count_meters()
+        for position, megaflow in enumerate(list(self._installed), 1):
+            if megaflow in self._installed and (usage := self._usage(self._installed[megaflow])).packets:
+                yield usage
+            if not position % _DUMPED_AT_ONCE:
+                yield None
+
+    def _collect(self, installed: _Installed) -> None:
+        for flow, _ in installed.flows.values():
+            self._collect_flow(installed, flow)
+
+    def _collect_flow(self, installed: _Installed, flow: KernelFlow) -> None:
+        packets, octets, used = self._flows.take_usage(flow)
+        if packets:
+            installed.packets, installed.octets = installed.packets + packets, installed.octets + octets
+            installed.used = max(installed.used, used)
+            _count_received(installed.megaflow, packets, octets)
+            _count_sent(installed.megaflow.actions, packets, octets)
+
+    def _usage(self, installed: _Installed) -> Usage:
+        self._collect(installed)
+        usage = Usage(installed.megaflow, installed.packets, installed.octets, installed.used)
+        installed.packets = installed.octets = 0
+        return usage
+
+    def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
+        """See `Datapath`."""
+        frame = packet.frame
+        if len(actions) == 1 and isinstance(only := actions[0], Output | TunnelOutput) and only.max_len:
+            frame, actions = frame[: only.max_len], (only._replace(max_len=0),)
+        try:
+            first = self._place(actions, packet.flow[slot.ETH_TYPE]).first
+        except UnsupportedError:
+            return False
+        except FullError:
+            _count_full_table()
+            return True
+        key, mru = packet.handle or (0, 0)
+        _count_sent(actions, 1, len(frame))
+        if first and not self._kernel.execute(frame, key & _FROM_THE_KERNEL | self._generation | keys.metadata_of(packet.flow), first, mru):
+            REFUSED.count += 1
+        return True
+
+    def take(self, upcall: Upcall, now: float) -> Iterator[DpPacket]:
+        """The packets for the switch; none if the kernel only needed help with an action."""
+        key, step, port = upcall.key, self._actions.steps.get(upcall.action), self._kernel.names.get(upcall.port)
+        is_stale = upcall.action and (step is None or time.monotonic_ns() - upcall.sent_ns > REST_S * 1e9)
+        if is_stale or not upcall.frame or port is None or key & keys.GENERATION.bits != self._generation:
+            STALE.count += 1
+            return
+        subject = step and step.subject
+        if upcall.reason is Reason.UPCALL_TAP and isinstance(subject, Output):
+            self._ports.write(subject.port.name, upcall.frame, upcall.offload)
+            return
+        if upcall.reason is Reason.UPCALL_FRAGMENT:
+            self._kernel.execute(upcall.frame, key, upcall.action, upcall.mru)
+            return
+        # The controller's meter has admitted one packet, not one for each segment.
+        limit = 1 if isinstance(subject, MeterState) and subject.flags & MeterFlag.PKTPS else None
+        frames = [upcall.frame] if upcall.offload is None else whole_frames(upcall.frame, upcall.offload, limit)
+        if upcall.reason is Reason.UPCALL_TUNNEL and isinstance(subject, TunnelOutput):
+            self._tunnels.send(subject, frames, now)
+            return
+        for packet in (self._parse(frame, key) for frame in frames):
+            if upcall.reason in (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE, Reason.UPCALL_PROTOCOL):
+                frame, tunnel = packet.frame, keys.read_metadata(key, packet.flow)
+                ids = keys.RECIRC_ID.of(key), step.number if step else 0
+                yield DpPacket(frame, packet.flow, port, *ids, tunnel, _Handle(key, upcall.mru))
+            else:
+                self._send_back(packet, upcall)
+
+    def _parse(self, frame: bytes, key: int) -> Packet:
+        """Parse the frame of an upcall, and apply the changes of SCTP ports, which the eBPF program cannot make."""
+        packet = Packet(frame, vlan_limit=2 if _TAG.of(key) else self._kernel.settings.vlan_limit)
+        flow = packet.flow
+        if flow[slot.NW_PROTO] == SCTP and packet.layers.l4 >= 0:
+            fields = keys.fields_for(flow[slot.ETH_TYPE])
+            flow[slot.TP_SRC], flow[slot.TP_DST] = fields[slot.TP_SRC].of(key), fields[slot.TP_DST].of(key)
+        return packet
+
+    def _send_back(self, packet: Packet, upcall: Upcall) -> None:
+        """Send a packet to its output port; a reassembled packet is fragmented again."""
+        for frame in fragment(packet, upcall.mru, secrets.randbits(32)) if upcall.mru and packet.layers.l4 >= 0 else (packet.frame,):
+            self._kernel.execute(frame, upcall.key, upcall.action, is_single=True)
+
+    def tidy(self) -> None:
+        """Free unused actions, and sort the masks by their hits."""
+        self._actions.tidy()
+        self._flows.sort_masks()
+
+
+def _masks_for(wanted: int, key: int) -> Iterator[tuple[int, int]]:
+    """Successively narrower masks, each with the number of places that it must leave free in its list."""
+    yield wanted, RESERVED_MASKS
+    yield keys.whole_fields(wanted, key), 1
+    yield keys.EXACT, 0
+
+
+def _count_full_table() -> None:
+    if not TABLE_FULL.count:
+        log.warning("a table of the eBPF datapath is full, so more packets miss; a higher other_config:flow-limit enlarges it")
+    TABLE_FULL.count += 1
+
+
+def _actions_of(megaflow: Megaflow) -> tuple[DpAction, ...]:
+    return *map(Meter, megaflow.policers), *megaflow.actions
+
+
+def _count_received(megaflow: Megaflow, packets: int, octets: int) -> None:
+    if not megaflow.point.recirc_id and (port := megaflow.point.origin) is not None:
+        port.rx_packets, port.rx_bytes = port.rx_packets + packets, port.rx_bytes + octets
+
+
+def _count_sent(actions: Iterable[DpAction], packets: int, octets: int) -> None:
+    for action in flattened(actions):
+        if isinstance(action, Output | TunnelOutput):
+            action.port.tx_packets, action.port.tx_bytes = action.port.tx_packets + packets, action.port.tx_bytes + octets

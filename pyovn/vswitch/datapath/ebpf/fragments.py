@@ -1,0 +1,42 @@
+"""The daemon's view of the fragments that the kernel gathers."""
+
+from __future__ import annotations
+
+import time
+
+from pyovn.ebpf.language import offsetof
+from pyovn.runtime.linux.bpf_loader import Maps, fence
+from pyovn.vswitch.conntrack.fragments import Fragments
+from pyovn.vswitch.datapath.ebpf.program.fragments import CONTENTS, DATAGRAMS, FATES, LOAN_NS, Contents, Fate, tally_of
+
+_HEADER_AT, _PAYLOAD_AT = offsetof(Contents, "header"), offsetof(Contents, "payload")
+
+
+class KernelFragments:
+    """The kernel's reassembly slots."""
+
+    def __init__(self, maps: Maps) -> None:
+        self._datagrams, self._contents, self._fates = maps.array(DATAGRAMS), maps.array(CONTENTS), maps.array(FATES)
+
+    def whole(self, frame: bytes, number: int, rest: int, sent_ns: int) -> bytes | None:
+        """An upcall's frame with the rest of its payload, from a slot that is returned. None if the slot may have another datagram by now.
+
+        If all the payload is the rest, only the frame's Ethernet header counts."""
+        datagram, memory, at = self._datagrams[number], self._contents.memory, number * self._contents.stride
+        if rest == datagram.size:
+            frame = frame[: datagram.link_size] + memory[at + _HEADER_AT : at + _HEADER_AT + datagram.header_size]
+        end = at + _PAYLOAD_AT + datagram.size
+        frame += memory[end - rest : end]
+        fence()
+        if time.monotonic_ns() - sent_ns > LOAN_NS // 2:
+            return None
+        datagram.returned += 1
+        return frame
+
+    def count(self, counters: Fragments) -> None:
+        """Bring the counters of `dpctl/ipf-get-status` up to date."""
+        increases = {(family, fate): self._fates[tally_of(family, fate)].take() for family in (4, 6) for fate in Fate}
+        counters.seen.update({(family, fate.name.lower().replace("_", " ")): count for (family, fate), count in increases.items()})
+        if counters.in_kernel or any(increases.values()):
+            datagrams, now_ns = (self._datagrams[number] for number in range(self._datagrams.length)), time.monotonic_ns()
+            counters.in_kernel = sum(each.waiting for each in datagrams if each.until > now_ns)

@@ -1,0 +1,261 @@
+"""The programs and maps in the kernel, the devices that they know, and the uplink. All of it stays when the daemon ends, and the next one
+takes it over if its layout is the same."""
+
+from __future__ import annotations
+
+import os
+import platform
+import re
+import secrets
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, closing
+from itertools import compress, count
+from struct import Struct
+from typing import Any, NamedTuple
+
+from pyovn.ebpf.compiler import compile_program
+from pyovn.ebpf.language import Map, offsetof
+from pyovn.packet import offload as offloads
+from pyovn.packet.offload import HEADER_SIZE, Offload
+from pyovn.runtime.linux import bpf, ingress_programs, netdev
+from pyovn.runtime.linux.bpf_loader import Maps
+from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.vswitch.datapath.ebpf import keys
+from pyovn.vswitch.datapath.ebpf.fragments import KernelFragments
+from pyovn.vswitch.datapath.ebpf.program import programs, upcall, upkeep
+from pyovn.vswitch.datapath.ebpf.program.actions import ACTIONS
+from pyovn.vswitch.datapath.ebpf.program.connections import CONNECTION_INDEX, CONNECTIONS, SOURCE_INDEX, buckets_for, source_buckets_for
+from pyovn.vswitch.datapath.ebpf.program.counters import Reason
+from pyovn.vswitch.datapath.ebpf.program.flow_table import FLOW_INDEX, FLOWS, SHARDS, STATISTICS
+from pyovn.vswitch.datapath.ebpf.program.index import ENTRIES_IN_USE
+from pyovn.vswitch.datapath.ebpf.program.settings import (
+    DEVICES,
+    IP_UNDERLAY,
+    MAX_PORTS,
+    PORTS,
+    SETTINGS,
+    UNDERLAY,
+    UPLINK,
+    Device,
+    Port,
+    Role,
+)
+from pyovn.vswitch.datapath.ebpf.program.skb import SHOT, Skb
+from pyovn.vswitch.host.devices import open_tap
+
+UPLINK_NAME = "ovs-uplink"
+LAYOUT = 7
+"""Part of the names of programs and maps. It changes with the layout or the meaning of any map, unless zeros are right for a new map or
+field. A change of `Connection` also needs a conversion in `leftovers`."""
+RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
+"""The version of the running kernel."""
+_TAG, _TAG_TYPE = Struct(">HH"), 0x88A8
+_TICKET = Struct(f"=qqIIqII{keys.SIZE}s")
+"""A `Ticket` up to the end of its key."""
+_KEPT_TICKETS = 512
+"""A ticket stays taken until this many further ones are used, because the kernel may split a long frame into several upcalls with one
+ticket."""
+_LOST_AFTER_NS = 10_000_000_000
+_READ_AT_ONCE = 512
+"""The uplink is first in, first out, so it is emptied into the scheduler's queues. The budgets limit how many upcalls it holds."""
+
+
+class Upcall(NamedTuple):
+    """A frame from the kernel."""
+
+    frame: bytes
+    """Empty if a part of it is lost."""
+    offload: Offload | None
+    reason: Reason
+    action: int
+    mru: int
+    key: int
+    port: int
+    destination: int
+    sent_ns: int
+    cost: int
+    """The amount charged to the budgets. Of several frames with one ticket, the first is charged for all."""
+
+
+class Kernel:
+    """`OSError` or `NetdevError` if the kernel does not take the programs."""
+
+    def __init__(self, connection_slots: int, flow_slots: int) -> None:
+        """Load the programs. Existing maps are reused, unless their table of connections or of flows is too small."""
+        if platform.machine() not in ("x86_64", "aarch64"):
+            raise NetdevError(f"the memory ordering of {platform.machine()} is not supported")
+        if "PREEMPT_RT" in platform.version() and RELEASE >= [6, 12]:
+            # The per-CPU memory for the current packet would be shared between packets (CONFIG_PREEMPT_RT_NEEDS_BH_LOCK).
+            raise NetdevError("a real-time kernel may interrupt one packet for another")
+        with ExitStack() as opened:
+            self.uplink = open_tap(UPLINK_NAME)
+            opened.callback(lambda: self.uplink.close())
+            self.maps = opened.enter_context(closing(self._inherit(connection_slots, flow_slots)))
+            self.program, self.upkeep = (self._load(each, opened) for each in (programs.receive, upkeep.upkeep))
+            self.settings, self.ports, self.devices = self.maps.array(SETTINGS)[0], self.maps.array(PORTS), self.maps.hash(DEVICES)
+            self._upcalls, self._executions = self.maps.array(upcall.UPCALLS), self.maps.array(upcall.EXECUTIONS)
+            self.fragments = KernelFragments(self.maps)
+            self._destinations, self._urgent = self.maps.array(upcall.DESTINATIONS), self.maps.array(upcall.URGENT)[0]
+            self.slots, self.flow_slots = self.maps.array(CONNECTIONS).length, self.maps.array(FLOWS).length
+            self._configure()
+            self._use_uplink()
+            self._opened = opened.pop_all()
+        self._read: deque[int] = deque()
+        self._is_read: set[int] = set()
+        self._sent = count()
+        first_bytes = self.ports.memory[offsetof(Port, "name") :: self.ports.stride]
+        stored = ((bytes(self.ports[number].name).rstrip(b"\0"), number) for number in compress(count(), first_bytes))
+        self.numbers = {os.fsdecode(name): number for name, number in stored}
+        """Port numbers by name, including those of a previous process. 0 is for the switch's own packets."""
+        self.names = {0: "", **{number: name for name, number in self.numbers.items()}}
+        self._last_number = max(self.names)
+        self.inherited_ports: set[int] = set()
+        """The numbers that the flows of a previous process refer to. No new port gets one."""
+        self.reclaim_tickets(0)
+        for backlog in (self._urgent, *(self.ports[number].backlog for number in self.names)):
+            backlog.served = backlog.sent.value
+        self._destinations.words[1::2] = self._destinations.words[::2]
+
+    def _inherit(self, slots: int, flow_slots: int) -> Maps:
+        prefix, inherited = f"{ingress_programs.FAMILY}{LAYOUT}", ingress_programs.maps_at(netdev.must_read_link(UPLINK_NAME).ifindex)
+        lengths: dict[Map[Any], int] = {CONNECTIONS: slots, FLOWS: flow_slots}
+        existing = {each: inherited[name].entries if (name := prefix + each.name) in inherited else 0 for each in lengths}
+        lengths = {each: max(length, existing[each]) for each, length in lengths.items()}
+        self.has_new_table, slots, flow_slots = lengths != existing, lengths[CONNECTIONS], lengths[FLOWS]
+        for name in list(inherited):
+            if not name.startswith(prefix) or self.has_new_table:
+                os.close(inherited.pop(name).descriptor)
+        lengths |= {CONNECTION_INDEX: buckets_for(slots), FLOW_INDEX: flow_slots // ENTRIES_IN_USE, STATISTICS: SHARDS * flow_slots}
+        return Maps(prefix, inherited, lengths | {SOURCE_INDEX: source_buckets_for(slots), ACTIONS: max(ACTIONS.length, flow_slots)})
+
+    def _load(self, main: Callable[[Skb], int], opened: ExitStack) -> int:
+        program = self.maps.load(compile_program(main, SHOT))
+        opened.callback(os.close, program)
+        return program
+
+    def _configure(self) -> None:
+        settings = self.settings
+        settings.secret = settings.secret or secrets.randbits(63)
+        settings.vlan_limit = settings.vlan_limit or 1
+        settings.connection_buckets, settings.usable_slots = buckets_for(self.slots), self.slots
+        settings.flow_buckets, settings.flow_slots = self.flow_slots // ENTRIES_IN_USE, self.flow_slots
+        settings.can_change_family = RELEASE >= [6, 3]
+
+    def _use_uplink(self) -> None:
+        netdev.silence(UPLINK_NAME)
+        netdev.set_queue_length(UPLINK_NAME, upcall.UPCALLS.length)
+        netdev.set_up(UPLINK_NAME)
+        self.settings.uplink = netdev.must_read_link(UPLINK_NAME).ifindex
+        self.attach(self.settings.uplink, Role(UPLINK))
+        ingress_programs.attach(self.program, self.settings.uplink, bpf.EGRESS)
+        self.uplink.persist(True)
+
+    def renew_uplink(self) -> None:
+        """Recreate the uplink after it has been deleted."""
+        self.devices.remove(Device(self.settings.uplink))
+        self.uplink.close()
+        self.uplink = open_tap(UPLINK_NAME)
+        self._use_uplink()
+
+    def attach(self, ifindex: int, role: Role) -> None:
+        """Attach the program to a device's ingress."""
+        self.devices.put(Device(ifindex), role)
+        ingress_programs.attach(self.program, ifindex)
+
+    def attach_underlay(self) -> None:
+        """Replace the program of a previous process at the underlay's devices."""
+        for device, role in list(self.devices.items()):
+            if role.kind in (UNDERLAY, IP_UNDERLAY):
+                try:
+                    self.attach(device.ifindex, role)
+                except OSError:
+                    self.devices.remove(device)
+
+    def detach(self, ifindex: int) -> None:
+        """Detach the program, so that the host receives the device's packets again."""
+        ingress_programs.detach(ifindex)
+        self.devices.remove(Device(ifindex))
+
+    def add_port(self, name: str, ifindex: int = 0, mtu: int = 0) -> int:
+        """The number of a port. A new one gets the number that has been free for longest."""
+        if name not in self.numbers:
+            free = ((self._last_number + step) % MAX_PORTS for step in range(1, MAX_PORTS + 1))
+            if (number := next((each for each in free if each not in self.names and each not in self.inherited_ports), None)) is None:
+                raise NetdevError(f"the datapath has {MAX_PORTS - 1} ports")
+            self.numbers[name], self.names[number], self._last_number = number, name, number
+        port = self.ports[self.numbers[name]]
+        port.name[:], port.mtu, port.ifindex = list(os.fsencode(name).ljust(len(port.name), b"\0")), mtu, ifindex
+        return self.numbers[name]
+
+    def remove_port(self, name: str) -> None:
+        """Free a port's number; packets for it are dropped from now on."""
+        number = self.numbers.pop(name)
+        del self.names[number]
+        port = self.ports[number]
+        port.ifindex, port.name[:] = 0, [0] * len(port.name)
+
+    def read(self) -> Iterator[Upcall]:
+        """Some upcalls; `NetdevError` if the uplink is gone."""
+        for data in self.uplink.read_raw(_READ_AT_ONCE):
+            tag_type, number = _TAG.unpack_from(data, HEADER_SIZE + 12)
+            # The kernel sends packets of its own on a TAP device.
+            if tag_type != _TAG_TYPE or number >= self._upcalls.length:
+                continue
+            ticket = _TICKET.unpack_from(self._upcalls.memory, number * self._upcalls.stride)
+            sent_ns, reason, datagram, rest, destination, action, mru, stored = ticket
+            if not sent_ns:
+                continue
+            key = int.from_bytes(stored)
+            header = offloads.shortened(data[:HEADER_SIZE], _TAG.size)
+            frame, unfinished = offloads.read(header, data[HEADER_SIZE : HEADER_SIZE + 12] + data[HEADER_SIZE + 16 :])
+            cost = upcall.cost_of(rest) if self._is_first(number) else 0
+            if rest:
+                frame = (cost and self.fragments.whole(frame, datagram, rest, sent_ns)) or b""
+            yield Upcall(frame, unfinished, Reason(reason), action, mru, key, keys.IN_PORT.of(key), destination, sent_ns, cost)
+
+    def refund(self, reason: int, port: int, destination: int, cost: int) -> None:
+        """Give an upcall's cost back to its budgets; a negative one is charged."""
+        for backlog in (self._urgent if reason == Reason.UPCALL_PROTOCOL else self.ports[port].backlog, self._destinations[destination]):
+            backlog.served = min(backlog.served + cost, backlog.sent.value)
+
+    def _is_first(self, ticket: int) -> bool:
+        if ticket in self._is_read:
+            return False
+        self._is_read.add(ticket)
+        self._read.append(ticket)
+        if len(self._read) > _KEPT_TICKETS:
+            self._is_read.remove(oldest := self._read.popleft())
+            self._upcalls.words[oldest * self._upcalls.stride // 8] = 0
+        return True
+
+    def reclaim_tickets(self, age_ns: int = _LOST_AFTER_NS) -> list[int]:
+        """Free the tickets of frames that never came; returns their ports. A frame that comes after all is ignored."""
+        until, ports = time.monotonic_ns() - age_ns, []
+        for number, sent_ns in enumerate(self._upcalls.words[:: self._upcalls.stride // 8]):
+            if 0 < sent_ns <= until and number not in self._is_read:
+                ticket = self._upcalls[number]
+                ports.append(ticket.branch.key.in_port)
+                self.refund(ticket.reason, ports[-1], ticket.destination, upcall.cost_of(ticket.rest))
+                ticket.taken.value = 0
+        return ports
+
+    def execute(
+        self, frame: bytes, key: int, action: int, mru: int = 0, *, is_single: bool = False, offload: Offload | None = None
+    ) -> bool:
+        """Inject a frame with the metadata of a key, starting at an action or, without one, at the flow lookup. Returns False if the kernel
+        refuses it."""
+        number = next(self._sent) % self._executions.length
+        self._executions[number] = _TICKET.pack(0, is_single, 0, 0, 0, action, mru, key.to_bytes(keys.SIZE))
+        tagged = frame[:12] + _TAG.pack(_TAG_TYPE, number) + frame[12:]
+        return self.uplink.write(tagged, offload and offload._replace(start=offload.start + _TAG.size))
+
+    def close(self, *, is_final: bool) -> None:
+        """Close the descriptors. Unless `is_final`, the kernel keeps forwarding by its flows."""
+        if is_final:
+            for device, _ in list(self.devices.items()):
+                self.detach(device.ifindex)
+            self.uplink.persist(False)
+        self._opened.close()
+        self.upkeep = -1

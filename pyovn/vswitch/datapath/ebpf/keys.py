@@ -1,0 +1,139 @@
+"""The slots of `pyovn.packet.slot` in the kernel's flow key. Here a key or a mask is one big-endian number."""
+
+from __future__ import annotations
+
+import ctypes
+from collections.abc import Iterable
+from struct import Struct
+from typing import Any, NamedTuple
+
+from pyovn.ebpf.language import sizeof
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV6, Flow
+from pyovn.vswitch.datapath.ebpf.program.key import WORDS, Key
+from pyovn.vswitch.datapath.interface import TunnelKey
+from pyovn.vswitch.tunnel.encap import decode_geneve, encode_geneve
+
+SIZE = sizeof(Key)
+EXACT = (1 << 8 * SIZE) - 1
+"""The mask with all bits."""
+_WORDS = Struct(f"={WORDS}q")
+
+
+class Field(NamedTuple):
+    """The position of a field in the key."""
+
+    shift: int
+    ones: int
+
+    @property
+    def bits(self) -> int:
+        """The mask of the whole field."""
+        return self.ones << self.shift
+
+    def of(self, key: int) -> int:
+        """The field's value in a key."""
+        return key >> self.shift & self.ones
+
+
+def field(path: str) -> Field:
+    """The field with a dotted name; a number in it is an index."""
+    kind: Any = Key
+    offset = 0
+    for name in path.split("."):
+        inner = kind._type_ if name.isdigit() else dict(kind._fields_)[name]
+        offset += int(name) * ctypes.sizeof(inner) if name.isdigit() else getattr(kind, name).offset
+        kind = inner
+    return Field(8 * (SIZE - offset - ctypes.sizeof(kind)), (1 << 8 * ctypes.sizeof(kind)) - 1)
+
+
+_PATHS = {
+    slot.PKT_MARK: "pkt_mark", slot.DP_HASH: "dp_hash", slot.TUN_TOS: "tunnel.tos", slot.TUN_TTL: "tunnel.ttl",
+    slot.CT_STATE: "ct.state", slot.CT_ZONE: "ct.original.zone", slot.CT_MARK: "ct.mark", slot.CT_LABEL: "ct.label",
+    slot.CT_NW_PROTO: "ct.original.protocol", slot.CT_NW_SRC: "ct.original.src.low", slot.CT_NW_DST: "ct.original.dst.low",
+    slot.CT_IPV6_SRC: "ct.original.src", slot.CT_IPV6_DST: "ct.original.dst",
+    slot.CT_TP_SRC: "ct.original.sport", slot.CT_TP_DST: "ct.original.dport",
+    slot.ETH_SRC: "headers.eth_src", slot.ETH_DST: "headers.eth_dst", slot.ETH_TYPE: "headers.eth_type",
+    slot.VLAN_TCI: "headers.outer_tag.tci", slot.VLAN_TCI1: "headers.inner_tag.tci",
+    slot.MPLS_LSE: "mpls.0", slot.MPLS_LSE1: "mpls.1", slot.MPLS_LSE2: "mpls.2",
+    slot.NW_SRC: "headers.ends.src.low", slot.NW_DST: "headers.ends.dst.low",
+    slot.IPV6_SRC: "headers.ends.src", slot.IPV6_DST: "headers.ends.dst", slot.IPV6_LABEL: "headers.ipv6_label",
+    slot.NW_PROTO: "headers.ends.protocol", slot.NW_TOS: "headers.tos", slot.NW_TTL: "headers.ttl", slot.NW_FRAG: "frag",
+    slot.TP_SRC: "headers.ends.sport", slot.TP_DST: "headers.ends.dport", slot.TCP_FLAGS: "headers.tcp_flags",
+    slot.ARP_SHA: "neighbor.sha", slot.ARP_THA: "neighbor.tha", slot.ND_TARGET: "neighbor.target",
+    slot.ND_RESERVED: "neighbor.reserved", slot.ND_OPTIONS_TYPE: "nd_options_type",
+}  # fmt: skip
+_IPV4_SLOTS = slot.NW_SRC, slot.NW_DST, slot.CT_NW_SRC, slot.CT_NW_DST
+_IPV6_SLOTS = slot.IPV6_SRC, slot.IPV6_DST, slot.CT_IPV6_SRC, slot.CT_IPV6_DST
+_IPV4_FIELDS, _IPV6_FIELDS = ({at: field(path) for at, path in _PATHS.items() if at not in other} for other in (_IPV6_SLOTS, _IPV4_SLOTS))
+_METADATA = slot.PKT_MARK, slot.DP_HASH, *range(slot.CT_STATE, slot.CT_TP_DST + 1)
+
+IN_PORT, RECIRC_ID, GENERATION, ETH_TYPE = map(field, ("in_port", "recirc_id", "generation", "headers.eth_type"))
+_CT_FAMILY = field("ct.original.family")
+_TUNNEL = _SRC, _DST, _OPTIONS, _VNI, _FAMILY, _OPTION_BYTES, _IS_OAM = [
+    field(f"tunnel.{name}") for name in ("src", "dst", "options", "vni", "family", "option_bytes", "is_oam")
+]
+_ALWAYS, _WHOLE_TUNNEL = (sum(each.bits for each in some) for some in ((IN_PORT, RECIRC_ID, GENERATION, ETH_TYPE), _TUNNEL))
+_TOS, _TTL = _IPV4_FIELDS[slot.TUN_TOS], _IPV4_FIELDS[slot.TUN_TTL]
+MAX_OPTION_BYTES = _OPTIONS.ones.bit_length() // 8
+
+
+def fields_for(eth_type: int) -> dict[int, Field]:
+    """The fields by slot. The addresses of both families share theirs."""
+    return _IPV6_FIELDS if eth_type == ETH_IPV6 else _IPV4_FIELDS
+
+
+def words_of(key: int) -> tuple[int, ...]:
+    """The key as the words that the eBPF program reads."""
+    return _WORDS.unpack(key.to_bytes(SIZE))
+
+
+def mask_of(terms: Iterable[tuple[int, int]], key: int) -> int:
+    """The kernel's mask for a megaflow's masks of slots.
+
+    Slots that the key lacks are the same for all packets of one port and recirculation id, and the tunnel determines the port.
+    """
+    fields, mask = fields_for(ETH_TYPE.of(key)), _ALWAYS
+    has_tunnel = not RECIRC_ID.of(key)
+    for at, bits in terms:
+        if at in fields:
+            mask |= (bits & fields[at].ones) << fields[at].shift
+        else:
+            has_tunnel |= slot.TUN_ID <= at <= slot.TUN_GBP_FLAGS or at >= slot.TUN_METADATA0
+    return mask | _WHOLE_TUNNEL if has_tunnel and _FAMILY.of(key) else mask
+
+
+def whole_fields(mask: int, key: int) -> int:
+    """The mask with all bits of each field that `mask` has a bit of."""
+    return mask | sum(each.bits for each in fields_for(ETH_TYPE.of(key)).values() if each.of(mask))
+
+
+def read_metadata(key: int, flow: Flow) -> TunnelKey | None:
+    """Copy the key's metadata into a packet's flow; returns its tunnel."""
+    fields = fields_for(flow[slot.ETH_TYPE])
+    for at in _METADATA:
+        if at in fields:
+            flow[at] = fields[at].of(key)
+    if not _FAMILY.of(key):
+        return None
+    size = _OPTION_BYTES.of(key)
+    header = bytes((size // 4,)) + encode_geneve(0, (), b"")[1:] + _OPTIONS.of(key).to_bytes(MAX_OPTION_BYTES)[:size]
+    ends = _FAMILY.of(key), _SRC.of(key), _DST.of(key), _VNI.of(key)
+    return TunnelKey(*ends, _TOS.of(key), _TTL.of(key), bool(_IS_OAM.of(key)), decode_geneve(header).options)
+
+
+def metadata_of(flow: Flow) -> int:
+    """The part of a key that `read_metadata` puts into a flow."""
+    fields = fields_for(flow[slot.ETH_TYPE])
+    key = sum(flow[at] << fields[at].shift for at in _METADATA if at in fields)
+    return key | (6 if fields is _IPV6_FIELDS else 4) << _CT_FAMILY.shift if flow[slot.CT_NW_PROTO] else key
+
+
+def tunnel_part(tunnel: TunnelKey) -> int | None:
+    """The part of a key for a tunnel; None if its options are too long."""
+    options = encode_geneve(0, tunnel.options, b"")[8:]
+    if len(options) > MAX_OPTION_BYTES:
+        return None
+    padded = int.from_bytes(options.ljust(MAX_OPTION_BYTES, b"\0"))
+    values = tunnel.remote, tunnel.local, padded, tunnel.key, tunnel.family, len(options), tunnel.oam, tunnel.tos, tunnel.ttl
+    return sum(value << each.shift for each, value in zip((*_TUNNEL, _TOS, _TTL), values, strict=True))

@@ -1,0 +1,105 @@
+"""The remains of an eBPF datapath in the kernel: that of the last process, of an earlier release, or of this process before a change.
+
+They are found through the program at the uplink. Connections and their limits are taken over, whatever the layout of the maps.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+import socket
+from contextlib import closing, suppress
+from itertools import starmap
+from mmap import mmap
+
+from pyovn.ebpf.language import sizeof
+from pyovn.runtime.linux import bpf, ingress_programs, netdev
+from pyovn.runtime.linux.bpf_loader import SharedArray
+from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.vswitch.conntrack import record
+from pyovn.vswitch.datapath.ebpf import old_slots
+from pyovn.vswitch.datapath.ebpf.connections import pack, zones_with
+from pyovn.vswitch.datapath.ebpf.kernel import UPLINK_NAME
+from pyovn.vswitch.datapath.ebpf.program.connections import CONNECTIONS, ZONES, Connection, Zone
+from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS, Settings
+from pyovn.vswitch.datapath.module.vports import delete_device
+from pyovn.vswitch.host.devices import open_tap
+
+UPLINKS = UPLINK_NAME, "ovs-ebpf"
+"""The uplink's names: the current one, and that of layout 1."""
+_TUNNEL_DEVICE = re.compile(r"(genev|vxlan)_sys_\d+")
+
+
+class Leftovers:
+    """The remains in this network namespace. There are none while another switch has the uplink open."""
+
+    def __init__(self, now: float) -> None:
+        self._uplinks = [name for name in UPLINKS if _is_abandoned(name)]
+        self._now = now
+        self._tables: dict[str, bpf.Map] = {}
+        self.limits: dict[int | None, int] = {}
+        """The limits by conntrack zone; None is the key of the default."""
+        for name in self._uplinks:
+            with suppress(OSError, NetdevError):
+                self._keep_tables(ingress_programs.maps_at(netdev.must_read_link(name).ifindex))
+
+    def _keep_tables(self, maps: dict[str, bpf.Map]) -> None:
+        for name, kernel_map in maps.items():
+            is_table = (name, kernel_map.value_size) == (record.MAP_NAME, record.RECORD.size)
+            if is_table or (name.endswith(CONNECTIONS.name) and kernel_map.value_size in (sizeof(Connection), old_slots.OLD_SIZE)):
+                self._tables[name] = kernel_map
+            else:
+                self._note_limits(name, kernel_map)
+                os.close(kernel_map.descriptor)
+
+    def _note_limits(self, name: str, found: bpf.Map) -> None:
+        """Since layout 5, `Zone` is the same and `Settings` has only grown at its end."""
+        layout, declared = re.findall(rf"^(?:{ingress_programs.FAMILY}(\d+))?(.*)", name)[0]
+        if int(layout or 0) >= 5 and declared == ZONES.name:
+            zones = SharedArray(found, Zone)
+            self.limits |= {zone: zones[zone].limit - 1 for zone in zones_with(zones, "limit")}
+        elif int(layout or 0) >= 5 and declared == SETTINGS.name:
+            ((_, settings),) = found.items()
+            self.limits[None] = Settings.from_buffer_copy(settings.ljust(sizeof(Settings), b"\0")).default_zone_limit
+
+    @property
+    def are_there(self) -> bool:
+        """Whether `remove` has anything to do."""
+        return bool(self._uplinks)
+
+    def take_connections(self, *, is_wanted: bool = True) -> bytes:
+        """A copy of the connections, as slots of the table; only once."""
+        slots = b"".join(starmap(self._slots_of, self._tables.items())) if is_wanted else b""
+        while self._tables:
+            os.close(self._tables.popitem()[1].descriptor)
+        return slots
+
+    def _slots_of(self, name: str, table: bpf.Map) -> bytes:
+        if name == record.MAP_NAME:
+            return pack(record.read_record(stored, self._now) for _, stored in table.items())
+        with mmap(table.descriptor, table.entries * table.value_size) as memory:
+            return old_slots.converted(memory[:]) if table.value_size == old_slots.OLD_SIZE else memory[:]
+
+    def remove_tunnel_devices(self, but: int = -1) -> None:
+        """Delete the tunnel devices that have one of the switch's programs, except `but`."""
+        for ifindex, name in socket.if_nameindex() if self._uplinks else ():
+            if _TUNNEL_DEVICE.fullmatch(name) and ingress_programs.detach(ifindex, but):
+                delete_device(name)
+
+    def remove(self, but: int = -1) -> None:
+        """Remove the programs and their devices, except the program `but` and its own."""
+        self.take_connections(is_wanted=False)
+        self.remove_tunnel_devices(but)
+        for ifindex, name in socket.if_nameindex() if self._uplinks else ():
+            if name not in self._uplinks:
+                ingress_programs.detach(ifindex, but)
+            elif but < 0 or name != UPLINK_NAME:
+                delete_device(name)
+        self._uplinks = []
+
+
+def _is_abandoned(name: str) -> bool:
+    if netdev.is_tap(name):
+        with suppress(NetdevError), closing(open_tap(name)):
+            return True
+    return False

@@ -1,0 +1,164 @@
+"""The devices of the eBPF datapath's ports.
+
+Linux's module gets a frame after tc and the host's VLAN devices; the program comes before them. So it leaves the tags of VLAN devices
+alone. And where other tools have filters, it lets frames pass, and nftables brings them to the uplink's egress, where it runs again.
+"""
+
+from __future__ import annotations
+
+import logging
+from contextlib import suppress
+from functools import partial
+from itertools import islice
+
+from pyovn.packet.offload import Offload
+from pyovn.runtime.linux import ingress_programs, links, netdev
+from pyovn.runtime.linux.netdev import LinkState
+from pyovn.runtime.linux.netlink import LINKS, Watch
+from pyovn.vswitch.datapath.ebpf import keys
+from pyovn.vswitch.datapath.ebpf.kernel import Kernel
+from pyovn.vswitch.datapath.ebpf.program.settings import BY_DAEMON, FILTERED_PORT, HOST_VLAN, PORT, TUNNEL_DEVICE, Device, Role
+from pyovn.vswitch.datapath.module.vports import delete_device
+from pyovn.vswitch.effects import OffloadedFrame
+from pyovn.vswitch.host.devices import PacketPort, Tap
+from pyovn.vswitch.host.host_devices import HostDevices
+from pyovn.vswitch.host.provider import ProviderContext
+
+log = logging.getLogger("bridge")
+
+CHECKED_AT_ONCE = 10
+
+
+class Ports:
+    """The devices of ports. Methods that `Provider` also has do the same here."""
+
+    def __init__(self, kernel: Kernel, context: ProviderContext) -> None:
+        self._kernel, self._intake, self._lose = kernel, context.intake, context.lose
+        self._devices = HostDevices(context.loop, self._follow)
+        self._users: dict[str, tuple[frozenset[int], bool]] = {}
+        """The tags of a port's VLAN devices, and whether it has filters; the port that was checked longest ago comes first."""
+        self._attached: set[int] = set()
+        """The indexes of devices that have been ports."""
+        self._loop, self._watch = context.loop, Watch(LINKS)
+        self._loop.watch_read(self._watch.fileno(), self._links_changed)
+
+    def open_device(self, name: str, kind: str) -> str:
+        """Open a port's device. The daemon itself reads and writes TAP devices."""
+        io, link = self._devices.add(name, kind, send_only=True)
+        try:
+            number = self._kernel.add_port(name, BY_DAEMON if isinstance(io, Tap) else link.ifindex, link.mtu)
+            if isinstance(io, Tap):
+                self._intake.add(io, name, partial(self._lose, name), partial(self._inject, number))
+            else:
+                self._attach(name)
+        except (OSError, netdev.NetdevError) as error:
+            self._devices.remove(name, delete=False)
+            raise netdev.refusal(error) if isinstance(error, OSError) else error from None
+        return io.name
+
+    def _attach(self, name: str) -> None:
+        (io, link), kernel = self._devices.open[name], self._kernel
+        old_tags, had_filters = self._users.pop(name, (frozenset(), False))
+        tags, has_filters = self._users[name] = self._devices.users.tags(link.ifindex), ingress_programs.has_others(link.ifindex)
+        for tag in tags:
+            kernel.devices.put(Device(link.ifindex, tag), Role(HOST_VLAN))
+        is_forwarded = has_filters and self._devices.barrier.forward(io.name, tags, kernel.settings.uplink)
+        kernel.attach(link.ifindex, Role(FILTERED_PORT if is_forwarded else PORT, kernel.numbers[name]))
+        self._attached.add(link.ifindex)
+        if not is_forwarded:
+            self._devices.barrier.open_at(io.name)
+        if has_filters and not is_forwarded and not had_filters:
+            log.warning("tc ingress filters and programs on %s see no packets; they need Linux 6.9 and nftables", io.name)
+        for tag in old_tags - tags:
+            kernel.devices.remove(Device(link.ifindex, tag))
+
+    def _follow(self, name: str) -> None:
+        # The device may be gone by now, and its index reused.
+        if isinstance(io := self._devices.open[name].io, PacketPort) and io.is_bound:
+            with suppress(OSError):
+                self._attach(name)
+
+    def _detach(self, name: str, ifindex: int, tags: frozenset[int]) -> None:
+        """Detach the program from a port's device, unless the device is lost and its index now belongs to another port."""
+        kernel = self._kernel
+        number, role = kernel.add_port(name), kernel.devices.get(Device(ifindex))
+        if role is not None and role.kind in (PORT, FILTERED_PORT) and role.port == number:
+            kernel.detach(ifindex)
+            for tag in tags:
+                kernel.devices.remove(Device(ifindex, tag))
+
+    def _links_changed(self) -> None:
+        """Detach the program from devices that have moved to another namespace, where they may get the index of a port."""
+        news = self._watch.news()
+        gone = [link for reply in news or () if reply.kind == links.RTM_DELLINK and not (link := links.parse(reply.body)).family]
+        if news is None or any(link.ifindex in self._attached and links.IFLA_NEW_IFINDEX in link.attributes for link in gone):
+            ingress_programs.detach_elsewhere(self._kernel.program)
+        if unused := self._attached.intersection(link.ifindex for link in gone):
+            devices = (device for device in self._devices.open.values() if device.first.ifindex in unused)
+            self._attached -= unused - {link.ifindex for io, link in devices if isinstance(io, PacketPort) and io.is_bound}
+
+    def check_some(self) -> None:
+        """Check some ports for other tools' programs. The kernel sends no notification when tcx attaches or detaches one."""
+        for name in list(islice(self._users, CHECKED_AT_ONCE)):
+            if self._users[name][1] == ingress_programs.has_others(self._devices.open[name].first.ifindex):
+                self._users[name] = self._users.pop(name)
+            else:
+                self._follow(name)
+
+    def follow_uplink(self) -> None:
+        """Update the nftables rules after the uplink was recreated."""
+        for name in [name for name, (_, has_filters) in self._users.items() if has_filters]:
+            self._follow(name)
+
+    def _inject(self, number: int, got: bytes | OffloadedFrame, now: float) -> None:
+        frame, offload = got if isinstance(got, OffloadedFrame) else (got, None)
+        self._kernel.execute(frame, number << keys.IN_PORT.shift, 0, offload=offload)
+
+    def write(self, name: str, frame: bytes, offload: Offload | None) -> None:
+        """Send a frame by a TAP device."""
+        if name in self._devices.open:
+            self._devices.open[name].io.write(frame, offload)
+
+    def close_device(self, name: str, *, delete: bool) -> None:
+        """Unless it is deleted or lost, the device keeps the program for the next process."""
+        tags, _ = self._users.pop(name, (frozenset(), False))
+        if (device := self._devices.open.get(name)) is not None:
+            if isinstance(device.io, Tap):
+                self._intake.remove(device.io)
+            elif delete or not device.io.is_bound:
+                self._detach(name, device.first.ifindex, tags)
+        self._devices.remove(name, delete=delete)
+        if delete and name in self._kernel.numbers:
+            self._kernel.remove_port(name)
+
+    def link(self, name: str) -> LinkState | None:
+        """The state of a port's device. It is read after each change, so the program's copy of the MTU is updated here."""
+        link = self._devices.link(name)
+        if link is not None:
+            self._kernel.ports[self._kernel.numbers[name]].mtu = link.mtu
+        return link
+
+    def release_stale_ports(self, tunnels: set[str]) -> None:
+        """Release the ports that only a previous process had. `tunnels` are the datapath's other ports."""
+        kernel = self._kernel
+        wanted = {(self._devices.open[name].first.ifindex, tag) for name, (tags, _) in self._users.items() for tag in (0, *tags)}
+        ingress_programs.detach_elsewhere(kernel.program)
+        for device, role in list(kernel.devices.items()):
+            if role.kind == TUNNEL_DEVICE and (name := kernel.names.get(role.port, "")) not in tunnels:
+                kernel.detach(device.ifindex)
+                delete_device(name)
+            elif role.kind == HOST_VLAN and (device.ifindex, device.tag) not in wanted:
+                kernel.devices.remove(device)
+            elif role.kind in (PORT, FILTERED_PORT) and (device.ifindex, 0) not in wanted:
+                kernel.detach(device.ifindex)
+        for name in {*kernel.numbers} - {*self._devices.open, *tunnels}:
+            kernel.remove_port(name)
+        self._devices.release_stale_ports(has_uplink=True)
+
+    def close(self, *, is_final: bool) -> None:
+        """Close all devices."""
+        for name in list(self._devices.open):
+            self.close_device(name, delete=is_final)
+        self._loop.forget(self._watch.fileno())
+        self._watch.close()
+        self._devices.close(is_final=is_final)

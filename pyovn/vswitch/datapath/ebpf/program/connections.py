@@ -1,0 +1,385 @@
+"""The table of connections: slots of an array, and an index from the tuple of each direction to the slot.
+
+Locking. The index has no lock. Each slot has one, which a processor holds while it reads or changes the connection for a packet. No
+processor holds two locks. A processor that changes a slot's `state` to BUSY, under that lock, *owns* the slot. Only the owner adds or
+removes the slot's tuples and fills it, and the exchange by which it gives up the slot publishes all its writes. A processor that meets a
+busy slot, or waits too long for a lock, retries its action. A processor that meets an expired connection, or needs its slot or tuple, ends
+it. The index is read without a lock, so a slot may have another connection by the time it is locked; its tuple is therefore compared again
+under the lock.
+
+Fairness. A *client* is a source address in a zone. Its *load* counts the zone's connections, and its own `CLIENT_WEIGHT` times more. It
+takes free slots only while its load is within its *share* (`has_share`). So some slots always stay free for other zones, and for the zone's
+other clients. Beyond its share, a client's new connection replaces one that is not assured, in the same zone or in one that is `LARGER`. It
+ends a second one if it is still beyond its share, so a flood shrinks when others grow. An assured connection is never evicted.
+
+VMs share the zones of their routers. So a connection that has a share in one zone takes a free slot in the next ones too. If it is beyond
+its share in such a zone, it is *spared* there for `SPARED_S`. Otherwise another VM's flood would evict it during its handshake.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pyovn.ebpf.language import Array, Atomic, PerCpu, Struct, be32, i64, random32, separate, sizeof, u8, u16, u32, view
+from pyovn.vswitch.datapath.ebpf.program.counters import Reason, count
+from pyovn.vswitch.datapath.ebpf.program.index import ENTRIES, ENTRIES_IN_USE, NUMBER, Bucket, entry_of, mix, scaled
+from pyovn.vswitch.datapath.ebpf.program.key import Label, Tuple
+from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
+from pyovn.vswitch.datapath.ebpf.program.tcp import Conversation
+
+SECOND = 1_000_000_000
+FREE, BUSY = 0, 2**63 - 1
+STAGE = 0xFF
+"""The low bits of a slot's state; the others are the time at which it expires."""
+ORIGINAL, REPLY = 0, 1
+NOWHERE = -1
+"""A *place* is twice the number of a slot, plus a direction."""
+MAX_STAGES, MAX_POLICIES = 32, 1024
+SHARE, CLIENT_WEIGHT = 16, 4
+"""A client's load may be `SHARE` times the number of free slots."""
+LARGER = 2
+"""A zone evicts from another only if that holds LARGER times as many slots. A router's zone is always a little larger than that of its
+busiest VM, which must not grow at its expense. Likewise, no client evicts from one whose load is LARGER times smaller."""
+SPARED_S = 10
+_SLOT_TRIES, _LOCK_TRIES = 128, 256
+_VICTIM_TRIES, _VICTIMS = 64, 8
+"""The maximum number of random slots that an eviction examines, and the number of candidates among which it chooses."""
+_SLOTS_FOR_A_SOURCE_BUCKET, _LISTED_FOR_A_SOURCE = 16, 4
+
+
+class Connection(Struct):
+    """A slot."""
+
+    state: Atomic
+    tuples: Annotated[list[Tuple], 2]
+    """The tuples of the first packet and of replies, as they arrive."""
+    label: Label
+    mark: be32
+    began_s: u32
+    lock: Atomic
+    exists: u8
+    is_replied: u8
+    nat: u8
+    """The NAT bits of `ct_state` in the original direction."""
+    is_assured: u8
+    is_listed: u8
+    """Whether `SOURCE_INDEX` may lead to it."""
+    is_spared: u8
+    client: u16
+    """Its counter in `CLIENTS`; 0 for a connection of release 26.3.5, which did not count clients."""
+    tcp: Conversation
+
+
+class Zone(Struct):
+    """A zone of connections."""
+
+    count: Atomic
+    limit: u32
+    """0: the default; otherwise one more than the limit, where a limit of 0 is none."""
+    policy: u32
+
+
+class Policy(Struct):
+    """Seconds until an idle connection expires, by stage."""
+
+    seconds: Annotated[list[u32], MAX_STAGES]
+
+
+class Hand(Struct):
+    """Where a processor looks for a free slot next."""
+
+    slot: i64
+
+
+class _Victim(Struct):
+    """The best connection to evict so far."""
+
+    slot: i64
+    expired: i64
+    """A slot that may not be taken, but can be freed."""
+    for_zone: i64
+    for_load: i64
+    state: i64
+    load: i64
+    candidates: i64
+
+
+class _TupleWords(Struct):
+    at: Annotated[list[i64], sizeof(Tuple) // 8]
+
+
+def buckets_for(slots: int) -> int:
+    """The size of the index."""
+    return 2 * slots // ENTRIES_IN_USE
+
+
+def source_buckets_for(slots: int) -> int:
+    """The size of the index of sources."""
+    return slots // _SLOTS_FOR_A_SOURCE_BUCKET
+
+
+CONNECTIONS = Array("ct_slots", Connection, 1 << 18)
+CONNECTION_INDEX = Array("ct_index", Bucket, buckets_for(CONNECTIONS.length))
+SOURCE_INDEX = Array("ct_sources", Bucket, source_buckets_for(CONNECTIONS.length))
+"""From a source address and port to some of its connections for which SNAT has made a choice. A full bucket takes no more."""
+USED = Array("ct_used", Atomic, 1)
+"""The sum of the zones' counts."""
+ZONES = Array("ct_zones", Zone, 1 << 16)
+CLIENTS = Array("ct_clients", Atomic, 1 << 16)
+"""The numbers of connections by `client_of`. Clients with the same digest count as one."""
+POLICIES = Array("ct_policy", Policy, MAX_POLICIES)
+_HAND = PerCpu("ct_hand", Hand, 1)
+
+
+def digest_of(ends: Tuple, secret: int) -> int:
+    """Chooses a tuple's bucket, and is part of its entry there."""
+    at = view(ends, _TupleWords).at
+    return mix(mix(mix(mix(mix(secret, at[0]), at[2]), at[1]), at[3]), at[4])
+
+
+def _bucket(digest: int) -> Bucket:
+    return CONNECTION_INDEX[scaled(digest, SETTINGS[0].connection_buckets)]
+
+
+@separate
+def find(ends: Tuple, but_slot: int) -> int:
+    """The place of a tuple, or NOWHERE."""
+    digest = digest_of(ends, SETTINGS[0].secret)
+    entries = _bucket(digest).entries
+    wanted = entry_of(digest, 0)
+    for position in range(ENTRIES):
+        place = entries[position].value ^ wanted
+        if not place & ~NUMBER and place >> 1 != but_slot and _is_at(ends, place):
+            return place
+    return NOWHERE
+
+
+@separate
+def _is_at(ends: Tuple, place: int) -> bool:
+    return CONNECTIONS[place >> 1].tuples[place & 1] == ends
+
+
+@separate
+def _replace_entry(ends: Tuple, place: int, is_wanted: int) -> bool:
+    """Add or remove the entry of a tuple; False if there is no room, or no such entry."""
+    digest = digest_of(ends, SETTINGS[0].secret)
+    entries = _bucket(digest).entries
+    entry = entry_of(digest, place)
+    old = 0 if is_wanted else entry
+    for position in range(ENTRIES):
+        candidate = entries[position]
+        if candidate.value == old and candidate.change(old, old ^ entry):
+            return True
+    return False
+
+
+def withdraw(ends: Tuple, place: int) -> None:
+    """Remove a tuple of a slot that the caller owns."""
+    _replace_entry(ends, place, False)
+
+
+NO_ROOM, CLAIMED, TAKEN = range(3)
+
+
+@separate
+def claim(ends: Tuple, place: int, now: int) -> int:
+    """Add a tuple of a slot that the caller owns, unless another connection has it. If two processors do so at once, at least the second
+    sees the other's entry, and gives way."""
+    rival = find(ends, place >> 1)
+    if rival != NOWHERE and not expire(rival >> 1, now):
+        return TAKEN
+    if not _replace_entry(ends, place, True):
+        return NO_ROOM
+    if find(ends, place >> 1) == NOWHERE:
+        return CLAIMED
+    withdraw(ends, place)
+    return TAKEN
+
+
+def _source_digest(original: Tuple) -> int:
+    at = view(original, _TupleWords).at
+    return mix(mix(mix(SETTINGS[0].secret, at[0]), at[1]), original.zone << 32 | original.protocol << 16 | original.sport)
+
+
+def _source_bucket(digest: int) -> Bucket:
+    return SOURCE_INDEX[scaled(digest, source_buckets_for(SETTINGS[0].connection_buckets * ENTRIES_IN_USE // 2))]
+
+
+@separate
+def find_source(original: Tuple, now: int) -> int:
+    """The slot of a listed connection with the same source, or NOWHERE. Its contents may change at any time."""
+    digest = _source_digest(original)
+    entries = _source_bucket(digest).entries
+    wanted = entry_of(digest, 0)
+    for position in range(ENTRIES):
+        slot = entries[position].value ^ wanted
+        if not slot & ~NUMBER and _has_source(original, slot, now):
+            return slot
+    return NOWHERE
+
+
+@separate
+def _has_source(original: Tuple, slot: int, now: int) -> bool:
+    connection = CONNECTIONS[slot]
+    state = connection.state.acquire()
+    other = connection.tuples[ORIGINAL]
+    if not now < state < BUSY:
+        return False
+    return other.src == original.src and other.sport == original.sport and other.zone == original.zone
+
+
+@separate
+def list_source(slot: int) -> None:
+    """Let `find_source` find a slot that the caller owns. Only a few connections of one source are listed, so that it cannot fill a
+    bucket."""
+    connection = CONNECTIONS[slot]
+    digest = _source_digest(connection.tuples[ORIGINAL])
+    entries = _source_bucket(digest).entries
+    wanted = entry_of(digest, 0)
+    listed = 0
+    for position in range(ENTRIES):
+        entry = entries[position]
+        if not entry.value and entry.change(0, wanted | slot):
+            connection.is_listed = True
+            break
+        listed += not (entry.value ^ wanted) & ~NUMBER
+        if listed >= _LISTED_FOR_A_SOURCE:
+            break
+
+
+@separate
+def _unlist_source(slot: int) -> None:
+    connection = CONNECTIONS[slot]
+    digest = _source_digest(connection.tuples[ORIGINAL])
+    entries = _source_bucket(digest).entries
+    wanted = entry_of(digest, slot)
+    connection.is_listed = False
+    for position in range(ENTRIES):
+        if entries[position].value == wanted and entries[position].change(wanted, 0):
+            break
+
+
+def lock(connection: Connection) -> bool:
+    """False if another processor keeps the lock for long."""
+    return connection.lock.change(0, 1) or _wait_for(connection.lock)
+
+
+@separate
+def _wait_for(held: Atomic) -> bool:
+    for _ in range(_LOCK_TRIES):  # noqa: SIM110
+        if not held.value and held.change(0, 1):
+            return True
+    return False
+
+
+def client_of(original: Tuple) -> int:
+    """The number of a connection's counter in `CLIENTS`, which is not 0."""
+    at = view(original, _TupleWords).at
+    return 1 + scaled(mix(mix(mix(SETTINGS[0].secret, at[0]), at[1]), original.zone), CLIENTS.length - 1)
+
+
+def add_to_count(connection: Connection, amount: int) -> None:
+    """Count a connection that begins or ends."""
+    ZONES[connection.tuples[ORIGINAL].zone].count.add(amount)
+    USED[0].add(amount)
+    if connection.client:
+        CLIENTS[connection.client].add(amount)
+
+
+def _load_of(zone: int, client: int) -> int:
+    return ZONES[zone].count.value + CLIENT_WEIGHT * CLIENTS[client].value
+
+
+def has_share(zone: int, client: int) -> bool:
+    """Whether a client may take a free slot."""
+    return _load_of(zone, client) < SHARE * (SETTINGS[0].usable_slots - USED[0].value)
+
+
+@separate
+def take_slot(now: int) -> int:
+    """Own a slot that is free or has expired; NOWHERE if none is found soon."""
+    hand = _HAND[0]
+    usable = SETTINGS[0].usable_slots
+    for attempt in range(_SLOT_TRIES):
+        hand.slot = random32() * usable >> 32 if attempt or hand.slot + 1 >= usable else hand.slot + 1
+        state = CONNECTIONS[hand.slot].state.value
+        if usable and state <= now and _empty(hand.slot, state, False):
+            return hand.slot
+    return NOWHERE
+
+
+@separate
+def evict(zone: int, client: int, now: int) -> int:
+    """Own the slot of a connection that has expired or is not assured, for a new one of this client; NOWHERE if none is found soon.
+    An expired connection that the client may not evict is only ended, or a flood would collect the slots of all others."""
+    victim = _Victim(NOWHERE, NOWHERE, zone, _load_of(zone, client))
+    for _ in range(_VICTIM_TRIES):
+        if _consider_random_slot(victim, now):
+            break
+    if victim.expired != NOWHERE:
+        expire(victim.expired, now)
+    is_alive = victim.state > now
+    if victim.slot == NOWHERE or not _empty(victim.slot, victim.state, is_alive):
+        return NOWHERE
+    if is_alive:
+        count(Reason.CONNTRACK_EVICTED)
+    return victim.slot
+
+
+@separate
+def _consider_random_slot(victim: _Victim, now: int) -> bool:
+    """Whether the search may end."""
+    usable = SETTINGS[0].usable_slots
+    slot = random32() * usable >> 32
+    connection = CONNECTIONS[slot]
+    state = connection.state.value
+    if not usable or state == BUSY or not connection.exists or (state > now and _is_protected(connection, now)):
+        return False
+    zone = connection.tuples[ORIGINAL].zone
+    load = _load_of(zone, connection.client)
+    is_small_zone = zone != victim.for_zone and ZONES[zone].count.value < LARGER * ZONES[victim.for_zone].count.value
+    if is_small_zone or LARGER * load < victim.for_load:
+        if state <= now:
+            victim.expired = slot
+        return False
+    if state <= now or load >= victim.load:
+        victim.slot = slot
+        victim.state = state
+        victim.load = load
+    victim.candidates += 1
+    return state <= now or victim.candidates >= _VICTIMS
+
+
+def _is_protected(connection: Connection, now: int) -> bool:
+    return connection.is_assured != 0 or (connection.is_spared != 0 and now // SECOND - connection.began_s < SPARED_S)
+
+
+@separate
+def _empty(slot: int, state: int, spares_assured: int) -> bool:
+    """Own a slot and remove its connection, unless its state has changed."""
+    connection = CONNECTIONS[slot]
+    if not lock(connection):
+        return False
+    is_owned = not (spares_assured and connection.is_assured) and connection.state.change(state, BUSY)
+    connection.lock.release()
+    if is_owned and connection.exists:
+        connection.exists = False
+        withdraw(connection.tuples[REPLY], 2 * slot + REPLY)
+        withdraw(connection.tuples[ORIGINAL], 2 * slot)
+        if connection.is_listed:
+            _unlist_source(slot)
+        add_to_count(connection, -1)
+        connection.client = 0
+    return is_owned
+
+
+def end(slot: int, state: int) -> bool:
+    """End a connection, unless its state has changed."""
+    return state != BUSY and _empty(slot, state, False) and CONNECTIONS[slot].state.change(BUSY, FREE)
+
+
+def expire(slot: int, now: int) -> bool:
+    """End a connection if its time is over."""
+    connection = CONNECTIONS[slot]
+    state = connection.state.value
+    return state <= now and connection.exists != 0 and end(slot, state)

@@ -1,0 +1,231 @@
+"""Tunnels without a device of the kernel: Geneve (RFC 8926) and VXLAN (RFC 7348), over IPv4 and IPv6.
+
+The program adds and removes the headers itself, but only between ends that the daemon has entered in `PATHS` and `PEERS`, and only for
+untagged IP. The daemon's sockets carry the rest, and so do all that the host's IPsec policies cover.
+"""
+
+from __future__ import annotations
+
+from pyovn.ebpf.language import Hash, Struct, be16, be32, below, clear, random32, separate, sizeof, swap16, u8, u32, view
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, UDP
+from pyovn.vswitch.datapath.ebpf.program.headers import Ethernet, Ipv4, Ipv6, Udp
+from pyovn.vswitch.datapath.ebpf.program.key import MAX_OPTION_BYTES, Address, Options, Packet, Tunnel, Tuple
+from pyovn.vswitch.datapath.ebpf.program.parse import parse
+from pyovn.vswitch.datapath.ebpf.program.rewrite import fold, sum_of_header
+from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
+from pyovn.vswitch.datapath.ebpf.program.skb import RECOMPUTE_CSUM, Skb
+
+MAX_PATHS = 1 << 14
+_DEFAULT_TTL = 64
+_ECN, _ECT_1, _ECT_0, _CE = 3, 1, 2, 3
+GENEVE_OAM, _TRANSPARENT_ETHERNET, _VXLAN_HAS_VNI = 0x80, 0x6558, 0x0800
+_AFTER_MAC, _KEEP_GSO_SIZE = 1, 1
+_OUTER_IPV4, _OUTER_IPV6, _INNER_IPV4, _INNER_IPV6 = 1 << 1, 1 << 2, 1 << 7, 1 << 8
+_UDP_AND_ETHERNET = 1 << 4 | 1 << 6 | sizeof(Ethernet) << 56
+"""The flags for `adjust_room`."""
+
+
+class Header(Struct):
+    """The header after UDP: Geneve's or VXLAN's."""
+
+    flags: be16
+    protocol: be16
+    vni: be32
+    """The VNI is in the high 24 bits."""
+    options: Options
+
+
+_FIXED = sizeof(Header) - sizeof(Options)
+
+
+class Encap(Struct):
+    """The arguments of the action."""
+
+    ends: Tuple
+    """The key of `PATHS`: family, addresses and `dport`. The source may be 0."""
+    header: Header
+    option_bytes: u8
+    tos: u8
+    ttl: u8
+    """0 copies the packet's TTL."""
+    may_fragment: u8
+    inherits_tos: u8
+    has_checksum: u8
+    needs_host: u8
+    """Whether the datagrams have to pass the host's IP stack."""
+
+
+class Path(Struct):
+    """The host's route for a tunnel."""
+
+    src: Address
+    ifindex: u32
+    """The output device; 0 if IPsec may apply."""
+    mtu: u32
+
+
+class Peer(Struct):
+    """The port at which datagrams with some ends arrive."""
+
+    port: u32
+    is_geneve: u32
+
+
+PATHS = Hash("paths", Tuple, Path, MAX_PATHS)
+PEERS = Hash("peers", Tuple, Peer, MAX_PATHS)
+
+
+def overhead(encap: Encap) -> int:
+    """The bytes that a frame gains."""
+    return sizeof(Ethernet) + (sizeof(Ipv4) if encap.ends.family == 4 else sizeof(Ipv6)) + sizeof(Udp) + _FIXED + encap.option_bytes
+
+
+def outer_tos(packet: Packet, encap: Encap) -> int:
+    """The outer type of service, without ECN."""
+    return (packet.wire.tos if encap.inherits_tos else encap.tos) & ~_ECN
+
+
+def outer_ttl(packet: Packet, encap: Encap) -> int:
+    """The outer TTL, which is never 0."""
+    return encap.ttl if encap.ttl else packet.wire.ttl if packet.wire.ttl else _DEFAULT_TTL
+
+
+@separate
+def encapsulate(skb: Skb, packet: Packet, encap: Encap, src: Address, source_port: int) -> bool:
+    """Put the headers before a frame that agrees with its key, or in the place of those that it came with. False, with the frame as it
+    was, if the kernel refuses: it does not encapsulate twice."""
+    size = overhead(encap)
+    is_ipv4 = encap.ends.family == 4
+    if packet.layers.l2 != size or encap.ends.family != packet.current.key.tunnel.family:
+        flags = _UDP_AND_ETHERNET | _KEEP_GSO_SIZE | (_OUTER_IPV4 if is_ipv4 else _OUTER_IPV6)
+        if not decapsulate(skb, packet) or skb.adjust_room(size, _AFTER_MAC, flags):
+            return False
+    at = sizeof(Ethernet) + (sizeof(Ipv4) if is_ipv4 else sizeof(Ipv6))
+    length = skb.length - at
+    inner_ecn = packet.wire.tos & _ECN
+    tos = outer_tos(packet, encap) | (_ECT_0 if inner_ecn == _CE else inner_ecn)
+    skb.store_bytes(0, Ethernet(type=ETH_IPV4 if is_ipv4 else ETH_IPV6), sizeof(Ethernet), 0)
+    if is_ipv4:
+        _store_ipv4(skb, encap, Ipv4(0x45, tos, sizeof(Ipv4) + length, ttl=outer_ttl(packet, encap), src=src.low))
+    else:
+        ip = Ipv6(6 << 28 | tos << 20, length, UDP, outer_ttl(packet, encap), src, encap.ends.dst)
+        skb.store_bytes(sizeof(Ethernet), ip, sizeof(ip), RECOMPUTE_CSUM)
+    udp = Udp(length=length)
+    udp.ports.src = source_port
+    udp.ports.dst = encap.ends.dport
+    skb.store_bytes(at, udp, sizeof(udp), RECOMPUTE_CSUM)
+    skb.store_bytes(at + sizeof(udp), encap.header, _FIXED + below(encap.option_bytes, MAX_OPTION_BYTES + 1), RECOMPUTE_CSUM)
+    skb.store_bytes(size, packet.wire, sizeof(Ethernet), RECOMPUTE_CSUM)
+    return True
+
+
+def _store_ipv4(skb: Skb, encap: Encap, ip: Ipv4) -> None:
+    ip.protocol = UDP
+    ip.dst = encap.ends.dst.low
+    if encap.may_fragment:
+        ip.identification = random32()
+    else:
+        ip.fragment = 0x4000
+    ip.checksum = ~fold(sum_of_header(ip))
+    skb.store_bytes(sizeof(Ethernet), ip, sizeof(ip), 0)
+
+
+@separate
+def decapsulate(skb: Skb, packet: Packet) -> bool:
+    """Remove the headers that the frame came with, if it still has them."""
+    if not packet.layers.l2:
+        return True
+    family = packet.wire.ends.family
+    flags = 0 if family == packet.current.key.tunnel.family else _INNER_IPV4 if family == 4 else _INNER_IPV6
+    if skb.adjust_room(-packet.layers.l2, _AFTER_MAC, flags | _KEEP_GSO_SIZE):
+        return False
+    packet.layers.l2 = 0
+    return not skb.store_bytes(0, packet.wire, sizeof(Ethernet), 0)
+
+
+@separate
+def parse_tunnel(skb: Skb, packet: Packet, link: int) -> bool:
+    """Make the key of the frame in a datagram; False if the datagram is left to the host. It has `link` bytes of Ethernet header, and
+    gets one if it has none; nothing else changes."""
+    key = packet.current.key
+    at = _parse_outer(skb, packet.wanted, key.tunnel, link)
+    if not at:
+        return False
+    peer = PEERS.get(packet.wanted)
+    header = Header()
+    if peer is None or skb.load_bytes(at, header, _FIXED):
+        return False
+    if not link:
+        if skb.change_head(sizeof(Ethernet), 0):
+            return False
+        at += sizeof(Ethernet)
+    key.in_port = peer.port
+    key.tunnel.vni = header.vni >> 8
+    if peer.is_geneve:
+        size = (header.flags >> 8) * 4
+        if size > MAX_OPTION_BYTES or header.protocol != _TRANSPARENT_ETHERNET:
+            return False
+        if size:
+            skb.load_bytes(at + _FIXED, key.tunnel.options, below(size - 1, MAX_OPTION_BYTES) + 1)
+        key.tunnel.option_bytes = size
+        key.tunnel.is_oam = header.flags & GENEVE_OAM != 0
+    elif header.flags != _VXLAN_HAS_VNI:
+        return False
+    packet.layers.l2 = at + _FIXED + key.tunnel.option_bytes
+    return parse(skb, packet) and _can_decapsulate(skb, packet) and _take_congestion(packet)
+
+
+def _parse_outer(skb: Skb, ends: Tuple, tunnel: Tunnel, link: int) -> int:
+    """The offset of the UDP payload; 0 if this is not a whole datagram for the device's host."""
+    if skb.vlan_present or skb.pkt_type:
+        return 0
+    clear(ends)
+    ip = Ipv6()
+    if swap16(skb.protocol) == ETH_IPV4:
+        ip4 = view(ip, Ipv4)
+        skb.load_bytes(link, ip4, sizeof(ip4))
+        if ip4.protocol != UDP or ip4.version != 0x45 or ip4.fragment & 0x3FFF or fold(sum_of_header(ip4)) != 0xFFFF:
+            return 0
+        ends.family = 4
+        ends.src.low = ip4.src
+        ends.dst.low = ip4.dst
+        tunnel.tos = ip4.tos
+        tunnel.ttl = ip4.ttl
+        at = link + sizeof(ip4)
+    else:
+        if swap16(skb.protocol) != ETH_IPV6 or skb.load_bytes(link, ip, sizeof(ip)) or ip.protocol != UDP:
+            return 0
+        ends.family = 6
+        ends.src = ip.src
+        ends.dst = ip.dst
+        tunnel.tos = ip.first >> 20
+        tunnel.ttl = ip.ttl
+        at = link + sizeof(ip)
+    udp = view(ip, Udp)
+    skb.load_bytes(at, udp, sizeof(udp))
+    ends.dport = udp.ports.dst
+    tunnel.src = ends.src
+    tunnel.dst = ends.dst
+    tunnel.family = ends.family
+    return at + sizeof(udp) if at + udp.length == skb.length else 0
+
+
+def _can_decapsulate(skb: Skb, packet: Packet) -> bool:
+    ends = packet.wire.ends
+    if not ends.family or packet.layers.l3 != sizeof(Ethernet):
+        return False
+    if ends.family != packet.current.key.tunnel.family and not SETTINGS[0].can_change_family:
+        return False
+    # GRO may have joined whole datagrams. And a buffer stays marked as a tunnel's, in which the kernel segments only TCP.
+    return not skb.gso_size or (ends.protocol != UDP and packet.layers.end + sizeof(Ethernet) == packet.length)
+
+
+def _take_congestion(packet: Packet) -> bool:
+    """RFC 6040, 4.2. False if the packet has to be dropped."""
+    headers = packet.current.key.headers
+    outer = packet.current.key.tunnel.tos & _ECN
+    if not headers.tos & _ECN:
+        return outer != _CE
+    if outer == _CE or (outer == _ECT_1 and headers.tos & _ECN == _ECT_0):
+        headers.tos = headers.tos & ~_ECN | outer
+    return True

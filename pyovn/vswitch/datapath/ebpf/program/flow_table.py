@@ -1,0 +1,127 @@
+"""Megaflows: masked keys, each with its actions.
+
+Each pair of input port and recirculation id has a list of the masks that its flows have, the busiest first. For each mask, the
+packet's flow is found by a digest of the words that the mask has, so the size of the key costs nothing.
+Only the daemon writes these tables.
+"""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pyovn.ebpf.language import Array, Atomic, Struct, cpu, i64, separate, u16, u32, view
+from pyovn.vswitch.datapath.ebpf.program.index import ENTRIES, ENTRIES_IN_USE, NUMBER, Bucket, entry_of, mix, scaled
+from pyovn.vswitch.datapath.ebpf.program.key import WORDS, Packet, Words
+from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
+
+MAX_MASKS, MAX_LISTED_MASKS = 1 << 12, 255
+DELETED = 1
+"""In the index, an entry that matches nothing. The first 0 ends a bucket."""
+SHARDS = 4
+"""The number of copies of a flow's counters, so that few processors share one."""
+
+
+class MaskedWord(Struct):
+    """The bits of one word of the key."""
+
+    word: i64
+    bits: i64
+
+
+class Mask(Struct):
+    """The words in which a mask has bits."""
+
+    count: i64
+    words: Annotated[list[MaskedWord], WORDS]
+
+
+class MaskList(Struct):
+    """The numbers of some masks. Pairs with the same digest share a list."""
+
+    count: u16
+    masks: Annotated[list[u16], MAX_LISTED_MASKS]
+
+
+class Flow(Struct):
+    """A megaflow."""
+
+    mask: u32
+    first_action: u32
+    values: Annotated[list[i64], WORDS]
+    """One for each word of the mask."""
+
+
+class Statistics(Struct):
+    """The counters of a flow."""
+
+    packets: Atomic
+    octets: Atomic
+    used: i64
+
+
+MASKS = Array("masks", Mask, MAX_MASKS)
+MASK_LISTS = Array("mask_lists", MaskList, 1 << 13)
+FLOWS = Array("flows", Flow, 1 << 16)
+FLOW_INDEX = Array("flow_index", Bucket, FLOWS.length // ENTRIES_IN_USE)
+STATISTICS = Array("statistics", Statistics, SHARDS * FLOWS.length)
+"""The daemon chooses the lengths of these three maps; see `Settings`."""
+
+
+def list_of(first_word: int) -> int:
+    """The list of masks for the word of a key that has input port and recirculation id."""
+    return scaled(mix(0, first_word), MASK_LISTS.length)
+
+
+@separate
+def look_up(packet: Packet) -> bool:
+    """Go to the actions of the packet's flow, and count it there. False if it has none."""
+    listed = MASK_LISTS[list_of(view(packet.current.key, Words).at[0])]
+    for position in range(MAX_LISTED_MASKS):
+        if position >= listed.count:
+            break
+        if _probe(packet, listed.masks[position]):
+            return True
+    return False
+
+
+@separate
+def _probe(packet: Packet, mask_number: int) -> bool:
+    key = view(packet.current.key, Words)
+    mask = MASKS[mask_number]
+    settings = SETTINGS[0]
+    digest = settings.secret ^ mask_number
+    for position in range(WORDS):
+        if position >= mask.count:
+            break
+        part = mask.words[position]
+        digest = mix(digest, key.at[part.word] & part.bits)
+    entries = FLOW_INDEX[scaled(digest, settings.flow_buckets)].entries
+    wanted = entry_of(digest, 0)
+    for position in range(ENTRIES):
+        entry = entries[position].value
+        if not entry:
+            break
+        number = entry ^ wanted
+        if not number & ~NUMBER and _take(packet, mask, mask_number, number):
+            return True
+    return False
+
+
+@separate
+def _take(packet: Packet, mask: Mask, mask_number: int, number: int) -> bool:
+    key = view(packet.current.key, Words)
+    flow = FLOWS[number]
+    if flow.mask != mask_number:
+        return False
+    for position in range(WORDS):
+        if position >= mask.count:
+            break
+        part = mask.words[position]
+        if key.at[part.word] & part.bits != flow.values[position]:
+            return False
+    packet.current.action = flow.first_action
+    statistics = STATISTICS[(cpu() & SHARDS - 1) * SETTINGS[0].flow_slots + number]
+    statistics.used = packet.now
+    statistics.octets.add(packet.length)
+    statistics.packets.add(1)
+    return True

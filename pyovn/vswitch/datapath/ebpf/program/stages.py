@@ -1,0 +1,86 @@
+"""The stages in the life of a connection, and their time-outs, as in Linux's connection tracking. The Python datapath calls the same
+functions. The rules for TCP are in `tcp`."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from enum import IntEnum, auto
+
+from pyovn.packet.flow import SCTP, TCP, UDP
+from pyovn.vswitch.datapath.ebpf.program.tuples import is_icmp, is_request
+
+FIN, SYN, RST, ACK, URG = 1, 2, 4, 16, 32
+
+
+class Stage(IntEnum):
+    """In lower case, the names of CT_Timeout_Policy in ovs-vswitchd.conf.db(5), as far as it has them. The numbers are stored in maps."""
+
+    TCP_SYN_SENT = 1
+    TCP_SYN_RECV = auto()
+    TCP_ESTABLISHED = auto()
+    TCP_FIN_WAIT = auto()
+    TCP_CLOSE_WAIT = auto()
+    TCP_LAST_ACK = auto()
+    TCP_TIME_WAIT = auto()
+    TCP_CLOSE = auto()
+    TCP_UNACK = auto()
+    """Only a time-out, which applies while data are not acknowledged."""
+    UDP_SINGLE = auto()
+    UDP_MULTIPLE = auto()
+    """Answered, and in use for more than `STREAM_S`."""
+    ICMP_FIRST = auto()
+    ICMP_REPLY = auto()
+    SCTP_FIRST = auto()
+    SCTP_ESTABLISHED = auto()
+    OTHER = auto()
+    TCP_SYN_SENT2 = auto()
+    """Both ends have sent a SYN."""
+    TCP_RETRANSMIT = auto()
+    """Only a time-out, which applies while a segment is repeated or a window is closed."""
+
+
+_TIMEOUTS_S = dict(zip(Stage, (120, 60, 432000, 120, 60, 30, 120, 10, 300, 30, 120, 30, 30, 10, 210, 600, 120, 300), strict=True))
+STREAM_S = 2
+INVALID = 0
+"""The result for a packet that has no valid stage."""
+
+
+def timeouts_of(policy: Mapping[str, int]) -> dict[int, int]:
+    """Seconds until an idle connection expires, by stage, under a timeout policy; not for programs. For unanswered UDP, Open vSwitch uses
+    `udp_single` with the kernel module and `udp_first` in userspace."""
+    seconds = {int(stage): policy.get(stage.name.lower()) or default for stage, default in _TIMEOUTS_S.items()}
+    seconds[Stage.UDP_SINGLE] = policy.get("udp_single") or policy.get("udp_first") or seconds[Stage.UDP_SINGLE]
+    return seconds
+
+
+def kind_of(flags: int) -> int:
+    """The kind of a TCP segment: SYN, SYN | ACK, FIN, RST or ACK. INVALID if no segment may have these flags."""
+    flags &= FIN | SYN | RST | ACK | URG
+    if flags in (ACK, ACK | URG):
+        return ACK
+    if flags in (SYN, SYN | URG, SYN | ACK):
+        return flags & ~URG
+    return FIN if flags in (FIN | ACK, FIN | ACK | URG) else RST if flags in (RST, RST | ACK) else INVALID
+
+
+def first_stage(protocol: int, kind: int, icmp_type: int) -> int:
+    """The stage of a connection that begins with this packet, or INVALID. `kind` is that of a TCP segment."""
+    if protocol == TCP:
+        return Stage.TCP_SYN_SENT if kind == SYN else Stage.TCP_ESTABLISHED if kind == ACK else INVALID
+    if is_icmp(protocol):
+        return Stage.ICMP_FIRST if is_request(protocol, icmp_type) else INVALID
+    return Stage.UDP_SINGLE if protocol == UDP else Stage.SCTP_FIRST if protocol == SCTP else Stage.OTHER
+
+
+def next_datagram_stage(stage: int, is_reply: int, was_replied: int, is_old: int) -> int:
+    """The stage after a packet that is not TCP. `is_old`: the connection began more than `STREAM_S` ago."""
+    if stage == Stage.UDP_SINGLE:
+        return Stage.UDP_MULTIPLE if was_replied and is_old else stage
+    if not is_reply:
+        return stage
+    return Stage.ICMP_REPLY if stage == Stage.ICMP_FIRST else Stage.SCTP_ESTABLISHED if stage == Stage.SCTP_FIRST else stage
+
+
+def is_lasting(stage: int) -> bool:
+    """Whether a connection that is not TCP is assured in this stage, and so is never evicted."""
+    return stage in (Stage.UDP_MULTIPLE, Stage.SCTP_ESTABLISHED)

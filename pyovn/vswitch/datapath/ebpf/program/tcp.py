@@ -1,0 +1,453 @@
+"""Follows a TCP connection from between its ends. The Python datapath calls the same functions.
+
+The stages follow RFC 9293, and resets RFC 5961. The limits of sequence and acknowledgment numbers are those of G. van Rooij, "Real Stateful
+TCP Packet Filtering in IP Filter" (2001). Where these leave a choice, the result is the one that Linux gives, which
+`tests/conntrack_oracle` compares after every packet.
+
+Any segment may be lost behind the tracker, and one end may have restarted. So a segment that contradicts the stage, but that a real
+endpoint could send, passes without changing the stage or the time-out. The other end's answer then shows which of the two is right.
+
+A *liberal* connection accepts segments outside its windows, but learns nothing from their numbers. As with the kernel module of Open
+vSwitch, a connection is liberal once it is established, and one that is picked up in midstream from the start.
+
+A *strict* connection follows the userspace datapath of Open vSwitch instead, once it is established: all segments outside the windows are
+invalid, and so are resets without the expected number. An acknowledgment may then be a little ahead, of data that took another way.
+
+Numbers are compared modulo 2**32: `one - other & _BEFORE` is not 0 if `one` comes before `other`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Annotated
+
+from pyovn.ebpf.language import Struct, separate, u8, u16, u32
+from pyovn.vswitch.datapath.ebpf.program.key import Segment
+from pyovn.vswitch.datapath.ebpf.program.stages import ACK, FIN, RST, SYN, Stage
+
+# The Python datapath reads a global faster than a member of an enumeration.
+_SYN_SENT, _SYN_RECV, _ESTABLISHED, _FIN_WAIT, _CLOSE_WAIT, _LAST_ACK, _TIME_WAIT, _CLOSE, _UNACK = map(int, list(Stage)[:9])
+_SYN_SENT2, _RETRANSMIT = int(Stage.TCP_SYN_SENT2), int(Stage.TCP_RETRANSMIT)
+
+REPLIED, ASSURED, STRICT = 1, 2, 4
+"""The *status* of a connection."""
+_ASSURED_AND_STRICT, _SYN_OR_RST = ASSURED | STRICT, SYN | RST
+
+STAGE, LIMIT_SHIFT = 0xFF, 8
+"""An *outcome* has the next stage in its low byte. The next byte is a stage whose time-out also limits the connection's life."""
+RENEWS, ASSURES, ENDS, REJECTS, REOPENS = (1 << bit for bit in range(16, 21))
+"""Further bits of an outcome: the time-out starts again; the connection is now assured; it ends with this segment; the segment is
+invalid; the segment begins a new connection with the same tuple, and has not changed this one."""
+_IGNORES, _TRUSTS = 1 << 21, 1 << 22
+"""Results of `_next_stage`: the segment passes and changes nothing; its numbers need no check."""
+_UNCHANGED = REJECTS | REOPENS | _IGNORES
+_RENEWS_UNACK, _RENEWS_RETRANSMIT = (RENEWS | limit << LIMIT_SHIFT for limit in (_UNACK, _RETRANSMIT))
+
+SCALE, SCALES, SELECTS, HAS_OPTIONS = 0xF, 0x10, 0x20, 0x40
+"""The options of a SYN: the window scale (RFC 7323), whether it has one, and whether it permits selective acknowledgments (RFC 2018)."""
+MAX_SCALE = 14
+HEADER, LONGEST_HEADER = 20, 60
+TIMESTAMPS, WITH_TIMESTAMPS = 0x0101080A, 32
+"""The start of a segment's usual options (RFC 7323, appendix A), which need not be read, and the size of its header."""
+
+NUMBERS, _BEFORE = 0xFFFFFFFF, 0x80000000
+_MIN_ACK_LAG = 66000
+"""An acknowledgment may lag behind the data by its sender's window, and at least by this."""
+_MAX_REPEATS = 3
+_FITS, _STALE, _IMPOSSIBLE = range(3)
+_END_OF_OPTIONS, _NO_OPERATION, _WINDOW_SCALE, _SACK_PERMITTED, _SACK = 0, 1, 3, 4, 5
+
+
+class Side(Struct):
+    """The state of one end of a connection."""
+
+    end: u32
+    """The sequence number behind all that it has sent."""
+    limit: u32
+    """The highest sequence number that the other end has allowed it."""
+    window: u32
+    """The largest window that it has announced; 0 until it has sent a segment."""
+    acknowledged: u32
+    """The highest number that it has acknowledged, if `has_acknowledged`."""
+    has_acknowledged: u8
+    is_waiting: u8
+    """Whether it is waiting for the acknowledgment of `end`."""
+    options: u8
+    is_liberal: u8
+    """Whether its segments may be outside the windows."""
+
+
+class Conversation(Struct):
+    """The state of a connection besides its stage. All zeros is that of a connection without a segment."""
+
+    sides: Annotated[list[Side], 2]
+    last_sequence: u32
+    last_end: u32
+    last_acknowledgment: u32
+    last_window: u16
+    """The numbers and window of the last plain or ignored segment."""
+    last_kind: u8
+    last_direction: u8
+    """The kind and direction of the last segment."""
+    last_options: u8
+    """The options of the last ignored SYN."""
+    repeats: u8
+    is_closing: u8
+    """A FIN has been accepted."""
+    is_simultaneous: u8
+    expects_challenge: u8
+    """The next ACK may answer an ignored SYN (RFC 5961, 4.2), and not the last FIN."""
+
+
+def read_option(segment: Segment, header: Sequence[int], at: int, size: int) -> int:
+    """Note the option at an offset of a header of `size` bytes. Returns the offset of the next one, or `size` after a malformed one."""
+    code = header[at]
+    if code == _NO_OPERATION:
+        return at + 1
+    if code == _END_OF_OPTIONS or at + 2 > size:
+        return size
+    length = header[at + 1]
+    if length < 2 or at + length > size:
+        return size
+    if code == _SACK_PERMITTED and length == 2:
+        segment.options |= SELECTS
+    elif code == _WINDOW_SCALE and length == 3:
+        segment.options = segment.options & ~SCALE | SCALES | min(header[at + 2], MAX_SCALE)
+    elif code == _SACK and length & 7 == 2:
+        for block in range(4):
+            if 8 * block + 2 >= length:
+                break
+            right = at + 8 * block + 6
+            edge = header[right] << 24 | header[right + 1] << 16 | header[right + 2] << 8 | header[right + 3]
+            if segment.highest - edge & _BEFORE:
+                segment.highest = edge
+    return at + length
+
+
+@separate
+def begin(tcp: Conversation, segment: Segment) -> int:
+    """The outcome of a connection's first segment, which is a SYN or a plain one."""
+    sender = tcp.sides[0]
+    if segment.kind == SYN:
+        _start(sender, segment)
+        tcp.sides[1].limit = sender.window
+        tcp.last_kind = SYN
+        return _SYN_SENT | _RENEWS_RETRANSMIT
+    sender.end = segment.end
+    sender.window = max(segment.window, 1)
+    sender.limit = segment.end + sender.window & NUMBERS
+    sender.options = SELECTS
+    tcp.sides[1].options = SELECTS
+    _make_liberal(tcp)
+    tcp.last_kind = ACK
+    _check_windows(tcp, segment, _ESTABLISHED, 0, False)
+    return _ESTABLISHED | _RENEWS_UNACK
+
+
+def take_over(tcp: Conversation) -> None:
+    """Prepare the empty state of a connection from a release that did not follow windows. Their scale is unknown, and with too small a
+    one the connection would seem to have unacknowledged data for ever."""
+    _make_liberal(tcp)
+    tcp.sides[0].options = SELECTS | MAX_SCALE
+    tcp.sides[1].options = SELECTS | MAX_SCALE
+
+
+@separate
+def advance(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
+    """The outcome of a segment of a valid kind. `status` is the one before it."""
+    kind = segment.kind
+    mode = status & _ASSURED_AND_STRICT
+    if stage == _ESTABLISHED and mode == ASSURED:
+        if not tcp.sides[0].is_liberal:
+            _make_liberal(tcp)
+        if kind == ACK:
+            _check_windows(tcp, segment, stage, direction, False)
+            return _accept(tcp, segment, stage, direction)
+    after = _next_stage(tcp, segment, stage, direction, status)
+    if after & _UNCHANGED:
+        return after & ~_IGNORES | stage
+    is_strict = mode == _ASSURED_AND_STRICT
+    if is_strict and kind == RST and after == _ESTABLISHED:
+        return REJECTS | stage
+    fit = _FITS if after & _TRUSTS else _check_windows(tcp, segment, stage, direction, is_strict)
+    if fit != _FITS and not tcp.sides[direction].is_liberal:
+        return stage if fit == _STALE and not is_strict else _reject(tcp, kind, direction, status) | stage
+    after &= STAGE
+    outcome = _accept(tcp, segment, after, direction)
+    if status & REPLIED:
+        return outcome | ASSURES if after == _ESTABLISHED else outcome
+    if kind == RST:
+        return after | ENDS
+    # A client that repeats its SYN for ever must not keep a translation that leads nowhere.
+    if kind == SYN:
+        return after
+    return after | _RENEWS_UNACK if after == _ESTABLISHED else outcome
+
+
+def _make_liberal(tcp: Conversation) -> None:
+    tcp.sides[0].is_liberal = True
+    tcp.sides[1].is_liberal = True
+
+
+def _accept(tcp: Conversation, segment: Segment, stage: int, direction: int) -> int:
+    """A connection whose peer may have vanished expires early."""
+    tcp.last_kind = segment.kind
+    tcp.last_direction = direction
+    if stage == _FIN_WAIT:
+        tcp.is_closing = True
+    if tcp.repeats >= _MAX_REPEATS:
+        return stage | _RENEWS_RETRANSMIT
+    if segment.kind == RST or tcp.sides[0].is_waiting or tcp.sides[1].is_waiting:
+        return stage | _RENEWS_UNACK
+    return stage | RENEWS if tcp.last_window else stage | _RENEWS_RETRANSMIT
+
+
+def _reject(tcp: Conversation, kind: int, direction: int, status: int) -> int:
+    """If both ends have tried to close a connection, it expires early even though their numbers are wrong."""
+    if not status & ASSURED or kind not in (FIN, RST):
+        return REJECTS
+    if tcp.last_direction != direction and tcp.last_kind in (FIN, RST):
+        return REJECTS | _UNACK << LIMIT_SHIFT
+    tcp.last_kind = kind
+    tcp.last_direction = direction
+    return REJECTS
+
+
+# Stages
+
+
+@separate
+def _next_stage(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
+    """A stage, perhaps with _TRUSTS; or REJECTS, REOPENS or _IGNORES."""
+    kind = segment.kind
+    if kind == ACK:
+        return _after_ack(tcp, segment, stage, direction)
+    if kind == FIN:
+        if stage in (_SYN_RECV, _ESTABLISHED):
+            return _FIN_WAIT
+        return _LAST_ACK if stage in (_FIN_WAIT, _CLOSE_WAIT) else REJECTS if stage in (_SYN_SENT, _SYN_SENT2) else stage
+    if kind == RST:
+        return _after_reset(tcp, segment, stage, direction, status)
+    return _after_syn(tcp, segment, stage, direction) if kind == SYN else _after_syn_ack(tcp, segment, stage, direction)
+
+
+def _after_ack(tcp: Conversation, segment: Segment, stage: int, direction: int) -> int:
+    if stage == _SYN_RECV:
+        return _ESTABLISHED if tcp.is_simultaneous or not direction else stage
+    if stage == _LAST_ACK:
+        if tcp.expects_challenge and tcp.last_kind == SYN and tcp.last_direction != direction:
+            tcp.expects_challenge = False
+            return _IGNORES
+        return _TIME_WAIT
+    if stage not in (_SYN_SENT, _SYN_SENT2):
+        return _CLOSE_WAIT if stage == _FIN_WAIT else stage
+    if not direction:
+        return REJECTS
+    # The server still has an old connection with this tuple, which the client will reset (RFC 9293, 3.5.1).
+    if stage == _SYN_SENT:
+        tcp.last_acknowledgment = segment.acknowledgment
+    return _ignore(tcp, segment, stage, direction)
+
+
+def _after_syn(tcp: Conversation, segment: Segment, stage: int, direction: int) -> int:
+    if stage in (_SYN_SENT, _SYN_SENT2):
+        if stage == _SYN_SENT and not direction:
+            return stage
+        tcp.is_simultaneous = True
+        return _SYN_SENT2
+    # A firewall admits all segments of a connection, so the server's side must not open a new one this way.
+    if direction and stage != _TIME_WAIT:
+        return REJECTS
+    if stage in (_TIME_WAIT, _CLOSE) and (tcp.is_closing or (tcp.last_kind == RST and tcp.last_direction == direction)):
+        return REOPENS
+    return _ignore(tcp, segment, stage, direction)
+
+
+def _after_syn_ack(tcp: Conversation, segment: Segment, stage: int, direction: int) -> int:
+    if stage == _SYN_SENT and direction:
+        # A stray segment that came before must not make the real answer invalid.
+        if segment.acknowledgment == tcp.sides[0].end:
+            _forget(tcp.sides[1])
+        return _SYN_RECV
+    if stage == _SYN_SENT2 or (stage == _SYN_RECV and not direction):
+        return _SYN_RECV
+    if not direction:
+        return REJECTS
+    if tcp.last_kind != SYN or tcp.last_direction or segment.acknowledgment != tcp.last_end:
+        return _ignore(tcp, segment, stage, direction)
+    # The server accepts the SYN that was ignored, so both ends have begun anew.
+    client = tcp.sides[0]
+    _forget(client)
+    _forget(tcp.sides[1])
+    client.end = tcp.last_end
+    client.limit = tcp.last_end
+    client.window = max(tcp.last_window, 1)
+    client.options = tcp.last_options
+    client.is_liberal = False
+    tcp.expects_challenge = False
+    tcp.is_closing = False
+    return _SYN_RECV
+
+
+def _forget(side: Side) -> None:
+    side.end = 0
+    side.limit = 0
+    side.window = 0
+    side.has_acknowledged = False
+    side.is_waiting = False
+    side.options = 0
+
+
+@separate
+def _after_reset(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
+    if _FIN_WAIT <= stage <= _CLOSE:
+        return _CLOSE | _TRUSTS
+    receiver = tcp.sides[1 - direction]
+    sequence = segment.sequence
+    after = _CLOSE
+    if receiver.has_acknowledged and tcp.last_kind != SYN:
+        is_open = stage == _ESTABLISHED and status & ASSURED != 0
+        if sequence - receiver.acknowledged & _BEFORE and (is_open or sequence):
+            return REJECTS
+        follows_data = tcp.last_kind == ACK and tcp.last_direction == direction and sequence == tcp.last_end
+        if not is_open or sequence == receiver.acknowledged or follows_data:
+            return _CLOSE
+        # The receiver will challenge this reset, and the connection may go on (RFC 5961, 3.2).
+        after = stage
+    # The answer to an ignored segment has numbers that the windows do not know.
+    may_answer = status & REPLIED if tcp.last_kind == SYN else tcp.last_kind == ACK and not status & ASSURED
+    if may_answer and tcp.last_direction != direction and segment.acknowledgment == tcp.last_end:
+        return after | _TRUSTS
+    if stage == _SYN_SENT and tcp.last_kind == ACK and tcp.last_direction and sequence == tcp.last_acknowledgment:
+        return after | _TRUSTS
+    return after
+
+
+@separate
+def _ignore(tcp: Conversation, segment: Segment, stage: int, direction: int) -> int:
+    """Remember a segment, in order to recognize the answer to it."""
+    tcp.last_kind = segment.kind
+    tcp.last_direction = direction
+    tcp.last_sequence = segment.sequence
+    tcp.last_end = segment.end
+    tcp.last_window = segment.window
+    if segment.kind == SYN and not direction:
+        tcp.last_options = segment.options
+        tcp.is_simultaneous = False
+        tcp.expects_challenge = stage == _LAST_ACK
+    return _IGNORES
+
+
+# Windows
+
+
+def _start(side: Side, syn: Segment) -> None:
+    side.end = syn.end
+    side.limit = syn.end
+    side.window = max(syn.window, 1)
+    if syn.options:
+        side.options = syn.options
+        side.has_acknowledged = False
+        side.is_waiting = False
+
+
+@separate
+def _introduce(tcp: Conversation, segment: Segment, direction: int, highest: int) -> None:
+    """Take the numbers of an end from its SYN, or from the first segment that is seen of it."""
+    sender = tcp.sides[direction]
+    receiver = tcp.sides[1 - direction]
+    if segment.flags & SYN:
+        _start(sender, segment)
+        if direction and not sender.options & receiver.options & SCALES:
+            sender.options &= ~SCALE
+            receiver.options &= ~SCALE
+        return
+    sender.end = segment.end
+    sender.window = max(segment.window << (sender.options & SCALE), 1)
+    sender.limit = segment.end + sender.window & NUMBERS
+    if not receiver.window:
+        receiver.end = highest
+        receiver.limit = highest
+    elif highest == receiver.end + 1 & NUMBERS:
+        # The connection was picked up at a keep-alive, whose number is one too low.
+        receiver.end = highest
+
+
+@separate
+def _check_windows(tcp: Conversation, segment: Segment, stage: int, direction: int, is_strict: int) -> int:
+    """_FITS, and then the segment has moved the windows; _STALE for a segment that a real endpoint may send; or _IMPOSSIBLE."""
+    sender = tcp.sides[direction]
+    receiver = tcp.sides[1 - direction]
+    sequence = segment.sequence
+    end = segment.end
+    acknowledgment = segment.acknowledgment
+    highest = segment.highest if receiver.options & SELECTS else acknowledgment
+    if segment.flags & _SYN_OR_RST or not sender.window:
+        flags = segment.flags
+        if not sender.window or (flags & SYN and stage <= _SYN_RECV and sender.end - end & _BEFORE):
+            _introduce(tcp, segment, direction, highest)
+            if direction and segment.kind == SYN:
+                return _FITS
+        if not flags & ACK or (flags & RST and not acknowledgment):
+            acknowledgment = receiver.end
+            highest = acknowledgment
+        if flags & RST and not sequence and stage == _SYN_SENT:
+            sequence = sender.end
+            end = sequence
+    is_old = 0
+    if highest != receiver.end:
+        if receiver.end + is_strict * _MIN_ACK_LAG - highest & _BEFORE:
+            return _IMPOSSIBLE
+        is_old = highest + (sender.window if sender.window > _MIN_ACK_LAG else _MIN_ACK_LAG) - receiver.end & _BEFORE
+    if sequence != sender.end and receiver.window:
+        is_old |= end + receiver.window - sender.end & _BEFORE
+    if sender.limit - sequence & _BEFORE:
+        if is_old or is_strict or end + 1 - sender.limit & NUMBERS > receiver.window:
+            return _IMPOSSIBLE
+        # Some senders exceed the window a little, and their receivers acknowledge that.
+        sender.end = end
+        sender.is_waiting = True
+        return _STALE
+    if is_old:
+        return _STALE
+    if end != sender.end and sender.end - end & _BEFORE:
+        sender.end = end
+        sender.is_waiting = True
+    if end != sequence and sender.limit - end & _BEFORE and receiver.window:
+        receiver.window = receiver.window + end - sender.limit & NUMBERS
+    _take_acknowledgment(sender, receiver, segment, acknowledgment, highest)
+    if segment.kind == ACK:
+        _count_repeats(tcp, segment, direction)
+    return _FITS
+
+
+def _take_acknowledgment(sender: Side, receiver: Side, segment: Segment, acknowledgment: int, highest: int) -> None:
+    window = segment.window if segment.flags & SYN else segment.window << (sender.options & SCALE)
+    reach = window if highest == acknowledgment else window + highest - acknowledgment & NUMBERS
+    if reach > sender.window:
+        sender.window = reach
+    if segment.flags & ACK and (not sender.has_acknowledged or sender.acknowledged - acknowledgment & _BEFORE):
+        sender.acknowledged = acknowledgment
+        sender.has_acknowledged = True
+    if not highest + window - receiver.limit & _BEFORE:
+        # A closed window admits a probe of one byte.
+        receiver.limit = highest + (window if window else 1) & NUMBERS
+    if acknowledgment == receiver.end:
+        receiver.is_waiting = False
+
+
+def _count_repeats(tcp: Conversation, segment: Segment, direction: int) -> None:
+    if (
+        tcp.last_direction == direction
+        and tcp.last_end == segment.end
+        and tcp.last_acknowledgment == segment.acknowledgment
+        and tcp.last_sequence == segment.sequence
+        and tcp.last_window == segment.window
+    ):
+        tcp.repeats = min(tcp.repeats + 1, _MAX_REPEATS)
+        return
+    tcp.last_sequence = segment.sequence
+    tcp.last_end = segment.end
+    tcp.last_acknowledgment = segment.acknowledgment
+    tcp.last_window = segment.window
+    tcp.repeats = 0

@@ -1,0 +1,153 @@
+"""Upcalls: the path to the daemon and back through a TAP device, the *uplink*.
+
+A frame on it has an outer tag whose 16 bits are the number of a *ticket* in shared memory, which holds the packet's metadata. Each port has
+a budget of waiting upcalls, which its destinations share. So a flood leaves other ports their share, and also the other guests behind its
+own port. BFD, LACP and the spanning trees have a budget and tickets of their own.
+"""
+
+from __future__ import annotations
+
+from pyovn.ebpf.language import Array, Atomic, Struct, i64, separate, swap16, u32
+from pyovn.packet.flow import ETH_QINQ
+from pyovn.vswitch.datapath.ebpf.program.counters import Reason, count
+from pyovn.vswitch.datapath.ebpf.program.fragments import DATAGRAMS
+from pyovn.vswitch.datapath.ebpf.program.index import mix, scaled
+from pyovn.vswitch.datapath.ebpf.program.key import Address, Branch, Key, Packet
+from pyovn.vswitch.datapath.ebpf.program.settings import PORTS, SETTINGS, Backlog, Tally
+from pyovn.vswitch.datapath.ebpf.program.skb import Skb
+
+MAX_TICKETS, URGENT_TICKETS, BUDGET = 4096, 1024, 256
+"""The urgent tickets come behind the others. `BUDGET` is the most that one destination may have waiting."""
+NO_TICKET = -1
+_LOAN_COST = 8
+"""The cost of an upcall that borrows a slot of `fragments`, chosen so that one destination borrows at most a quarter of them."""
+_TRIES = 32
+
+
+class Ticket(Struct):
+    """The metadata of a frame for the daemon, or from it."""
+
+    taken: Atomic
+    """The time since which the ticket is in use; the daemon clears it."""
+    reason: i64
+    """On the way up, a `Reason`. On the way down, whether to stop after one action."""
+    datagram: u32
+    rest: u32
+    """In an upcall, the number of final bytes of the packet that are in the reassembly slot, which is lent to the daemon."""
+    destination: i64
+    """On the way up, its place in `DESTINATIONS`."""
+    branch: Branch
+    """On the way up, its action is the one that has sent it. On the way down, it is the first one, or 0 for a look-up."""
+
+
+class Sender(Struct):
+    """The far end of a tunnel. If the digests of two collide, the later one is charged for both."""
+
+    address: Address
+    lost: Tally
+
+
+SENDERS = Array("senders", Sender, 1 << 10)
+UPCALLS = Array("upcalls", Ticket, MAX_TICKETS + URGENT_TICKETS)
+EXECUTIONS = Array("executions", Ticket, 1024)
+DESTINATIONS = Array("backlogs", Backlog, 1 << 14)
+"""The backlogs by a digest of port and destination."""
+URGENT = Array("urgent", Backlog, 1)
+"""Takes the place of the port's backlog for `Reason.UPCALL_PROTOCOL`."""
+_NEXT = Array("next_upcall", Atomic, 2)
+
+
+def has_room(of_port: int, of_destination: int) -> bool:
+    """Whether another upcall may wait. A destination may have as many as its port has left, so n busy ones leave 1 / (n + 1) free."""
+    return of_destination < 2 * BUDGET - of_port
+
+
+@separate
+def send_up(skb: Skb, packet: Packet, reason: int, action: int) -> None:
+    """Send a copy of a frame that agrees with its key."""
+    is_urgent = reason == Reason.UPCALL_PROTOCOL
+    backlog = URGENT[0] if is_urgent else PORTS[packet.current.key.in_port].backlog
+    destination = _destination_of(packet.current.key)
+    if not has_room(_waiting(backlog), _waiting(DESTINATIONS[destination])):
+        _count_lost(packet.current.key, Reason.LOST_OVER_BUDGET)
+        return
+    number = _take_ticket(packet.now, is_urgent)
+    if number != NO_TICKET:
+        ticket = UPCALLS[number]
+        ticket.reason = reason
+        ticket.datagram = packet.datagram
+        ticket.rest = packet.layers.rest
+        ticket.destination = destination
+        ticket.branch = packet.current
+        ticket.branch.action = action
+        _charge(backlog, ticket, 1)
+        if _send(skb, packet, number):
+            count(reason)
+            return
+        _charge(backlog, ticket, -1)
+        ticket.taken.value = 0
+    _count_lost(packet.current.key, Reason.LOST_QUEUE_FULL)
+
+
+@separate
+def _count_lost(key: Key, reason: int) -> None:
+    if key.tunnel.family:
+        sender = SENDERS[scaled(mix(key.tunnel.src.high, key.tunnel.src.low), SENDERS.length)]
+        sender.address = key.tunnel.src
+        sender.lost.total.add(1)
+    else:
+        PORTS[key.in_port].lost.total.add(1)
+    count(reason)
+
+
+def _waiting(backlog: Backlog) -> int:
+    return backlog.sent.value - backlog.served
+
+
+@separate
+def _destination_of(key: Key) -> int:
+    """In a tunnel, the sending host and OVN's logical ports. Otherwise the addresses, as in `packet.destination`."""
+    mac = key.headers.eth_dst.parts
+    digest = mix(SETTINGS[0].secret ^ key.in_port, mac[0] << 32 | mac[1] << 16 | mac[2])
+    address = key.headers.ends.dst
+    if key.tunnel.family:
+        options = key.tunnel.options.words
+        digest = mix(mix(digest, key.tunnel.vni << 32 | options[1]), mix(key.tunnel.src.high, key.tunnel.src.low))
+    elif not swap16(mac[0]) >> 8 & 1:
+        digest = mix(mix(digest, address.high), address.middle << 32 | address.low)
+    return scaled(digest, DESTINATIONS.length)
+
+
+def cost_of(rest: int) -> int:
+    """The cost of a ticket against the budgets."""
+    return _LOAN_COST if rest else 1
+
+
+def _charge(backlog: Backlog, ticket: Ticket, times: int) -> None:
+    backlog.sent.add(times * cost_of(ticket.rest))
+    DESTINATIONS[ticket.destination].sent.add(times * cost_of(ticket.rest))
+    if ticket.rest:
+        DATAGRAMS[ticket.datagram].users.add(times)
+
+
+def _send(skb: Skb, packet: Packet, number: int) -> bool:
+    if skb.vlan_push(swap16(ETH_QINQ), number):
+        return False
+    uplink = SETTINGS[0].uplink
+    packet.is_going_up = True
+    failed = skb.clone_redirect(uplink, 0)
+    packet.is_going_up = False
+    skb.vlan_pop()
+    return not failed
+
+
+@separate
+def _take_ticket(now: int, is_urgent: int) -> int:
+    following = _NEXT[is_urgent]
+    first = MAX_TICKETS if is_urgent else 0
+    last = (URGENT_TICKETS if is_urgent else MAX_TICKETS) - 1
+    for _ in range(_TRIES):
+        number = first + (following.fetch_add(1) & last)
+        if UPCALLS[number].taken.change(0, now):
+            return number
+    return NO_TICKET

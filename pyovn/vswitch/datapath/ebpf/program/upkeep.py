@@ -1,0 +1,119 @@
+"""The program that the daemon runs to find and end connections, and to take over those of another table."""
+
+from __future__ import annotations
+
+from typing import Annotated
+
+from pyovn.ebpf.language import Array, Struct, coarse_ns, i64, separate, sizeof, u32, view
+from pyovn.vswitch.datapath.ebpf.program import connections
+from pyovn.vswitch.datapath.ebpf.program.connections import BUSY, CLAIMED, CONNECTIONS, FREE, ORIGINAL, REPLY, Connection
+from pyovn.vswitch.datapath.ebpf.program.nat import has_new_source_port
+from pyovn.vswitch.datapath.ebpf.program.skb import Skb
+
+_ROW = 64
+SLOTS_AT_ONCE = _ROW * _ROW
+WORDS = sizeof(Connection) // 8
+FIND, END, ADOPT = range(3)
+"""To list the slots of connections; to end them too; to enter slots in the index, after the daemon has written them."""
+
+
+class Term(Struct):
+    """A condition on one word of a slot."""
+
+    word: i64
+    bits: i64
+    value: i64
+
+
+class Request(Struct):
+    """An operation on a range of slots."""
+
+    first: i64
+    last: i64
+    task: i64
+    since: i64
+    until: i64
+    """The request applies to the connections that expire between these times, and meet all terms."""
+    count: i64
+    terms: Annotated[list[Term], WORDS]
+
+
+class Found(Struct):
+    """The slots that the last request has found or ended."""
+
+    count: i64
+    slots: Annotated[list[u32], SLOTS_AT_ONCE]
+
+
+class _Words(Struct):
+    at: Annotated[list[i64], WORDS]
+
+
+REQUEST, FOUND = Array("upkeep", Request, 1), Array("found", Found, 1)
+
+
+def upkeep(skb: Skb) -> int:
+    """Carry out the daemon's request. New connections find room even if it never runs."""
+    request = REQUEST[0]
+    now = coarse_ns()
+    FOUND[0].count = 0
+    for row in range(_ROW):
+        _row(request, request.first + row * _ROW, now)
+    return 0
+
+
+@separate
+def _row(request: Request, first: int, now: int) -> None:
+    for column in range(_ROW):
+        if first + column > request.last:
+            break
+        connection = CONNECTIONS[first + column]
+        if request.task == ADOPT:
+            _adopt(first + column, now)
+        elif connection.exists and connection.state.value <= request.until:
+            _visit(request, first + column)
+
+
+@separate
+def _visit(request: Request, slot: int) -> None:
+    connection = CONNECTIONS[slot]
+    # A packet may renew the connection meanwhile.
+    for _ in range(4):
+        state = connection.state.acquire()
+        if state < request.since or state > request.until or not connection.exists or not _meets_terms(request, connection):
+            break
+        if request.task == FIND or connections.end(slot, state):
+            found = FOUND[0]
+            found.slots[found.count] = slot
+            found.count += 1
+            break
+
+
+@separate
+def _meets_terms(request: Request, connection: Connection) -> bool:
+    for position in range(WORDS):
+        if position >= request.count:
+            break
+        term = request.terms[position]
+        if view(connection, _Words).at[term.word] & term.bits != term.value:
+            return False
+    return True
+
+
+@separate
+def _adopt(slot: int, now: int) -> None:
+    connection = CONNECTIONS[slot]
+    state = connection.state.value
+    # The old table was copied while packets used it.
+    connection.lock.value = 0
+    connection.is_listed = False
+    if connection.exists and now < state < BUSY and connections.claim(connection.tuples[ORIGINAL], 2 * slot, now) == CLAIMED:
+        if connections.claim(connection.tuples[REPLY], 2 * slot + REPLY, now) == CLAIMED:
+            connection.client = connections.client_of(connection.tuples[ORIGINAL])
+            connections.add_to_count(connection, 1)
+            if has_new_source_port(connection):
+                connections.list_source(slot)
+            return
+        connections.withdraw(connection.tuples[ORIGINAL], 2 * slot)
+    connection.exists = False
+    connection.state.value = FREE

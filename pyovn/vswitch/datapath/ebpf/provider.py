@@ -1,0 +1,209 @@
+"""The eBPF datapath as a provider: its start, its upcalls, and its work at intervals."""
+
+from __future__ import annotations
+
+import logging
+import os
+from collections import deque
+from collections.abc import Iterator
+from functools import partial
+from itertools import islice
+
+from pyovn.core.coverage import counter
+from pyovn.core.failure import LeftOut
+from pyovn.runtime.linux import netdev
+from pyovn.runtime.linux.netdev import LinkState, NetdevError
+from pyovn.vswitch.conntrack import entry
+from pyovn.vswitch.datapath.ebpf.connections import SLOT_SIZE, pack
+from pyovn.vswitch.datapath.ebpf.datapath import EbpfDatapath
+from pyovn.vswitch.datapath.ebpf.kernel import UPLINK_NAME, Kernel, Upcall
+from pyovn.vswitch.datapath.ebpf.leftovers import Leftovers
+from pyovn.vswitch.datapath.ebpf.ports import Ports
+from pyovn.vswitch.datapath.ebpf.program.counters import COUNTERS, Reason
+from pyovn.vswitch.datapath.ebpf.program.upcall import SENDERS
+from pyovn.vswitch.datapath.ebpf.tunnels import Tunnels
+from pyovn.vswitch.datapath.interface import Connections
+from pyovn.vswitch.effects import Effect
+from pyovn.vswitch.host.provider import ProviderContext, tunnel_name
+from pyovn.vswitch.host.rx import URGENT
+from pyovn.vswitch.host.takeover import Takeover
+from pyovn.vswitch.model.ofproto import count_lost
+
+_PART_OF = {
+    Reason.DROP_RUNT: ("datapath_drop_rx_invalid_packet",),
+    Reason.DROP_NO_PORT: ("datapath_drop_invalid_port",),
+    Reason.DROP_METER: ("datapath_drop_meter",),
+    Reason.DROP_CONNTRACK_FULL: ("conntrack_full",),
+    Reason.CONNTRACK_BAD_CHECKSUM: ("conntrack_l4csum_err",),
+}
+"""Open vSwitch's counters for the same events."""
+_COUNTERS = {reason: counter(f"ebpf_{reason.name.lower()}", *_PART_OF.get(reason, ())) for reason in Reason}
+
+log = logging.getLogger("bridge")
+
+TURN_S, PATH_MTU_S = 1.0, 10.0
+_MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
+DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
+"""One connection for about 64 KB of the host's memory, and at most one for each KB. Each takes 264 bytes."""
+MIN_FLOW_SLOTS, MAX_FLOW_SLOTS = 1 << 16, min(_MEMORY >> 13, 1 << 22)
+"""Each takes about 550 bytes, with its counters and one action."""
+_FIRST_WARNINGS = {
+    Reason.DROP_CONNTRACK_FULL: "the conntrack table is full, so new connections are dropped; dpctl/ct-set-maxconns enlarges it",
+    Reason.CONNTRACK_EVICTED: entry.FIRST_EVICTION,
+}
+
+
+class EbpfProvider:
+    """See `Provider`. `OSError` or `NetdevError` if the kernel does not take the programs."""
+
+    def __init__(self, context: ProviderContext, leftovers: Leftovers) -> None:
+        self._loop, self._switch, self._intake, *_ = context
+        self._leftovers, self._renew = leftovers, context.renew
+        tracker = self._tracker = context.switch.userspace.conntrack
+        self._chosen_max = tracker.chosen_max
+        kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS), self._flow_slots())
+        self._ports, self._tunnels = Ports(kernel, context), Tunnels(kernel, context)
+        self.datapath = EbpfDatapath(kernel, self._ports, self._tunnels)
+        slots = leftovers.take_connections(is_wanted=kernel.has_new_table)
+        if kernel.has_new_table:
+            self.datapath.connections.adopt((pack(entry.connections(tracker)) + slots)[: kernel.slots * SLOT_SIZE])
+        entry.flush(tracker, lambda connection: True)
+        _copy_limits(context.switch.userspace.connections, self.datapath.connections)
+        for zone, limit in leftovers.limits.items() if kernel.has_new_table else ():
+            self.datapath.connections.set_limit(zone, limit)
+        tracker.default_max = kernel.slots
+        self._counters, self._senders = kernel.maps.array(COUNTERS), kernel.maps.array(SENDERS)
+        self._counted = {reason: self._counters[reason].value for reason in Reason}
+        self._turn_at = self._paths_at = self._loop.now()
+        self._chores: deque[Iterator[object]] = deque()
+        """Long-running jobs, each continued a little in every turn."""
+        self._takeover = Takeover(
+            self._switch.ofproto, self._loop.now(), self.datapath.inherited_flows if self.datapath.inherited else None
+        )
+        self._intake.watch(kernel.uplink.fileno(), self._read)
+
+    def _flow_slots(self) -> int:
+        """A quarter more than `flow-limit`, because the slot of a deleted flow cannot be reused for some seconds."""
+        return max(MIN_FLOW_SLOTS, min(self._switch.ofproto.rounds.flow_limit * 5 // 4, MAX_FLOW_SLOTS))
+
+    def _read(self) -> None:
+        try:
+            for upcall in self._kernel.read():
+                queue = URGENT if upcall.reason is Reason.UPCALL_PROTOCOL else upcall.port
+                self._intake.put(queue, upcall.destination, upcall, self._serve)
+        except NetdevError:
+            log.warning("%s was deleted; recreating it", UPLINK_NAME)
+            self._intake.forget(self._kernel.uplink.fileno())
+            self._kernel.renew_uplink()
+            self._ports.follow_uplink()
+            self._intake.watch(self._kernel.uplink.fileno(), self._read)
+
+    def _serve(self, upcall: Upcall, now: float) -> None:
+        lost = self._switch.ofproto.lost
+        self._kernel.refund(upcall.reason, upcall.port, upcall.destination, upcall.cost)
+        with LeftOut(lambda: "a packet from the kernel"):
+            for packet in self.datapath.take(upcall, now):
+                self._switch.receive(packet.port or None, packet, now)
+        if self._switch.ofproto.lost != lost:
+            self._kernel.refund(upcall.reason, upcall.port, upcall.destination, -1)
+            self._intake.hold(partial(self._kernel.refund, upcall.reason, upcall.port, upcall.destination, 1))
+
+    def open_device(self, name: str, kind: str) -> str:
+        """See `Provider`."""
+        return self._ports.open_device(name, kind)
+
+    def close_device(self, name: str, *, delete: bool) -> None:
+        """See `Provider`."""
+        self._ports.close_device(name, delete=delete)
+
+    def link(self, name: str) -> LinkState | None:
+        """See `Provider`."""
+        return self._ports.link(name)
+
+    def carry_out(self, effects: list[Effect]) -> list[Effect]:
+        """See `Provider`."""
+        return effects
+
+    def release_stale_ports(self) -> None:
+        """See `Provider`."""
+        self._takeover.configured()
+        self._ports.release_stale_ports(set(self._tunnels.users))
+        self._kernel.attach_underlay()
+        self._leftovers.remove(but=self._kernel.program)
+
+    def turn(self, now: float) -> None:
+        """See `Provider`."""
+        tracker, settings = self._tracker, self._kernel.settings
+        lacks_slots = tracker.chosen_max != self._chosen_max and min(tracker.max_connections, MAX_SLOTS) > self._kernel.slots
+        if lacks_slots or self._flow_slots() > self._kernel.flow_slots:
+            self._renew()
+            return
+        settings.vlan_limit, settings.usable_slots = self._switch.ofproto.vlan_limit, min(tracker.max_connections, self._kernel.slots)
+        settings.checks_sequence, fragments = tracker.checks_sequence, tracker.fragments
+        settings.shortest_fragments[:], settings.max_fragments = (fragments.min_size[4], fragments.min_size[6]), fragments.max_waiting
+        settings.gathered_families = sum(1 << version for version, is_enabled in fragments.enabled.items() if is_enabled)
+        self._tunnels.close_unused()
+        if self._takeover.turn(now):
+            self._chores.append(self.datapath.delete_inherited())
+        if now >= self._turn_at:
+            self._turn_at = now + TURN_S
+            self.datapath.tidy()
+            if not self._chores:
+                self._chores.append(self.datapath.connections.sweep(TURN_S / tracker.sweep_s))
+            self._count()
+            self._repair(now)
+        if self._chores and not list(islice(self._chores[0], 1)):
+            self._chores.popleft()
+
+    def _repair(self, now: float) -> None:
+        if (state := netdev.read_link(UPLINK_NAME)) is not None and not state.up:
+            log.warning("%s was set down; bringing it up again", UPLINK_NAME)
+            netdev.set_up(UPLINK_NAME)
+        self._tunnels.repair()
+        self._ports.check_some()
+        if now >= self._paths_at:
+            self._paths_at = now + PATH_MTU_S
+            self._tunnels.underlay.look_at_paths()
+
+    def _count(self) -> None:
+        before, self._counted = self._counted, {reason: self._counters[reason].value for reason in Reason}
+        news = {reason for reason in Reason if self._counted[reason] != before[reason]}
+        for reason, ours in _COUNTERS.items():
+            if reason in _FIRST_WARNINGS and reason in news and not ours.count:
+                log.warning(_FIRST_WARNINGS[reason])
+            ours.count += self._counted[reason] - before[reason]
+        ofproto, kernel = self._switch.ofproto, self._kernel
+        kernel.fragments.count(self._tracker.fragments)
+        for number in kernel.reclaim_tickets():
+            count_lost(ofproto, kernel.names.get(number), 1)
+        if news & {Reason.LOST_OVER_BUDGET, Reason.LOST_QUEUE_FULL}:
+            for number, name in kernel.names.items():
+                count_lost(ofproto, name, kernel.ports[number].lost.take())
+            for sender in map(self._senders.__getitem__, range(self._senders.length)):
+                if packets := sender.lost.take():
+                    count_lost(ofproto, tunnel_name(ofproto, int.from_bytes(bytes(sender.address))), packets)
+        if Reason.DROP_TOO_LONG in news:
+            self.datapath.count_too_long(port for _, port in ofproto.by_device.values())
+
+    def due(self) -> float:
+        """See `Provider`."""
+        return 0.0 if self._chores or self._takeover.is_renewing() else self._turn_at
+
+    def close(self, *, is_final: bool) -> None:
+        """See `Provider`."""
+        self._tracker.default_max, self._tracker.fragments.in_kernel = entry.MAX_CONNECTIONS, 0
+        self._takeover.close()
+        self._tracker.limits.clear()
+        _copy_limits(self.datapath.connections, self._switch.userspace.connections)
+        self._intake.forget(self._kernel.uplink.fileno())
+        self._intake.drop_waiting()
+        self._ports.close(is_final=is_final)
+        self._tunnels.close(is_final=is_final)
+        self._kernel.close(is_final=is_final)
+
+
+def _copy_limits(old: Connections, new: Connections) -> None:
+    default, limits = old.limits(())
+    new.set_limit(None, default)
+    for zone, limit, _ in limits:
+        new.set_limit(zone, limit)

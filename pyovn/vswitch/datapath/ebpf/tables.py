@@ -1,0 +1,350 @@
+"""The kernel's flows, masks, actions and meters, which the daemon writes in shared memory.
+
+There are no locks. An entry is complete before it becomes reachable, and its slot is not reused until `REST_S` after it became unreachable.
+A `fence` precedes each store that makes an entry reachable. Programs reach entries by their addresses, so they need no barrier.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter, deque
+from collections.abc import Iterator
+from dataclasses import dataclass
+from itertools import compress, count, takewhile
+from struct import Struct, pack
+
+from pyovn.openflow.message import MeterFlag
+from pyovn.runtime.linux.bpf_loader import Maps, fence
+from pyovn.vswitch.datapath.ebpf.actions import Step, Steps
+from pyovn.vswitch.datapath.ebpf.keys import EXACT, IN_PORT, SIZE, words_of
+from pyovn.vswitch.datapath.ebpf.program import flow_table
+from pyovn.vswitch.datapath.ebpf.program.actions import ACTIONS, Kind
+from pyovn.vswitch.datapath.ebpf.program.flow_table import DELETED, MAX_LISTED_MASKS, SHARDS, list_of
+from pyovn.vswitch.datapath.ebpf.program.index import ENTRIES, NUMBER, entry_of, mix, scaled
+from pyovn.vswitch.datapath.ebpf.program.key import WORDS
+from pyovn.vswitch.datapath.ebpf.program.meter import METERS, Band, Meter
+from pyovn.vswitch.model.meters import Bucket, MeterState
+
+REST_S = 5.0
+"""The grace period before a slot is reused. It also limits how long an upcall that needs its action may wait."""
+_ACTION, _STATISTICS = Struct("=4I"), Struct("=3q")
+_DROP_BAND = 1
+_FEW_PACKETS = 100
+
+
+class FullError(Exception):
+    """A table of the kernel has no room."""
+
+
+class MasksFullError(Exception):
+    """There is no room for a flow's mask."""
+
+
+class Numbers:
+    """Hands out the numbers of slots, from 1."""
+
+    def __init__(self, length: int) -> None:
+        self._fresh, self._length = 1, length
+        self._resting: deque[tuple[float, int]] = deque()
+        self.inherited: set[int] = set()
+        """The numbers that a previous process had in use. Only `give_back` makes them available again."""
+
+    def take(self) -> int:
+        """A free number; `FullError` if there is none."""
+        if self._resting and self._resting[0][0] <= time.monotonic():
+            return self._resting.popleft()[1]
+        while self._fresh in self.inherited:
+            self._fresh += 1
+        if self._fresh >= self._length:
+            raise FullError
+        self._fresh += 1
+        return self._fresh - 1
+
+    def give_back(self, number: int) -> None:
+        """Free a number; it can be taken again after `REST_S`."""
+        self._resting.append((time.monotonic() + REST_S, number))
+
+
+@dataclass(slots=True, eq=False)
+class Actions:
+    """Actions in the kernel, which all flows and packets that have them share."""
+
+    first: int
+    slots: list[int]
+    meters: list[MeterState]
+    users: int = 0
+
+
+class ActionTable:
+    """The array of actions, and the meters that they name."""
+
+    def __init__(self, maps: Maps) -> None:
+        self.array, self._meters = maps.array(ACTIONS), maps.array(METERS)
+        self._numbers, self._meter_numbers = Numbers(self.array.length), Numbers(METERS.length)
+        self.steps: dict[int, Step] = {}
+        """The actions by slot, until the slot is reused."""
+        self._known: dict[Steps, Actions] = {}
+        self._meter_slots: dict[MeterState, int] = {}
+        self._meter_users: Counter[MeterState] = Counter()
+        self.inherited_ports: set[int] = set()
+        """The output ports of a previous process's flows."""
+
+    def place(self, steps: Steps) -> Actions:
+        """Write these actions to the kernel, unless they are there. Without a user, they last until `REST_S` after the next `tidy`."""
+        placed = self._known.get(steps)
+        if placed is None:
+            placed = Actions(0, [], [])
+            try:
+                placed.first = self._write(steps, placed)
+            except FullError:
+                self._free(placed)
+                raise
+            self._known[steps] = placed
+        return placed
+
+    def _write(self, steps: Steps, placed: Actions) -> int:
+        following = 0
+        for step in reversed(steps):
+            other = step.other if isinstance(step.other, int) else self._write(step.other, placed)
+            meter = step.subject if step.kind is Kind.METER else None
+            number = self._use_meter(meter, placed) if isinstance(meter, MeterState) else step.number
+            placed.slots.append(at := self._numbers.take())
+            self.array[at] = _ACTION.pack(step.kind, following, other, number) + step.arguments
+            self.steps[at], following = step, at
+        return following
+
+    def _use_meter(self, meter: MeterState, placed: Actions) -> int:
+        if meter not in self._meter_slots:
+            self._meter_slots[meter] = at = self._meter_numbers.take()
+            self._meters[at] = Meter()
+            self._exchange(meter)
+        placed.meters.append(meter)
+        self._meter_users[meter] += 1
+        return self._meter_slots[meter]
+
+    def _exchange(self, meter: MeterState) -> None:
+        """Write a meter's bands, and move its counters from the kernel. A band that marks packets lets them pass."""
+        kernel = self._meters[self._meter_slots[meter]]
+        buckets = sorted((each for each in meter.buckets if each.band.kind == _DROP_BAND), key=lambda each: -each.band.rate)
+        _move_counters(kernel, meter)
+        for bucket, band in zip(buckets, kernel.bands):
+            _move_counters(band, bucket)
+            band.rate, band.burst_ns = bucket.band.rate, int(bucket.capacity * 1e9 / (bucket.band.rate or 1))
+        kernel.is_by_packets, kernel.count = bool(meter.flags & MeterFlag.PKTPS), len(buckets)
+        kernel.step_ns = int(meter.step_s * 1e9)
+
+    def count_meters(self) -> None:
+        """Update the meters' counters from the kernel."""
+        for meter in self._meter_slots:
+            self._exchange(meter)
+
+    def tidy(self) -> None:
+        """Free the actions that no flow has."""
+        for steps in [steps for steps, placed in self._known.items() if not placed.users]:
+            self._free(self._known.pop(steps))
+
+    def _free(self, placed: Actions) -> None:
+        for at in placed.slots:
+            self._numbers.give_back(at)
+        for meter in placed.meters:
+            self._meter_users[meter] -= 1
+            if not self._meter_users[meter]:
+                self._exchange(meter)
+                del self._meter_users[meter]
+                self._meter_numbers.give_back(self._meter_slots.pop(meter))
+
+    def forget_inherited(self) -> None:
+        """Free the actions of a previous process's flows, which are gone."""
+        for numbers in (self._numbers, self._meter_numbers):
+            for number in numbers.inherited:
+                numbers.give_back(number)
+
+    def recirc_ids(self, at: int) -> Iterator[int]:
+        """The recirculation ids in a list of actions. Clones and longer packets come first."""
+        while at:
+            action = self.array[at]
+            if action.kind in (Kind.CLONE, Kind.CHECK_PKT_LEN):
+                yield from self.recirc_ids(action.other)
+            elif action.kind == Kind.RECIRC:
+                yield action.number
+            at = action.next
+
+    def inherit(self, at: int) -> None:
+        """Keep the actions of a previous process's flow."""
+        while at and at not in self._numbers.inherited:
+            self._numbers.inherited.add(at)
+            action = self.array[at]
+            if action.kind in (Kind.CLONE, Kind.CHECK_PKT_LEN):
+                self.inherit(action.other)
+            elif action.kind == Kind.METER:
+                self._meter_numbers.inherited.add(action.number)
+            elif action.kind in (Kind.OUTPUT, Kind.TUNNEL):
+                self.inherited_ports.add(action.number)
+            at = action.next
+
+
+def _move_counters(kernel: Meter | Band, ours: MeterState | Bucket) -> None:
+    packets, octets = kernel.packets.value, kernel.octets.value
+    ours.packets, ours.bytes = ours.packets + packets - kernel.settled_packets, ours.bytes + octets - kernel.told_octets
+    kernel.settled_packets, kernel.told_octets = packets, octets
+
+
+@dataclass(slots=True, eq=False)
+class KernelFlow:
+    """A flow in the kernel."""
+
+    number: int
+    entry_at: int
+    """The position of its entry in the hash index."""
+    listed: tuple[int, int]
+    """The numbers of its mask list and of its mask."""
+    packets: int = 0
+    octets: int = 0
+    """The counters when they were last read."""
+
+
+class FlowTable:
+    """The flows, their index and their masks."""
+
+    def __init__(self, maps: Maps, secret: int) -> None:
+        self._secret = secret
+        self._masks, self._lists = maps.array(flow_table.MASKS), maps.array(flow_table.MASK_LISTS)
+        self._index, self._statistics = maps.array(flow_table.FLOW_INDEX).words, maps.array(flow_table.STATISTICS)
+        self.array = maps.array(flow_table.FLOWS)
+        self._numbers, self._mask_numbers = Numbers(self.array.length), Numbers(flow_table.MAX_MASKS)
+        self._by_bits: dict[int, tuple[int, list[tuple[int, int]]]] = {}
+        """Each mask's number and words."""
+        self._listed: Counter[tuple[int, int]] = Counter()
+        self._mask_users: Counter[int] = Counter()
+        self._hits: Counter[tuple[int, int]] = Counter()
+        """Packets since `sort_masks`, by list and mask."""
+        self.inherited_ports: set[int] = set()
+        """The input ports of a previous process's flows."""
+        # The exact mask always exists, under the one number that `Numbers` does not hand out.
+        self._write_mask(0, EXACT)
+        self._mask_users[0] = 1
+
+    def put(self, key: int, mask: int, first_action: int, reserve: int) -> KernelFlow:
+        """Add a flow. `FullError` if there is no room for it. `MasksFullError` if there is none for its mask, or if that would leave
+        fewer than `reserve` free places in its list."""
+        known, list_number = self._by_bits.get(mask), list_of(words_of(key)[0])
+        is_listed = known is not None and (list_number, known[0]) in self._listed
+        if not is_listed and self._lists[list_number].count + reserve >= MAX_LISTED_MASKS:
+            raise MasksFullError
+        try:
+            mask_number, parts = known or self._write_mask(self._mask_numbers.take(), mask)
+        except FullError:
+            raise MasksFullError from None
+        try:
+            return self._put(key & mask, mask_number, parts, first_action)
+        except FullError:
+            self._free_if_unused(mask_number)
+            raise
+
+    def _put(self, key: int, mask_number: int, parts: list[tuple[int, int]], first_action: int) -> KernelFlow:
+        words, digest = words_of(key), self._secret ^ mask_number
+        values = [words[word] for word, _ in parts]
+        for value in values:
+            digest = mix(digest, value)
+        start, listed = scaled(digest, len(self._index) // ENTRIES) * ENTRIES, (list_of(words[0]), mask_number)
+        entry_at = next((at for at in range(start, start + ENTRIES) if self._index[at] in (0, DELETED)), None)
+        masks = self._lists[listed[0]]
+        if entry_at is None:
+            raise FullError
+        flow = KernelFlow(self._numbers.take(), entry_at, listed)
+        self.take_usage(flow)
+        self.array[flow.number] = pack(f"=II{len(values)}q", mask_number, first_action, *values)
+        fence()
+        self._index[entry_at] = entry_of(digest, flow.number)
+        if listed not in self._listed:
+            masks.masks[masks.count] = mask_number
+            masks.count += 1
+        self._count(flow)
+        return flow
+
+    def read(self, flow: KernelFlow) -> tuple[int, int]:
+        """The masked key and the first action of a flow."""
+        stored, words = self.array[flow.number], [0] * WORDS
+        mask = self._masks[stored.mask]
+        for part, value in zip(mask.words[: mask.count], stored.values):
+            words[part.word] = value
+        return int.from_bytes(pack(f"={WORDS}q", *words)), stored.first_action
+
+    def set_actions(self, flow: KernelFlow, first_action: int) -> None:
+        """Replace a flow's actions atomically."""
+        fence()
+        self.array[flow.number].first_action = first_action
+
+    def _count(self, flow: KernelFlow) -> None:
+        self._listed[flow.listed] += 1
+        self._mask_users[flow.listed[1]] += 1
+
+    def _write_mask(self, number: int, mask: int) -> tuple[int, list[tuple[int, int]]]:
+        parts = [(word, bits) for word, bits in enumerate(words_of(mask)) if bits]
+        self._masks[number] = pack(f"={1 + 2 * len(parts)}q", len(parts), *(each for part in parts for each in part))
+        self._by_bits[mask] = number, parts
+        return number, parts
+
+    def delete(self, flow: KernelFlow) -> None:
+        """Remove a flow from the index, so that no packet matches it."""
+        self._index[flow.entry_at] = DELETED
+        start = flow.entry_at - flow.entry_at % ENTRIES
+        for at in takewhile(lambda at: self._index[at] in (0, DELETED), reversed(range(start, start + ENTRIES))):
+            self._index[at] = 0
+        self._numbers.give_back(flow.number)
+        list_number, mask_number = flow.listed
+        self._listed[flow.listed] -= 1
+        self._mask_users[mask_number] -= 1
+        if not self._listed[flow.listed]:
+            del self._listed[flow.listed]
+            # A packet that reads the list meanwhile may miss the last mask, and goes to the daemon.
+            masks = self._lists[list_number]
+            masks.masks[masks.masks[: masks.count].index(mask_number)] = masks.masks[masks.count - 1]
+            masks.count -= 1
+        self._free_if_unused(mask_number)
+
+    def _free_if_unused(self, mask_number: int) -> None:
+        if not self._mask_users[mask_number]:
+            del self._mask_users[mask_number]
+            self._by_bits = {bits: each for bits, each in self._by_bits.items() if each[0] != mask_number}
+            self._mask_numbers.give_back(mask_number)
+
+    def take_usage(self, flow: KernelFlow) -> tuple[int, int, float]:
+        """The packets and bytes since the last call, and the time of the last packet."""
+        places = ((shard * self.array.length + flow.number) * _STATISTICS.size for shard in range(SHARDS))
+        packets, octets, used = zip(*(_STATISTICS.unpack_from(self._statistics.memory, at) for at in places))
+        before, flow.packets, flow.octets = (flow.packets, flow.octets), sum(packets), sum(octets)
+        if flow.packets != before[0] and flow.listed in self._listed:
+            self._hits[flow.listed] += flow.packets - before[0]
+        return flow.packets - before[0], flow.octets - before[1], max(used) / 1e9
+
+    def sort_masks(self) -> None:
+        """Move a mask to the front of its list if it has had far more packets than the one there. A packet that reads the list meanwhile
+        may go to the daemon."""
+        hits, self._hits = self._hits, Counter()
+        for (list_number, mask_number), packets in hits.items():
+            listed = self._lists[list_number]
+            masks = listed.masks
+            if (list_number, mask_number) in self._listed and packets > _FEW_PACKETS + 2 * hits[list_number, masks[0]]:
+                at = masks[: listed.count].index(mask_number)
+                masks[0], masks[at] = mask_number, masks[0]
+
+    def inherit(self) -> Iterator[KernelFlow]:
+        """The flows of a previous process. It may have ended in the middle of a change, so the lists of masks are made anew."""
+        lists: dict[int, list[int]] = {}
+        first_words = set()
+        for entry_at in compress(count(), self._index):
+            if (entry := self._index[entry_at]) != DELETED:
+                stored = self.array[entry & NUMBER]
+                flow = KernelFlow(entry & NUMBER, entry_at, (list_of(stored.values[0]), stored.mask))
+                if flow.listed not in self._listed:
+                    lists.setdefault(flow.listed[0], []).append(stored.mask)
+                first_words.add(stored.values[0])
+                self._count(flow)
+                self._numbers.inherited.add(flow.number)
+                self._mask_numbers.inherited.add(stored.mask)
+                yield flow
+        self.inherited_ports = {IN_PORT.of(int.from_bytes(pack("=q", word).ljust(SIZE, b"\0"))) for word in first_words}
+        for number in range(self._lists.length):
+            masks = lists.get(number, [])
+            self._lists[number] = pack(f"={1 + len(masks)}H", len(masks), *masks)

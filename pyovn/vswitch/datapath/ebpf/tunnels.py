@@ -1,0 +1,172 @@
+"""The tunnels of the eBPF datapath: by a device of the kernel for each UDP port, or where it has none by the program and sockets.
+
+The daemon's sockets send what the kernel cannot: GRE, the first packet on a path whose MTU it has to know, and packets that are too long,
+whose senders they tell. Without a device they also receive the first packet from each host.
+"""
+
+from __future__ import annotations
+
+import errno
+import logging
+import os
+from collections import Counter
+from contextlib import suppress
+
+from pyovn.core.coverage import counter
+from pyovn.packet.infer_offload import left_open
+from pyovn.packet.packet import Packet
+from pyovn.runtime.linux import netdev
+from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.runtime.linux.udp import UdpError, open_udp
+from pyovn.vswitch.datapath.actions import TunnelOutput
+from pyovn.vswitch.datapath.ebpf import keys
+from pyovn.vswitch.datapath.ebpf.actions import path_key
+from pyovn.vswitch.datapath.ebpf.kernel import Kernel
+from pyovn.vswitch.datapath.ebpf.program.encap import Peer
+from pyovn.vswitch.datapath.ebpf.program.settings import TUNNEL_DEVICE, Role
+from pyovn.vswitch.datapath.ebpf.underlay import Underlay
+from pyovn.vswitch.datapath.interface import DatapathError, TunnelKey
+from pyovn.vswitch.datapath.module.vports import delete_device, make_tunnel_device
+from pyovn.vswitch.datapath.python.unsent import error_for
+from pyovn.vswitch.effects import Datagram
+from pyovn.vswitch.host.provider import ProviderContext
+from pyovn.vswitch.host.tunnel_sockets import TunnelSockets
+from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.port import BridgePort, Kind
+from pyovn.vswitch.tunnel import encap
+
+log = logging.getLogger("bridge")
+
+INVALID = counter("ebpf_drop_invalid_datagram", "datapath_drop_tunnel_pop_error")
+
+
+class Tunnels:
+    """The datapath's ports for tunnels: one for each kind and UDP port."""
+
+    def __init__(self, kernel: Kernel, context: ProviderContext) -> None:
+        self._kernel, self._intake = kernel, context.intake
+        self.underlay, self._sockets = Underlay(kernel, context.loop), TunnelSockets(joins_datagrams=False)
+        self.users: Counter[str] = Counter()
+        """The number of tunnels by the datapath's port."""
+        self._names: dict[int, dict[Kind, str]] = {}
+        """The datapath's tunnel ports by UDP port and kind."""
+        self._devices: dict[str, int] = {}
+        """The ifindexes of the tunnel ports that have a device."""
+        self._encrypted: set[BridgePort] = set()
+
+    def add(self, port: BridgePort, udp_port: int) -> None:
+        """Receive a tunnel's datagrams; `DatapathError` if its UDP port is taken."""
+        name = datapath_name(port)
+        if name not in self.users:
+            self.close_unused()
+            try:
+                self._open(name, port.kind, udp_port)
+            except (OSError, NetdevError, UdpError) as error:
+                raise DatapathError(error.strerror if isinstance(error, OSError) else str(error)) from None
+        self.users[name] += 1
+        if port.tunnel is not None and port.tunnel.ipsec:
+            self._encrypted.add(port)
+            self.underlay.forget_peers()
+
+    def _open(self, name: str, kind: Kind, udp_port: int) -> None:
+        if not self._devices.keys().isdisjoint(self._names.get(udp_port, {}).values()):
+            raise UdpError(os.strerror(errno.EADDRINUSE))
+        has_device = bool(udp_port) and self._make_device(name, kind, udp_port)
+        if udp_port not in self._names:
+            for receiver in self._sockets.open(udp_port, receives=not has_device):
+                self._intake.add(receiver, serve=self._serve, is_urgent=receiver.is_urgent)
+        if not has_device:
+            self._kernel.add_port(name)
+        self._names.setdefault(udp_port, {})[kind] = name
+
+    def _make_device(self, name: str, kind: Kind, udp_port: int) -> bool:
+        """Create a tunnel device; returns False if the kernel does not support its kind."""
+        if netdev.read_link(name) is None:
+            # Check the UDP port first: creating and deleting a device would trigger another attempt.
+            open_udp(udp_port).close()
+        elif owner := netdev.owner_of(name):
+            raise NetdevError(f"{os.strerror(errno.EBUSY)}: {name} is part of {owner}")
+        try:
+            make_tunnel_device(name, kind, udp_port)
+        except OSError as error:
+            if error.errno == errno.EOPNOTSUPP:
+                return False
+            delete_device(name)
+            raise
+        netdev.silence(name)
+        ifindex = self._devices[name] = netdev.must_read_link(name).ifindex
+        self._kernel.attach(ifindex, Role(TUNNEL_DEVICE, self._kernel.add_port(name, ifindex)))
+        return True
+
+    def remove(self, port: BridgePort) -> None:
+        """A tunnel is gone. Its datapath port stays until `close_unused`, because the tunnel may only be changing."""
+        self.users[datapath_name(port)] -= 1
+        self._encrypted.discard(port)
+
+    def close_unused(self) -> None:
+        """Close the datapath's ports that no tunnel has."""
+        if all(self.users.values()):
+            return
+        for udp_port, names in list(self._names.items()):
+            for kind, name in list(names.items()):
+                if not self.users[name]:
+                    del self.users[name], names[kind]
+                    self._kernel.remove_port(name)
+                    self._delete_device(name)
+            if not names:
+                del self._names[udp_port]
+                self._sockets.close_port(udp_port, self._intake.remove)
+        self.underlay.forget_peers()
+
+    def _delete_device(self, name: str) -> None:
+        if name in self._devices:
+            delete_device(name)
+            self._kernel.detach(self._devices.pop(name))
+
+    def repair(self) -> None:
+        """Recreate the devices that were deleted or set down."""
+        for udp_port, kind, name in ((port, *each) for port, names in self._names.items() for each in names.items()):
+            link = netdev.read_link(name)
+            if name in self._devices and (link is None or not link.up or link.ifindex != self._devices[name]):
+                with suppress(OSError, NetdevError, UdpError):
+                    self._kernel.detach(self._devices[name])
+                    self._make_device(name, kind, udp_port)
+                    log.warning("%s was deleted or set down, and has been recreated", name)
+
+    def _serve(self, datagram: Datagram, now: float) -> None:
+        if (peer := self._receive(datagram)) is not None and datagram.port and not self._encrypted:
+            self.underlay.enter_peer(datagram, peer)
+
+    def _receive(self, datagram: Datagram) -> Peer | None:
+        """Pass a datagram's frame to the kernel; returns the `Peer` entry with which the program can handle similar datagrams itself."""
+        for kind, name in self._names.get(datagram.port, {}).items():
+            with suppress(encap.TunnelError):
+                got, number = encap.decode(kind, datagram.payload), self._kernel.numbers[name]
+                ends = datagram.family, datagram.remote, datagram.local, got.key
+                key = keys.tunnel_part(TunnelKey(*ends, datagram.tos, datagram.ttl, got.oam, got.options))
+                packet = Packet(got.frame, offload=left_open(got.frame))
+                if key is not None and encap.take_congestion(packet.flow, datagram.tos):
+                    self._kernel.execute(packet.frame, key | number << keys.IN_PORT.shift, 0, offload=packet.offload)
+                    return Peer(number, kind is Kind.GENEVE)
+        INVALID.count += 1
+        return None
+
+    def send(self, action: TunnelOutput, frames: list[bytes], now: float) -> None:
+        """Send the frames of a packet that the program could not, and has counted as sent."""
+        port, counted = action.port, (action.port.tx_packets, action.port.tx_bytes)
+        datagrams = encap.datagrams(action, frames, now)
+        port.tx_packets, port.tx_bytes = counted
+        for unsent in self._sockets.send(datagrams)[:1]:
+            port.tx_packets, port.tx_bytes, port.tx_dropped = port.tx_packets - 1, port.tx_bytes - len(frames[0]), port.tx_dropped + 1
+            first, header = datagrams[0], encap.header_of(action)
+            if (error := error_for(first, frames[0], len(header), unsent.mtu)) is not None:
+                self._receive(Datagram(action.remote, unsent.local, action.family, first.port, header + error, ttl=first.ttl))
+        if (ends := path_key(action)) is not None:
+            self.underlay.enter_path(ends)
+
+    def close(self, *, is_final: bool) -> None:
+        """Close the sockets; unless it is final, the devices stay."""
+        self._sockets.close(self._intake.remove)
+        self.underlay.close()
+        for name in list(self._devices) if is_final else ():
+            self._delete_device(name)

@@ -1,0 +1,114 @@
+"""The program's data about tunnel endpoints, kept equal to the host's routes, path MTUs and IPsec policies."""
+
+from __future__ import annotations
+
+import socket
+from contextlib import suppress
+from ipaddress import ip_address
+
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.linux import netdev, udp
+from pyovn.runtime.linux.ipsec import IN, OUT, Flow, Policies
+from pyovn.runtime.linux.routes import Routes
+from pyovn.vswitch.datapath.ebpf.actions import address
+from pyovn.vswitch.datapath.ebpf.kernel import Kernel
+from pyovn.vswitch.datapath.ebpf.program.encap import PATHS, PEERS, Path, Peer
+from pyovn.vswitch.datapath.ebpf.program.key import Tuple
+from pyovn.vswitch.datapath.ebpf.program.settings import IP_UNDERLAY, UNDERLAY, Role
+from pyovn.vswitch.effects import Datagram
+
+_ROLES = {netdev.ARPHRD_ETHER: UNDERLAY, netdev.ARPHRD_NONE: IP_UNDERLAY}
+
+
+class Underlay:
+    """The maps `PATHS` and `PEERS`."""
+
+    def __init__(self, kernel: Kernel, loop: Loop) -> None:
+        self._kernel, self._loop = kernel, loop
+        self._paths, self._peers = kernel.maps.hash(PATHS), kernel.maps.hash(PEERS)
+        self._routes, self._policies = Routes(), Policies()
+        self._considered: set[tuple[bytes, int]] = set()
+        """The endpoints, and for peers their devices, that need no further check until the host's configuration changes."""
+        self._has_encrypted = False
+        for descriptor in (*self._routes.filenos(), *self._policies.filenos()):
+            loop.watch_read(descriptor, self._follow_host)
+        # The host may have changed since a previous process entered its ends.
+        self._check()
+
+    def enter_path(self, ends: Tuple) -> None:
+        """Let the program send between these ends."""
+        if self._is_new(ends) and (path := self._path_for(ends)) is not None:
+            with suppress(OSError):
+                self._paths.put(ends, path)
+
+    def _path_for(self, ends: Tuple) -> Path | None:
+        local, remote = _addresses(ends)
+        route = self._routes.find(remote, local if any(local) else b"")
+        if route is None or not route.source:
+            return None
+        source = address(int.from_bytes(route.source))
+        if not self._policies.cover(Flow(OUT, route.source + remote, ends.dport)):
+            return Path(source, route.device, route.mtu)
+        self._has_encrypted = True
+        try:
+            return Path(source, 0, udp.path(ends.family, (str(ip_address(remote)), ends.dport), str(ip_address(route.source)))[0])
+        except OSError:
+            return None
+
+    def enter_peer(self, datagram: Datagram, peer: Peer) -> None:
+        """Let the program take datagrams like one that the host has accepted, at the device by which it came."""
+        ends = Tuple(address(datagram.remote), address(datagram.local), 0, datagram.port, 0, datagram.family)
+        if self._is_new(ends, datagram.device) and self._is_plain(ends):
+            with suppress(OSError):
+                if (kind := _ROLES.get(netdev.hardware_type(socket.if_indextoname(datagram.device)))) is not None:
+                    self._kernel.attach(datagram.device, Role(kind))
+                    self._peers.put(ends, peer)
+
+    def _is_plain(self, ends: Tuple) -> bool:
+        return not self._policies.cover(Flow(IN, b"".join(_addresses(ends)), ends.dport))
+
+    def _is_new(self, ends: Tuple, device: int = 0) -> bool:
+        is_new = (bytes(ends), device) not in self._considered and len(self._considered) < 2 * PATHS.length
+        if is_new:
+            self._considered.add((bytes(ends), device))
+        return is_new
+
+    def _follow_host(self) -> None:
+        self._considered.clear()
+        if self._policies.changed() | self._routes.changed():
+            self._check()
+
+    def look_at_paths(self) -> None:
+        """Check the paths again. A path MTU expires without a notification, and IPsec's overhead is known only once it has keys."""
+        if self._routes.widened() or self._has_encrypted:
+            self._check()
+
+    def _check(self) -> None:
+        self._considered.clear()
+        self._has_encrypted = False
+        for ends, old in list(self._paths.items()):
+            if (new := self._path_for(ends)) is None:
+                self._paths.remove(ends)
+            elif bytes(new) != bytes(old):
+                self._paths.put(ends, new)
+        for ends, _ in list(self._peers.items()):
+            if not self._is_plain(ends):
+                self._peers.remove(ends)
+
+    def forget_peers(self) -> None:
+        """Remove all peers, so that the next datagram from each host passes the daemon's sockets."""
+        self._considered.clear()
+        for ends, _ in list(self._peers.items()):
+            self._peers.remove(ends)
+
+    def close(self) -> None:
+        """Close the sockets."""
+        for descriptor in (*self._routes.filenos(), *self._policies.filenos()):
+            self._loop.forget(descriptor)
+        self._routes.close()
+        self._policies.close()
+
+
+def _addresses(ends: Tuple) -> tuple[bytes, bytes]:
+    size = 4 if ends.family == 4 else 16
+    return bytes(ends.src)[-size:], bytes(ends.dst)[-size:]

@@ -1,0 +1,5 @@
+"""The datapath of Linux's openvswitch module, driven by generic netlink (linux/openvswitch.h).
+
+The kernel passes a miss with the key that it has parsed. The switch translates exactly that key (`keys`), and the flow is put with the same
+bytes and a mask of the bits that were read. So a flow's match never depends on two parsers agreeing. Begin with `provider`.
+"""

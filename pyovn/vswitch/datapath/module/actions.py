@@ -1,0 +1,210 @@
+"""Datapath actions as the kernel's attributes."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, field
+from functools import lru_cache
+from typing import TypeAlias
+
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_VLAN, SCTP, TCP, UDP, Flow
+from pyovn.runtime.linux.netlink import attribute
+from pyovn.vswitch.datapath import actions as dp
+from pyovn.vswitch.datapath.module import uapi
+from pyovn.vswitch.datapath.module.families import u32
+from pyovn.vswitch.datapath.module.keys import LAYOUTS
+from pyovn.vswitch.datapath.module.uapi import Action, CtAttr, Key, NatAttr, Tunnel
+from pyovn.vswitch.host.shaping import priority_of
+from pyovn.vswitch.model.meters import MeterState
+from pyovn.vswitch.model.port import BridgePort, Kind
+from pyovn.vswitch.tunnel.encap import encode_geneve, outer_of
+from pyovn.vswitch.xlate.tags import reshaped
+
+_NETWORK = {ETH_IPV4: Key.IPV4, ETH_IPV6: Key.IPV6}
+_TRANSPORT = {TCP: Key.TCP, UDP: Key.UDP, SCTP: Key.SCTP}
+_READ_ONLY = frozenset((slot.NW_PROTO, slot.NW_FRAG))
+_EVENTS = 1 << 0 | 1 << 1 | 1 << 2 | 1 << 7 | 1 << 10
+"""The conntrack events that listeners get: new, related, destroy, mark and label."""
+MAX_LENGTH = 0xFFF0
+
+_Slots: TypeAlias = tuple[tuple[int, int, int], ...]
+_Masked: TypeAlias = tuple[int, int] | None
+
+
+class Unsupported(Exception):
+    """The module has no such action."""
+
+
+@dataclass(slots=True)
+class Kernel:
+    """The kernel objects that actions refer to."""
+
+    port_number: Callable[[BridgePort], int]
+    meter_id: Callable[[MeterState], int]
+    timeout_policy: Callable[[int, Flow], bytes | None]
+    """Returns the name of a packet's time-out policy (`KernelConnections.timeout_policy`)."""
+    hash_algorithm: int
+    bfd_pid: int = 0
+    sample_pid: int = 0
+
+
+@dataclass(slots=True)
+class Encoder:
+    """Encodes the actions for one packet, whose fields it follows; raises `Unsupported`."""
+
+    kernel: Kernel
+    flow: Flow
+    pid: int
+    """The netlink port id of the socket for upcalls."""
+    needs: dict[int, int] = field(default_factory=dict)
+    """The bits that a flow with these actions must match, besides those that were read."""
+    priority: int = 0
+
+    def encode(self, actions: Sequence[dp.DpAction]) -> bytes:
+        """The attributes of a list of actions."""
+        encoded = b"".join([part for action in actions for part in self._action(action)])
+        if len(encoded) > MAX_LENGTH:
+            raise Unsupported
+        return encoded
+
+    def _action(self, action: dp.DpAction) -> Iterator[bytes]:
+        match action:
+            case dp.SetFields():
+                yield from self._set(action)
+            case dp.Output() | dp.TunnelOutput():
+                yield from self._output(action)
+            case dp.Ct():
+                yield attribute(Action.CT, b"".join(self._ct(action)))
+                yield b"" if action.then is None else u32(Action.RECIRC, action.then.recirc_id)
+            case dp.CtClear():
+                yield attribute(Action.CT_CLEAR, b"")
+            case dp.Clone(inner):
+                yield attribute(Action.CLONE, Encoder(self.kernel, self.flow.copy(), self.pid, self.needs, self.priority).encode(inner))
+            case dp.Recirc(then, basis):
+                yield b"" if basis is None else attribute(Action.HASH, struct.pack("=II", self.kernel.hash_algorithm, basis))
+                yield u32(Action.RECIRC, then.recirc_id)
+            case dp.CheckPktLen(length, longer, other):
+                ways = (uapi.CHECK_PKT_LEN_ATTR_IF_GREATER, longer), (uapi.CHECK_PKT_LEN_ATTR_IF_LESS_EQUAL, other)
+                inside = b"".join(attribute(kind, u32(Action.RECIRC, point.recirc_id)) for kind, point in ways)
+                yield attribute(Action.CHECK_PKT_LEN, attribute(uapi.CHECK_PKT_LEN_ATTR_PKT_LEN, struct.pack("=H", length)) + inside)
+            case dp.Meter(meter):
+                yield u32(Action.METER, self.kernel.meter_id(meter))
+            case dp.Reshape():
+                yield self._reshape(action)
+            case dp.Controller(meter=MeterState() as meter):
+                yield attribute(Action.CLONE, u32(Action.METER, self.kernel.meter_id(meter)) + _userspace(self.pid, action.userdata))
+            case dp.Sample(probability, _, userdata):
+                inside = attribute(uapi.SAMPLE_ATTR_ACTIONS, _userspace(self.kernel.sample_pid, userdata))
+                yield attribute(Action.SAMPLE, u32(uapi.SAMPLE_ATTR_PROBABILITY, int(probability * 0xFFFFFFFF)) + inside)
+            case dp.Controller() | dp.SlowPath():
+                yield _userspace(self.kernel.bfd_pid if isinstance(action, dp.SlowPath) else self.pid, action.userdata)
+
+    def _set(self, action: dp.SetFields) -> Iterator[bytes]:
+        flow, tag = self.flow, self.flow[slot.VLAN_TCI]
+        encoded, sets_ports, others = _set_masked(action.slots, flow[slot.ETH_TYPE], flow[slot.NW_PROTO])
+        changed = {at for at, keep, value in others if flow[at] & ~keep != value}
+        action.apply(flow)
+        if sets_ports:
+            self.needs[slot.NW_PROTO] = -1
+        yield encoded
+        if slot.VLAN_TCI in changed:
+            yield attribute(Action.POP_VLAN, b"") if tag else b""
+            yield attribute(Action.PUSH_VLAN, struct.pack(">HH", ETH_VLAN, flow[slot.VLAN_TCI])) if flow[slot.VLAN_TCI] else b""
+        if changed - {slot.VLAN_TCI} or (tag != flow[slot.VLAN_TCI] and flow[slot.VLAN_TCI1]):
+            raise Unsupported
+
+    def _reshape(self, action: dp.Reshape) -> bytes:
+        """Encode a push or pop of a header. Other pushes and pops of VLAN tags and MPLS labels are left to the daemon."""
+        for at, value in reshaped(self.flow, action).items():
+            self.flow[at] = value
+        if action.shape is dp.Shape.POP_VLAN:
+            return attribute(Action.POP_VLAN, b"")
+        raise Unsupported
+
+    def _output(self, action: dp.Output | dp.TunnelOutput) -> Iterator[bytes]:
+        if (priority := priority_of(action.queue)) != self.priority:
+            self.priority = priority
+            yield attribute(Action.SET, u32(Key.PRIORITY, priority))
+        if isinstance(action, dp.TunnelOutput):
+            yield attribute(Action.SET, attribute(Key.TUNNEL, b"".join(self._tunnel(action))))
+        if number := self.kernel.port_number(action.port):
+            yield u32(Action.TRUNC, max(action.max_len, 14)) if action.max_len else b""
+            yield u32(Action.OUTPUT, number)
+
+    def _tunnel(self, action: dp.TunnelOutput) -> Iterator[bytes]:
+        config, is_ip = action.port.tunnel, self.flow[slot.ETH_TYPE] in _NETWORK
+        assert config is not None
+        size, source, target = (4, Tunnel.IPV4_SRC, Tunnel.IPV4_DST) if action.family == 4 else (16, Tunnel.IPV6_SRC, Tunnel.IPV6_DST)
+        tos, ttl = outer_of(config, self.flow[slot.NW_TOS] * is_ip, self.flow[slot.NW_TTL] * is_ip)
+        yield attribute(target, action.remote.to_bytes(size, "big")) + attribute(Tunnel.TTL, bytes((ttl,)))
+        optional = (
+            (Tunnel.ID, action.key.to_bytes(8, "big"), config.gre.keyed or action.port.kind not in (Kind.GRE, Kind.IP6GRE)),
+            (source, action.local.to_bytes(size, "big"), action.local),
+            (Tunnel.TOS, bytes((tos,)), tos),
+            (Tunnel.DONT_FRAGMENT, b"", not config.may_fragment),
+            (Tunnel.CSUM, b"", config.has_checksum(action.family)),
+            (Tunnel.OAM, b"", action.oam),
+            (Tunnel.TP_DST, config.port.to_bytes(2, "big"), config.port),
+            (Tunnel.GENEVE_OPTS, encode_geneve(0, action.options, b"")[8:], action.options),
+        )
+        yield from (attribute(kind, data) for kind, data, is_there in optional if is_there)
+
+    def _ct(self, action: dp.Ct) -> Iterator[bytes]:
+        if self.flow[slot.ETH_TYPE] not in _NETWORK:
+            raise Unsupported
+        yield attribute(CtAttr.ZONE, struct.pack("=H", action.zone))
+        if action.commit:
+            yield attribute(CtAttr.FORCE_COMMIT if action.force else CtAttr.COMMIT, b"") + u32(CtAttr.EVENTMASK, _EVENTS)
+            if (policy := self.kernel.timeout_policy(action.zone, self.flow)) is not None:
+                self.needs[slot.NW_PROTO] = -1
+                yield attribute(CtAttr.TIMEOUT, policy + b"\0") if policy else b""
+        yield _ct_changes(action.mark, action.label, action.helper, action.nat, 4 if self.flow[slot.ETH_TYPE] == ETH_IPV4 else 16)
+
+
+@lru_cache(maxsize=4096)
+def _set_masked(slots: _Slots, eth_type: int, protocol: int) -> tuple[bytes, bool, _Slots]:
+    """The actions that set fields, whether they set a transport port, and the fields for which the module has no such action."""
+    left = {at: (keep, value) for at, keep, value in slots}
+    kinds, encoded, sets_ports = [Key.SKB_MARK, Key.ETHERNET], b"", False
+    if eth_type in _NETWORK:
+        kinds += filter(None, (_NETWORK[eth_type], _TRANSPORT.get(protocol)))
+    for kind in kinds:
+        layout = LAYOUTS[kind]
+        if fields := {at: left.pop(at) for at, _, _ in layout.fields if at in left and at not in _READ_ONLY}:
+            sets_ports |= kind in _TRANSPORT.values()
+            values, masks = {at: value for at, (_, value) in fields.items()}, {at: ~keep for at, (keep, _) in fields.items()}
+            encoded += attribute(Action.SET_MASKED, attribute(kind, layout.pack(values) + layout.pack(masks)))
+    return encoded, sets_ports, tuple((at, *change) for at, change in left.items())
+
+
+@lru_cache(maxsize=4096)
+def _ct_changes(mark: _Masked, label: _Masked, helper: str, nat: dp.Nat | None, address_size: int) -> bytes:
+    encoded = b""
+    for kind, key, at, given in ((CtAttr.MARK, Key.CT_MARK, slot.CT_MARK, mark), (CtAttr.LABELS, Key.CT_LABELS, slot.CT_LABEL, label)):
+        if given is not None and given[1]:
+            encoded += attribute(kind, b"".join(LAYOUTS[key].pack({at: part}) for part in given))
+    if helper:
+        encoded += attribute(CtAttr.HELPER, helper.encode() + b"\0")
+    return encoded if nat is None else encoded + attribute(CtAttr.NAT, b"".join(_nat(nat, address_size)))
+
+
+def _nat(nat: dp.Nat, size: int) -> Iterator[bytes]:
+    if nat.last >> 8 * size:
+        raise Unsupported
+    optional = (
+        (NatAttr.SRC if nat.kind == "src" else NatAttr.DST, b"", nat.kind),
+        (NatAttr.IP_MIN, nat.first.to_bytes(size, "big"), nat.first),
+        (NatAttr.IP_MAX, nat.last.to_bytes(size, "big"), nat.last > nat.first),
+        (NatAttr.PROTO_MIN, struct.pack("=H", nat.first_port), nat.first_port),
+        (NatAttr.PROTO_MAX, struct.pack("=H", nat.last_port), nat.last_port > nat.first_port),
+        (NatAttr.PERSISTENT, b"", nat.persistent),
+        (NatAttr.PROTO_HASH, b"", nat.hashed),
+        (NatAttr.PROTO_RANDOM, b"", nat.random),
+    )
+    return (attribute(kind, data) for kind, data, is_there in optional if is_there)
+
+
+def _userspace(pid: int, userdata: int) -> bytes:
+    return attribute(Action.USERSPACE, u32(uapi.USERSPACE_ATTR_PID, pid) + u32(uapi.USERSPACE_ATTR_USERDATA, userdata))

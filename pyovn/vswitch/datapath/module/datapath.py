@@ -1,0 +1,335 @@
+"""The `Datapath` on Linux's openvswitch module."""
+
+from __future__ import annotations
+
+import errno
+import os
+import struct
+from collections.abc import Hashable, Iterable, Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+from itertools import cycle, islice
+from typing import NamedTuple
+
+from pyovn.core.coverage import counter
+from pyovn.core.failure import LeftOut
+from pyovn.packet import slot
+from pyovn.packet.flow import parse_flow
+from pyovn.runtime.linux.netlink import attribute, attributes
+from pyovn.vswitch.datapath.actions import Controller, DpAction, Meter, TunnelOutput, flattened
+from pyovn.vswitch.datapath.ebpf.program.upcall import has_room
+from pyovn.vswitch.datapath.inheritance import InheritedFlow
+from pyovn.vswitch.datapath.interface import DatapathError, DpPacket, Usage
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.module import keys, vports
+from pyovn.vswitch.datapath.module.actions import Encoder, Kernel, Unsupported
+from pyovn.vswitch.datapath.module.conntrack import KernelConnections
+from pyovn.vswitch.datapath.module.families import Families, number_in, parsed, u32
+from pyovn.vswitch.datapath.module.flows import IN_A_TURN, FlowTable, KernelFlow
+from pyovn.vswitch.datapath.module.key_shapes import KernelMask, kernel_mask, parse_key, shape_of
+from pyovn.vswitch.datapath.module.meters import Meters
+from pyovn.vswitch.datapath.module.uapi import Action, Key, PacketAttr, Vport
+from pyovn.vswitch.datapath.module.upcalls import UpcallSocket, classify
+from pyovn.vswitch.datapath.module.vports import Port
+from pyovn.vswitch.datapath.upcalls import execute_slowly
+from pyovn.vswitch.host.provider import ProviderContext, tunnel_name
+from pyovn.vswitch.host.rx import URGENT
+from pyovn.vswitch.model.dp_ports import datapath_name
+from pyovn.vswitch.model.meters import MeterState
+from pyovn.vswitch.model.ofproto import count_lost
+from pyovn.vswitch.model.port import BridgePort
+
+_VPORT_STATS = struct.Struct("=8Q")
+_MIN_FRAME = 14
+SHARED_SOCKETS = 16
+MAX_PORTS = 0xFFFF
+UNSENT = counter("datapath_execute_refused", "dpif_execute_error")
+
+
+class Received(NamedTuple):
+    """`DpPacket.handle`: the kernel's key, and the attributes that it wants back with the packet."""
+
+    key: bytes
+    mark: int
+    rest: bytes
+
+
+class ModuleDatapath:
+    """See `Datapath`."""
+
+    description = "Linux's openvswitch module"
+    follows_tracker = chooses_buckets = False
+
+    def __init__(self, families: Families, context: ProviderContext, hash_algorithm: int) -> None:
+        self._families, self._intake, self._ofproto = families, context.intake, context.switch.ofproto
+        self._receive = context.switch.receive
+        self.table, self.meters, self.connections = FlowTable(families), Meters(families), KernelConnections(families)
+        self.meters.taken |= self.table.inherited_meters
+        self.first_id = self.table.generation << 24
+        self.ports: dict[str, Port] = {}
+        self._names: dict[int, str] = {}
+        self._inherited = self.table.inherited_ports | {number_in(found[Vport.PORT_NO]) for found in families.dump(families.vport)}
+        self._numbers = cycle(range(1, MAX_PORTS))
+        self._packets: dict[int, tuple[DpPacket, Sequence[DpAction], float]] = {}
+        """The packets that wait to be sent, by their position among the requests."""
+        self._own, self._bfd, self._samples = (UpcallSocket() for _ in range(3))
+        """Separate sockets for packets that the switch has made, for BFD, which no flood may delay, and for samples, which must delay
+        nothing."""
+        self._shared = [UpcallSocket() for _ in range(SHARED_SOCKETS)]
+        """Sockets for the controller's packets after a recirculation, whose flows do not match on the port."""
+        self._held: dict[Hashable, int] = {}
+        """The upcalls of `Intake.hold`, by port, and by port and destination."""
+        self.spare_pid = self._own.pid
+        self._kernel = Kernel(
+            self._port_number, self.meters.id_of, self.connections.timeout_policy, hash_algorithm, self._bfd.pid, self._samples.pid
+        )
+        for source in (self._own, *self._shared):
+            self._intake.add(source, serve=self._enqueue)
+        self._intake.add(self._bfd, serve=partial(self._enqueue, is_urgent=True), is_urgent=True)
+        self._intake.add(self._samples, serve=self._serve)
+
+    # Ports
+
+    def attach(self, name: str, *, is_internal: bool, is_shared: bool = False) -> Port:
+        """Make a device a vport, or take that over; raises `OSError`."""
+        existing = vports.find(self._families, name)
+        if existing is not None and number_in(existing[Vport.PORT_NO]) in self._names:
+            # Another port's device was renamed.
+            raise OSError(errno.EBUSY, os.strerror(errno.EBUSY))
+        upcalls = UpcallSocket()
+        try:
+            number, ifindex = vports.attach(self._families, name, upcalls.pid, self._new_number(), is_internal=is_internal)
+        except OSError:
+            upcalls.close()
+            raise
+        port = self.ports[name] = Port(name, number, ifindex, is_internal, upcalls)
+        self._names[number] = name
+        self._intake.add(upcalls, None if is_shared else name, serve=self._enqueue)
+        return port
+
+    def _new_number(self) -> int:
+        """Numbers are used in rotation. The kernel would reuse that of a deleted device at once, while flows still refer to it."""
+        for number in islice(self._numbers, MAX_PORTS):
+            if number not in self._names and number not in self._inherited:
+                return number
+        raise OSError(errno.EFBIG, os.strerror(errno.EFBIG))
+
+    def release(self, name: str, *, delete: bool) -> None:
+        """Stop using a vport."""
+        if (port := self.ports.pop(name, None)) is None:
+            return
+        self._intake.remove(port.upcalls)
+        self._intake.drop_waiting(port.number)
+        port.upcalls.close()
+        del self._names[port.number]
+        if delete:
+            vports.detach(self._families, port.number)
+
+    def add_port(self, port: BridgePort) -> None:
+        """Add a tunnel port. Tunnels of one type and UDP port share a device."""
+        if port.tunnel is None:
+            return
+        name = datapath_name(port)
+        if name not in self.ports:
+            try:
+                vports.make_tunnel_device(name, port.kind, port.tunnel.port)
+                self.attach(name, is_internal=False, is_shared=True)
+            except OSError as error:
+                vports.delete_device(name)
+                raise DatapathError(error.strerror) from None
+        self.ports[name].users += 1
+
+    def remove_port(self, port: BridgePort) -> None:
+        """Remove a tunnel port. The provider later deletes a tunnel device that has no users."""
+        if port.tunnel is not None and (shared := self.ports.get(datapath_name(port))) is not None:
+            shared.users -= 1
+
+    def _port_number(self, port: BridgePort) -> int:
+        found = self.ports.get(datapath_name(port))
+        return 0 if found is None else found.number
+
+    def count_ports(self) -> None:
+        """Update the ports' counters. An internal device counts from the host's side; tunnel ports are counted by their megaflows."""
+        with suppress(OSError):
+            for found in self._families.dump(self._families.vport):
+                name = self._names.get(number_in(found[Vport.PORT_NO]), "")
+                if name in self._ofproto.by_device:
+                    port, stats = self._ofproto.by_device[name][1], _VPORT_STATS.unpack(found[Vport.STATS])
+                    rx, tx = (stats[1::2], stats[0::2]) if self.ports[name].is_internal else (stats[0::2], stats[1::2])
+                    (port.rx_packets, port.rx_bytes), (port.tx_packets, port.tx_bytes, _, port.tx_dropped) = rx[:2], tx
+
+    def _count_tunnels(self, usages: Iterable[Usage | None]) -> Iterator[Usage | None]:
+        for usage in usages:
+            if usage is not None:
+                point = usage.megaflow.point
+                _count(None if point.recirc_id else point.origin, usage.megaflow.actions, usage.packets, usage.bytes)
+            yield usage
+
+    # Upcalls
+
+    def _enqueue(self, message: bytes, now: float, *, is_urgent: bool = False) -> None:
+        number, destination = classify(message)
+        queue, key = (URGENT, (number, destination)) if is_urgent else (number, destination)
+        of_port, of_destination = self._intake.backlog(queue, key)
+        if has_room(of_port + self._held.get(queue, 0), of_destination + self._held.get((queue, key), 0)):
+            self._intake.put(queue, key, message, self._serve)
+        else:
+            remote = destination[0] if isinstance(destination, tuple) else 0
+            count_lost(self._ofproto, tunnel_name(self._ofproto, remote) if remote else self._names.get(number), 1)
+
+    def _serve(self, message: bytes, now: float) -> None:
+        lost = self._ofproto.lost
+        with LeftOut(lambda: "a packet from the kernel"):
+            packet = self._upcall(message)
+            self._receive(packet.port or None, packet, now)
+        if self._ofproto.lost != lost:
+            sender = classify(message)
+            self._hold(sender, 1)
+            self._intake.hold(partial(self._hold, sender, -1))
+
+    def _hold(self, sender: tuple[int, Hashable], count: int) -> None:
+        for key in (sender[0], sender):
+            if total := self._held.pop(key, 0) + count:
+                self._held[key] = total
+
+    def _upcall(self, message: bytes) -> DpPacket:
+        attrs = parsed(message)
+        key, frame = attrs[PacketAttr.KEY], attrs[PacketAttr.PACKET]
+        flow, in_port, recirc_id, tunnel = parse_key(key, self._ofproto.vlan_limit)
+        if flow[slot.ND_TARGET]:
+            # The kernel's key lacks these fields.
+            flow[slot.ND_RESERVED : slot.REG0] = parse_flow(frame, 0, self._ofproto.vlan_limit)[slot.ND_RESERVED : slot.REG0]
+        userdata = number_in(attrs[PacketAttr.USERDATA][:4].ljust(4)) if PacketAttr.USERDATA in attrs else 0
+        rest = b"".join(attribute(kind, attrs[kind]) for kind in (PacketAttr.MRU, PacketAttr.HASH) if kind in attrs)
+        return DpPacket(frame, flow, self._names.get(in_port, ""), recirc_id, userdata, tunnel, Received(key, flow[slot.PKT_MARK], rest))
+
+    # Flows
+
+    def _encoder(self, packet: DpPacket) -> Encoder:
+        upcalls = self.ports[packet.port].upcalls if packet.port in self.ports else self._own
+        return Encoder(self._kernel, packet.flow.copy(), upcalls.pid)
+
+    def _encode(self, megaflow: Megaflow, packet: DpPacket) -> tuple[KernelMask, bytes] | None:
+        """The mask and actions of a flow; None if the kernel cannot have it."""
+        encoder, key = self._encoder(packet), packet.handle.key
+        if megaflow.point.recirc_id and any(isinstance(action, Controller) for action in flattened(megaflow.actions)):
+            # The packets of all ports share this flow, and the port of the first one may be deleted. Hashing the state separates most
+            # guests.
+            encoder.pid = self._shared[hash(megaflow.point.state.head) % SHARED_SOCKETS].pid
+        try:
+            actions = encoder.encode((*map(Meter, megaflow.policers), *megaflow.actions))
+        except Unsupported:
+            return None
+        bits = (*megaflow.mask, *encoder.needs.items())
+        mask = kernel_mask(shape_of(key, self._ofproto.vlan_limit), bits, is_first_pass=not megaflow.point.recirc_id)
+        return None if mask is None else (mask, actions)
+
+    def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
+        """Install a megaflow. While the OpenFlow tables are still empty, nothing is installed beside inherited flows, because it might hide
+        them."""
+        if (self.table.inherited and not self._ofproto.is_taking_over()) or len(self.table.flows) >= self._ofproto.rounds.flow_limit:
+            return
+        if packet.recirc_id != megaflow.point.recirc_id:
+            packet = packet._replace(handle=packet.handle._replace(key=keys.with_recirc_id(packet.handle.key, megaflow.point.recirc_id)))
+        if (encoded := self._encode(megaflow, packet)) is not None:
+            first = packet._replace(frame=b"")
+            self.table.put(KernelFlow(megaflow, first, encoded[0], megaflow.used, not packet.frame), packet.handle.key, encoded[1])
+
+    def inherited_flows(self) -> Iterator[InheritedFlow]:
+        """The flows of the previous process, which may have been Open vSwitch."""
+        with suppress(OSError):
+            for named, key, ids, used in self.table.inherited_uses():
+                recirc_id = number_in(dict(attributes(key)).get(Key.RECIRC_ID, bytes(4)))
+                yield InheritedFlow(recirc_id, ids, used, partial(self._packet_of, key), partial(self.table.delete_at_flush, named))
+
+    def _packet_of(self, key: bytes) -> DpPacket:
+        flow, in_port, recirc_id, tunnel = parse_key(key, self._ofproto.vlan_limit)
+        return DpPacket(b"", flow, self._names.get(in_port, ""), recirc_id, 0, tunnel, Received(key, flow[slot.PKT_MARK], b""))
+
+    def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
+        """See `Datapath`."""
+        self.flush()
+        modified, deleted = [], []
+        for old, new in changes:
+            for ufid, flow in (old.handle or {}).items():
+                encoded = None if new.is_slow else self._encode(new, flow.first)
+                if encoded is not None and encoded[0].attributes == flow.mask.attributes:
+                    modified.append((ufid, flow.first.handle.key, encoded[1]))
+                else:
+                    deleted.append(ufid)
+        usage = self.table.change(modified, deleted)
+        for old, new in changes:
+            old.handle, new.handle = None, old.handle
+            for flow in (new.handle or {}).values():
+                flow.megaflow = new
+        return filter(None, self._count_tunnels(usage))
+
+    def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
+        """See `Datapath`."""
+        self.flush()
+        return filter(None, self._count_tunnels(self.table.change((), [ufid for each in megaflows for ufid in each.handle or ()])))
+
+    def dump(self, now: float) -> Iterator[Usage | None]:
+        """Yield the flows' usage. Also deletes the idle kernel flows of a megaflow that has several."""
+        with suppress(OSError):
+            yield from self._count_tunnels(self.table.dump())
+        oldest, ufids, used = now - self._ofproto.rounds.max_idle_s, list(self.table.flows), set[MeterState]()
+        for at in range(0, len(ufids), IN_A_TURN):
+            if at:
+                yield None
+            self.flush()
+            flows = {ufid: self.table.flows[ufid] for ufid in ufids[at : at + IN_A_TURN] if ufid in self.table.flows}
+            for flow in flows.values() if self.meters else ():
+                metered = (action for action in flattened(flow.megaflow.actions) if isinstance(action, Meter | Controller))
+                used.update(flow.megaflow.policers, filter(None, (action.meter for action in metered)))
+            idle = [ufid for ufid, flow in flows.items() if flow.used < oldest and len(flow.megaflow.handle) > 1]
+            yield from self._count_tunnels(self.table.change((), idle))
+        self.meters.count(used)
+
+    # Packets
+
+    def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
+        """See `Datapath`."""
+        try:
+            encoded = self._encoder(packet).encode(actions)
+        except Unsupported:
+            return False
+        key, mark, rest = packet.handle or Received(keys.metadata_key(packet.flow), packet.flow[slot.PKT_MARK], b"")
+        if encoded and len(packet.frame) >= _MIN_FRAME:
+            if mark != packet.flow[slot.PKT_MARK]:
+                encoded = attribute(Action.SET, u32(Key.SKB_MARK, packet.flow[slot.PKT_MARK])) + encoded
+            self._packets[len(self.table.waiting)] = packet, actions, now
+            self.table.waiting.append(self._families.execution(packet.frame, key, encoded, rest))
+            _count(None, actions, 1, len(packet.frame))
+        return True
+
+    def flush(self) -> None:
+        """Send the flows and packets that wait."""
+        while self.table.waiting:
+            packets, self._packets = self._packets, {}
+            for at, with_flow in self.table.flush().items():
+                if at in packets and with_flow:
+                    execute_slowly(self._ofproto, *packets[at])
+                elif at in packets:
+                    UNSENT.count += 1
+
+    def close(self) -> None:
+        """Close the sockets."""
+        for name in list(self.ports):
+            self.release(name, delete=False)
+        for source in (self._own, self._bfd, self._samples, *self._shared):
+            self._intake.remove(source)
+            source.close()
+        self._intake.drop_waiting()
+        self.connections.close()
+
+
+def _count(received_by: BridgePort | None, actions: Iterable[DpAction], packets: int, length: int) -> None:
+    """Count packets for tunnel ports."""
+    if received_by is not None and received_by.tunnel is not None:
+        received_by.rx_packets += packets
+        received_by.rx_bytes += length
+    for action in flattened(actions):
+        if isinstance(action, TunnelOutput):
+            action.port.tx_packets += packets
+            action.port.tx_bytes += length

@@ -1,0 +1,65 @@
+"""The module's netlink families, for one datapath."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from struct import Struct
+
+from pyovn.runtime.linux.genetlink import Channel, Request
+from pyovn.runtime.linux.netlink import attribute, attributes
+from pyovn.vswitch.datapath.module.uapi import PACKET_CMD_EXECUTE, Cmd, PacketAttr
+
+_HEAD, U32 = Struct("=BBxxi"), Struct("=I")
+"""struct genlmsghdr with struct ovs_header; a number in an attribute."""
+
+
+def u32(kind: int, value: int) -> bytes:
+    """An attribute with a number."""
+    return attribute(kind, U32.pack(value))
+
+
+def number_in(data: bytes) -> int:
+    """The number in an attribute."""
+    return int(U32.unpack(data)[0])
+
+
+def parsed(reply: bytes) -> dict[int, bytes]:
+    """The attributes of a reply."""
+    return dict(attributes(reply[_HEAD.size :]))
+
+
+def datapath_of(reply: bytes) -> int:
+    """The ifindex of the datapath that a reply is about."""
+    return int(_HEAD.unpack_from(reply)[2])
+
+
+class Families:
+    """`OSError` if the kernel has no such module."""
+
+    def __init__(self) -> None:
+        self.channel = Channel()
+        self.ifindex = 0
+        try:
+            self.datapath, self.vport, self.flow, self.packet, self.meter = (
+                self.channel.family(f"ovs_{name}") for name in ("datapath", "vport", "flow", "packet", "meter")
+            )
+        except OSError:
+            self.channel.close()
+            raise
+
+    def message(self, family: int, command: int, body: bytes, flags: int = 0) -> Request:
+        """A request, for `channel.send`."""
+        return family, flags, _HEAD.pack(command, 2 if family == self.datapath else 1, self.ifindex) + body
+
+    def execution(self, frame: bytes, key: bytes, actions: bytes, rest: bytes) -> Request:
+        """The request to carry out actions on a frame; `rest` are further attributes."""
+        body = attribute(PacketAttr.PACKET, frame) + attribute(PacketAttr.KEY, key) + attribute(PacketAttr.ACTIONS, actions) + rest
+        return self.message(self.packet, PACKET_CMD_EXECUTE, body)
+
+    def request(self, family: int, command: int, body: bytes, flags: int = 0) -> bytes:
+        """The reply to a request; raises `OSError`."""
+        return self.channel.request(*self.message(family, command, body, flags))
+
+    def dump(self, family: int, body: bytes = b"") -> Iterator[dict[int, bytes]]:
+        """All vports or flows."""
+        return map(parsed, self.channel.dump(family, self.message(family, Cmd.GET, body)[2]))

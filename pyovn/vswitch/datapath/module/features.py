@@ -1,0 +1,42 @@
+"""What this kernel's module can do, found by asking it to carry out each action on a frame that goes nowhere."""
+
+from __future__ import annotations
+
+import errno
+import struct
+
+from pyovn.runtime.linux.netlink import attribute
+from pyovn.vswitch.datapath.module import uapi
+from pyovn.vswitch.datapath.module.families import Families, u32
+from pyovn.vswitch.datapath.module.uapi import Action, CtAttr, Key, PacketAttr
+
+_FRAME = bytes(12) + b"\x08\x00" + bytes.fromhex("4500001c0000000040110000c0000201c0000202 0009000900080000")
+_BRANCHES = attribute(uapi.CHECK_PKT_LEN_ATTR_IF_GREATER, b"") + attribute(uapi.CHECK_PKT_LEN_ATTR_IF_LESS_EQUAL, b"")
+_NEEDED = {
+    "ct": attribute(Action.CT, b""),
+    "nat": attribute(Action.CT, attribute(CtAttr.NAT, b"")),
+    "ct_clear": attribute(Action.CT_CLEAR, b""),
+    "clone": attribute(Action.CLONE, u32(Action.TRUNC, 64)),
+    "check_pkt_len": attribute(Action.CHECK_PKT_LEN, attribute(uapi.CHECK_PKT_LEN_ATTR_PKT_LEN, struct.pack("=H", 1500)) + _BRANCHES),
+}
+"""The actions without which OVN's packets would not stay in the kernel. Linux has had them since 5.2, if it is built with NAT."""
+
+
+def check_actions(families: Families) -> None:
+    """`OSError` if the module lacks an action that is needed. Meters and timeout policies are tried when they are used."""
+    if missing := [name for name, action in _NEEDED.items() if not _takes(families, action)]:
+        raise OSError(errno.EOPNOTSUPP, f"it lacks the actions {', '.join(missing)}")
+
+
+def best_hash_algorithm(families: Families) -> int:
+    """A symmetric hash is computed from the headers. The other may be the sending socket's, which changes at retransmissions."""
+    is_symmetric = _takes(families, attribute(Action.HASH, struct.pack("=II", uapi.HASH_ALG_SYM_L4, 0)))
+    return uapi.HASH_ALG_SYM_L4 if is_symmetric else uapi.HASH_ALG_L4
+
+
+def _takes(families: Families, action: bytes) -> bool:
+    try:
+        families.channel.request(*families.execution(_FRAME, u32(Key.SKB_MARK, 0), action, attribute(PacketAttr.PROBE, b"")))
+    except OSError:
+        return False
+    return True

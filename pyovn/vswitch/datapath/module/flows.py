@@ -1,0 +1,186 @@
+"""The kernel's flow table: the flows of megaflows with their counters, and those that a previous process has left."""
+
+from __future__ import annotations
+
+import errno
+import logging
+import struct
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from hashlib import blake2b
+
+from pyovn.core.coverage import counter
+from pyovn.runtime.linux.genetlink import Request
+from pyovn.runtime.linux.netlink import CREATE, ECHO, attribute, attributes
+from pyovn.vswitch.datapath.interface import DpPacket, Usage
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.module import uapi
+from pyovn.vswitch.datapath.module.families import Families, number_in, parsed, u32
+from pyovn.vswitch.datapath.module.key_shapes import KernelMask
+from pyovn.vswitch.datapath.module.uapi import Action, Cmd, FlowAttr
+
+log = logging.getLogger("dpif_netlink")
+
+_MAGIC = b"pyo"
+"""Our flows' identifiers begin with this and the generation of their process."""
+_STATS, _USED = struct.Struct("=QQ"), struct.Struct("=Q")
+_ONLY_STATS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_ALL)
+IN_A_TURN = 2000
+REFUSED = counter("datapath_flow_refused", "dpif_flow_put_error")
+_TEMPORARY = (errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN, errno.EINTR)
+"""After these errors, the same request can succeed later."""
+
+
+@dataclass(slots=True, eq=False)
+class KernelFlow:
+    """A flow; `Megaflow.handle` has those of a megaflow by their identifiers. There are several where the kernel matches on more."""
+
+    megaflow: Megaflow
+    first: DpPacket
+    """The miss that it was made for, without the frame."""
+    mask: KernelMask
+    used: float
+    is_successor: bool = False
+    """Whether its key is that of an inherited flow, not of a packet."""
+    packets: int = 0
+    bytes: int = 0
+
+
+class FlowTable:
+    """The flows of a datapath."""
+
+    def __init__(self, families: Families) -> None:
+        self._families = families
+        self.flows: dict[bytes, KernelFlow] = {}
+        self.waiting: list[Request] = []
+        """Requests that `flush` sends."""
+        self._puts: dict[int, bytes] = {}
+        """The identifiers of the flows in `waiting`, by their position."""
+        self._logged: set[int | None] = set()
+        self.inherited: dict[bytes, None] = {}
+        """The attributes that name the flows of a previous process."""
+        self.inherited_meters: set[int] = set()
+        self.inherited_ports: set[int] = set()
+        self._undeleted: list[bytes] = []
+        """The attributes that identify each flow that the kernel has failed to delete."""
+        generations = {0}
+        for found in families.dump(families.flow):
+            ufid = found.get(FlowAttr.UFID)
+            self.inherited[_name(found)] = None
+            self.inherited_meters.update(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.METER))
+            self.inherited_ports.update(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.OUTPUT))
+            self.inherited_ports.update(number_in(data) for kind, data in attributes(found[FlowAttr.KEY]) if kind == uapi.Key.IN_PORT)
+            generations.add(ufid[len(_MAGIC)] if ufid is not None and ufid.startswith(_MAGIC) else 0)
+        self.generation = min(set(range(256)) - generations, default=1)
+
+    def put(self, flow: KernelFlow, key: bytes, actions: bytes) -> None:
+        """Add a flow at the next `flush`. The kernel may have it already, if its packets were waiting or somebody has deleted it."""
+        megaflow = flow.megaflow
+        masked = blake2b(flow.mask.attributes + flow.mask.apply(key), digest_size=12).digest()
+        ufid = _MAGIC + bytes((self.generation,)) + masked
+        if ufid in self.flows and self.flows[ufid].megaflow is not megaflow:
+            return
+        megaflow.handle = megaflow.handle or {}
+        megaflow.handle[ufid] = known = self.flows.setdefault(ufid, flow)
+        known.first, known.is_successor = flow.first, flow.is_successor
+        self._puts[len(self.waiting)] = ufid
+        self.waiting.append(self._flow(Cmd.NEW, ufid, _match(key, flow.mask, actions), CREATE))
+
+    def _flow(self, command: int, ufid: bytes, rest: bytes, flags: int) -> Request:
+        return self._families.message(self._families.flow, command, attribute(FlowAttr.UFID, ufid) + _ONLY_STATS + rest, flags)
+
+    def flush(self) -> dict[int, bool]:
+        """Send the waiting requests. Returns the positions of the packets that the kernel refused, each with whether it also refused their
+        flow."""
+        requests, puts, self.waiting, self._puts = self.waiting, self._puts, [], {}
+        replies = self._families.channel.send(requests).items()
+        errors = {at: error for at, error in replies if isinstance(error, OSError) and not isinstance(error, FileExistsError)}
+        for at in errors.keys() & puts.keys():
+            REFUSED.count += 1
+            if _is_temporary(errors[at]) or self.flows[puts[at]].is_successor:
+                # The next packet misses, and puts the flow again.
+                continue
+            self.flows[puts[at]].megaflow.is_slow = True
+            if errors[at].errno not in self._logged:
+                self._logged.add(errors[at].errno)
+                log.warning("the kernel refuses a flow (%s), so its packets take the slow path; dmesg may say why", errors[at].strerror)
+        return {at: at - 1 in puts and at - 1 in errors for at in errors if at not in puts}
+
+    def change(self, modified: Sequence[tuple[bytes, bytes, bytes]], deleted: Sequence[bytes]) -> list[Usage]:
+        """Set the actions of flows, given as (identifier, key, actions), and delete others; their usage so far."""
+        requests = [self._flow(Cmd.SET, ufid, _match(key, self.flows[ufid].mask, actions), ECHO) for ufid, key, actions in modified]
+        requests += (self._flow(Cmd.DEL, ufid, b"", ECHO) for ufid in deleted)
+        replies = self._families.channel.send(requests)
+        usage = list(self._usage(parsed(reply) for reply in replies.values() if isinstance(reply, bytes)))
+        for at, ufid in enumerate(deleted, len(modified)):
+            if _is_temporary(replies.get(at)):
+                self._undeleted.append(attribute(FlowAttr.UFID, ufid))
+            del self.flows.pop(ufid).megaflow.handle[ufid]
+        refused = [ufid for at, (ufid, _, _) in enumerate(modified) if isinstance(replies.get(at), OSError)]
+        return usage + self.change((), refused) if refused else usage
+
+    def dump(self) -> Iterator[Usage | None]:
+        """See `Datapath.dump`."""
+        for count, attrs in enumerate(self._families.dump(self._families.flow, _ONLY_STATS), 1):
+            yield from self._usage((attrs,))
+            if not count % IN_A_TURN:
+                yield None
+
+    def _usage(self, replies: Iterable[dict[int, bytes]]) -> Iterator[Usage]:
+        for found in replies:
+            flow = self.flows.get(found.get(FlowAttr.UFID, b""))
+            if flow is not None and FlowAttr.STATS in found and FlowAttr.USED in found:
+                (packets, length), used = _STATS.unpack(found[FlowAttr.STATS]), _USED.unpack(found[FlowAttr.USED])[0] / 1000
+                # Lower counts mean that the flow was recreated, or that the dump is older than a later reply.
+                if packets > flow.packets or used > flow.used:
+                    old = (flow.packets, flow.bytes) if packets >= flow.packets else (0, 0)
+                    flow.packets, flow.bytes, flow.used = packets, length, max(used, flow.used)
+                    yield Usage(flow.megaflow, packets - old[0], length - old[1], used)
+
+    def inherited_uses(self) -> Iterator[tuple[bytes, bytes, tuple[int, ...], float]]:
+        """The name, masked key, recirculation ids in the actions, and last use of each inherited flow."""
+        for found in self._families.dump(self._families.flow):
+            if (named := _name(found)) in self.inherited and FlowAttr.USED in found:
+                ids = tuple(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.RECIRC))
+                yield named, found[FlowAttr.KEY], ids, _USED.unpack(found[FlowAttr.USED])[0] / 1000
+
+    def delete_at_flush(self, named: bytes) -> None:
+        """Delete an inherited flow just before its successor is put. `delete_inherited` makes sure of it."""
+        self.waiting.append(self._families.message(self._families.flow, Cmd.DEL, named))
+
+    def delete_inherited(self) -> None:
+        """Delete the flows of the previous process."""
+        self._undeleted += self.inherited
+        self.inherited = {}
+        self.delete_again()
+
+    def delete_again(self) -> None:
+        """Delete the flows that should be gone. One that has been put again meanwhile returns with its next packet."""
+        replies = self._families.channel.send([self._families.message(self._families.flow, Cmd.DEL, named) for named in self._undeleted])
+        self._undeleted = [named for at, named in enumerate(self._undeleted) if _is_temporary(replies.get(at))]
+
+
+def _name(found: dict[int, bytes]) -> bytes:
+    kind = FlowAttr.UFID if FlowAttr.UFID in found else FlowAttr.KEY
+    return attribute(kind, found[kind])
+
+
+def _is_temporary(reply: bytes | OSError | None) -> bool:
+    return isinstance(reply, OSError) and reply.errno in _TEMPORARY
+
+
+def _match(key: bytes, mask: KernelMask, actions: bytes) -> bytes:
+    return attribute(FlowAttr.KEY, key) + attribute(FlowAttr.MASK, mask.attributes) + attribute(FlowAttr.ACTIONS, actions)
+
+
+def _arguments(actions: bytes, wanted: int) -> Iterator[int]:
+    """The numbers in all actions of one kind."""
+    for kind, data in attributes(actions):
+        if kind == wanted:
+            yield number_in(data)
+        elif kind == Action.CLONE:
+            yield from _arguments(data, wanted)
+        elif kind == Action.CHECK_PKT_LEN:
+            ways = dict(attributes(data))
+            for way in (uapi.CHECK_PKT_LEN_ATTR_IF_GREATER, uapi.CHECK_PKT_LEN_ATTR_IF_LESS_EQUAL):
+                yield from _arguments(ways.get(way, b""), wanted)

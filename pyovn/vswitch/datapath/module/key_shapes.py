@@ -1,0 +1,137 @@
+"""Reads and masks the kernel's flow keys without walking their attributes.
+
+A key has about twenty attributes, but a host's keys come in few *shapes*: the same attributes at the same offsets. Each shape is analysed
+once. After that, reading a key takes one slice for each field, and its mask comes from a cache.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import lru_cache
+from struct import Struct
+from typing import Literal, NamedTuple
+
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_NONE, LABELS, TAGS, Flow, empty_flow
+from pyovn.runtime.linux.netlink import attribute_spans, attributes
+from pyovn.vswitch.datapath.interface import TunnelKey
+from pyovn.vswitch.datapath.module.keys import LAYOUTS, NATIVE, is_matchable, mask_for, parse_tunnel
+from pyovn.vswitch.datapath.module.uapi import Key
+
+MAX_SHAPES = 64
+"""The limit for keys of one length. Guests choose the headers of their packets, so the cache must be bounded."""
+_HEADER = 4
+_TAG_PRESENT = slot.VLAN_PRESENT >> 8
+_FRAGMENTS = (0, slot.FRAG_ANY, slot.FRAG_ANY | slot.FRAG_LATER)
+"""NW_FRAG by enum ovs_frag_type."""
+
+
+class ParsedKey(NamedTuple):
+    """The contents of a key."""
+
+    flow: Flow
+    in_port: int
+    recirc_id: int
+    tunnel: TunnelKey | None
+
+
+class KernelMask(NamedTuple):
+    """A mask for the keys of one shape."""
+
+    attributes: bytes
+    masked_attributes: Struct
+    bits: int
+
+    def apply(self, key: bytes) -> bytes:
+        """The part of a key that all packets of its flow have in common. It does not depend on attributes that the mask lacks."""
+        masked = b"".join(self.masked_attributes.unpack_from(key))
+        return (int.from_bytes(masked) & self.bits).to_bytes(len(masked))
+
+
+class KeyShape:
+    """The offsets of the fields in all keys that have the attributes of `example`."""
+
+    def __init__(self, example: bytes, vlan_limit: int) -> None:
+        self.example = example
+        structure = bytearray(len(example))
+        for start, bits in _structure(example, 0, len(example)):
+            structure[start : start + len(bits)] = bits
+        self.structure_bits = int.from_bytes(structure)
+        self.structure = int.from_bytes(example) & self.structure_bits
+        self.fields = tuple(_fields(example, 0, len(example), TAGS[:vlan_limit]))
+        found = {kind: slice(start, end) for kind, start, end in attribute_spans(example, 0, len(example))}
+        self.in_port, self.recirc_id, self.tunnel = (found.get(kind, slice(0)) for kind in (Key.IN_PORT, Key.RECIRC_ID, Key.TUNNEL))
+
+
+_shapes: dict[tuple[int, int], list[KeyShape]] = {}
+
+
+def shape_of(key: bytes, vlan_limit: int) -> KeyShape:
+    """The shape of a key, from the cache if possible."""
+    number, known = int.from_bytes(key), _shapes.setdefault((len(key), vlan_limit), [])
+    for shape in known:
+        if number & shape.structure_bits == shape.structure:
+            return shape
+    known[MAX_SHAPES - 1 :] = []
+    known.append(KeyShape(key, vlan_limit))
+    return known[-1]
+
+
+def parse_key(key: bytes, vlan_limit: int) -> ParsedKey:
+    """Read a key. If it has more VLAN tags than `vlan_limit`, the next tag's type is the Ethernet type."""
+    shape, flow, from_bytes = shape_of(key, vlan_limit), empty_flow(), int.from_bytes
+    flow[slot.ETH_TYPE] = ETH_NONE
+    for at, place, order in shape.fields:
+        flow[at] = from_bytes(key[place], order)
+    flow[slot.NW_FRAG] = _FRAGMENTS[flow[slot.NW_FRAG]]
+    tunnel = parse_tunnel(key[shape.tunnel]) if shape.tunnel.stop else None
+    return ParsedKey(flow, from_bytes(key[shape.in_port], NATIVE), from_bytes(key[shape.recirc_id], NATIVE), tunnel)
+
+
+def _structure(key: bytes, first: int, last: int) -> Iterator[tuple[int, bytes]]:
+    """The offsets and masks of the bits that make a shape: attribute headers, and the bit that says that a VLAN tag is complete."""
+    for kind, start, end in attribute_spans(key, first, last):
+        yield start - _HEADER, b"\xff" * _HEADER
+        if kind == Key.VLAN:
+            yield start, bytes((_TAG_PRESENT,))
+        elif kind == Key.ENCAP:
+            yield from _structure(key, start, end)
+        elif kind == Key.TUNNEL:
+            yield from ((inner - _HEADER, b"\xff" * _HEADER) for _, inner, _ in attribute_spans(key, start, end))
+
+
+def _fields(key: bytes, first: int, last: int, tags: tuple[int, ...]) -> Iterator[tuple[int, slice, Literal["big", "little"]]]:
+    spans = {kind: (start, end) for kind, start, end in attribute_spans(key, first, last)}
+    for kind, (start, end) in spans.items():
+        if (layout := LAYOUTS.get(kind)) is not None:
+            yield from ((at, slice(start + low, start + high), NATIVE if layout.is_native else "big") for at, low, high in layout.fields)
+        elif kind == Key.MPLS:
+            yield from ((at, slice(label, label + 4), "big") for at, label in zip(LABELS, range(start, end, 4)))
+    if tags and Key.VLAN in spans and key[spans[Key.VLAN][0]] & _TAG_PRESENT:
+        yield tags[0], slice(*spans[Key.VLAN]), "big"
+        yield from _fields(key, *spans[Key.ENCAP], tags[1:])
+    elif Key.ETHERTYPE in spans:
+        yield slot.ETH_TYPE, slice(*spans[Key.ETHERTYPE]), "big"
+
+
+@lru_cache(maxsize=4096)
+def kernel_mask(shape: KeyShape, bits: tuple[tuple[int, int], ...], *, is_first_pass: bool) -> KernelMask | None:
+    """The mask with these bits of slots; None if the kernel cannot match them in keys of this shape."""
+    wanted = dict(bits)
+    if not is_matchable(shape.example, wanted):
+        return None
+    mask = mask_for(shape.example, wanted, is_first_pass=is_first_pass)
+    codes, joined, at = "=", b"", 0
+    for start, value in _masked_attributes(shape.example, 0, len(shape.example), mask, (Key.ENCAP, Key.TUNNEL)):
+        codes, joined, at = codes + f"{start - at}x{len(value)}s", joined + value, start + len(value)
+    return KernelMask(mask, Struct(codes), int.from_bytes(joined))
+
+
+def _masked_attributes(key: bytes, first: int, last: int, mask: bytes, nested: tuple[int, ...]) -> Iterator[tuple[int, bytes]]:
+    """The offset and mask of each attribute that is matched. Its header is included, because a flag is only a header."""
+    masks = dict(attributes(mask))
+    for kind, start, end in attribute_spans(key, first, last):
+        if kind in masks and kind in nested:
+            yield from _masked_attributes(key, start, end, masks[kind], nested if kind == Key.ENCAP else ())
+        elif kind in masks:
+            yield start - _HEADER, b"\xff" * _HEADER + masks[kind]

@@ -1,0 +1,83 @@
+"""The kernel's meters: each exists while flows or recent packets use it."""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Container
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import count, filterfalse
+
+from pyovn.openflow.message import MeterFlag
+from pyovn.runtime.linux.netlink import attribute, attributes
+from pyovn.vswitch.datapath.module import uapi
+from pyovn.vswitch.datapath.module.actions import Unsupported
+from pyovn.vswitch.datapath.module.families import Families, parsed, u32
+from pyovn.vswitch.datapath.module.uapi import BandAttr, MeterAttr
+from pyovn.vswitch.model.meters import Bucket, MeterState
+
+_STATS = struct.Struct("=QQ")
+
+
+@dataclass(slots=True)
+class _Meter:
+    number: int
+    last_counts: list[tuple[int, int]]
+    """The packets and bytes of the meter and of each band when they were last read."""
+    is_fresh: bool = True
+    """Whether an action has named it since the last round."""
+
+
+class Meters:
+    """The meters of a datapath."""
+
+    def __init__(self, families: Families) -> None:
+        self._families = families
+        self._meters: dict[MeterState, _Meter] = {}
+        self.taken: set[int] = set()
+        """The ids in use, also by flows of a previous process."""
+
+    def id_of(self, meter: MeterState) -> int:
+        """The kernel's id of a meter, which is made if necessary; `Unsupported` if the kernel has no room."""
+        if meter not in self._meters:
+            number = next(filterfalse(self.taken.__contains__, count()))
+            bands = b"".join(
+                attribute(0, u32(BandAttr.TYPE, uapi.METER_BAND_TYPE_DROP) + u32(BandAttr.RATE, rate) + u32(BandAttr.BURST, burst))
+                for rate, burst in ((bucket.band.rate, min(int(bucket.capacity), 0xFFFFFFFF)) for bucket in meter.buckets)
+            )
+            unit = b"" if meter.flags & MeterFlag.PKTPS else attribute(MeterAttr.KBPS, b"")
+            try:
+                self._request(uapi.METER_CMD_SET, number, unit + attribute(MeterAttr.CLEAR, b"") + attribute(MeterAttr.BANDS, bands))
+            except OSError:
+                raise Unsupported from None
+            self._meters[meter] = _Meter(number, [(0, 0)] * (1 + len(meter.buckets)))
+            self.taken.add(number)
+        self._meters[meter].is_fresh = True
+        return self._meters[meter].number
+
+    def count(self, used: Container[MeterState]) -> None:
+        """Add the kernel's counters to the meters', and delete those that are neither `used` by flows nor fresh."""
+        for meter, ours in list(self._meters.items()):
+            with suppress(OSError):
+                found = parsed(self._request(uapi.METER_CMD_GET, ours.number))
+                bands = (dict(attributes(band))[BandAttr.STATS] for _, band in attributes(found[MeterAttr.BANDS]))
+                before, ours.last_counts = ours.last_counts, [_STATS.unpack(stats) for stats in (found[MeterAttr.STATS], *bands)]
+                counters: list[MeterState | Bucket] = [meter, *meter.buckets]
+                for counted, old, new in zip(counters, before, ours.last_counts):
+                    counted.packets += new[0] - old[0]
+                    counted.bytes += new[1] - old[1]
+            if not ours.is_fresh and meter not in used:
+                self.delete(self._meters.pop(meter).number)
+            ours.is_fresh = False
+
+    def delete(self, number: int) -> None:
+        """Delete a meter by its id."""
+        self.taken.discard(number)
+        with suppress(OSError):
+            self._request(uapi.METER_CMD_DEL, number)
+
+    def _request(self, command: int, number: int, rest: bytes = b"") -> bytes:
+        return self._families.request(self._families.meter, command, u32(MeterAttr.ID, number) + rest)
+
+    def __bool__(self) -> bool:
+        return bool(self._meters)

@@ -1,0 +1,176 @@
+"""The Python datapath behind the datapath interface."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from itertools import chain, compress
+from typing import TypeVar
+
+from pyovn.openflow.message import CtFlush
+from pyovn.packet import slot
+from pyovn.packet.packet import Packet
+from pyovn.vswitch.conntrack import entry
+from pyovn.vswitch.conntrack.entry import CtEntry
+from pyovn.vswitch.conntrack.key import Key, reversed_key
+from pyovn.vswitch.conntrack.selection import matches
+from pyovn.vswitch.datapath.actions import DpAction
+from pyovn.vswitch.datapath.ebpf.program.stages import Stage, timeouts_of
+from pyovn.vswitch.datapath.interface import Connection, DpPacket, Status, Usage, ZoneLimit
+from pyovn.vswitch.datapath.megaflow import Megaflow
+from pyovn.vswitch.datapath.python import forward
+from pyovn.vswitch.datapath.python.state import DatapathState, PortCache
+from pyovn.vswitch.effects import CloseUdp, OpenUdp
+from pyovn.vswitch.model.port import BridgePort
+
+_TCP_STATES: dict[int, str] = {
+    Stage.TCP_SYN_SENT: "SYN_SENT", Stage.TCP_SYN_RECV: "SYN_RECV", Stage.TCP_ESTABLISHED: "ESTABLISHED",
+    Stage.TCP_FIN_WAIT: "FIN_WAIT_1", Stage.TCP_CLOSE_WAIT: "CLOSE_WAIT", Stage.TCP_LAST_ACK: "LAST_ACK", Stage.TCP_TIME_WAIT: "TIME_WAIT",
+    Stage.TCP_CLOSE: "CLOSING", Stage.TCP_SYN_SENT2: "SYN_SENT",
+}  # fmt: skip
+AT_ONCE = 256
+"""So many connections are read or deleted between two pauses."""
+_Item = TypeVar("_Item")
+
+
+@dataclass(eq=False)
+class UserspaceDatapath(DatapathState):
+    """See `Datapath`. It counts and learns for each packet, so it reports no usage."""
+
+    description: str = "Python"
+    follows_tracker: bool = True
+    chooses_buckets: bool = False
+    first_id: int = 0
+    udp_ports: Counter[int] = field(default_factory=Counter)
+    """The number of tunnels by their UDP port."""
+
+    @property
+    def connections(self) -> UserspaceConnections:
+        """See `Datapath`."""
+        return UserspaceConnections(self)
+
+    def add_port(self, port: BridgePort) -> None:
+        """See `Datapath`."""
+        self.ports[port.name] = PortCache(port, self.ofproto.ingress_ports[port.name].point)
+        if port.tunnel is not None:
+            self.arrivals.clear()
+            self.udp_ports[port.tunnel.port] += 1
+            if self.udp_ports[port.tunnel.port] == 1:
+                self.ofproto.effects.append(OpenUdp(port.tunnel.port))
+
+    def remove_port(self, port: BridgePort) -> None:
+        """See `Datapath`."""
+        del self.ports[port.name]
+        if port.tunnel is not None:
+            self.arrivals.clear()
+            self.udp_ports[port.tunnel.port] -= 1
+            if not self.udp_ports[port.tunnel.port]:
+                self.ofproto.effects.append(CloseUdp(port.tunnel.port))
+
+    def count_ports(self) -> None:
+        """They are always up to date."""
+
+    def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
+        """Packets find it in its point's cache."""
+
+    def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
+        """See `Datapath`."""
+        return self.delete([old for old, _ in changes])
+
+    def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
+        """See `Datapath`."""
+        self.cache.forget(megaflows)
+        return ()
+
+    def dump(self, now: float) -> Iterator[Usage | None]:
+        """Add the packets of the cache to their megaflows."""
+        self.cache.turn(now)
+        return iter(())
+
+    def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
+        """See `Datapath`."""
+        parsed = Packet(packet.frame, vlan_limit=self.ofproto.vlan_limit)
+        parsed.flow[: slot.ETH_SRC] = packet.flow[: slot.ETH_SRC]
+        forward.execute(self, parsed, actions, now)
+        return True
+
+    def tick(self, now: float) -> None:
+        """Remove expired connections."""
+        entry.tick(self.conntrack, now)
+
+    def due(self) -> float:
+        """When `tick` is needed next."""
+        return self.conntrack.sweep_at
+
+
+class UserspaceConnections:
+    """See `Connections`."""
+
+    def __init__(self, datapath: DatapathState) -> None:
+        self._tracker = datapath.conntrack
+
+    def dump(self, zone: int | None, now: float) -> Iterator[Connection | None]:
+        """See `Connections`. The oldest come first."""
+        by_key = self._tracker.by_key if zone is None or self._tracker.zones.get(zone) else {}
+        for keys, entries in zip(_slices(list(by_key)), _slices(list(by_key.values()))):
+            once = (each for key, each in zip(keys, entries) if key is each.key)
+            yield from (describe(each, now) for each in once if zone in (None, each.key.zone) and each.expires > now)
+            yield None
+
+    def count(self, now: float) -> Iterator[int]:
+        """See `Connections`."""
+        return (sum(each.expires > now for each in some) for some in _slices(self._entries(None), 16 * AT_ONCE))
+
+    def _entries(self, zone: int | None) -> list[CtEntry]:
+        zones = self._tracker.zones
+        return list(chain.from_iterable(zones.values()) if zone is None else zones.get(zone, ()))
+
+    def has(self, key: Key, now: float) -> bool:
+        """See `Connections`."""
+        return entry.find(self._tracker, key, now) is not None
+
+    def flush(self, request: CtFlush) -> Iterator[None]:
+        """See `Connections`."""
+        for some in _slices(self._entries(request.zone)):
+            for each in some:
+                if self._tracker.by_key.get(each.key) is each and matches(request, each.key, each.answer, each.mark, each.label):
+                    entry.remove(self._tracker, each)
+            yield
+
+    def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
+        """See `Connections`."""
+        limits, default, counts = self._tracker.limits, self._tracker.default_limit, self._tracker.zone_counts
+        return default, [ZoneLimit(zone, limits.get(zone, default), counts.get(zone, 0)) for zone in zones or sorted(limits)]
+
+    def set_limit(self, zone: int | None, limit: int | None) -> None:
+        """See `Connections`."""
+        if zone is None:
+            self._tracker.default_limit = limit or 0
+        elif limit is None:
+            self._tracker.limits.pop(zone, None)
+        else:
+            self._tracker.limits[zone] = limit
+
+    def set_timeouts(self, policies: Mapping[int, Mapping[str, int]]) -> None:
+        """See `Connections`."""
+        self._tracker.policies = {zone: timeouts_of(policy) for zone, policy in policies.items()}
+
+
+def _slices(items: list[_Item], size: int = AT_ONCE) -> Iterator[list[_Item]]:
+    return (items[at : at + size] for at in range(0, len(items), size))
+
+
+def describe(connection: CtEntry, now: float) -> Connection:
+    """A connection as the interface has it."""
+    states = (_TCP_STATES[connection.stage],) * 3 if connection.stage in _TCP_STATES else ()
+    key, wire = connection.key, reversed_key(connection.answer)
+    holds = {
+        Status.SEEN_REPLY: connection.replied,
+        Status.ASSURED: connection.assured,
+        Status.CONFIRMED: True,
+        Status.SRC_NAT: (key.src, key.sport) != (wire.src, wire.sport),
+        Status.DST_NAT: (key.dst, key.dport) != (wire.dst, wire.dport),
+    }
+    status = Status(sum(compress(holds, holds.values())))
+    return Connection(key, connection.answer, connection.mark, connection.label, connection.expires - now, status, states)

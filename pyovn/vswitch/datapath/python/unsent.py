@@ -1,0 +1,41 @@
+"""What the kernel refused to send: it is counted as dropped, and the sender of a packet that is too long for its tunnel is told."""
+
+from __future__ import annotations
+
+from pyovn.packet.too_big import too_big
+from pyovn.vswitch.datapath.python.forward import receive_datagram
+from pyovn.vswitch.datapath.python.state import DatapathState
+from pyovn.vswitch.effects import Datagram, Transmit, Udp, Unsent
+from pyovn.vswitch.model.port import BridgePort
+from pyovn.vswitch.tunnel.encap import decode
+
+_IP_AND_UDP = {4: 20 + 8, 6: 40 + 8}
+
+
+def take_back(dp: DatapathState, unsent: Unsent, now: float) -> None:
+    """Correct the counters of the effect's port. As with Linux's Geneve and VXLAN devices, an ICMP error arrives by the same tunnel,
+    with the packet's own tunnel header."""
+    effect, ingress = unsent.effect, dp.ports.get(unsent.effect.interface)
+    if ingress is None:
+        return
+    if isinstance(effect, Transmit):
+        _count_dropped(ingress.port, 1, len(effect.frame))
+        return
+    first = effect.payload[: effect.size or None]
+    frame = decode(ingress.port.kind, first).frame
+    header, packets = first[: len(first) - len(frame)], -(-len(effect.payload) // len(first))
+    _count_dropped(ingress.port, packets, len(effect.payload) - packets * len(header))
+    if (error := error_for(effect, frame, len(header), unsent.mtu)) is not None:
+        receive_datagram(dp, Datagram(effect.remote, unsent.local, effect.family, effect.port, header + error, ttl=effect.ttl), now)
+
+
+def _count_dropped(port: BridgePort, packets: int, length: int) -> None:
+    port.tx_packets -= packets
+    port.tx_bytes -= length
+    port.tx_dropped += packets
+
+
+def error_for(datagram: Udp, frame: bytes, header: int, mtu: int) -> bytes | None:
+    """The ICMP error for a frame that is too long for a path with this MTU, behind a tunnel's header of some length."""
+    longest = mtu - _IP_AND_UDP[datagram.family] - header
+    return too_big(frame, longest) if mtu and datagram.port and len(frame) > longest else None

@@ -1,0 +1,95 @@
+"""Chooses the host's datapath provider: the openvswitch module, else eBPF, else Python."""
+
+from __future__ import annotations
+
+import logging
+import platform
+from collections.abc import Callable
+
+from pyovn.runtime.linux import netdev
+from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.vswitch.datapath.ebpf.leftovers import UPLINKS, Leftovers
+from pyovn.vswitch.datapath.ebpf.provider import EbpfProvider
+from pyovn.vswitch.datapath.module.families import Families
+from pyovn.vswitch.datapath.module.provider import ModuleProvider, delete_datapath, existing_ports
+from pyovn.vswitch.effects import UseDatapath
+from pyovn.vswitch.host.provider import Provider, ProviderContext
+from pyovn.vswitch.host.userspace import UserspaceProvider
+
+log = logging.getLogger("bridge")
+
+
+def open_provider(wanted: UseDatapath, context: ProviderContext, present: Provider | None, end: Callable[[bool], None]) -> Provider:
+    """The best provider that the settings and the host allow; its description says why it was chosen.
+
+    If that is `present`, it is returned. Otherwise `end` is called to close `present`, with whether that is final. The eBPF and the Python
+    datapath take over each other's devices and connections.
+    """
+    module = _module(wanted, context, present)
+    if not isinstance(module, str):
+        if module is not present:
+            end(True)
+            Leftovers(context.loop.now()).remove()
+        return module
+    if wanted.provider == "module":
+        log.error("other_config:datapath-provider=module cannot be used: %s", module)
+    refusal = wanted.reason if wanted.provider == "python" else ""
+    if platform.machine() == "aarch64" and wanted.provider in ("auto", "module"):
+        refusal = "eBPF is untested on Arm64; other_config:datapath-provider=ebpf selects it"
+    if not isinstance(present, UserspaceProvider if refusal else EbpfProvider):
+        end(isinstance(present, ModuleProvider))
+        present, refusal = _open_own(context, refusal)
+    assert isinstance(present, UserspaceProvider | EbpfProvider)
+    present.datapath.description = f"Python ({'; '.join(dict.fromkeys((module, refusal)))})" if refusal else f"eBPF ({module})"
+    return present
+
+
+def has_leftovers(now: float) -> bool:
+    """Whether the eBPF datapath of a previous process is still in the kernel."""
+    leftovers = Leftovers(now)
+    leftovers.take_connections(is_wanted=False)
+    return leftovers.are_there
+
+
+def _open_own(context: ProviderContext, refusal: str) -> tuple[Provider, str]:
+    """The eBPF datapath; or the Python datapath, with the reason why eBPF cannot be used."""
+    leftovers = Leftovers(context.loop.now())
+    if not refusal:
+        try:
+            return EbpfProvider(context, leftovers), ""
+        except (OSError, NetdevError) as error:
+            refusal = f"the kernel does not accept the eBPF programs ({error})"
+    return UserspaceProvider(context, leftovers), refusal
+
+
+def _module(wanted: UseDatapath, context: ProviderContext, present: Provider | None) -> Provider | str:
+    """The module's provider, or the reason why it cannot be used."""
+    if isinstance(present, ModuleProvider):
+        return wanted.reason or present
+    try:
+        families = Families()
+    except OSError:
+        return wanted.reason or "the kernel has no openvswitch module"
+    try:
+        reason = _against(wanted, families)
+        if not reason:
+            return ModuleProvider(families, context)
+    except OSError as error:
+        reason = f"the openvswitch module cannot create a datapath: {error.strerror}"
+    families.channel.close()
+    return reason
+
+
+def _against(wanted: UseDatapath, families: Families) -> str:
+    ports = existing_ports(families)
+    is_ours = not set(ports).isdisjoint(wanted.bridges)
+    if wanted.reason and is_ours:
+        delete_datapath(families)
+    if wanted.reason or is_ours or wanted.provider == "module":
+        return wanted.reason
+    if ports:
+        return "the module's datapath has the bridges of another switch"
+    # Another provider would make the devices of internal ports anew, without their addresses.
+    if any(map(netdev.read_link, (*UPLINKS, *wanted.bridges))):
+        return "the host has run without the openvswitch module since it was booted"
+    return ""

@@ -1,0 +1,311 @@
+"""Network devices: TAP devices, which are created, and AF_PACKET sockets on existing devices.
+
+A TAP device that is not persistent exists as long as its file descriptor, also after `ip link set … netns` has moved it.
+"""
+
+from __future__ import annotations
+
+import errno
+import fcntl
+import os
+import socket
+import struct
+import sys
+from collections.abc import Sequence
+from contextlib import suppress
+from io import FileIO
+from typing import Protocol
+
+from pyovn.packet import offload as offloads
+from pyovn.packet.offload import HEADER_SIZE, Offload
+from pyovn.runtime.linux.batch import NUMBER, shared, shared_sender
+from pyovn.runtime.linux.device_users import TYPE_AND_VLAN_ID
+from pyovn.runtime.linux.netdev import NetdevError, disable_lro, name_field, owner_of, refusal, socket_drops, tx_dropped
+from pyovn.runtime.linux.socket_buffers import set_buffer_size
+from pyovn.runtime.linux.socket_filter import Program, attach_filter
+from pyovn.vswitch.effects import OffloadedFrame, Transmit, make_offloaded_frame
+from pyovn.vswitch.host.shaping import priority_of
+
+MAX_FRAME = 65536 + 64 + HEADER_SIZE
+BATCH = 64
+FEW = 8
+"""Fewer frames are sent faster one by one."""
+SHORT = 2048
+"""Copying a frame of up to this length costs less than a system call."""
+QUEUE_SIZE = 1 << 20
+"""The send buffer for a slow queue, in bytes: about a dozen long frames."""
+MAX_QUEUES = 100
+"""The highest number of queues of a device that have a socket of their own."""
+ETH_P_ALL = 3
+ARRIVALS_SIZE = 8 * 1024 * 1024
+"""The receive buffer of a port, in bytes: some hundred long frames."""
+
+_TUNSETIFF, _TUNSETPERSIST, _TUNSETOFFLOAD = 0x400454CA, 0x400454CB, 0x400454D0
+_TUNGETIFF, _SIOCGIFHWADDR = 0x800454D2, 0x8927
+_IFF_TAP, _IFF_NO_PI, _IFF_VNET_HDR = 0x0002, 0x1000, 0x4000
+_CHECKSUMS, _TCP_SEGMENTS, _UDP_SEGMENTS = 0x01, 0x02 | 0x04 | 0x08, 0x20 | 0x40
+
+_SOL_PACKET = 263
+_PACKET_ADD_MEMBERSHIP, _PACKET_AUXDATA, _PACKET_VNET_HDR, _PACKET_IGNORE_OUTGOING = 1, 8, 15, 23
+_PACKET_MR_PROMISC = 1
+_AUXDATA = struct.Struct("@Nii I4x4x2x2xHH")
+_STATUS_AT = socket.CMSG_LEN(0) + 3 * (sys.byteorder == "big")
+"""The offset of the lowest byte of the status in `_AUXDATA`."""
+_VLAN_VALID, _VLAN_TPID_VALID = 0x10, 0x40
+
+
+class Device(Protocol):
+    """A device that sends and receives frames without blocking."""
+
+    name: str
+
+    def fileno(self) -> int:
+        """The file descriptor to poll."""
+
+    def read(self) -> list[bytes | OffloadedFrame]:
+        """Received frames, a limited number at a time; raises `NetdevError` if the device no longer exists."""
+
+    def dropped(self) -> int:
+        """How many frames the kernel has dropped so far instead of queueing them for `read`."""
+
+    def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
+        """Send a frame, perhaps with offloads; returns False if the kernel did not accept it. `priority`: see `shaping`."""
+
+    def close(self) -> None:
+        """Close the device."""
+
+
+class Tap:
+    """A TAP device. Long frames and incomplete checksums are passed on as they are."""
+
+    def __init__(self, name: str, fd: int) -> None:
+        self.name = name
+        self._fd = fd
+        self._file = FileIO(fd, closefd=False)
+        """Unlike `os.read`, it raises no exception if there is no frame."""
+
+    def fileno(self) -> int:
+        """See `Device`."""
+        return self._fd
+
+    def read(self) -> list[bytes | OffloadedFrame]:
+        """See `Device`."""
+        return [parse_arrival(data[:HEADER_SIZE], data[HEADER_SIZE:]) for data in self.read_raw()]
+
+    def read_raw(self, limit: int = BATCH) -> list[bytes]:
+        """Like `read`, but each frame still has its virtio-net header."""
+        frames: list[bytes] = []
+        try:
+            while len(frames) < limit and (data := self._file.read(MAX_FRAME)):
+                frames.append(data)
+        except OSError as error:
+            if not frames:
+                # The descriptor has no device any more, for example after its network namespace was deleted.
+                raise refusal(error) from None
+        return frames
+
+    def dropped(self) -> int:
+        """See `Device`."""
+        return tx_dropped(self.name)
+
+    def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
+        """See `Device`. The frame goes directly to the device's owner, without a queue."""
+        return _write(self._fd, frame, offload)
+
+    def identity(self) -> tuple[str, str] | None:
+        """The device's present name and MAC address, in whatever namespace it is; None if it was deleted."""
+        try:
+            name, address = (fcntl.ioctl(self._fd, request, bytes(40)) for request in (_TUNGETIFF, _SIOCGIFHWADDR))
+        except OSError:
+            return None
+        return os.fsdecode(name[:16].partition(b"\0")[0]), address[18:24].hex(":")
+
+    def persist(self, is_wanted: bool) -> None:
+        """Set whether the device stays when it is closed; nothing happens if it has been deleted."""
+        with suppress(OSError):
+            fcntl.ioctl(self._fd, _TUNSETPERSIST, is_wanted)
+
+    def close(self) -> None:
+        """See `Device`; the kernel deletes the device, unless it is persistent."""
+        if self._fd >= 0:
+            os.close(self._fd)
+            self._fd = -1
+
+
+class PacketPort:
+    """An existing device, with an AF_PACKET socket in promiscuous mode. Long frames and incomplete checksums are passed on as they are."""
+
+    def __init__(self, name: str, sock: socket.socket) -> None:
+        self.name = name
+        self.ignored_tags: frozenset[int] = frozenset()
+        """Frames with these Ethernet types and VLAN ids in their outer tags are not read."""
+        self._sock = sock
+        self._queues: dict[int, socket.socket] = {}
+
+    def fileno(self) -> int:
+        """See `Device`."""
+        return self._sock.fileno()
+
+    @property
+    def is_bound(self) -> bool:
+        """Whether the device is still here under its name. The kernel unbinds the socket for good when it is deleted or moved."""
+        return bool(self._sock.getsockname()[0] == self.name)
+
+    def read(self) -> list[bytes | OffloadedFrame]:
+        """See `Device`. A deleted device is noticed by `is_bound`, not here."""
+        frames: list[bytes | OffloadedFrame] = []
+        last, offload = offloads.WHOLE, None
+        for header, frame, beside in shared().receive(self._sock.fileno(), HEADER_SIZE):
+            content = frame
+            if header != last or (offload is not None and offload.kind):
+                last, (content, offload) = header, offloads.read(header, frame)
+            got = content if offload is None else make_offloaded_frame((content, offload))
+            if not beside or not beside[_STATUS_AT] & _VLAN_VALID:
+                frames.append(got)
+            elif int.from_bytes(tag := _tag_of(beside)) & TYPE_AND_VLAN_ID not in self.ignored_tags:
+                frames.append(_tagged(got, tag))
+        return frames
+
+    def dropped(self) -> int:
+        """See `Device`."""
+        return socket_drops(self._sock)
+
+    def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
+        """See `Device`."""
+        return _write((self._queue(priority) if priority else self._sock).fileno(), frame, offload)
+
+    def split(self, mine: Program, others: Program) -> PacketPort:
+        """Another socket for the device, which gets the frames that `others` accepts; raises `OSError`."""
+        sock = _bound_socket(self.name, 0)
+        try:
+            attach_filter(sock, others)
+            sock.bind((self.name, ETH_P_ALL))
+            attach_filter(self._sock, mine)
+        except OSError:
+            sock.close()
+            raise
+        return PacketPort(self.name, sock)
+
+    def write_many(self, frames: Sequence[Transmit]) -> int:
+        """Send short frames by the default queue with one system call; returns how many were sent, from the first on."""
+        messages, header, last = [], offloads.WHOLE, None
+        for _, frame, offload, queue in frames:
+            if queue or len(frame) > SHORT:
+                break
+            if offload is not last or (offload is not None and offload.kind):
+                header, last = offloads.WHOLE if offload is None else offloads.write_header(frame, offload), offload
+            messages.append(header + frame)
+        return shared_sender().send(self._sock.fileno(), messages) if messages else 0
+
+    def _queue(self, priority: int) -> socket.socket:
+        """The socket of a queue. Each has its own, so that a full queue does not block the others."""
+        sock = self._queues.get(priority)
+        if sock is None:
+            if len(self._queues) >= MAX_QUEUES:
+                self._queues.pop(next(iter(self._queues))).close()
+            sock = self._queues[priority] = _bound_socket(self.name, 0)
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_PRIORITY, priority)
+            set_buffer_size(sock, socket.SO_SNDBUF, QUEUE_SIZE)
+        return sock
+
+    def close(self) -> None:
+        """See `Device`."""
+        for sock in (self._sock, *self._queues.values()):
+            sock.close()
+
+
+def transmit(device: Device, frames: Sequence[Transmit]) -> list[Transmit]:
+    """Send frames in order, together where that is faster; returns those that the kernel refused."""
+    at, refused = 0, []
+    while at < len(frames):
+        sent = device.write_many(frames[at : at + NUMBER]) if len(frames) - at >= FEW and isinstance(device, PacketPort) else 0
+        if not sent:
+            _, frame, offload, queue = frames[at]
+            if not device.write(frame, offload, priority_of(queue)):
+                refused.append(frames[at])
+        at += sent or 1
+    return refused
+
+
+def parse_arrival(header: bytes, frame: bytes) -> bytes | OffloadedFrame:
+    """The frame after a virtio-net header."""
+    frame, offload = offloads.read(header, frame)
+    return frame if offload is None else make_offloaded_frame((frame, offload))
+
+
+def _tag_of(auxdata: bytes) -> bytes:
+    """The outermost VLAN tag, which the kernel removes from received frames and reports separately."""
+    _, _, _, status, tci, tpid = _AUXDATA.unpack_from(auxdata)
+    return struct.pack(">HH", tpid if status & _VLAN_TPID_VALID else 0x8100, tci)
+
+
+def _tagged(frame: bytes | OffloadedFrame, tag: bytes) -> bytes | OffloadedFrame:
+    """The frame with its VLAN tag inserted."""
+    if isinstance(frame, OffloadedFrame):
+        content, offload = frame
+        return OffloadedFrame(content[:12] + tag + content[12:], offload._replace(start=offload.start + len(tag)))
+    return frame[:12] + tag + frame[12:]
+
+
+def _write(fd: int, frame: bytes, offload: Offload | None) -> bool:
+    """Send a frame with a virtio-net header. A long frame that the kernel refuses is sent in segments."""
+    try:
+        os.writev(fd, (offloads.WHOLE if offload is None else offloads.write_header(frame, offload), frame))
+    except OSError as error:
+        if offload is None or error.errno != errno.EINVAL:
+            return False
+        return all(_write(fd, whole, None) for whole in offloads.whole_frames(frame, offload))
+    return True
+
+
+def open_tap(name: str) -> Tap:
+    """Create a TAP device, or open an existing one that is not in use; raises `NetdevError` if this fails."""
+    try:
+        fd = os.open("/dev/net/tun", os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
+    except OSError as error:
+        raise refusal(error) from None
+    try:
+        fcntl.ioctl(fd, _TUNSETIFF, struct.pack("16sH22x", name_field(name), _IFF_TAP | _IFF_NO_PI | _IFF_VNET_HDR))
+        _take_long_frames(fd)
+    except (OSError, NetdevError) as error:
+        os.close(fd)
+        raise refusal(error) if isinstance(error, OSError) else error from None
+    return Tap(name, fd)
+
+
+def _take_long_frames(fd: int) -> None:
+    """Enable offloads, so that the kernel passes on GSO frames and partial checksums. For UDP, this needs Linux 6.2."""
+    try:
+        fcntl.ioctl(fd, _TUNSETOFFLOAD, _CHECKSUMS | _TCP_SEGMENTS | _UDP_SEGMENTS)
+    except OSError:
+        fcntl.ioctl(fd, _TUNSETOFFLOAD, _CHECKSUMS | _TCP_SEGMENTS)
+
+
+def open_packet(name: str, *, send_only: bool = False) -> PacketPort:
+    """Open an existing device; with `send_only`, only for sending. Raises `NetdevError` if this fails."""
+    owner = owner_of(name)
+    if owner:
+        raise NetdevError(f"{os.strerror(errno.EBUSY)}: it is part of {owner}")
+    try:
+        sock = _bound_socket(name, 0 if send_only else ETH_P_ALL)
+        member = struct.pack("iHH8s", socket.if_nametoindex(name), _PACKET_MR_PROMISC, 0, b"")
+        sock.setsockopt(_SOL_PACKET, _PACKET_ADD_MEMBERSHIP, member)
+    except OSError as error:
+        raise NetdevError(os.strerror(errno.ENODEV if error.errno is None else error.errno)) from None
+    disable_lro(name)
+    return PacketPort(name, sock)
+
+
+def _bound_socket(name: str, protocol: int) -> socket.socket:
+    """A packet socket on a device that receives one protocol, or nothing if it is 0."""
+    sock = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, 0)
+    try:
+        for option in (_PACKET_AUXDATA, _PACKET_VNET_HDR, _PACKET_IGNORE_OUTGOING):
+            sock.setsockopt(_SOL_PACKET, option, 1)
+        if protocol:
+            set_buffer_size(sock, socket.SO_RCVBUF, ARRIVALS_SIZE)
+        sock.bind((name, protocol))
+    except OSError:
+        sock.close()
+        raise
+    return sock

@@ -1,0 +1,65 @@
+"""The interface of a datapath provider for the switch's task. The switch itself uses only its `Datapath`."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import NamedTuple, Protocol
+
+from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.linux.netdev import LinkState
+from pyovn.vswitch.datapath.interface import Datapath
+from pyovn.vswitch.effects import Effect
+from pyovn.vswitch.host.rx import Intake
+from pyovn.vswitch.model.ofproto import Ofproto, tunnels_from
+from pyovn.vswitch.switch import Switch
+
+
+class ProviderContext(NamedTuple):
+    """The daemon's objects and callbacks that a provider uses."""
+
+    loop: Loop
+    switch: Switch
+    intake: Intake
+    """Reads the sources that a provider adds, fairly, and passes their frames or upcalls to the switch."""
+    lose: Callable[[str, str], None]
+    """To be called with a port's name and the reason when its device turns out to be gone."""
+    renew: Callable[[], None]
+    """To be called when the datapath was damaged from outside: the provider is closed, and a new one takes over the remains."""
+
+
+def tunnel_name(ofproto: Ofproto, remote: int) -> str | None:
+    """The port that is charged for packets that were lost on their way from a tunnel's far end."""
+    return next((each.port.name for each in tunnels_from(ofproto, remote)), None)
+
+
+class Provider(Protocol):
+    """The devices and descriptors of a datapath."""
+
+    @property
+    def datapath(self) -> Datapath:
+        """The datapath that the switch uses."""
+
+    def open_device(self, name: str, kind: str) -> str:
+        """Attach a port's device, or create it (internal, tap); `NetdevError` if that fails. Returns the device that has its queues."""
+
+    def close_device(self, name: str, *, delete: bool) -> None:
+        """Stop using a device. With `delete` it is detached, or deleted if it was created; without, another process may take it over."""
+
+    def link(self, name: str) -> LinkState | None:
+        """The state of the device that was opened for a port. None if it was deleted, renamed or moved, even if another one has its name
+        and index now. An internal port or TAP device stays a port in another network namespace."""
+
+    def carry_out(self, effects: list[Effect]) -> list[Effect]:
+        """Send the waiting packets, and carry out the provider's own effects; returns the other effects."""
+
+    def release_stale_ports(self) -> None:
+        """Release the ports that only a previous process had. Called once all configured ports exist."""
+
+    def turn(self, now: float) -> None:
+        """Run the periodic work that is due."""
+
+    def due(self) -> float:
+        """When `turn` is needed next."""
+
+    def close(self, *, is_final: bool) -> None:
+        """Close all devices. Unless `is_final`, the kernel keeps forwarding until the next process takes over."""

@@ -1,0 +1,151 @@
+"""The Python datapath on a host: packet sockets and TAP devices for ports, UDP sockets for tunnels."""
+
+from __future__ import annotations
+
+import logging
+from collections import defaultdict
+from contextlib import suppress
+from functools import partial
+
+from pyovn.core.coverage import counter
+from pyovn.core.machine import NEVER
+from pyovn.runtime.linux import ingress_programs
+from pyovn.runtime.linux.netdev import LinkState
+from pyovn.runtime.linux.udp import UdpError
+from pyovn.vswitch.conntrack import entry
+from pyovn.vswitch.datapath.ebpf.connections import unpack
+from pyovn.vswitch.datapath.ebpf.leftovers import Leftovers
+from pyovn.vswitch.effects import CloseUdp, Effect, OpenUdp, Transmit, Udp, Unsent
+from pyovn.vswitch.host.devices import PacketPort, transmit
+from pyovn.vswitch.host.host_devices import HostDevices
+from pyovn.vswitch.host.provider import ProviderContext
+from pyovn.vswitch.host.steering import link_protocols
+from pyovn.vswitch.host.tunnel_sockets import TunnelSockets
+
+BATCHES = counter("netdev_sent")
+
+log = logging.getLogger("bridge")
+
+RETRY_S = 1.0
+"""The interval of attempts to open a tunnels' port that is taken."""
+CHECK_S = 1.0
+"""The interval of checks which ports run a link protocol; the protocol's own timers cause the turns."""
+
+
+class UserspaceProvider:
+    """See `Provider`."""
+
+    def __init__(self, context: ProviderContext, leftovers: Leftovers) -> None:
+        self._loop, self._switch, self._intake, self._lose, *_ = context
+        self.datapath = context.switch.userspace
+        self._devices, self._tunnels = HostDevices(context.loop, self._shield), TunnelSockets()
+        self._taken: set[int] = set()
+        """The tunnels' ports that could not be opened."""
+        self._urgent: dict[str, PacketPort] = {}
+        """By port: the socket for its BFD, LACP and spanning tree."""
+        self._retry_at, self._check_at = NEVER, 0.0
+        self._leftovers = leftovers
+        leftovers.remove_tunnel_devices()
+        tracker, now = self.datapath.conntrack, self._loop.now()
+        for connection in unpack(leftovers.take_connections(), now):
+            if connection.key not in tracker.by_key and connection.answer not in tracker.by_key:
+                entry.add(tracker, connection, now)
+
+    def open_device(self, name: str, kind: str) -> str:
+        """See `Provider`."""
+        io, link = self._devices.add(name, kind, send_only=False)
+        self._intake.add(io, name, partial(self._lose, name))
+        self._shield(name)
+        if self._leftovers.are_there:
+            ingress_programs.detach(link.ifindex)
+        return io.name
+
+    def _shield(self, name: str) -> None:
+        """Keep the port's frames from the host, except those of its VLAN devices."""
+        io, link = self._devices.open[name]
+        if isinstance(io, PacketPort):
+            io.ignored_tags = self._urgent.get(name, io).ignored_tags = self._devices.users.tags(link.ifindex)
+            self._devices.barrier.close_at(io.name, io.ignored_tags)
+
+    def close_device(self, name: str, *, delete: bool) -> None:
+        """See `Provider`."""
+        if name in self._devices.open:
+            self._intake.remove(self._devices.open[name].io)
+        if (urgent := self._urgent.pop(name, None)) is not None:
+            self._intake.remove(urgent)
+            urgent.close()
+        self._devices.remove(name, delete=delete)
+
+    def link(self, name: str) -> LinkState | None:
+        """See `Provider`."""
+        return self._devices.link(name)
+
+    def carry_out(self, effects: list[Effect]) -> list[Effect]:
+        """See `Provider`."""
+        frames: dict[str, list[Transmit]] = defaultdict(list)
+        datagrams, others = [], []
+        for effect in effects:
+            if type(effect) is Transmit:
+                frames[effect.interface].append(effect)
+            elif type(effect) is Udp:
+                datagrams.append(effect)
+            elif type(effect) is OpenUdp:
+                self._listen(effect.port)
+            elif type(effect) is CloseUdp:
+                self._taken.discard(effect.port)
+                self._tunnels.close_port(effect.port, self._intake.remove)
+            else:
+                others.append(effect)
+        unsent, devices = self._tunnels.send(datagrams) if datagrams else [], self._devices.open
+        BATCHES.count += len(frames) + bool(datagrams)
+        for name, some in frames.items():
+            unsent += map(Unsent, transmit(devices[name].io, some) if name in devices else some)
+        for each in unsent:
+            self._switch.receive(None, each, self._loop.now())
+        return others
+
+    def _listen(self, port: int) -> None:
+        try:
+            for receiver in self._tunnels.open(port):
+                self._intake.add(receiver, is_urgent=receiver.is_urgent)
+            self._taken.discard(port)
+        except UdpError as error:
+            if port not in self._taken:
+                log.warning("could not listen on %s (%s)", f"UDP port {port}" if port else "GRE", error)
+            self._taken.add(port)
+            self._retry_at = self._loop.now() + RETRY_S
+
+    def release_stale_ports(self) -> None:
+        """See `Provider`."""
+        self._devices.release_stale_ports(has_uplink=self._leftovers.are_there)
+        self._leftovers.remove()
+
+    def turn(self, now: float) -> None:
+        """See `Provider`."""
+        if now >= self._retry_at:
+            self._retry_at = NEVER
+            for number in list(self._taken):
+                self._listen(number)
+        if now >= self._check_at:
+            self._check_at = now + CHECK_S
+            for name, (_, port) in self._switch.ofproto.by_device.items():
+                if port.monitor is not None or port.lacp_enabled is not None or port.stp_state is not None:
+                    self._add_urgent_socket(name)
+
+    def _add_urgent_socket(self, name: str) -> None:
+        if name not in self._urgent and name in self._devices.open and isinstance(io := self._devices.open[name].io, PacketPort):
+            with suppress(OSError):
+                urgent = self._urgent[name] = io.split(link_protocols(are_wanted=False), link_protocols(are_wanted=True))
+                urgent.ignored_tags = io.ignored_tags
+                self._intake.add(urgent, name, is_urgent=True)
+
+    def due(self) -> float:
+        """See `Provider`."""
+        return self._retry_at
+
+    def close(self, *, is_final: bool) -> None:
+        """See `Provider`."""
+        for name in list(self._devices.open):
+            self.close_device(name, delete=is_final)
+        self._tunnels.close(self._intake.remove)
+        self._devices.close(is_final=is_final)

@@ -1,1 +1,0 @@
-"""The daemon's side of the eBPF datapath, whose other side is `pyovn.kernel_datapath`."""

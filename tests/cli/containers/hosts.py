@@ -1,0 +1,191 @@
+"""Hosts for the plugin: one of the lab, and any host with a step that goes wrong. `cni` plays the runtime."""
+
+import errno
+import json
+import os
+from contextlib import nullcontext
+from io import StringIO
+from ipaddress import ip_network
+from itertools import count
+
+from pyovn.cli.client import Unreachable
+from pyovn.cli.containers import plugin
+from pyovn.cli.containers.host import EVERYWHERE, Link, Route
+from pyovn.lab import load
+
+NETWORK = """
+ovn-nbctl ls-add net0 -- set Logical_Switch net0 other_config:subnet=10.5.0.0/24 other_config:ipv6_prefix=fd05::
+ovn-nbctl lr-add r0 -- lrp-add r0 r0-net0 02:00:00:00:05:01 10.5.0.1/24 fd05::1/64
+ovn-nbctl --wait=sb lsp-add-router-port net0 net0-r0 r0-net0
+"""
+
+
+def cni(host, command, container="a", env=None, **fields):
+    """What the plugin answers for `eth0` of a container, which is also the name of its namespace; it has a code if the plugin fails."""
+    variables = {"CNI_COMMAND": command, "CNI_CONTAINERID": container, "CNI_IFNAME": "eth0", "CNI_NETNS": f"/run/netns/{container}"}
+    config, out = {"cniVersion": "1.1.0", "name": "net0", "type": "ovn-cni", **fields}, StringIO()
+    status = plugin.run({**variables, **(env or {})}, json.dumps(config).encode(), host, out)
+    answer = json.loads(out.getvalue() or "{}")
+    assert status == ("code" in answer)
+    return answer
+
+
+def network(hosts):
+    """Hosts with the namespaces `a` and `b`."""
+    net = load(f"hosts = {hosts}")
+    net.must("node1", NETWORK + "ovn-nbctl set-connection ptcp:6641")
+    for node in net.hosts():
+        net.must(node, "ip netns add a; ip netns add b")
+    return [LabHost(net, node) for node in net.hosts()]
+
+
+def remote(host):
+    """The field of the configuration for a host that is not the central node."""
+    return {"northbound": f"tcp:{host.net.addresses['node1']}:6641"}
+
+
+def remains(host):
+    """The containers' logical ports, DNS rows, ports and devices."""
+    rows = "ovn-nbctl --bare --columns=name find Logical_Switch_Port type!=router; ovn-nbctl --bare --columns=_uuid list DNS"
+    ports = host.sh(f"{rows}; ovs-vsctl list-ports br-int").split()
+    return [name for name in ports if not name.startswith("ovn-")] + [word for word in host.sh("ip -br link").split() if word[:3] == "cni"]
+
+
+def vanish(host, container):
+    """Replace a container's namespace by an empty one. The lab's switch notices a missing device only when it starts."""
+    host.net.stop(host.node, "ovs-vswitchd")
+    host.sh(f"ip netns del {container}; ip netns add {container}")
+    host.net.start(host.node, "ovs-vswitchd")
+    host.sh("sleep 10")
+
+
+def reaches(host, container, address):
+    return host.net.sh(host.node, f"ip netns exec {container} ping -c 1 -W 1 {address}").status == 0
+
+
+def addresses(result):
+    return [each["address"].partition("/")[0] for each in result["ips"]]
+
+
+class LabNamespace:
+    """A namespace of the lab, by its `ip`."""
+
+    def __init__(self, net, node, name):
+        self.net, self.node, self.prefix = net, node, f"ip -n {name}" if name else "ip"
+
+    def ip(self, line):
+        done = self.net.sh(self.node, f"{self.prefix} {line}")
+        if done.status:
+            raise OSError(errno.EEXIST if "File exists" in done.err else errno.EINVAL, done.err)
+        return json.loads(done.out) if line.startswith("-j") else None
+
+    def link(self, name):
+        found = (each for each in self.ip("-j link") if each["ifname"] == name)
+        return next((Link(each["address"], each["mtu"], "UP" in each["flags"]) for each in found), None)
+
+    def addresses(self, name):
+        return [f"{each['local']}/{each['prefixlen']}" for each in self.ip(f"-j address show dev {name}")[0]["addr_info"]]
+
+    def routes(self, name):
+        routes = [(version, each) for version in (4, 6) for each in self.ip(f"-j -{version} route") if each["dev"] == name]
+        found = [(each["dst"].replace("default", EVERYWHERE[version]), each.get("gateway")) for version, each in routes]
+        return [Route(str(ip_network(destination)), gateway) for destination, gateway in found if gateway]
+
+    def mtu_at(self, address):
+        return next((link["mtu"] for link in self.ip("-j address") for each in link["addr_info"] if each["local"] == address), None)
+
+    def add_veth(self, name, peer, there, mtu, mac=""):
+        settings = (there and f"netns {os.path.basename(there)} ") + (mac and f"address {mac}")
+        self.ip(f"link add {name} mtu {mtu} up type veth peer name {peer} mtu {mtu} {settings}")
+
+    def delete(self, name):
+        if self.link(name):
+            self.ip(f"link del {name}")
+
+    def silence(self, name):
+        """The lab's kernel cannot be told so."""
+
+    def set_up(self, name, mac):
+        self.ip(f"link set {name} {f'address {mac}' if mac else ''} up")
+
+    def add_address(self, name, address):
+        self.ip(f"address add {address} dev {name} {'nodad' * (':' in address)}")
+
+    def add_route(self, name, route):
+        self.ip(f"route add {route.destination} via {route.gateway} dev {name}")
+
+
+class LabHost:
+    """A node of the lab."""
+
+    def __init__(self, net, node):
+        self.net, self.node = net, node
+        self.connect = net.nodes[node].connect
+
+    def sh(self, line):
+        return self.net.must(self.node, line)
+
+    def namespace(self, file=""):
+        name = os.path.basename(file)
+        if name and name not in self.sh("ip netns").split():
+            raise OSError(errno.ENOENT, os.strerror(errno.ENOENT))
+        return LabNamespace(self.net, self.node, name)
+
+    def ask(self, daemon, command):
+        done = self.net.sh(self.node, f"{daemon[:3]}-appctl -t {daemon} {command}")
+        return None if done.status else done.out.strip()
+
+    def lock(self):
+        return nullcontext()
+
+    def limit(self, seconds):
+        """Nothing in the lab waits for ever."""
+
+
+class Killed(BaseException):
+    """The end of the plugin's process."""
+
+
+class Faulty:
+    """A host on which one call of a database or a namespace is where the plugin is `killed`, or is `refused`, or its answer `lost`.
+    If the fault is a function, it runs before that call, as another process would. Only the calls for which `counts` holds are steps."""
+
+    def __init__(self, host, step, fault, counts=lambda name, arguments: True):
+        self.host, self.step, self.fault, self.counts = host, step, fault, counts
+        self.ask, self.limit, self.lock = host.ask, host.limit, host.lock
+        self.steps = count()
+        self.has_struck = False
+
+    def connect(self, target):
+        return Steps(self, self.host.connect(target), Unreachable(target.remotes, "End of file"))
+
+    def namespace(self, file=""):
+        return Steps(self, self.host.namespace(file), OSError(errno.ENOMEM, os.strerror(errno.ENOMEM)))
+
+
+def is_change(name, arguments):
+    """Whether a call of a `Faulty` host changes something. To run another process before each of these is to run it after each read."""
+    if name == "call":
+        return any(operation["op"] in ("insert", "update", "mutate") for operation in arguments[1][1:])
+    return name in ("add_veth", "set_up", "add_address")
+
+
+class Steps:
+    """An object of a `Faulty` host."""
+
+    def __init__(self, host, inner, error):
+        self.host, self.inner, self.error = host, inner, error
+
+    def __getattr__(self, name):
+        def step(*arguments):
+            if name == "close" or not self.host.counts(name, arguments) or next(self.host.steps) != self.host.step:
+                return getattr(self.inner, name)(*arguments)
+            self.host.has_struck = True
+            if callable(self.host.fault):
+                self.host.fault()
+                return getattr(self.inner, name)(*arguments)
+            if self.host.fault == "lost":
+                getattr(self.inner, name)(*arguments)
+            raise Killed if self.host.fault == "killed" else self.error
+
+        return step

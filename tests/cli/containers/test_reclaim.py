@@ -1,0 +1,120 @@
+"""The ports of containers that no longer exist are deleted without DEL or GC, and no others."""
+
+import json
+from itertools import count
+
+import pytest
+
+from pyovn.programs.client import cni_reclaim
+from tests.cli.containers.hosts import Faulty, addresses, cni, is_change, network, reaches, remains, remote, vanish
+
+FIXED = {"CNI_ARGS": "IP=10.5.0.61;K8S_POD_NAME=web"}
+
+
+@pytest.fixture
+def reclaim(tmp_path, capsys):
+    """Runs the command for a directory with one network; returns the lines of its output."""
+
+    def run(host, **fields):
+        (tmp_path / "net0.conflist").write_text(
+            json.dumps({"name": "net0", "plugins": [{"type": "ovn-cni", **fields}, {"type": "portmap"}]})
+        )
+        assert cni_reclaim.run(["reclaim", str(tmp_path)], {}, host) == 0
+        return capsys.readouterr().out.split()
+
+    return run
+
+
+def test_add_gets_the_address_of_a_container_whose_del_has_failed(host):
+    cni(host, "ADD", "a", FIXED, domain="internal")
+    assert cni(host, "DEL", "a", northbound="tcp:127.0.0.1:1")["code"] == 11
+    assert addresses(cni(host, "ADD", "b", FIXED))[0] == "10.5.0.61"
+    assert len(remains(host)) == 3
+
+
+def test_the_first_add_after_a_power_cut_reclaims_the_ports_of_all_networks():
+    one, two = network(2)
+    cni(two, "ADD", "a", FIXED, domain="internal", **remote(two))
+    cni(two, "ADD", "b", name="other", switch="net0", **remote(two))
+    one.net.sync()
+    one.net.stop("node2")
+    one.net.start("node2")
+    two.sh("ip netns del a; ip netns del b; ip netns add c")
+    assert addresses(cni(two, "ADD", "c", FIXED, **remote(two)))[0] == "10.5.0.61"
+    assert len(remains(one)) == 1 and two.sh("ovs-vsctl list-ports br-int").count("cni") == 1
+
+
+def test_the_command_reclaims_only_its_hosts_dead_containers(reclaim):
+    one, two = network(2)
+    running = cni(one, "ADD", "a")
+    before = remains(one)
+    cni(one, "ADD", "b", FIXED, domain="internal")
+    cni(two, "ADD", "b", **remote(two))
+    for host in (one, two):
+        vanish(host, "b")
+    assert [len(reclaim(one)), len(reclaim(one)), len(reclaim(two, **remote(two)))] == [1, 0, 1]
+    assert remains(one) == before and cni(one, "CHECK", prevResult=running) == {}
+
+
+@pytest.mark.parametrize("line", ["ovn-ctl stop_controller", "ovs-appctl -t ovs-vswitchd exit --cleanup", "ip -n a link set eth0 down"])
+def test_a_running_container_keeps_its_ports_in_an_outage(host, reclaim, line):
+    cni(host, "ADD")
+    before = remains(host)
+    host.sh(f"{line}; sleep 10")
+    assert reclaim(host) == [] and remains(host) == before
+
+
+def test_a_plugin_that_does_not_see_the_devices_leaves_running_containers_alone(host, reclaim):
+    cni(host, "ADD")
+    host.sh("sleep 1")
+    before, astray = remains(host), Faulty(host, -1, None)
+    astray.namespace = lambda: host.namespace("b")
+    assert reclaim(astray) == [] and remains(host) == before
+
+
+def test_reclaiming_at_any_step_of_an_add_leaves_that_container_alone(host, reclaim):
+    for step in count():
+        faulty = Faulty(host, step, lambda: (host.sh("sleep 1"), reclaim(host)), is_change)
+        result = cni(faulty, "ADD")
+        assert cni(host, "CHECK", prevResult=result) == {}, step
+        cni(host, "DEL")
+        if not faulty.has_struck:
+            break
+
+
+def test_a_container_that_starts_again_at_any_step_of_reclaiming_keeps_its_ports(host, reclaim):
+    cni(host, "ADD", "a", FIXED, domain="internal")
+    for step in count():
+        vanish(host, "a")
+        faulty = Faulty(host, step, lambda: cni(host, "ADD", "a", FIXED, domain="internal"))
+        reclaim(faulty)
+        if not faulty.has_struck:
+            break
+        assert len(remains(host)) == 4 and reaches(host, "a", "10.5.0.1"), step
+    assert step > 5 and remains(host) == []
+
+
+MISTAKES = [
+    (["collect"], "", "unknown command 'collect'"),
+    (["reclaim", "--all"], "", "unknown option '--all'"),
+    (["reclaim", "good", "missing"], "", "missing: No such file or directory"),
+    (["reclaim", "good", "bad"], "{\n", "bad: the configuration is not JSON"),
+    (["reclaim", "good", "bad"], '{"type": "ovn-cni", "northbound": 5}', 'bad: "northbound" must be a string'),
+    (["reclaim", "good", "/dev/zero"], "", "longer than 1048576 bytes"),
+    (["reclaim", "bad"], '{"plugins": [5, {"type": "bridge"}]}', "no network in bad"),
+    (["reclaim", "bad"], '{"type": "ovn-cni", "northbound": "tcp:127.0.0.1:1"}', "tcp:127.0.0.1:1"),
+]
+
+
+def test_bad_input_to_the_command_gets_one_line_and_changes_nothing(host, tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "good").write_text('{"type": "ovn-cni"}')
+    cni(host, "ADD")
+    vanish(host, "a")
+    before = remains(host)
+    for words, text, message in MISTAKES:
+        (tmp_path / "bad").write_text(text)
+        assert cni_reclaim.run(words, {}, host) == 1
+        out, err = capsys.readouterr()
+        assert out == "" and err.count("\n") == 1 and message in err, err
+        assert remains(host) == before

@@ -1,0 +1,141 @@
+"""Causes typical outages on two real hosts, and asks `pyovn doctor`. It needs namespaces of its own; see `test_outages.py`.
+
+With PYOVN_DAEMONS=path, the daemons are those on PATH. Arguments choose outages by name.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import sys
+import time
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple
+
+from pyovn.lab import topology_file
+from pyovn.lab.real.real_network import RealNetwork
+from tests.diagnostics.why.small_network import build
+
+DOCTOR = f"{Path(sys.executable).parent}/pyovn doctor --json --timeout=20"
+PATIENCE_S = 60
+SETTING, BINDING = "ovs-vsctl set open . external_ids:", "$(ovn-sbctl --bare --columns=_uuid find MAC_Binding ip={})"
+WIRES = "the network between the hosts"
+FIREWALL = (
+    "nft 'add table bridge t; add chain bridge t c { type filter hook forward priority 0; }; add rule bridge t c udp dport 6081 drop'"
+)
+
+
+class Outage(NamedTuple):
+    """Commands on `host` that cause it and end it, and a part of the fault that is reported on `asked`. `FIX` is the suggested command."""
+
+    host: str
+    cause: str
+    fault: str
+    undo: str = "FIX"
+    asked: str = ""
+    option: str = ""
+
+
+OUTAGES = {
+    "bridge mapping": Outage(
+        "node1", "ovs-vsctl remove open . external_ids ovn-bridge-mappings", "maps no bridge to the physical network physnet1"
+    ),
+    "MTU": Outage("node2", "SET_MTU1500", "do not fit through the tunnels", "SET_MTU9000"),
+    "ovn-controller killed": Outage(
+        "node2", "kill -9 $(cat $OVN_RUNDIR/ovn-controller.pid)", "ovn-controller does not answer", "ovn-ctl start_controller"
+    ),
+    "system-id": Outage(
+        "node1", f"{SETTING}system-id=renamed", "system-id changed", f"ovn-sbctl --if-exists chassis-del renamed; {SETTING}system-id=node1"
+    ),
+    "iface-id": Outage("node2", "ovs-vsctl set Interface vm3 external_ids:iface-id=vm3x", "iface-id vm3x of vm3 names no logical port"),
+    "iface-id-ver": Outage("node1", "ovn-nbctl lsp-set-options vm1 iface-id-ver=2", "iface-id-ver of vm1"),
+    "ovn-northd killed": Outage("node1", "kill -9 $(cat $OVN_RUNDIR/ovn-northd.pid)", "ovn-northd does not answer"),
+    "stale next hop": Outage(
+        "node1",
+        f"""ovn-sbctl set MAC_Binding {BINDING.format("172.16.0.254")} 'mac="02:00:00:00:de:ad"'""",
+        "for 172.16.0.254 is stale",
+        option="--probe",
+    ),
+    "stale floating IP": Outage(
+        "node1",
+        "ovn-nbctl --wait=hv lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2 "
+        "-- set Logical_Switch_Port outside-r1 options:nat-addresses=router; "
+        """ovn-sbctl create MAC_Binding logical_port=r1-outside ip=172.16.0.9 'mac="02:00:00:00:de:ad"' """
+        "datapath=$(ovn-sbctl get Port_Binding r1-outside datapath)",
+        "for 172.16.0.9 is stale",
+    ),
+    "firewall": Outage(WIRES, FIREWALL, "a firewall drops UDP port 6081", "nft delete table bridge t", "node1", "--probe"),
+    "tunnel address": Outage(
+        "node2", f"{SETTING}ovn-encap-ip=192.168.0.77", "is not an address of this host", f"{SETTING}ovn-encap-ip=192.168.0.2"
+    ),
+    "full zone": Outage(
+        "node1",
+        "ovn-nbctl --wait=hv acl-add web from-lport 1 ip allow-related -- set Logical_Switch_Port vm1 options:ct-zone-limit=2; sleep 1; "
+        "for _ in 1 2 3; do ip netns exec vm1 ping -c 1 -W 1 10.0.1.3; done; true",
+        "conntrack zone of vm1 is full",
+        "ovn-nbctl acl-del web -- remove Logical_Switch_Port vm1 options ct-zone-limit",
+    ),
+    "uplink": Outage("node1", "ovs-vsctl del-port br-ex eth1", "br-ex has no uplink", "ovs-vsctl add-port br-ex eth1"),
+    "VM device": Outage("node2", "ip link set tap4 down", "the device tap4 of vm4 is down"),
+    "switch killed": Outage("node2", "kill -9 $(cat $OVS_RUNDIR/ovs-vswitchd.pid)", "ovs-vswitchd does not answer", ""),
+}
+
+
+def faults(net, host, option, wanted):
+    """Ask until the faults are as wanted, or for some time. Returns the last report."""
+    end = time.monotonic() + PATIENCE_S
+    while True:
+        outcome = net.sh(host, f"{DOCTOR} {option}")
+        assert not outcome.err, outcome
+        checks = json.loads(outcome.out)["checks"]
+        found = [fault for check in checks for fault in check["faults"]]
+        if wanted(found, outcome.status):
+            return found
+        assert time.monotonic() < end, [check for check in checks if check["status"] != "passed"]
+
+
+def assert_healthy(net, host, option=""):
+    faults(net, host, option, lambda found, status: not found and not status)
+
+
+def set_mtu(net):
+    """The beginning of the command that sets the MTU of the device with the tunnel endpoint."""
+    return "ovs-vsctl set interface br-phy mtu_request=" if net.bridge_settings else "ip link set ens3 mtu "
+
+
+def cause(net, outage):
+    """The fault is reported, and is gone after the fix."""
+    run = net._wiring if outage.host == WIRES else partial(net.must, outage.host)
+    run(outage.cause.replace("SET_MTU", set_mtu(net)))
+    host = outage.asked or outage.host
+    found = faults(net, host, outage.option, lambda found, status: status == 1 and any(outage.fault in each["problem"] for each in found))
+    fix = next(each["fix"] for each in found if outage.fault in each["problem"])
+    if outage.undo:
+        run(outage.undo.replace("FIX", fix).replace("SET_MTU", set_mtu(net)))
+        assert_healthy(net, host, outage.option)
+
+
+def main(names):
+    net, failures = RealNetwork(uses_own=os.environ.get("PYOVN_DAEMONS") != "path"), 0
+    topology_file.build(topology_file.read("hosts = 2"), net)
+    build(net)
+    net.must("node1", "ovn-nbctl lsp-add web vm4 -- lsp-set-addresses vm4 '02:00:00:00:01:04 10.0.1.4'")
+    net.must("node2", "ip link add tap4 up type veth peer name guest4 && ip link set guest4 up")
+    net.must("node2", "ovs-vsctl add-port br-int tap4 -- set interface tap4 external_ids:iface-id=vm4")
+    for host in net.hosts():
+        net.must(host, f"{set_mtu(net)}9000")
+    for host in net.hosts():
+        assert_healthy(net, host, "--probe")
+    for name in names or OUTAGES:
+        try:
+            cause(net, OUTAGES[name])
+            print(f"ok: {name}", flush=True)
+        except AssertionError as error:
+            failures += 1
+            print(f"failed: {name}: {error}", flush=True)
+    return failures
+
+
+if __name__ == "__main__":
+    sys.exit(main(sys.argv[1:]))

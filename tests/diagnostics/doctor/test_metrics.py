@@ -1,0 +1,116 @@
+"""`pyovn metrics`: its values on the second host of a lab, its server, and its command line."""
+
+import pytest
+
+from pyovn.core.machine import Closed
+from pyovn.core.management import Later
+from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.monitoring.collectors import collect
+from pyovn.diagnostics.monitoring.exporter import Exporter
+from pyovn.programs.subcommands.metrics import main
+from tests.diagnostics.doctor.test_report import NEW_YEAR, LabSystem
+from tests.diagnostics.map.test_site import Browser
+from tests.diagnostics.why.small_network import in_lab
+
+DATAPATH = '{datapath="system@ovs-system"}'
+REQUEST = "GET /metrics HTTP/1.1\r\nHost: localhost\r\n\r\n"
+
+
+@pytest.fixture(scope="module")
+def lab():
+    return in_lab()
+
+
+@pytest.fixture
+def system(lab):
+    return LabSystem(lab)
+
+
+def values(system, **options):
+    lines = collect(Node(system, {}, options)).splitlines()
+    return {name: float(value) for name, _, value in (line.rpartition(" ") for line in lines if not line.startswith("#"))}
+
+
+def test_healthy_host_exports_no_chassis_metrics(system):
+    found = values(system)
+    assert {value for name, value in found.items() if name.startswith(("ovn_collector", "ovn_controller", "ovn_database"))} == {1}
+    assert found['ovn_daemon_up{daemon="ovn-controller"}'] == 1 and found['ovn_daemon_refused_rows{daemon="ovn-controller"}'] == 0
+    assert found[f"ovs_datapath_lost_packets_total{DATAPATH}"] == 0 and found[f"ovs_conntrack_limit{DATAPATH}"] > 0
+    assert not any(name.startswith("ovn_chassis") for name in found)
+
+
+def test_values_are_those_of_the_daemons(system):
+    system.arguments = ["ovn-controller", "--certificate=/host.pem"]
+    system.replies |= {
+        "openssl x509 -noout -enddate -in /host.pem": "notAfter=Jan  2 00:00:00 2027 GMT\n",
+        "dpctl/show": "system@ovs-system:\n  lookups: hit:5 missed:9 lost:7\n  flows: 3\n",
+        "coverage/read-counter long_poll_interval": "4\n",
+        "debug/left-out": "OVNSB refuses a\nOVNSB refuses b\n",
+        "ct-zone-list": 'a "b" 5\n',
+        "dpctl/ct-get-limits system@ovs-system": "default limit=0\nzone=5,limit=100,count=96\n",
+        "dpctl/ct-get-nconns system@ovs-system": "96\n",
+    }
+    zone = r'{datapath="system@ovs-system",zone="5",owner="a \"b\""}'
+    expected = {
+        'ovn_certificate_expiry_timestamp_seconds{file="/host.pem"}': NEW_YEAR + 86400,
+        f"ovs_datapath_missed_packets_total{DATAPATH}": 9,
+        f"ovs_datapath_lost_packets_total{DATAPATH}": 7,
+        'ovn_daemon_long_iterations_total{daemon="ovs-vswitchd"}': 4,
+        'ovn_daemon_refused_rows{daemon="ovn-controller"}': 2,
+        f"ovs_conntrack_connections{DATAPATH}": 96,
+        f"ovs_conntrack_zone_connections{zone}": 96,
+        f"ovs_conntrack_zone_limit{zone}": 100,
+    }
+    assert expected.items() <= values(system).items()
+
+
+def test_a_paused_host_falls_behind(system, lab):
+    lab.must("node2", "ovn-appctl -t ovn-controller debug/pause")
+    try:
+        lab.must("node1", "ovn-nbctl --wait=sb sync")
+        lab.wait(1)
+        found = values(system, nb="unix:nb")
+    finally:
+        lab.must("node2", "ovn-appctl -t ovn-controller debug/resume")
+    latest = found['ovn_configuration_number{at="southbound"}']
+    assert [found[f'ovn_chassis_configuration_number{{chassis="node{number}"}}'] for number in (1, 2)] == [latest, latest - 1]
+
+
+def test_values_that_cannot_be_read_are_left_out(system):
+    silence = CannotCheck("no\nanswer")
+    system.replies |= {"dpctl/show": silence, "dpctl/ct-get-nconns system@ovs-system": silence, "version": silence}
+    found = values(system)
+    assert [found[f'ovn_collector_success{{collector="{name}"}}'] for name in ("datapath", "conntrack", "interfaces")] == [0, 0, 1]
+    assert found['ovn_daemon_up{daemon="ovs-vswitchd"}'] == 0
+    assert not any(name.startswith(("ovs_datapath", "ovs_conntrack")) for name in found)
+    assert "# The collector datapath failed: no answer\n" in collect(Node(system, {}, {}))
+
+
+def test_waiting_requests_share_one_collection():
+    begun = []
+    exporter = Exporter(lambda: begun.append(Later()) or begun[-1])
+    clients = [Browser(exporter, number) for number in (1, 2, 3)]
+    assert [client.send(REQUEST) for client in clients] == [[], [], []] and len(begun) == 1
+    exporter.receive(2, Closed(""), 0.0)
+    begun[0].text, begun[0].done = "a 1\n", True
+    exporter.tick(exporter.due())
+    assert [(number, data.endswith(b"\r\n\r\na 1\n")) for number, data in exporter.take()] == [(1, True), (3, True)]
+    clients[0].send(REQUEST)
+    begun[1].finish("no memory")
+    exporter.tick(exporter.due())
+    assert exporter.take()[0][1].startswith(b"HTTP/1.1 503")
+
+
+def test_other_requests_begin_no_collection():
+    client = Browser(Exporter(lambda: pytest.fail("it has begun")))
+    assert (client.get("/")[0], client.get("/metrics", Host="other.example")[0]) == (404, 403)
+
+
+@pytest.mark.parametrize("words", ["", "--nonsense", "host", "--port=many", "--port=70000", "--listen=1.2.3", "--name=host1"])
+def test_bad_input_gets_one_line(words, capsys, monkeypatch, tmp_path):
+    for name in ("OVS_RUNDIR", "OVN_RUNDIR"):
+        monkeypatch.setenv(name, str(tmp_path))
+    assert main(words.split()) == 1
+    out, err = capsys.readouterr()
+    assert (out, err.count("\n")) == ("", 1) and err.startswith("pyovn metrics: ")

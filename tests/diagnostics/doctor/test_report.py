@@ -1,0 +1,112 @@
+"""The output and exit status of `pyovn doctor`, and the checks that need no real host. The databases are those of a lab."""
+
+import json
+from io import StringIO
+
+import pytest
+
+from pyovn.cli import doctor
+from pyovn.cli.why.servers import fetch_through
+from pyovn.diagnostics.doctor.system import CannotCheck
+from tests.diagnostics.why.small_network import in_lab
+
+DEVICES = [{"ifname": "ens3", "mtu": 9000, "flags": ["UP"], "addr_info": [{"local": "192.168.0.2", "scope": "global"}]}]
+NEW_YEAR = 1798761600
+"""The beginning of 2027."""
+
+
+class LabSystem:
+    """The second host of a lab. `replies` has the output of commands; a list is used up, and an exception is raised."""
+
+    def __init__(self, lab):
+        self.lab, self.arguments = lab, []
+        self.replies = {"ip -j address": json.dumps(DEVICES), "ip -j route get 192.168.0.1": '[{"dev": "ens3"}]'}
+
+    def database(self, name, remote, tls):
+        server = self.lab.nodes["node2"].databases if name == "Open_vSwitch" else self.lab.nodes["node1"].central.databases
+        return fetch_through(server.connect("doctor"), name)
+
+    def run(self, *words):
+        reply = self.replies[" ".join(words)]
+        if isinstance(reply, Exception):
+            raise reply
+        return reply.pop(0) if isinstance(reply, list) else reply
+
+    def ask(self, daemon, *words):
+        if " ".join(words) in self.replies:
+            return self.run(*words)
+        done = self.lab.sh("node2", " ".join((f"{daemon[:3]}-appctl -t {daemon}", *words)))
+        if done.status:
+            raise CannotCheck(f"{daemon} is not running")
+        return done.out
+
+    def close(self):
+        pass
+
+    def command_line(self, daemon):
+        return self.arguments
+
+    def exists(self, path):
+        return path.endswith("/db.sock")
+
+    def now(self):
+        return NEW_YEAR
+
+    def sleep(self, seconds):
+        self.lab.wait(seconds)
+
+
+@pytest.fixture(scope="module")
+def lab():
+    return in_lab()
+
+
+@pytest.fixture
+def system(lab):
+    return LabSystem(lab)
+
+
+def run(system, *words):
+    out = StringIO()
+    return doctor.run(words, {}, lambda timeout_s: system, out, out), out.getvalue()
+
+
+def test_healthy_host_passes_every_check(system):
+    status, text = run(system)
+    assert (status, text.splitlines()[0][:31]) == (0, "passed: switch, ovn-controller,"), text
+    assert "No fault found. No packets were sent" in text
+
+
+def test_check_without_its_input_is_not_reported_as_passed(system):
+    system.replies["ip -j address"] = CannotCheck("ip: No such file or directory")
+    status, text = run(system, "--json")
+    checks = {check["name"]: check for check in json.loads(text)["checks"]}
+    assert (status, checks["tunnels"]["status"], checks["tunnels"]["not_checked"]) == (2, "not checked", "ip: No such file or directory")
+
+
+@pytest.mark.parametrize(("end", "fault"), [("Dec 31", "has expired"), ("Jan 21", "expires in 20 days"), ("Mar  1", None)])
+def test_certificate_is_reported_30_days_before_its_end(system, end, fault):
+    system.arguments = ["ovn-controller", "--certificate=/host.pem"]
+    system.replies["openssl x509 -noout -enddate -in /host.pem"] = f"notAfter={end} 00:00:00 {2026 if 'Dec' in end else 2027} GMT\n"
+    status, text = run(system)
+    assert (status, f"fault: the certificate /host.pem {fault}" in text) == (int(bool(fault)), bool(fault))
+
+
+@pytest.mark.parametrize(("later", "status"), [(7, 0), (90, 1)])
+def test_only_a_rising_count_of_lost_packets_is_a_fault(system, later, status):
+    system.replies["dpctl/show"] = [f"lookups: hit:5 missed:9 lost:{count}" for count in (7, later)]
+    assert run(system)[0] == status
+
+
+def test_names_are_quoted_in_the_fix(system, lab):
+    lab.must("node2", """ovs-vsctl add-port br-int 'x;y' -- set interface 'x;y' type=internal external_ids:iface-id=nothing""")
+    try:
+        assert "fix:      ovs-vsctl set Interface 'x;y' external_ids:iface-id=PORT" in run(system)[1]
+    finally:
+        lab.must("node2", "ovs-vsctl del-port 'x;y'")
+
+
+@pytest.mark.parametrize("word", ["--timeout=0", "--timeout=soon", "--nonsense", "host"])
+def test_bad_arguments_get_one_line(system, word):
+    status, text = run(system, word)
+    assert status == 2 and text.startswith("pyovn doctor: ") and text.count("\n") == 1

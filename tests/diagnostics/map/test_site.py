@@ -1,0 +1,192 @@
+"""The map's server: what it answers, and to whom."""
+
+from __future__ import annotations
+
+import gzip
+import json
+
+import pytest
+
+from pyovn.core.machine import NEVER, Close, Closed, Opened
+from pyovn.diagnostics.map.metrics import metrics
+from pyovn.diagnostics.map.server import IDLE_S
+from pyovn.diagnostics.map.site import Site
+from pyovn.diagnostics.map.view import View
+from pyovn.diagnostics.reach.store import fetch_in
+from pyovn.diagnostics.why.answer import answer
+from pyovn.ovsdb.row import tables_of
+from pyovn.schemas import nb, sb
+from tests.diagnostics.picture.networks import ROUTED, Databases
+
+
+class Browser:
+    """A connection to a site."""
+
+    def __init__(self, site: Site, number: int = 1) -> None:
+        self.site, self.number = site, number
+        site.receive(number, Opened("browser"), 0.0)
+
+    def send(self, text: str) -> list[bytes | Close]:
+        """Send bytes; returns what comes back."""
+        self.site.receive(self.number, text.encode(), 0.0)
+        return [effect for number, effect in self.site.take() if number == self.number]
+
+    def get(self, path: str, **fields: str) -> tuple[int, bytes]:
+        """The status and body of a response."""
+        fields = {"Host": "localhost:8642"} | {name.replace("_", "-"): value for name, value in fields.items()}
+        lines = [f"GET {path} HTTP/1.1", *(f"{name}: {value}" for name, value in fields.items() if value)]
+        (data, *_) = self.send("\r\n".join([*lines, "", ""]))
+        head, _, body = data.partition(b"\r\n\r\n")
+        assert b"Content-Security-Policy: default-src 'none';" in head
+        return int(head.split()[1]), body
+
+
+@pytest.fixture
+def network():
+    return Databases(ROUTED)
+
+
+@pytest.fixture
+def site(network):
+    view = View(network.nb, network.sb)
+    fetches = [fetch_in(store, tables_of(module)) for store, module in ((network.nb, nb), (network.sb, sb))]
+
+    def ask(source, destination, traffic, then):
+        then(view.answer(answer(*fetches, source, destination, traffic)))
+        return True
+
+    return Site(view, ask, lambda: metrics({"OVN_Northbound": network.nb, "OVN_Southbound": network.sb}, view.seen()), ["ovn.example.org"])
+
+
+def test_page_and_its_files_are_served(site):
+    browser = Browser(site)
+    status, page = browser.get("/")
+    assert status == 200
+    for name in ("page.js", "page.css", "picture.css", "icon.svg"):
+        assert name.encode() in page
+        assert browser.get(f"/{name}")[0] == 200
+    assert browser.get("/other")[0] == 404
+
+
+def test_the_state_follows_the_databases(site, network):
+    browser = Browser(site)
+    state = json.loads(browser.get("/state")[1])
+    assert {port["title"]: port["state"] for port in state["ports"]} == {"vm1": "up", "vm2": "down", "vm3": "disabled"}
+    assert state["problems"] == []
+    network.run("ovn-nbctl set Logical_Switch web other_config:mcast_snop=true")
+    again = json.loads(gzip.decompress(browser.get("/state", Accept_Encoding="gzip, br")[1]))
+    assert again["number"] > state["number"]
+    ((problem,), web) = again["problems"], next(port["places"][0] for port in state["ports"] if port["title"] == "vm1")
+    assert problem["place"] == web
+    assert problem["text"].startswith("Logical_Switch web: other_config:mcast_snop has no effect")
+
+
+def test_answer_lists_the_places_on_the_path(site, network):
+    found = json.loads(Browser(site).get("/why?from=vm1&to=vm2&traffic=icmp")[1])
+    assert not found["reached"]
+    assert "vm2" in found["sentence"]
+    assert json.loads(Browser(site, 2).get("/why?from=vm1")[1]) == {"refused": "Choose a source and a destination."}
+
+
+@pytest.mark.parametrize(
+    ("fields", "status"),
+    [
+        ({}, 200),
+        ({"Host": "127.0.0.1:8642"}, 200),
+        ({"Host": "[::1]:8642"}, 200),
+        ({"Host": "OVN.example.org"}, 200),
+        ({"Host": "evil.example"}, 403),
+        ({"Host": "localhost.evil.example:8642"}, 403),
+        ({"Host": ""}, 400),
+        ({"Sec_Fetch_Site": "same-origin"}, 200),
+        ({"Sec_Fetch_Site": "none"}, 200),
+        ({"Sec_Fetch_Site": "cross-site"}, 403),
+        ({"Sec_Fetch_Site": "same-site"}, 403),
+        ({"Origin": "http://localhost:8642"}, 200),
+        ({"Origin": "http://evil.example"}, 403),
+        ({"Origin": "null"}, 403),
+    ],
+)
+def test_foreign_hosts_and_origins_get_no_data(site, fields, status):
+    for path in ("/", "/state", "/metrics", "/why?from=vm1&to=vm2", "/none", "/events"):
+        found, body = Browser(site).get(path, **fields)
+        assert found == (404 if status == 200 and path == "/none" else status)
+        assert status == 200 or b"vm1" not in body
+
+
+@pytest.mark.parametrize(
+    ("text", "status"),
+    [
+        ("POST /state HTTP/1.1\r\nHost: localhost\r\n\r\n", b"405"),
+        ("GET /state HTTP/1.1\r\nHost: localhost\r\nContent-Length: 5\r\n\r\nhello", b"400"),
+        ("GET ftp://localhost/ HTTP/1.1\r\nHost: localhost\r\n\r\n", b"400"),
+        ("GET /\r\n\r\n", b"400"),
+        ("GET / HTTP/1.1\r\nHost localhost\r\n\r\n", b"400"),
+        ("GET / HTTP/1.1\r\nHost: localhost\r\nX: " + "a" * 20_000, b"431"),
+        ("\0" * 50 + "\r\n\r\n", b"400"),
+    ],
+)
+def test_bad_requests_end_the_connection(site, text, status):
+    said, end = Browser(site).send(text)
+    assert said.split()[1] == status
+    assert isinstance(end, Close)
+
+
+@pytest.mark.parametrize(
+    ("start", "statuses"),
+    [
+        ("GET http://localhost:8642/metrics", [b"200"]),
+        ("GET HTTP://localhost", [b"200"]),
+        ("GET http://evil.example/", [b"403"]),
+        ("\r\n\r\nGET /", [b"200"]),
+        ("HEAD / HTTP/1.1\r\nHost: localhost\r\n\r\n\r\nGET /other", [b"200", b"404"]),
+    ],
+)
+def test_a_target_may_be_absolute_and_follow_empty_lines(site, start, statuses):
+    assert [said.split()[1] for said in Browser(site).send(f"{start} HTTP/1.1\r\nHost: localhost\r\n\r\n")] == statuses
+
+
+def test_head_works_and_oversized_requests_close_the_connection(site):
+    (head,) = Browser(site).send("HEAD /page.js HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    assert head.endswith(b"\r\n\r\n") and b"Content-Length: " in head
+    for text in ("GET / HTTP/1.0\r\nHost: localhost\r\n\r\n", "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"):
+        said, end = Browser(site, 2).send(text)
+        assert said.split()[1] == b"200" and isinstance(end, Close)
+    watcher = Browser(site, 3)
+    watcher.send("GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    assert isinstance(watcher.send("x" * 70_000)[-1], Close)
+
+
+def test_requests_may_come_in_pieces_and_several_at_once(site):
+    browser, request = Browser(site), "GET /icon.svg HTTP/1.1\r\nHost: localhost\r\n\r\n"
+    assert browser.send(request[:20]) == []
+    answers = browser.send(request[20:] + request + request[:5])
+    assert [data.split()[1] for data in answers] == [b"200", b"200"]
+
+
+def test_watchers_get_changes_and_idle_connections_are_closed(site, network):
+    watcher, silent = Browser(site), Browser(site, 2)
+    (head,) = watcher.send("GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    assert b"text/event-stream" in head
+    site.tick(1.0)
+    ((_, first),) = site.take()
+    site.tick(2.5)
+    assert site.take() == []
+    network.run("ovn-nbctl ls-add new")
+    site.tick(4.0)
+    ((_, second),) = site.take()
+    assert first != second
+    site.receive(1, Closed(""), 5.0)
+    site.tick(IDLE_S)
+    assert [(number, type(effect)) for number, effect in site.take()] == [(silent.number, Close)]
+    assert site.due() == NEVER
+
+
+def test_metrics_have_the_prometheus_format(site, network):
+    text = Browser(site).get("/metrics")[1].decode()
+    assert 'ovn_chassis_ports{chassis="hv1"} 1\n' in text
+    assert 'ovn_ports{state="up"} 1\n' in text
+    assert 'ovn_problems{table="",kind=""} 0\n' in text
+    for line in text.splitlines():
+        name, _, value = line.rpartition(" ")
+        assert line.startswith(("# HELP ", "# TYPE ")) or (name and float(value) >= 0)

@@ -1,0 +1,99 @@
+"""The views of a network that is too large for one drawing."""
+
+from __future__ import annotations
+
+import json
+from xml.etree import ElementTree
+
+import pytest
+
+from pyovn.diagnostics.map.content import content
+from pyovn.diagnostics.map.parts import Parts
+from pyovn.diagnostics.map.search import Index
+from pyovn.diagnostics.map.view import View
+from pyovn.diagnostics.picture.picture import Element, Link, Picture, Rule, RuleSet, ShownPort
+from pyovn.diagnostics.reach.store import fetch_in
+from pyovn.diagnostics.why.answer import answer
+from pyovn.diagnostics.why.result import Unclear
+from pyovn.northd.flow import Problem
+from pyovn.ovsdb.row import tables_of
+from pyovn.schemas import nb, sb
+from tests.diagnostics.picture.networks import ROUTED, Databases
+
+NODES = 70
+WRONG = Problem("Logical_Switch_Port", "pod-9-3", "it is wrong")
+
+
+@pytest.fixture(scope="module")
+def cluster():
+    """One router with a switch for each node. Each node has pods of the namespace `all`, and the first two have one of `few`."""
+    acls = RuleSet("acls", "ACL", "", tuple(Rule(f"acl{port}", "to-lport 1 drop", f"tcp.dst == {port}") for port in range(50)))
+
+    def pod(node, number):
+        name, namespace = f"pod-{node}-{number}", "few" if node < 2 and not number else "all"
+        return ShownPort(name, name, f"node{node}", (f"10.0.{node}.{number}",), "", "up", (WRONG,) * (name == "pod-9-3"), "", namespace)
+
+    nodes = [Element(f"s{n}", "switch", f"node{n}", (), tuple(pod(n, each) for each in range(20)), (), (acls,)) for n in range(NODES)]
+    return Parts(Picture((Element("r", "router", "cluster"), *nodes), tuple(Link(("r", each.id)) for each in nodes), (WRONG,)))
+
+
+def drawn(view, kind="title"):
+    return [each.text for each in ElementTree.fromstring(view["picture"]).iter() if each.get("class") == kind]
+
+
+def test_a_cluster_opens_with_its_namespaces(cluster):
+    view = content(cluster, {"by": ""})
+    assert (view["by"], view["views"], view["picture"]) == ("namespace", ["router", "namespace", "all"], "")
+    assert [(tile["title"], tile["counts"]["port"], tile["mistakes"]) for tile in view["tiles"]] == [("all", 1398, 1), ("few", 2, 0)]
+    assert [problem["place"] for problem in view["problems"]] == ["s9"]
+
+
+def test_a_namespace_shows_only_its_pods(cluster):
+    view = content(cluster, {"by": "namespace", "group": "few"})
+    assert (drawn(view), drawn(view, "note")) == (["cluster", "node0", "node1"], [f"{NODES - 2} more links"])
+    assert ([port["name"] for port in view["ports"]], view["problems"], view["mistakes"]) == (["pod-0-0", "pod-1-0"], [], 1)
+
+
+@pytest.mark.parametrize("query", [{"by": "router", "group": "cluster"}, {"box": "r"}, {"by": "namespace", "group": "all"}])
+def test_a_group_that_is_too_large_lists_its_boxes_with_problems_first(cluster, query):
+    tiles = content(cluster, query)["tiles"]
+    assert (len(tiles), tiles[0]["title"]) == (NODES, "node9")
+    assert drawn(content(cluster, tiles[0]["view"])) == ["cluster", "node9"]
+
+
+def test_a_path_lists_its_ends_and_the_deciding_row_among_many(cluster):
+    view = content(cluster, {"way": "s3", "ends": "10.0.3.7\npod-5-11", "row": "acl33"})
+    assert drawn(view) == ["node3", "node5"]
+    assert {"pod-3-7", "pod-5-11", "49 ACLs"} < set(drawn(view, "name")) and "tcp.dst == 33" in drawn(view, "detail")
+
+
+def test_a_search_result_leads_to_a_view_that_lists_it(cluster):
+    found = Index(cluster).search("POD 10.0.42.19")
+    assert (found["count"], found["places"], "namespace all" in found["owners"]) == (1, ["s42"], True)
+    assert "pod-42-19" in drawn(content(cluster, found["results"][0]["view"]), "name")
+    many = Index(cluster).search("", only_ports=True)
+    assert (many["count"], len(many["results"])) == (20 * NODES, 200)
+
+
+@pytest.mark.parametrize("query", [{"by": "router", "group": "gone"}, {"by": "", "box": "gone"}, {"by": "nonsense", "group": "gone"}])
+def test_a_link_to_something_deleted_shows_an_overview(cluster, query):
+    view = content(cluster, query)
+    assert view["notice"] == "gone is not in the network." and view["tiles"]
+
+
+@pytest.mark.parametrize("query", [{}, {"by": ""}, {"by": "host"}, {"way": "gone"}, {"box": "gone"}])
+def test_an_empty_network_has_empty_views(query):
+    assert content(Parts(Picture((), ())), query)["ports"] == []
+
+
+def test_routers_with_the_same_name_are_different_groups():
+    network = Databases(f"{ROUTED}ovn-nbctl create Logical_Router name=r1")
+    view = View(network.nb, network.sb)
+    groups = [json.loads(view.state(tile["view"])) for tile in json.loads(view.state({"by": "router"}))["tiles"] if tile["title"] == "r1"]
+    assert sorted(map(drawn, groups)) == [["physnet", "public", "r1", "db", "web"], ["r1"]]
+
+
+def test_a_question_about_a_switch_asks_for_one_of_its_vms():
+    network = Databases(ROUTED)
+    with pytest.raises(Unclear, match="web is a switch; name one of its VMs"):
+        answer(fetch_in(network.nb, tables_of(nb)), fetch_in(network.sb, tables_of(sb)), "web", "vm3", "icmp")

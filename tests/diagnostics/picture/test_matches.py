@@ -1,0 +1,40 @@
+"""ACL rows show the part in which they differ."""
+
+import pytest
+from hypothesis import given
+from hypothesis import strategies as st
+
+from pyovn.diagnostics.picture.matches import shortened
+
+WEB, DB = "pg_e5de3809_ab6b_58a1_9c2d_0123456789ab", "pg_ee3b4afa_b0be_570c_a26e_69f49fdc0cbf"
+ADDRESSES = ", ".join(f"10.0.0.{number}" for number in range(10))
+
+
+@pytest.mark.parametrize(
+    "rows",
+    [
+        {"outport == @g && ip": "outport == @g && ip", "1": "1"},
+        {
+            f"outport == @{WEB} && ip4 && ip4.src == 0.0.0.0/0 && tcp && tcp.dst == 22": "… tcp && tcp.dst == 22",
+            f"outport == @{WEB} && ip4 && ip4.src == 0.0.0.0/0 && tcp && tcp.dst == 80": "… tcp && tcp.dst == 80",
+        },
+        {
+            f"outport == @{WEB} && ip4 && tcp && tcp.dst == 22": "outport == @pg_e5de38…89ab … tcp.dst == 22",
+            f"outport == @{DB} && ip4 && tcp && tcp.dst == 22": "outport == @pg_ee3b4a…0cbf … tcp.dst == 22",
+        },
+        {
+            f"ip4.src == {{{ADDRESSES}, 10.1.1.1}}": "…8, 10.0.0.9, 10.1.1.1}",
+            f"ip4.src == {{{ADDRESSES}, 10.2.2.2}}": "…8, 10.0.0.9, 10.2.2.2}",
+        },
+    ],
+)
+def test_shared_terms_are_left_out(rows):
+    assert shortened(list(rows)) == list(rows.values())
+
+
+TERMS = [f"outport == @{WEB}", f"outport == @{DB}", f"outport == @{WEB[:20]}0{WEB[20:]}", "ip4", "tcp", "tcp.dst == 22", "(udp || sctp)"]
+
+
+@given(st.lists(st.sets(st.sampled_from(TERMS), min_size=1).map(lambda terms: " && ".join(sorted(terms))), unique=True, max_size=6))
+def test_different_matches_stay_different(matches):
+    assert len(set(shortened(matches))) == len(matches)

@@ -1,0 +1,169 @@
+"""Compares the answers of `pyovn why` and `must` with packets, in the random clouds of `clouds.py`.
+
+python -m tests.diagnostics.reach.cloud_questions 0:300 [QUESTIONS_FOR_EACH_SEED]
+
+It prints each wrong answer, the northbound columns and options that no cloud has set, and the number of each result.
+"""
+
+from __future__ import annotations
+
+import gc
+import sys
+from collections import Counter
+from ipaddress import ip_address
+from itertools import product
+
+from pyovn.diagnostics.reach.space import holds
+from pyovn.diagnostics.reach.traffic import CLIENT_PORT, parse_traffic
+from pyovn.diagnostics.why.answer import explain
+from pyovn.diagnostics.why.endpoints import INTERNET, End
+from pyovn.diagnostics.why.entry import seen_from_outside
+from pyovn.diagnostics.why.groups import grouped
+from pyovn.diagnostics.why.question import PacketKind, Question
+from pyovn.diagnostics.why.survey import SurveyTerms, survey
+from pyovn.ovsdb.row import defaults_of, table_schema, tables_of
+from pyovn.packet import slot
+from pyovn.packet.flow import ICMP, TCP, UDP, parse_flow
+from pyovn.schemas import nb, nb_settings
+from pyovn.schemas.setting import settings_of
+from tests.diagnostics.reach.cloud_options import PHYSICAL_ROUTER_MAC, PROBE_SOURCE, add_options
+from tests.diagnostics.reach.clouds import PROVIDER, PUBLIC, PUBLIC6, ROUTER, bring_up, plan_cloud
+from tests.diagnostics.reach.networks import read
+from tests.diagnostics.reach.wires import Packet, Wires
+from tests.lab.networks import Machine
+
+KINDS = (PacketKind(ICMP), *(PacketKind(TCP, CLIENT_PORT, port) for port in (80, 80, 22, 8080)), PacketKind(UDP, CLIENT_PORT, 53))
+BFD_PORT = 3784
+TRAFFIC = parse_traffic(["icmp", "tcp", "udp"])
+OUTSIDE = Machine("internet", "", PROVIDER, PHYSICAL_ROUTER_MAC, *(int(ip_address(each)) for each in INTERNET.addresses))
+PHYSICAL_ROUTER = Machine("internet", "", PROVIDER, OUTSIDE.mac, *(int(ip_address(each)) for each in ROUTER))
+
+
+def _tag(vlan):
+    return b"\x81\x00" + vlan.to_bytes(2) if vlan else b""
+
+
+class CloudWires(Wires):
+    """Also the physical router, which answers for the internet. It has no routes to private addresses."""
+
+    def __init__(self, lab, cloud):
+        super().__init__(lab, cloud)
+        self.machines["internet"] = OUTSIDE
+        # A load balancer with affinity drops the first packet of a client while it stores the backend.
+        self.attempts = 1 + any("affinity_timeout" in command for command in cloud.commands)
+        self._tag = _tag(cloud.vlan)
+        self._to_wire = lab.lans["physnet"].plug(("outside", "eth0"), self._from_wire)
+        for machine in cloud.announcing:
+            self._mac_of(machine, machine.v4)
+        lab.wait(0.5)
+
+    def _tap(self, device, data):
+        for child, (parent, vlan) in self.plan.trunks.items():
+            if device == parent and data[12:16] == _tag(vlan):
+                device, data = child, data[:12] + data[16:]
+        super()._tap(device, data)
+
+    def _from_wire(self, frame):
+        if frame[12:].startswith(self._tag) and (self._tag or frame[12:14] != b"\x81\x00"):
+            self._heard.append((OUTSIDE, parse_flow(frame[:12] + frame[12 + len(self._tag) :])))
+
+    def _inject(self, machine, frame):
+        if machine is OUTSIDE:
+            self._to_wire(frame[:12] + self._tag + frame[12:])
+        elif machine.name in self.plan.trunks:
+            parent, vlan = self.plan.trunks[machine.name]
+            super()._inject(self.machines[parent], frame[:12] + _tag(vlan) + frame[12:])
+        else:
+            super()._inject(machine, frame)
+
+    def _on_link_as(self, machine):
+        return PHYSICAL_ROUTER if machine is OUTSIDE else machine
+
+    def _accepts(self, machine, flow):
+        if flow[slot.NW_SRC] & 0xFF == PROBE_SOURCE or flow[slot.TP_DST] == BFD_PORT:
+            return False
+        return machine is not OUTSIDE or OUTSIDE.v4 == flow[slot.NW_DST] or OUTSIDE.v6 == flow[slot.IPV6_DST]
+
+    def _hops(self, sender, target):
+        if sender is OUTSIDE:
+            return filter(None, [self._mac_of(sender, target)] if str(ip_address(target)).startswith((PUBLIC, PUBLIC6)) else ())
+        if sender.switch == PROVIDER and target in (OUTSIDE.v4, OUTSIDE.v6):
+            return filter(None, [self._mac_of(sender, PHYSICAL_ROUTER.v6 if target >> 32 else PHYSICAL_ROUTER.v4)])
+        return super()._hops(sender, target)
+
+
+def ask(seed, count, is_wanted=lambda source, target, kind: True):
+    """Ask random questions in one cloud. Returns how often each result came up, a line for each wrong answer, and `settings_in`."""
+    cloud = plan_cloud(seed)
+    add_options(cloud)
+    lab, random = bring_up(cloud), cloud.random
+    wires, network, results, wrong = CloudWires(lab, cloud), read(lab), Counter(), []
+    questions = []
+    for at, family in enumerate(("v4", "v6")[: 1 + cloud.has_ipv6]):
+        ends = [End(each.name, each.name, network.port(each.name), (str(ip_address(getattr(each, family))),)) for each in cloud.machines]
+        ends.append(INTERNET._replace(addresses=INTERNET.addresses[at : at + 1]))
+        targets = [*ends, *(End(each, each, None, (each,)) for each in cloud.addresses if (":" in each) == bool(at))]
+        for part in survey(network, grouped(ends), grouped(targets), SurveyTerms(TRAFFIC)):
+            questions += [(part, start, goal, kind) for start in part.senders for goal in part.targets if start != goal for kind in KINDS]
+    questions = [each for each in questions if is_wanted(each[0].senders[each[1]].key, each[0].targets[each[2]].key, each[3])]
+    # Half of the questions are about traffic that is said to pass, because most traffic between tenants does not.
+    random.shuffle(questions)
+    passing = [each for each in questions if holds(each[0].answered, _point(*each[1:]))][: count // 2]
+    for part, start, goal, kind in dict.fromkeys([*passing, *questions][:count]):
+        result, line = _compare(wires, network, part, (start, goal, kind))
+        results[result] += 1
+        wrong += [f"seed {seed}: {result}: {line}"] if result.startswith("wrong") else []
+    return results, wrong, settings_in(lab)
+
+
+def settings_in(lab):
+    """The northbound columns and keys that have a value in some row."""
+    found = set()
+    for table in tables_of(nb).values():
+        for row, (column, default) in product(lab.rows(table), defaults_of(table).items()):
+            if (value := getattr(row, column)) != default:
+                name = f"{table_schema(table).name}.{column}"
+                found |= {name, *(f"{name}:{key}" for key in value)} if isinstance(value, dict) else {name}
+    return found
+
+
+def all_settings():
+    columns = {f"{table_schema(table).name}.{column}" for table in tables_of(nb).values() for column in defaults_of(table)}
+    return columns | {f"{column}:{key}" for column, settings in settings_of(nb_settings).items() for key in settings.every}
+
+
+def _point(start, goal, kind):
+    return start, goal, kind.number, kind.source_port, kind.port
+
+
+def _compare(wires, network, part, question):
+    start, goal, kind = part.senders[question[0]], part.targets[question[1]], question[2]
+    answer, must = explain(Question(network, start, goal, kind)), holds(part.answered, _point(*question))
+    target = (goal if start.port else seen_from_outside(network, goal)).addresses[0]
+    packet = Packet(int(ip_address(start.addresses[0])), int(ip_address(target)), kind.number, kind.source_port, kind.port)
+    real = any(wires.exchange(wires.machines[start.key], packet, wires.machines.get(goal.key))[1] for _ in range(wires.attempts))
+    line = f"{start.key} → {goal.key} ({target}) {kind}: {answer.sentence}"
+    if not answer.certain:
+        return "wrong yes of must" if must and not real and not answer.reached else "unknown", line
+    if answer.reached != must:
+        return f"wrong: must says {must}, packets {real}", line
+    if must and holds(part.at_risk, _point(*question)):
+        return "sometimes", line
+    return f"{'' if real == must else 'wrong '}{'yes' if must else 'no'}", line
+
+
+def main():
+    gc.set_threshold(100_000)
+    total, unset = Counter(), all_settings()
+    for seed in range(*map(int, sys.argv[1].split(":"))):
+        results, wrong, used = ask(seed, int(sys.argv[2]) if sys.argv[2:] else 200)
+        total += results
+        unset -= used
+        print(*wrong, sep="\n", end="\n" * bool(wrong), flush=True)
+    print("never set:", *sorted(unset))
+    print(f"{total.total()} questions: {dict(total)}")
+    return int(any(result.startswith("wrong") for result in total))
+
+
+if __name__ == "__main__":
+    raise SystemExit(main())

@@ -1,0 +1,46 @@
+"""Answers agree with packets in clouds as Neutron, ovn-kubernetes and Incus build them."""
+
+import pytest
+
+from tests.diagnostics.reach.cloud_questions import KINDS, ask
+from tests.histories.seeds import seeds
+
+
+@pytest.mark.parametrize("seed", seeds(5))
+def test_answers_agree_with_packets(seed):
+    results, wrong, _ = ask(seed, 60)
+    assert not wrong
+    assert results["yes"] and results["no"]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("seed", "source", "target", "kind"),
+    [
+        pytest.param(7, "internet", "203.0.113.104", "tcp", id="VIP of one of several routers on a physical network"),
+        pytest.param(18, "m1-10", "internet", "tcp", id="no SNAT after a commit in the same zone"),
+        pytest.param(82, "m9-20", "10.0.2.200", "icmp", id="a VM with unknown addresses does not have a VIP"),
+        pytest.param(93, "m1-12", "203.0.113.12", "tcp", id="a commit keeps the mark of a load balancer"),
+        pytest.param(106, "m4-10", "203.0.113.102", "icmp", id="ARP for a distributed floating IP does not need the gateway"),
+        pytest.param(112, "m1-41", "10.0.1.1", "icmp", id="the parent of a virtual port answers ARP"),
+    ],
+)
+def test_answer_agrees_with_packets(seed, source, target, kind):
+    wanted = (source, target, KINDS[kind == "tcp"])
+    results, wrong, _ = ask(seed, 1, lambda *question: question == wanted)
+    assert not wrong
+    assert results["yes"] + results["no"] + results["sometimes"] == 1
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("seed", "source", "target"),
+    [
+        pytest.param(150, "m3-10", "203.0.113.105", id="a policy sends a backend's packets outside"),
+        pytest.param(154, "m1-10", "10.0.1.200", id="several hosts answer for a VIP on a VLAN"),
+        pytest.param(174, "m9-20", "m3-11", id="ct-commit-all with a distributed floating IP"),
+    ],
+)
+def test_blocked_traffic_does_not_get_a_yes(seed, source, target):
+    results, _, _ = ask(seed, 1, lambda *question: question == (source, target, KINDS[1]))
+    assert results["no"] + results["unknown"] == 1

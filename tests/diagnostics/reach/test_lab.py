@@ -1,0 +1,122 @@
+"""What is said to pass is really carried by the hosts' switches, and nothing else is."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from ipaddress import ip_address
+from random import Random
+
+import pytest
+
+from pyovn.diagnostics.reach.space import PROTOCOL, Box, holds, members, ranges_of, subtract
+from pyovn.diagnostics.reach.traffic import parse_traffic
+from pyovn.diagnostics.why.answer import explain
+from pyovn.diagnostics.why.endpoints import End
+from pyovn.diagnostics.why.groups import grouped
+from pyovn.diagnostics.why.question import PacketKind, Question
+from pyovn.diagnostics.why.survey import Reachability, SurveyTerms, survey
+from pyovn.logical.microflow import parse_microflow
+from pyovn.logical.parser import NO_SCOPE
+from pyovn.packet import slot
+from tests.diagnostics.reach.networks import plan_gateways, plan_routed, read
+from tests.diagnostics.reach.wires import Packet, Wires
+from tests.lab.networks import NODES, Plan, bring_up
+
+NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "4"))
+TRAFFIC = parse_traffic(["icmp", "tcp", "udp", "ip/47"])
+HARD_SEEDS = (11, 21, 31)
+"""A reply from another address; a stateless ACL after a commit on the same host; NAT back to the sender."""
+MAX_REMEDIES = 10
+BOXES = 3
+"""Of so many boxes of each verdict a packet is sent, for each switch and family."""
+
+
+def drawn(random: Random, box: Box) -> tuple[int, ...]:
+    """A packet of a set, more often one at an edge."""
+    spans = [random.choice(list(ranges_of(values))) for values in box[PROTOCOL:]]
+    ends = [random.choice(list(members(values))) for values in box[:PROTOCOL]]
+    return (*ends, *(random.choice([*span, random.randint(*span)]) for span in spans))
+
+
+def packets_of(random: Random, part: Reachability) -> Iterator[tuple[int, ...]]:
+    """Packets that are said to be answered, to arrive only, and not to arrive."""
+    for boxes in (part.answered, part.one_way, subtract(part.asked, part.arrives)):
+        chosen = [drawn(random, box) for box in random.sample(boxes, min(BOXES, len(boxes)))]
+        yield from (each for each in chosen if each[0] != each[1] and (each[3] != each[4] or not each[3]))
+
+
+def try_packet(wires: Wires, part: Reachability, point: tuple[int, ...]) -> tuple[bool, bool]:
+    """Send a packet. For a yes, that is the one which the answer gives."""
+    start, goal = part.senders[point[0]], part.targets[point[1]]
+    packet = Packet(int(ip_address(start.addresses[0])), int(ip_address(goal.addresses[0])), *point[PROTOCOL:])
+    witness = part.witness(*point[:PROTOCOL], PacketKind(*point[PROTOCOL:]))
+    assert (witness is not None) == holds(part.arrives, point)
+    hop = parse_microflow(witness[2], NO_SCOPE, lambda name: 1)[slot.ETH_DST] if witness else 0
+    return wires.exchange(wires.machines[start.key], packet, wires.machines.get(goal.key), hop)
+
+
+def mend(wires: Wires, start: End, goal: End, kind: PacketKind) -> None:
+    """Type the remedies: each is accepted and changes the answer, and a yes at the end is true."""
+    lab, typed = wires.network, []
+    while True:
+        network = read(lab)
+        found = explain(Question(network, *(end._replace(port=network.port(end.key)) for end in (start, goal)), kind))
+        # A new router needs a route in the machines, too.
+        if not found.remedy or re.search("NEXTHOP|IP:PORT|MAC|lrp-add| networks ", found.remedy[0]):
+            break
+        assert found.remedy[0] not in typed and len(typed) < MAX_REMEDIES, (found.sentence, typed)
+        typed += found.remedy
+        lab.must(NODES[0], f"{found.remedy[0]} && ovn-nbctl --wait=hv sync")
+    if found.reached and not found.notes:
+        packet = Packet(*(int(ip_address(end.addresses[0])) for end in (start, goal)), kind.number, kind.source_port, kind.port)
+        assert wires.exchange(wires.machines[start.key], packet, wires.machines.get(goal.key)) == (True, True), typed
+
+
+def compare(plan: Plan, addresses: list[str], families: tuple[str, ...]) -> None:
+    """Follow everything between all machines at once; then single packets fare as that has foretold."""
+    lab, tried = bring_up(replace(plan, commands=[" -- ".join(plan.commands)])), 0
+    wires, network, remedied = Wires(lab, plan), read(lab), {}
+    for family in families:
+        ends = [End(each.name, each.name, network.port(each.name), (str(ip_address(getattr(each, family))),)) for each in plan.machines]
+        targets = [*ends, *(End(each, each, None, (each,)) for each in addresses)]
+        parts = survey(network, grouped(ends), grouped(targets), SurveyTerms(TRAFFIC))
+        for part, point in [(some, each) for some in parts for each in packets_of(plan.random, some)]:
+            start, goal, said = part.senders[point[0]], part.targets[point[1]], (holds(part.arrives, point), holds(part.answered, point))
+            alone = explain(Question(network, start, goal, PacketKind(*point[PROTOCOL:])))
+            story = "\n".join([f"{start.key} → {goal.addresses[0]} {point[PROTOCOL:]}: {said}, {alone.sentence}", *plan.commands])
+            real = try_packet(wires, part, point)
+            assert real <= said if holds(part.at_risk, point) else real == said, story
+            assert alone.reached == said[1], story
+            tried += 1
+            remedied |= {alone.row: (start, goal, PacketKind(*point[PROTOCOL:]))} if alone.remedy else {}
+    assert tried
+    for asked in list(remedied.values())[:BOXES]:
+        mend(wires, *asked)
+
+
+@pytest.mark.parametrize("seed", range(NETWORKS))
+def test_predicted_traffic_passes_in_the_lab(seed: int) -> None:
+    compare(plan_routed(Random(seed)), [], ("v4", "v6"))
+
+
+@pytest.mark.parametrize("seed", sorted({*range(NETWORKS), *HARD_SEEDS}))
+def test_predicted_nat_traffic_passes_in_the_lab(seed: int) -> None:
+    plan, targets = plan_gateways(Random(seed))
+    compare(plan, [str(ip_address(each)) for each in targets], ("v4",))
+
+
+def test_gre_to_the_senders_own_snat_address_returns_to_the_sender() -> None:
+    """GRE has no ports, so the router takes the translated packet for its own reply."""
+    plan, _ = plan_gateways(Random(7003))
+    lab = bring_up(replace(plan, commands=[" -- ".join(plan.commands)]))
+    wires, network = Wires(lab, plan), read(lab)
+    sender = wires.machines["m1-11"]
+    packet = Packet(sender.v4, int(ip_address("10.0.9.1")), 47, 0, 0)
+    assert wires.carry(sender, packet, None) == (sender, packet._replace(source=packet.target, target=packet.source))
+    start = End(sender.name, sender.name, network.port(sender.name), (str(ip_address(sender.v4)),))
+    found = explain(Question(network, start, End("10.0.9.1", "10.0.9.1", None, ("10.0.9.1",)), PacketKind(47, 0, 0)))
+    assert not found.reached
+    assert found.sentence == "it arrives at m1-11 instead"

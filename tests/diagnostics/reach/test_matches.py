@@ -1,0 +1,75 @@
+"""Conditions and the index of flows agree with the plain evaluation of matches, and traffic with its words."""
+
+from __future__ import annotations
+
+from random import Random
+
+import pytest
+
+from pyovn.diagnostics.reach.flow_index import FlowIndex
+from pyovn.diagnostics.reach.flows import LogicalTable
+from pyovn.diagnostics.reach.matches import match_predicate
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.origins import BitSource, Tabulated
+from pyovn.diagnostics.reach.packets import entering
+from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, TARGET, holds
+from pyovn.diagnostics.reach.traffic import BadTraffic, describe, parse_traffic
+from pyovn.diagnostics.reach.values import bits_of, dimension_of, number_at
+from pyovn.logical.compile import parse_match
+from pyovn.logical.evaluate import evaluate
+from pyovn.logical.lexer import LogicalError
+from pyovn.logical.parser import NO_SCOPE
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV4
+
+ATOMS = (
+    'inport == "a"', 'inport == "b && ip4.dst == 10.0.0.9 && c"', 'inport == {"a", "x)"}', "ip4.dst == 10.0.0.1", "ip4.dst != 10.0.0.1",
+    "ip4.dst == 10.0.0.0/31", "ip4.dst == {10.0.0.1, 10.0.1.0/24}", "ip4.dst == 10.0.0.1/255.255.0.255", "ip4.dst == 167772161", "tcp",
+    "ip4.dst == 0.0.0.0/0", "ip4.dst[0]", "tcp.dst == 80", "udp.dst > 80", "80 <= tcp.dst < 443", "tcp.dst[0] == 1", "tcp.dst != {80, 443}",
+    "ip6.dst == ::1", "1 /* && ip4.dst == 10.0.0.9 && */", "eth.dst == 00:00:00:00:00:0A", "eth.dst == 00:00:00:00:00:0a",
+    "1", "ip4", "ip6", "arp", "ip", "reg0[3] == 0", "reg0[3] == 1", "!reg9[0]", "reg8 == 0", "ct.est", "!ct.trk", "arp.tpa == 10.0.0.1",
+)  # fmt: skip
+
+
+def random_match(random: Random, depth: int = 2) -> str:
+    """Some are invalid: they mix `&&` and `||`, or negate what cannot be."""
+    if not depth or random.random() < 0.3:
+        return random.choice(ATOMS)
+    joined = random.choice((" && ", " && ", "&&", " || ")).join(random_match(random, depth - 1) for _ in range(2))
+    return random.choice((joined, f"({joined})", f"({joined})", f"!({joined})"))
+
+
+def test_set_is_split_like_its_single_packets() -> None:
+    random, network = Random(1), ReadNetwork(None, None)
+    ports = dict(enumerate(map(network.port_number, ("a", "b && ip4.dst == 10.0.0.9 && c"))))
+    packets = entering(None, bits_of(Tabulated(SENDER, 32, ports)), 0, [(0b11, 0b111, 1 << 6 | 1 << 17, 1, -2)])
+    fields = packets.fields
+    fields[slot.NW_DST] = bits_of(Tabulated(TARGET, 32, {0: 0x0A000001, 1: 0x0A000002, 2: 0x0A000101}))
+    fields[slot.NW_PROTO], fields[slot.TP_DST] = bits_of(BitSource(PROTOCOL, 8)), bits_of(BitSource(PORT, 16))
+    fields[slot.ETH_TYPE], fields[slot.ETH_DST] = ETH_IPV4, 10
+    for match in (random_match(random) for _ in range(500)):
+        inside, outside = match_predicate(match)(network, packets, packets.boxes)
+        for _ in range(4):
+            point = random.randrange(2), random.randrange(3), random.choice((6, 17)), 0, random.choice((79, 80, 81, 442, 443, 65535))
+            flow = [number_at(value, point[dimension_of(value) or 0]) for value in fields]
+            try:
+                expected = evaluate(parse_match(match, NO_SCOPE), flow, network.port_number)
+            except LogicalError:
+                expected = False
+            assert (holds(inside, point), holds(outside, point)) == (expected, not expected), (match, point)
+            table = LogicalTable([FlowIndex({"": {"match": match, "priority": 0, "actions": "next;"}})])
+            assert not expected or table.candidates(flow, [], network.port_number.names.__getitem__), match
+            assert expected or table.possible_flows(flow).loads is None, match
+
+
+@pytest.mark.parametrize(
+    "text", ["all", "icmp", "tcp", "tcp/22,80-90 udp/53", "udp/1024-65535", "sctp/65535", "ip/47,50", "other", "all except icmp tcp/22"]
+)
+def test_traffic_descriptions_round_trip(text: str) -> None:
+    assert describe(parse_traffic(text.split())) == text
+
+
+@pytest.mark.parametrize("text", ["tcp/", "tcp/65536", "tcp/9-1", "tcp/²", "ip/6", "ip/300", "icmp/8", "80", "except all", "all except"])
+def test_invalid_traffic_is_refused(text: str) -> None:
+    with pytest.raises(BadTraffic):
+        parse_traffic(text.split())

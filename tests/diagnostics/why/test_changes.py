@@ -1,0 +1,66 @@
+"""Random changes of random networks: a watched network knows what a new one finds, and a preview has told what then happens."""
+
+from __future__ import annotations
+
+import os
+import re
+from ipaddress import IPv4Address
+from random import Random
+
+import pytest
+
+from pyovn.cli.why.check import WatchedNetwork
+from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.space import subtract
+from pyovn.diagnostics.reach.traffic import ALL, describe
+from pyovn.diagnostics.why.entry import balanced, external_addresses
+from pyovn.diagnostics.why.groups import find_group
+from pyovn.diagnostics.why.survey import SurveyTerms, survey
+from pyovn.lab import Network
+from tests.diagnostics.reach.networks import plan_gateways, random_acl, read, servers, some_machines
+from tests.lab.networks import Plan
+
+NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "2"))
+CHANGES = 4
+
+
+def random_change(plan: Plan, number: int) -> str:
+    random, machine = plan.random, plan.random.choice(plan.machines)
+    new = f"new{number}"
+    return random.choice([
+        random_acl(plan), random_acl(plan), f"acl-del {random.choice(('ga', 'gb', 's1'))}", f"pg-set-ports ga {some_machines(plan)}",
+        f"lsp-set-enabled {machine.name} disabled", f"lsp-set-port-security {machine.name} 02:00:00:00:00:01", "lr-nat-del r1",
+        f"lsp-add s2 {new} -- lsp-set-addresses {new} '02:00:00:09:00:0{number} 10.0.2.5{number}'", "ls-lb-del s1",
+        f"lr-policy-add r1 {number + 1} 'ip4.dst == {IPv4Address(machine.v4)} && udp' drop",
+    ])  # fmt: skip
+
+
+def answered(network: ReadNetwork) -> dict[tuple[str, str], list]:
+    """The traffic that passes between each pair."""
+    groups = (find_group(network, text) for text in ("any", ",".join(["any", *balanced(network), *external_addresses(network)])))
+    return {
+        (start.key, goal.key): [(-1, -1, *box[2:]) for box in part.answered if box[0] >> sender & 1 and box[1] >> target & 1]
+        for part in survey(network, *groups, SurveyTerms(ALL, on_hosts=False))
+        for sender, start in part.senders.items()
+        for target, goal in part.targets.items()
+        if sender != target
+    }
+
+
+@pytest.mark.parametrize("seed", range(NETWORKS))
+def test_watch_reports_the_changes_that_the_preview_predicted(seed: int, ordinary_only: None) -> None:
+    plan, lab = plan_gateways(Random(seed))[0], Network()
+    lab.node("central", "192.168.0.1", central=True)
+    lab.must("central", f"ovn-nbctl --wait=sb {' -- '.join(plan.commands)}")
+    watched = WatchedNetwork(*servers(lab))
+    before = answered(watched)
+    for number in range(CHANGES):
+        change = random_change(plan, number)
+        foretold = re.search(r"Reachability: lost for (\d+)", lab.must("central", f"ovn-nbctl --preview {change}"))
+        lab.must("central", f"ovn-nbctl --wait=sb {change}")
+        watched.follow(0)
+        known, now = answered(watched), answered(read(lab))
+        assert {pair: describe(boxes) for pair, boxes in known.items()} == {pair: describe(boxes) for pair, boxes in now.items()}, change
+        lost = [pair for pair, boxes in before.items() if subtract(boxes, now.get(pair, ()))]
+        assert len(lost) == int(foretold[1] if foretold else 0), change
+        before = now

@@ -1,0 +1,158 @@
+"""`pyovn check`."""
+
+from __future__ import annotations
+
+import json
+import shlex
+
+import pytest
+
+from pyovn.cli.why.check import WatchedNetwork
+from pyovn.diagnostics.why.expectations import NOT_EXAMINED, TRUSTED, check, parse_expectations
+from pyovn.lab import load
+from pyovn.programs.subcommands.why import ThisHost
+from tests.diagnostics.reach.networks import read, servers
+from tests.diagnostics.why.small_network import type_in
+
+EXPECTED = "# The shop\nmust web db tcp/5432\nnever internet any  # nothing is public\nmust vm1 vm3\n"
+
+
+def run(net, text, options=""):
+    return net.sh("node1", f"printf %s {shlex.quote(text)} > expected; pyovn check {options} expected")
+
+
+def test_met_expectations_exit_with_0(net):
+    outcome = run(net, EXPECTED)
+    assert outcome.status == 0 and outcome.out.splitlines() == [
+        "LINE  RESULT   EXPECTATION",
+        "   2  ok       must web db tcp/5432",
+        "   3  ok       never internet any",
+        "   4  ok       must vm1 vm3",
+        "3 of 3 hold",
+        "Not examined:",
+        *(f"  {limit}" for limit in NOT_EXAMINED),
+    ]
+
+
+def test_a_failure_names_the_pairs_and_the_row(net):
+    type_in(net, "acl-add db to-lport 5 'ip4.src == 10.0.1.3' drop -- lr-nat-add r1 dnat_and_snat 172.16.0.5 10.0.2.2")
+    outcome = run(net, EXPECTED, "--json")
+    missing, exposed, fine = json.loads(outcome.out)["results"]
+    assert (outcome.status, missing["result"], exposed["result"], fine["result"]) == (1, "failed", "failed", "ok")
+    assert [line["senders"] for line in missing["against"]] == [["vm3"]] and missing["example"]["row"]["table"] == "ACL"
+    assert [line["targets"] for line in exposed["against"]] == [["vm2@172.16.0.5"]] and exposed["example"]["reached"]
+
+
+def test_never_is_unclear_if_it_holds_only_by_chance(net):
+    type_in(net, "lr-nat-del r1 -- lsp-add db vm4 -- lsp-set-addresses vm4 '02:00:00:00:02:04 10.0.2.4' -- pg-add nobody")
+    outcome = run(net, "never vm1 internet\nnever vm1 vm4\nnever vm1 vm5\nnever vm1 nobody\nnever r1-db vm1", "--json")
+    assert outcome.status == 2 and [each["result"] for each in json.loads(outcome.out)["results"]] == ["failed"] * 2 + ["unclear"] * 3
+
+
+BY_VM3 = """lr-policy-add r1 100 'ip4.src == 10.0.1.2 && ip4.dst == 10.0.2.2 && {}' reroute 10.0.1.3"""
+BACK_BY_VM3 = "lr-policy-add r1 100 'ip4.src == 10.0.2.2 && ip4.dst == 10.0.1.2' reroute 10.0.1.3"
+SECURED = "lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.2'"
+DROP = "acl-add db to-lport 1 ip drop"
+
+
+@pytest.mark.parametrize(
+    ("change", "line", "result"),
+    [
+        (f"{BY_VM3.format('ip')} -- {SECURED}", "never vm1 vm2", "unclear"), (BY_VM3.format("ip"), "never vm1 vm2", "failed"),
+        (BY_VM3.format("ip"), "must vm1 vm2", "unclear"),
+        (BY_VM3.format("ip"), "never web vm2", "failed"), (f"{BY_VM3.format('udp.dst == 53')} -- {DROP}", "never any,-db db", "unclear"),
+        (f"{BY_VM3.format('udp')} -- {DROP}", "never vm1 vm2 tcp", "ok"), (f"{BY_VM3.format('ip')} -- {DROP}", "must web vm2", "failed"),
+        (BACK_BY_VM3, "must vm1 vm2", "unclear"), (BACK_BY_VM3, "never vm1 vm2", "failed"),
+        ("", "never vm1 10.0.2.22", "unclear"), (DROP, "never 10.0.1.33 vm2", "unclear"), ("", "never vm1 10.0.2.1 tcp", "ok"),
+        (DROP, "never 172.16.0.99 vm2", "ok"), ("acl-add web from-lport 1 ip drop", "never vm1 8.8.8.8", "ok"),
+        (f"lb-add lb 10.0.2.99:80 10.0.2.2:80 -- lr-lb-add r1 lb -- {DROP}", "never vm1 10.0.2.99 tcp", "ok"),
+    ],
+)  # fmt: skip
+def test_unknown_result_is_not_ok(net, change, line, result):
+    type_in(net, change)
+    outcome = run(net, line, "--json")
+    (found,) = json.loads(outcome.out)["results"]
+    assert (found["result"], outcome.status) == (result, ["ok", "failed", "unclear"].index(result)), found
+    assert bool(found["not_examined"]) == (result == "ok") and bool(found["error"]) == (result == "unclear")
+
+
+SHUT = """acl-add db to-lport 1 'outport == "vm2" && ip' drop -- acl-add db to-lport 2"""
+
+
+@pytest.mark.parametrize(
+    ("change", "line", "shown", "if_behaved"),
+    [
+        (f"{SHUT} 'udp.src == 53' allow", "vm1 vm2", "udp/1 from port 53", "ok"),
+        (f"{SHUT} ip.is_frag allow", "vm1 vm2", "icmp in fragments", "ok"),
+        (f"{SHUT} 'ip4.src == 10.0.1.2' allow", "vm3 vm2", "icmp from 10.0.1.2", "ok"),
+        ("acl-add db to-lport 1 'tcp.dst == 22' drop", "vm1 vm2 tcp/22", "tcp/22 in fragments", "ok"),
+        ("acl-add web from-lport 1 'ip4.dst == 1.0.0.0/8' drop", "vm1 internet", "icmp to 2.0.0.0", "failed"),
+        ("lb-add lb 172.16.0.6:2222 10.0.2.2:22 -- lr-lb-add r1 lb", "internet vm2 tcp/22",
+         "tcp/2222 from 1.1.1.1, to 172.16.0.6", "failed"),
+        ("", "any,-web,-db db", "icmp from 172.16.0.254", "ok"), ("", "vm2 64.0.0.0/2", "icmp to 64.0.0.0", "failed"),
+    ],
+)  # fmt: skip
+def test_never_covers_spoofed_packets(net, change, line, shown, if_behaved):
+    type_in(net, change)
+    (found,), (trusting,) = (json.loads(run(net, f"never {line}", f"--json {option}").out)["results"] for option in ("", "--well-behaved"))
+    assert (found["result"], found["example"]["traffic"], trusting["result"]) == ("failed", shown, if_behaved)
+    assert found["example"]["packet"] and (TRUSTED in trusting["not_examined"]) == (if_behaved == "ok")
+
+
+def test_lagging_host_makes_its_lines_unclear(net):
+    type_in(net, "acl-add db to-lport 1 udp drop")
+    network = read(net)
+    for row in network.southbound.where("Chassis_Private", columns="name nb_cfg"):
+        row["nb_cfg"] -= row["name"] == "node2"
+    found = [check(network, each, True) for each in parse_expectations("", "must vm1 vm2\nnever vm1 vm2 udp\nmust vm1 internet")]
+    assert [each.result for each in found] == ["unclear", "unclear", "ok"] and found[0].error.startswith("node2 has not applied")
+
+
+def test_unknown_path_is_shown_in_text_tables_and_the_lab(net):
+    type_in(net, f"{BY_VM3.format('ip')} -- {DROP}")
+    assert run(net, "never vm1 vm2").out.splitlines()[1:3] == ["   1  UNCLEAR  never vm1 vm2", "        unknown  vm1  → vm2  all"]
+    table = net.sh("node1", "pyovn why web db")
+    assert (table.status, table.out.splitlines()[:4]) == (
+        2, ["unknown: whether traffic passes from web to db", "", "  unknown  vm1  → vm2  all", "  blocked  vm3  → vm2  all"]
+    )  # fmt: skip
+    lab = load('[switch.a]\nsubnet = "10.0.1.0/24"\nvms = ["vm1", "vm3"]\n[switch.b]\nsubnet = "10.0.2.0/24"\nvms = ["vm2"]')
+    lab.router("r1", *lab.switches.values())
+    lab.must("node1", f"ovn-nbctl {BY_VM3.format('ip')}")
+    assert lab.vms["vm1"].ping(lab.vms["vm2"]).why.startswith("unknown: it goes to vm3")
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("# nothing", "expected contains no expectations"), ("must a b\nallow a b", "expected:2: a line is"),
+        ("must 'a b", "expected:1: No closing"), ("never a b tpc/22", "expected:1: tpc/22: traffic is written as"),
+    ],
+)  # fmt: skip
+def test_a_wrong_file_has_one_line(net, text, message):
+    outcome = run(net, text)
+    assert (outcome.status, outcome.out, outcome.err.count("\n")) == (2, "", 1) and outcome.err.startswith(f"pyovn check: {message}")
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
+@pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
+def test_files_are_read_however_they_were_saved(tmp_path, encoding, end):
+    (tmp_path / "saved").write_bytes(f"must\xa0vm#1\tbüro # it's so{end}{end}never 'a #b' c#2".encode(encoding))
+    found = parse_expectations("", ThisHost().read(str(tmp_path / "saved")))
+    assert [(each.line, each.source, each.destination) for each in found] == [(1, "vm#1", "büro"), (3, "a #b", "c#2")]
+
+
+def test_only_affected_lines_are_checked_again(net):
+    type_in(net, "acl-add db to-lport 1 'tcp.dst == 1' drop")
+    network, expectations = WatchedNetwork(*servers(net)), parse_expectations("", "must web db tcp/5432\nmust vm1 vm3")
+
+    def after(commands):
+        type_in(net, commands)
+        network.follow(0)
+        return [check(network, each, True) for each in expectations]
+
+    first, steps = after(""), network.steps
+    assert after("acl-add db to-lport 2 'tcp.dst == 22' drop -- lr-route-add r1 10.7.0.0/16 10.0.2.7 -- ls-add other") == first
+    assert after("create Address_Set name=banned -- acl-add db to-lport 3 'ip4.src == $banned' drop") == first
+    assert network.steps == steps
+    last = after("add Address_Set banned addresses 10.0.1.3")
+    assert last[0].result == "failed" and last[1] is first[1]

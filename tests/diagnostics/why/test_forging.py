@@ -1,0 +1,96 @@
+"""No frame arrives where `never` holds, and every packet that `never` shows does arrive."""
+
+from __future__ import annotations
+
+import os
+from itertools import permutations
+
+import pytest
+
+from pyovn.diagnostics.reach.ranges import RangeSet
+from pyovn.diagnostics.reach.space import SENDER, members
+from pyovn.diagnostics.reach.traffic import ALL
+from pyovn.diagnostics.reach.values import number_in
+from pyovn.diagnostics.why.expectations import check, parse_expectations
+from pyovn.diagnostics.why.exposure import ExposureTerms, arrivals
+from pyovn.diagnostics.why.groups import ends_in, find_group
+from pyovn.lab import load
+from pyovn.packet import slot
+from tests.diagnostics.reach.networks import read
+from tests.diagnostics.why.forgers import NETWORK, OUTSIDE, Site, packet_in, protocol_of
+
+FIRST, _, END = os.environ.get("PYOVN_FORGED_SEEDS", "0:1").partition(":")
+SEEDS = range(int(FIRST), int(END))
+PAIRS, FRAMES = 8, 25
+"""For each network; and for each sender."""
+
+
+def is_foreseen(arrival, packet) -> bool:
+    """Whether a packet is one of an arrival's."""
+    six, protocol = "ip6.src" in packet, protocol_of(packet)
+    get = lambda *fields: next((packet[field] for field in fields if field in packet), 0)  # noqa: E731
+    values = [
+        protocol, get("tcp.src", "udp.src", "icmp4.type", "icmp6.type"), get("tcp.dst", "udp.dst"), get("eth.src"), get("eth.dst"),
+        get("vlan.tci"), get("ip4.src", "ip6.src"), get("ip4.dst", "ip6.dst"), get("ip6.label"), get("ip.dscp") << 2 | get("ip.ecn"),
+        get("ip.ttl"), get("tcp.flags"),
+    ]  # fmt: skip
+    for box in arrival.packets.boxes if arrival.packets.ipv6 == six else ():
+        fits = all(each.has(value) if isinstance(each, RangeSet) else each >> value & 1 for each, value in zip(box[2:], values))
+        for element in members(box[SENDER]) if fits and box[-2] & (~1 if get("ip.frag") else 1) else ():
+            fields = arrival.attack.fields_of(arrival.attack.spoofers[element])
+            sent = [number_in(fields[at], (element, 0, *values)) for at in (slot.ETH_SRC, slot.IPV6_SRC if six else slot.NW_SRC)]
+            if sent == [values[3], values[6]]:
+                return True
+    return False
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+def test_never_is_sound_and_shows_real_packets(seed, record_property):
+    site, counts = Site(seed), dict.fromkeys(("frames", "arrivals", "ok", "failed", "unclear", "shown"), 0)
+    story = f"seed {seed}: {site.commands}"
+    pairs = site.random.sample(list(permutations(sorted(site.guests), 2)), PAIRS)
+    for sender in sorted({sender for sender, _ in pairs}):
+        heard = [(packet, site.receivers(sender, packet)) for packet in (site.random_packet(sender) for _ in range(FRAMES))]
+        counts["frames"] += FRAMES
+        # Only MAC_Binding may know of b1's second address, and only since these frames.
+        network = read(site.lab)
+        for target in sorted({name for _, names in heard for name in names}):
+            ends = (ends_in(find_group(network, name, True)) for name in (sender, target))
+            found = list(arrivals(network, *ends, ExposureTerms(ALL)))
+            for packet in (packet for packet, names in heard if target in names):
+                assert any(is_foreseen(each, packet) for each in found), (sender, target, packet, story)
+                counts["arrivals"] += 1
+        for target in (target for start, target in pairs if start == sender):
+            traffic = site.random.choice(("all", "tcp", "udp", "icmp", "tcp/22"))
+            result = check(network, parse_expectations("", f"never {sender} {target} {traffic}")[0], True)
+            counts[result.result] += 1
+            asked = [packet for packet, names in heard if target in names and is_of(packet, traffic)]
+            assert result.result != "ok" or not asked, (sender, target, traffic, asked, story)
+            counts["shown"] += is_shown(site, sender, target, result, story)
+    record_property("counts", counts)
+    assert counts["frames"]
+
+
+def is_of(packet, traffic: str) -> bool:
+    name, _, port = traffic.partition("/")
+    return name == "all" or (any(field.startswith(name) for field in packet) and (not port or packet[f"{name}.dst"] == int(port)))
+
+
+def is_shown(site, sender, target, result, story) -> bool:
+    """Send the packet of a failure, unless it rests on a machine that the lab does not have, or goes to a VLAN that it does not hear."""
+    example = result.example
+    if result.result != "failed" or not example.packet or any("behind" in line for line in example.depends):
+        return False
+    if OUTSIDE in (sender, target) and "b-wire" in example.packet + str(example.way):
+        return False
+    assert target in site.receivers(sender, packet_in(example.packet)), (sender, target, example, story)
+    return True
+
+
+def test_link_local_address_is_reachable_through_a_router():
+    lab = load(NETWORK)
+    lab.nbctl("lsp-set-port-security", "b2", "02:00:0a:00:02:03")
+    lab.nbctl("acl-add", "b", "to-lport", "1", 'outport == "b1" && ip', "drop")
+    lab.nbctl("--wait=sb", "acl-add", "b", "to-lport", "2", 'inport == "b-r1" && ip6.dst == fe80::/10', "allow")
+    result = check(read(lab), parse_expectations("", "never b2 b1")[0], True)
+    assert result.result == "failed" and "ip6.dst == fe80::aff:fe00:202" in result.example.packet

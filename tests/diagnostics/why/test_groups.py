@@ -1,0 +1,114 @@
+"""`pyovn why` about groups, and about all traffic."""
+
+from __future__ import annotations
+
+import json
+import shlex
+
+import pytest
+
+from tests.diagnostics.why.small_network import type_in
+
+ONLY_VM1 = (
+    "acl-add db to-lport 1001 'ip4.src == 10.0.1.2 && tcp.dst == 5432' allow-related -- "
+    "acl-add db to-lport 1000 'outport == \"vm2\" && ip' drop"
+)
+
+
+def table(net, words, kind="passes"):
+    told = json.loads(net.sh("node1", f"pyovn why --json {words}").out)
+    return [(" ".join(line["senders"]), " ".join(line["targets"]), line["traffic"]) for line in told[kind]]
+
+
+def test_reachable_pairs_are_listed_and_a_blocked_one_is_explained(net):
+    type_in(net, ONLY_VM1)
+    assert net.must("node1", "pyovn why --from any --to db tcp/5432").splitlines()[:6] == [
+        "yes: tcp/5432 passes from any to db",
+        "",
+        "  passes   vm1                → vm2  tcp/5432",
+        "  blocked  the internet, vm3  → vm2  tcp/5432",
+        "",
+        'vm3 → vm2, tcp/5432: ACL to-lport 1000 of switch db drops it: outport == "vm2" && ip',
+    ]
+    assert net.sh("node1", "pyovn why --to db udp").status == 1
+    assert "  passes:  tcp/5432\n" in net.sh("node1", "pyovn why vm1 vm2").out
+
+
+def test_example_packet_works_in_ovn_trace(net):
+    type_in(net, ONLY_VM1)
+    packet = net.must("node1", "pyovn why --packets web db").splitlines()[3]
+    assert 'output("vm2")' in net.must("node1", f"ovn-trace --minimal --ct=new {shlex.quote(packet)}")
+
+
+@pytest.mark.parametrize(
+    ("words", "senders"),
+    [
+        ("web", "vm1 vm3"), ("switch:web", "vm1 vm3"), ("front", "vm3"), ("@front", "vm3"), ("any,-front", "vm1"), ("10.0.1.3/32", "vm3"),
+        ("10.0.1.2,vm3", "vm1 vm3"),
+    ],
+)  # fmt: skip
+def test_group_names_select_endpoints(net, words, senders):
+    type_in(net, "pg-add front vm3")
+    assert table(net, f"{words} db") == [(senders, "vm2", "all")]
+
+
+def test_addresses_of_nat_and_load_balancers_lead_to_machines(net):
+    type_in(net, "lr-nat-add r1 dnat_and_snat 172.16.0.5 10.0.1.2 -- lb-add pool 172.16.0.6:443 10.0.2.2:80 -- lr-lb-add r1 pool")
+    assert table(net, "internet any") == [("internet", "vm1@172.16.0.5", "all"), ("internet", "vm2@172.16.0.6", "tcp/443")]
+
+
+def test_missing_backend_makes_the_answer_sometimes(net):
+    type_in(net, "lb-add pool 10.0.9.9:80 10.0.2.2:80,10.0.2.99:80 -- ls-lb-add web pool")
+    assert table(net, "web 10.0.9.9", "sometimes") == [("vm1 vm3", "10.0.9.9", "tcp/80")] and not table(net, "web 10.0.9.9")
+    assert "not always: no port has the address 10.0.2.99" in net.must("node1", "pyovn why vm1 10.0.9.9 tcp/80")
+
+
+def test_each_host_fills_in_its_own_backends(net):
+    type_in(net, "--template lb-add pool ^vip:80 ^backends tcp ipv4 -- ls-lb-add web pool")
+    type_in(net, "create Chassis_Template_Var chassis=node1 variables:vip=10.0.2.9 'variables:backends=\"10.0.2.2:80\"'")
+    assert table(net, "web 10.0.2.9") == [("vm1", "10.0.2.9", "tcp/80")]
+
+
+def test_one_way_traffic_is_listed_separately(net):
+    type_in(net, "lr-nat-del r1")
+    assert table(net, "db internet", "one_way") == [("vm2", "internet", "all")]
+
+
+def test_unbound_port_is_unreachable_unless_hosts_are_ignored(net):
+    type_in(net, "lsp-add db vm4 -- lsp-set-addresses vm4 '02:00:00:00:02:04 10.0.2.4'")
+    assert "not bound to a host: vm4;" in net.must("node1", "pyovn why vm1 db")
+    assert [table(net, f"{option} vm1 db")[0][1] for option in ("", "--no-hosts")] == ["vm2", "vm2 vm4"]
+
+
+@pytest.mark.parametrize(
+    ("commands", "words", "message"),
+    [
+        ("pg-add web vm1", "web db", "web is ambiguous; name one of these: switch:web, @web"),
+        ("", "wbe db", "there is no port, VM or address wbe; did you mean web?"),
+        ("", "outside db", "there is no VM in outside"),
+        ("", "vm1 10.0.1.2", "the source and the destination are both vm1"),
+        ("lsp-set-options vm1 hostname=www -- lsp-set-options vm3 hostname=www", "www vm2", "www fits 2 ports; name one of them: vm1, vm3"),
+        (
+            "lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.1.2'",
+            "internet 10.0.1.2",
+            "10.0.1.2 is the address of 2 ports; name one of them: vm1, vm2",
+        ),
+    ],
+)
+def test_unclear_names_get_an_error(net, commands, words, message):
+    type_in(net, commands)
+    outcome = net.sh("node1", f"pyovn why {words}")
+    assert (outcome.status, outcome.out, outcome.err) == (2, "", f"pyovn why: {message}\n")
+
+
+def test_names_are_quoted_in_the_fix(net):
+    name = "x\x1b[2J; $(y) \u202e"
+    net.nbctl("lsp-add", "db", name, "--", "lsp-set-addresses", name, "02:00:00:00:02:04 10.0.2.4")
+    net.nbctl("lsp-set-enabled", name, "disabled")
+    net.sync()
+    quoted = shlex.quote(name)
+    for line in ("pyovn why vm1 10.0.2.4", "pyovn why web db", f"pyovn why vm1 z{quoted}", "echo must web db | pyovn check -"):
+        outcome = net.sh("node1", f"{line}; ovn-nbctl --preview lsp-del {quoted}" if "check" in line else line)
+        assert "\\x1b[2J" in outcome.out + outcome.err and (outcome.out + outcome.err).replace("\n", "").isprintable()
+    (remedy,) = json.loads(net.sh("node1", "pyovn why --json vm1 10.0.2.4").out)["remedy"]
+    assert shlex.split(remedy) == ["ovn-nbctl", "lsp-set-enabled", name, "enabled"]

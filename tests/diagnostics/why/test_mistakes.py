@@ -1,0 +1,57 @@
+"""Each mistake is real, is named with its remedy, and is gone once that has been typed."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+
+from pyovn.lab import Network
+from tests.diagnostics.why.mistakes import Mistake
+from tests.diagnostics.why.small_network import type_in
+from tests.diagnostics.why.trial import ALL_MISTAKES, diagnose, mend
+from tests.integration import needs
+
+SAMPLE = ("misspelt iface-id", "no snat", "port group that denies", "reply past the load balancer", "hosts with other tunnels")
+"""What real daemons answer in every run; with PYOVN_MISTAKES=all, they answer all."""
+
+
+def works(net: Network, line: str) -> bool:
+    """Whether a command succeeds."""
+    host, _, command = line.partition("# ")
+    return net.sh(host, command).status == 0
+
+
+def holds(net: Network, mistake: Mistake) -> bool:
+    """What `pyovn check` says to the same question."""
+    outcome = net.sh("node1", f"echo must {mistake.question} | pyovn check -")
+    assert not outcome.err and outcome.status in (0, 1), outcome
+    return not outcome.status
+
+
+@pytest.mark.parametrize("mistake", ALL_MISTAKES, ids=lambda mistake: mistake.name)
+def test_mistake_is_named_and_its_fix_works(net, mistake):
+    type_in(net, mistake.commands)
+    try:
+        found = diagnose(net, mistake)
+        assert not mistake.is_in_flows or not holds(net, mistake)
+        if mistake.works:
+            assert not works(net, mistake.works), "there is no mistake"
+            mend(net, mistake, found)
+            assert works(net, mistake.works) and holds(net, mistake)
+    finally:
+        type_in(net, mistake.undo)
+
+
+@pytest.mark.integration
+@pytest.mark.slow
+def test_real_daemons_answer_alike():
+    needs.need("unshare", "nsenter")
+    names = [each.name for each in ALL_MISTAKES if each.name in SAMPLE or os.environ.get("PYOVN_MISTAKES") == "all"]
+    namespaces = "unshare", "--mount", "--net", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc"
+    command = [*namespaces, sys.executable, "-m", "tests.diagnostics.why.trial", *names]
+    done = subprocess.run(command, cwd=Path(__file__).parents[3], capture_output=True, text=True, timeout=60 * len(names), check=False)
+    assert (done.stdout.splitlines(), done.returncode) == ([f"ok: {name}" for name in names], 0), done.stderr

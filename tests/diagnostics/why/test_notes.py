@@ -1,0 +1,52 @@
+"""What an answer says besides its verdict."""
+
+from __future__ import annotations
+
+from pyovn.diagnostics.why.answer import explain
+from pyovn.diagnostics.why.endpoints import INTERNET, find_end
+from pyovn.diagnostics.why.question import PacketKind, Question
+from tests.diagnostics.reach.networks import read
+from tests.diagnostics.why.small_network import type_in
+
+
+def with_tunnel(net, **columns):
+    """The answer on node1, whose switch says this of its tunnel."""
+    plain = {"external_ids": {}, "error": [], "mtu": 1500, "options": {}, "status": {"tunnel_egress_iface": "ens3"}, "bfd_status": {}}
+    interfaces = [plain | {"external_ids": {"iface-id": "vm1"}}, plain | {"options": {"remote_ip": "192.168.0.2"}} | columns]
+    network = read(net)
+    return explain(Question(network, find_end(network, "vm1"), find_end(network, "vm2"), PacketKind(), interfaces=interfaces))
+
+
+def test_small_underlay_mtu_gets_a_note(net):
+    assert with_tunnel(net).notes == (
+        "packets longer than 1442 bytes do not fit: a tunnel adds 58, and ens3 of node1 has the MTU 1500; set that MTU in the VMs",
+    )
+    assert with_tunnel(net, mtu=1558).notes == ()
+
+
+def test_bfd_state_is_read_without_our_controller(net):
+    assert with_tunnel(net, bfd_status={"state": "down"}).sentence.startswith("BFD is down on the tunnel between node1")
+
+
+def test_bridges_are_read_without_our_controller(net):
+    network, interfaces = read(net), [{"name": "vm1", "external_ids": {"iface-id": "vm1"}}]
+    found = explain(Question(network, find_end(network, "vm1"), INTERNET, PacketKind(), interfaces=interfaces))
+    assert found.sentence == "node1 has no bridge br-ex for the physical network physnet1"
+
+
+def test_gateway_mtu_gets_a_note(net):
+    type_in(net, "set Logical_Router_Port r1-outside options:gateway_mtu=1400")
+    assert "longer than 1400 bytes do not fit: router port r1-outside has" in net.must("node1", "pyovn why vm1 internet")
+
+
+def test_unresponsive_host_gets_a_note(net):
+    net.stop("node2", "ovn-controller")
+    net.sh("node1", "ovn-nbctl --wait=hv --timeout=2 sync")
+    said = net.sh("node1", "pyovn why vm1 vm2").out
+    net.start("node2", "ovn-controller")
+    assert "node2 has not applied the latest changes; is ovn-controller running there?" in said
+
+
+def test_port_without_an_ip_address_gets_a_note(net):
+    type_in(net, "lsp-set-addresses vm3 02:00:00:00:01:03")
+    assert "so 10.0.1.254 is assumed; give its address as vm3@ADDRESS" in net.must("node1", "pyovn why vm2 vm3")

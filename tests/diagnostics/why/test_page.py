@@ -1,0 +1,23 @@
+"""The examples of docs/reference/why.md print what the page says."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from pathlib import Path
+
+from tests.diagnostics.why.small_network import type_in
+from tests.diagnostics.why.test_groups import ONLY_VM1
+
+PAGE = (Path(__file__).parents[3] / "docs/reference/why.md").read_text()
+
+
+def test_examples_match_the_real_output(net):
+    type_in(net, ONLY_VM1)
+    examples = re.split(r"^# ", "".join(re.findall(r"```console\n(.*?)```", PAGE, re.DOTALL)), flags=re.MULTILINE)[1:]
+    assert examples
+    for command, _, shown in (each.partition("\n") for each in examples):
+        if command.startswith("cat "):
+            net.must("node1", f"printf %s {shlex.quote(shown)} > {command[4:]}")
+        said = net.sh("node1", command).out
+        assert re.fullmatch(".*".join(map(re.escape, shown.split("…\n"))), said, re.DOTALL), said

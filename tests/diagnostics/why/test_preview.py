@@ -1,0 +1,214 @@
+"""`ovn-nbctl --preview`."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections import Counter
+
+import pytest
+
+from pyovn.cli.nbctl import foresight
+from pyovn.cli.why import preview
+from pyovn.diagnostics.why.consequences import NOT_EXAMINED
+from tests.diagnostics.why.forgers import OUTSIDE, SECOND, Site
+from tests.diagnostics.why.small_network import rows_of, type_in
+
+FIRST, _, END = os.environ.get("PYOVN_PREVIEW_SEEDS", "0:1").partition(":")
+FRAMES, CHANGES = 15, 2
+"""For each sender; and for each network."""
+PUBLIC = "lb-add l 172.16.0.30:80 10.0.1.3:80 -- lr-lb-add r1 l"
+
+
+def reachability(text):
+    lines = text.partition("Reachability: ")[2].splitlines()
+    assert lines[-5:] == ["Not examined:", *(f"  {limit}" for limit in NOT_EXAMINED), "Nothing was committed."]
+    lines = lines[:-5]
+    return [" ".join(line.split()) for line in lines]
+
+
+def previewed(net, commands):
+    return json.loads(net.must("node1", f"ovn-nbctl --preview --json {commands}"))
+
+
+@pytest.mark.parametrize(
+    ("commands", "expected"),
+    [
+        ("acl-add db to-lport 9 'ip4.src == 10.0.1.2 && tcp.dst == 22' drop", ["lost for 1 pair", "lost vm1 → vm2 tcp/22"]),
+        ("lr-policy-add r1 5 'ip4.dst == 1.0.0.0/8' drop", ["lost for 3 pairs", "lost vm1, vm2, vm3 → the internet all"]),
+        (
+            "lb-add l 10.0.9.9:80 10.0.2.2:80 -- ls-lb-add web l",
+            [
+                "gained for 2 pairs", "gained vm1, vm3 → 10.0.9.9 tcp/80", "Behind load balancers and other addresses:",
+                "+ vm2 at 10.0.2.2:80 vm1, vm3 → 10.0.9.9 tcp/80",
+            ],
+        ),
+        ("set Logical_Switch db external_ids:owner=me", ["no change found"]),
+    ],
+)  # fmt: skip
+def test_preview_shows_changes_and_commits_nothing(net, ordinary_only, commands, expected):
+    before = rows_of(net)
+    assert reachability(net.must("node1", f"ovn-nbctl --wait=hv --preview {commands}")) == expected
+    assert rows_of(net) == before
+
+
+def test_a_machine_that_moves_keeps_its_ordinary_traffic(net, ordinary_only):
+    found = previewed(net, "lsp-del vm3 -- lsp-add db vm3 -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.2.3'")
+    assert (found["reachability"], found["verdict"]) == ([], "unknown")
+    assert [each["sentence"] for each in found["dependencies"]] == [
+        "its VM must use 02:00:00:00:01:03 10.0.2.3 instead of 02:00:00:00:01:03 10.0.1.3"
+    ]
+
+
+def test_backend_changes_are_reported(net, ordinary_only):
+    type_in(net, PUBLIC)
+    found = previewed(net, "--may-exist lb-add l 172.16.0.30:80 10.0.2.2:5432")
+    outside = [(each["change"], each["receiver"]) for each in found["behind"] if "internet" in each["line"]["senders"]]
+    assert (found["verdict"], outside) == ("changed", [("lost", "vm3 at 10.0.1.3:80"), ("gained", "vm2 at 10.0.2.2:5432")])
+
+
+@pytest.mark.parametrize(
+    ("before", "commands", "change", "sender", "target", "how"),
+    [
+        ("", "lr-policy-add r1 10 'ip4.dst == 192.168.50.0/24' drop", "lost", "vm1", "physical", "to 192.168.50."),
+        ("acl-add db to-lport 1 ip drop", "acl-add db to-lport 2 'udp.src == 53' allow", "gained", "vm1", "vm2", "from port 53"),
+        (
+            "acl-add db to-lport 1 ip drop -- acl-add db to-lport 2 'ip4.src == 10.0.1.2' allow-related "
+            "-- lsp-set-port-security vm3 '02:00:00:00:01:03 10.0.1.3'",
+            "lsp-set-port-security vm3", "gained", "vm3", "vm2", "from ",
+        ),
+    ],
+)  # fmt: skip
+def test_changes_for_spoofed_packets_are_reported(net, *, before, commands, change, sender, target, how):
+    type_in(net, before)
+    lines = [each["line"] for each in previewed(net, commands)["reachability"] if each["change"] == f"{change} unusual"]
+    assert any(sender in line["senders"] and target in line["targets"] and how in line["how"] for line in lines), lines
+
+
+def test_port_security_for_a_machine_s_own_addresses_gains_nothing(net):
+    found = previewed(net, "lsp-set-port-security vm3 '02:00:00:00:01:03 10.0.1.3'")
+    assert not [each for each in found["reachability"] if each["change"] != "lost unusual"]
+
+
+@pytest.mark.parametrize(
+    ("commands", "said", "problem"),
+    [
+        ("lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside nodeX", "new gateway host", "nodeX"),
+        ("lsp-set-options outside-physical network_name=typo", "the physical network typo", "no host maps"),
+        ("set Logical_Switch_Port outside-physical tag_request=77", "VLAN tag 77", ""),
+        ("--may-exist lr-route-add r1 0.0.0.0/0 172.16.0.99", "a next hop at 172.16.0.99", ""),
+        ("lsp-set-options vm1 requested-chassis=node2", "must run on node2", ""),
+        ("set Logical_Router_Port r1-db networks=10.0.2.254/24", "use 10.0.2.1/24 as their gateway", ""),
+        ("qos-add db to-lport 1 ip rate=1", "qos_rules is not examined", ""),
+    ],
+)
+def test_effect_outside_the_flows_is_never_called_unchanged(net, monkeypatch, commands, said, problem):
+    monkeypatch.setattr(preview, "MAX_STEPS", 1)
+    found = previewed(net, commands)
+    assert any(said in each["sentence"] for each in found["dependencies"]), found["dependencies"]
+    assert found["verdict"] != "unchanged" and problem in " ".join(each["text"] for each in found["problems"])
+
+
+def is_listed(found, sender, target):
+    """Whether a preview says that something changes between two machines."""
+    senders, targets = ({name, "internet"} if name == OUTSIDE else {name} for name in (sender, target))
+    changes = [each for each in (*found["reachability"], *found["behind"]) if senders & {*each["line"]["senders"]}]
+    return any(targets & {*each["line"]["targets"], each["receiver"].partition(" ")[0]} for each in changes)
+
+
+@pytest.mark.parametrize("seed", range(int(FIRST), int(END)))
+def test_frames_change_only_where_the_preview_predicts(seed, record_property):
+    """So after "no change found", no frame arrives that did not, and none with its sender's own addresses is lost."""
+    site, counts = Site(seed), Counter()
+    random, frames = site.random, [(sender, site.random_packet(sender)) for sender in sorted(site.guests) for _ in range(FRAMES)]
+    after = [site.receivers(*each) for each in frames]
+    for number in range(CHANGES):
+        name = random.choice(sorted(site.lab.vms))
+        own = " ".join([site.macs[name], *site.addresses[name], *[SECOND] * (name == "b1")])
+        others = f"lsp-set-port-security {name}", f"lsp-set-port-security {name} '{own}'", f"pg-set-ports g {name}", f"acl-del {name[0]}"
+        commands = random.choice([site.random_rule(2 + number), site.random_rule(50 + number), random.choice(others)])
+        found = previewed(site.lab, commands)
+        site.change(commands)
+        before, after = after, [site.receivers(*each) for each in frames]
+        counts[found["verdict"]] += 1
+        for (sender, packet), old, new in zip(frames, before, after):
+            for target in new ^ old if site.is_genuine(sender, packet) else new - old:
+                assert found["left_out"] or is_listed(found, sender, target), (sender, target, packet, old, new, site.commands)
+                counts["frames that differ"] += 1
+    record_property("counts", dict(counts))
+    assert any(after)
+
+
+def test_changed_rows_and_flows_are_listed(net, ordinary_only):
+    assert net.must("node1", "ovn-nbctl --preview lsp-set-enabled vm2 disabled").splitlines()[:2] == [
+        "Rows: 1",
+        "  ~ Logical_Switch_Port vm2  enabled=false (was [])",
+    ]
+    said = net.must("node1", "ovn-nbctl --preview lr-policy-add r1 7 udp drop")
+    assert "Logical flows: 1 gained, 0 lost\n  + router r1: lr_in_policy 7  udp  ⇒ drop;\n" in said
+
+
+def test_an_address_set_changes_no_flow(net, ordinary_only):
+    type_in(net, "create Address_Set name=banned -- acl-add db to-lport 3 'ip4.src == $banned && udp.dst == 53' drop")
+    said = net.must("node1", "ovn-nbctl --preview add Address_Set banned addresses 10.0.1.3")
+    assert "0 gained, 0 lost" in said and reachability(said)[1:] == ["lost vm3 → vm2 udp/53"]
+
+
+def test_preview_shows_errors(net, ordinary_only):
+    assert "New problems: 1\n" in net.must("node1", "ovn-nbctl --preview acl-add db to-lport 3 'tcp.dts == 22' drop")
+    assert net.must("node1", "ovn-nbctl --preview --may-exist ls-add db") == "Nothing would change.\n"
+    refused = net.sh("node1", "ovn-nbctl --preview set Logical_Switch_Port vm1 name=vm2")
+    assert (refused.status, refused.out) == (1, "") and "constraint violation" in refused.err
+
+
+def test_incomplete_analysis_is_reported(net, ordinary_only, monkeypatch):
+    monkeypatch.setattr(preview, "MAX_STEPS", 1)
+    assert "nearest to the change were checked" in net.must("node1", "ovn-nbctl --preview lr-route-del r1")
+    assert previewed(net, "acl-add db to-lport 9 udp allow")["verdict"] == "unknown"
+    assert reachability(net.must("node1", "ovn-nbctl --preview=all lr-route-del r1"))[0] == "lost for 3 pairs"
+
+
+EXPECTED = "must web db tcp/5432\\nmust vm1 internet\\nnever internet any\\nnever web db udp\\n"
+"""The last line fails from the start."""
+
+
+@pytest.mark.parametrize(
+    ("commands", "said"),
+    [
+        ("acl-add db to-lport 9 'tcp.dst == 22' drop", ""),
+        ("acl-add db to-lport 9 'udp.dst == 53' drop", ""),
+        ("lsp-set-options vm2 requested-chassis=node2", "1  UNCLEAR"),
+        ("acl-add db to-lport 9 tcp drop", "1  FAILED"),
+        ("lrp-set-gateway-chassis r1-outside node2 99", "2  UNCLEAR"),
+        ("--may-exist lr-route-add r1 0.0.0.0/0 172.16.0.99", "a machine with the address 172.16.0.99"),
+        (PUBLIC, "3  FAILED"),
+        ("lsp-add web vm4 -- lsp-set-addresses vm4 '02:00:00:00:01:04 10.0.1.4'", "4  FAILED"),
+    ],
+)
+def test_check_commits_only_changes_that_break_no_expectation(net, commands, said):
+    before, outcome = rows_of(net), net.sh("node1", f"printf '{EXPECTED}' > expected; ovn-nbctl --check=expected {commands}")
+    assert (outcome.status, outcome.out, rows_of(net) == before) == (bool(said), "", bool(said)), outcome.err
+    assert said in outcome.err and outcome.err.endswith("1 line of expected would newly fail; nothing was committed\n") == bool(said)
+
+
+@pytest.mark.parametrize(("meanwhile", "status"), [("acl-add db to-lport 1 tcp drop", 1), ("ls-add other", 0)])
+def test_check_is_repeated_after_a_concurrent_commit(net, monkeypatch, meanwhile, status):
+    type_in(net, "pg-add g vm2 -- acl-add g to-lport 2 tcp allow")
+    others, guards = [meanwhile], foresight._unchanged
+    monkeypatch.setattr(
+        foresight, "_unchanged", lambda tables: (others and net.must("node1", f"ovn-nbctl {others.pop()}")) or guards(tables)
+    )
+    assert net.sh("node1", "echo must vm1 vm2 tcp/80 | ovn-nbctl --check=- pg-del g").status == status
+    assert bool(net.must("node1", "ovn-nbctl list Port_Group")) == bool(status) and not others
+
+
+def test_a_check_that_cannot_be_made_commits_nothing(net):
+    for words, said in (
+        ("--check=none", "none: open"),
+        ("--check=-", "contains no expectations"),
+        ("--json", "goes with"),
+        ("--check=", "needs"),
+    ):
+        outcome = net.sh("node1", f"true | ovn-nbctl {words} ls-add other")
+        assert (outcome.status, said in outcome.err, outcome.err.count("\n")) == (1, True, 1), outcome.err
+    assert "other" not in net.must("node1", "ovn-nbctl ls-list")

@@ -1,0 +1,180 @@
+"""The commands as processes: beside a running compiler, on files, on a server of another release, and watching."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+from http.client import HTTPConnection
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+
+import pyovn
+from pyovn.cli.why.servers import ServedDatabase
+from pyovn.programs.client import blocking
+from tests.diagnostics.why.small_network import BASE
+from tests.waiting import eventually
+
+BIN = Path(sys.executable).parent
+
+
+class Central:
+    """ovn-central in a folder, with the small network and no hosts."""
+
+    def __init__(self, folder: Path) -> None:
+        self.folder = folder
+        self.env = {"PATH": f"{BIN}:{os.environ['PATH']}", **dict.fromkeys(("OVN_RUNDIR", "OVN_DBDIR", "OVS_RUNDIR"), str(folder))}
+
+    def start(self) -> None:
+        self.daemon = subprocess.Popen([BIN / "ovn-central", "--pidfile", "-vconsole:off"], env=self.env)
+        while self.sh("ovn-nbctl --wait=sb sync").returncode and self.daemon.poll() is None:
+            time.sleep(0.2)
+
+    def stop(self) -> None:
+        self.daemon.terminate()
+        self.daemon.wait()
+
+    def sh(self, line: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run(line, shell=True, env=self.env, cwd=self.folder, capture_output=True, text=True, timeout=120, check=False)
+
+    def ask(self, request: str, command: str = "pyovn/diagnostics/why") -> str:
+        client = blocking.connect(f"unix:{self.folder}/ovn-central.{self.daemon.pid}.ctl")
+        try:
+            return client.call(command, [request])
+        finally:
+            client.close()
+
+
+@pytest.fixture(scope="module")
+def central(tmp_path_factory):
+    made = Central(tmp_path_factory.mktemp("why"))
+    made.start()
+    made.sh(f"ovn-nbctl --wait=sb {' -- '.join(BASE.strip().splitlines())}")
+    yield made
+    made.stop()
+
+
+def test_northd_servers_and_files_give_the_same_answer(central):
+    remotes = [f"unix:{central.folder}/ovn{name}_db.sock" for name in ("nb", "sb")]
+    status, text = json.loads(central.ask(json.dumps([remotes, ["vm1", "internet"], ["no-hosts"], []])))
+    assert status == 0 and "passes:  all\n" in text
+    for options in ("--no-hosts", "--no-hosts --direct", "--nb=ovnnb_db.db", "--no-hosts --nb=ovnnb_db.db --sb=ovnsb_db.db"):
+        done = central.sh(f"pyovn why {options} vm1 internet")
+        assert (done.returncode, done.stdout, done.stderr) == (0, text, ""), options
+    declined = [remotes, ["any", "any"], [], []], [["unix:a", "unix:b"], ["vm1", "vm2"], [], []], [remotes, 7, 7, 7], "nonsense"
+    assert [central.ask(json.dumps(each)) for each in declined] == [""] * 4
+
+
+def test_watch_survives_a_server_restart(central):
+    (central.folder / "expected").write_text("must web db tcp/5432\nmust vm1 vm3\n")
+    command = ["timeout", "300", BIN / "pyovn", "check", "--watch", "--no-hosts", "--json", central.folder / "expected"]
+    with subprocess.Popen(command, env=central.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as watcher:
+
+        def report():
+            return [(each["line"], each["result"]) for each in json.loads(watcher.stdout.readline())["results"]]
+
+        try:
+            assert report() == [(1, "ok"), (2, "ok")]
+            central.sh("ovn-nbctl acl-add db to-lport 1 tcp drop")
+            assert report() == [(1, "failed")]
+            central.stop()
+            central.start()
+            central.sh("ovn-nbctl acl-del db")
+            assert report() == [(1, "ok")]
+        finally:
+            watcher.terminate()
+
+
+def test_the_map_draws_an_answer_on_the_right_one_of_two_switches(central):
+    web = central.sh("ovn-nbctl get Logical_Switch web _uuid").stdout.strip()
+    twin = central.sh("ovn-nbctl --wait=sb create Logical_Switch name=web").stdout.strip()
+    with subprocess.Popen([BIN / "pyovn", "map", "--port=0"], env=central.env, stdout=subprocess.PIPE, text=True) as server:
+        browser = HTTPConnection(urlsplit(server.stdout.readline()).netloc)
+
+        def get(path):
+            browser.request("GET", path)
+            return json.load(browser.getresponse())
+
+        try:
+            assert any(web in get("/state")["picture"] or time.sleep(0.1) for _ in range(600))
+            places = get("/why?from=vm1&to=internet&traffic=icmp")["places"]
+            assert len(places) == 4 and places[0] == web and all(f'"{each}"' in get("/state")["picture"] for each in places)
+        finally:
+            browser.close()
+            server.terminate()
+            central.sh(f"ovn-nbctl --wait=sb ls-del {twin}")
+
+
+def test_missing_table_reads_as_empty(central):
+    client = blocking.connect(f"unix:{central.folder}/ovnnb_db.sock")
+    server = ServedDatabase(client, "OVN_Northbound")
+    assert server.fetch("Logical_Router", [[]], ("name", "later")) == [[{"name": "r1", "later": []}]]
+    assert server.fetch("Later", [[]], ("name",)) == [[]]
+    client.close()
+
+
+def previewed(central, words, by_compiler):
+    """Status and output of ovn-nbctl, and whether it has compiled the network itself."""
+    remotes = f"OVN_NB_DB=unix:{central.folder}/ovnnb_db.sock OVN_SB_DB=unix:{central.folder}/ovnsb_db.sock"
+    hidden = "" if by_compiler else f"OVN_RUNDIR=/nonexistent {remotes}"
+    done = central.sh(f"{hidden} {sys.executable} -X importtime -m pyovn.programs.ovn_nbctl {words}")
+    errors = [line.rpartition("|")[2] for line in done.stderr.splitlines() if not line.startswith("import time:")]
+    # New rows are numbered in the copy, and the number depends on what was committed there before.
+    return (done.returncode, re.sub(r"\b0000000\w\b", "NEW", done.stdout), errors), "pyovn.northd.northd" in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("words", "status", "said"),
+    [
+        ("--preview lr-route-del r1", 0, "lost for 3 pairs"),
+        ("--preview --json acl-add db to-lport 9 tcp drop", 0, '"verdict": "changed"'),
+        ("--preview=all lb-add l 10.0.9.9:80 10.0.2.2:80 -- ls-lb-add web l -- lsp-del vm3", 0, "+ vm2 at 10.0.2.2:80"),
+        ("--preview set Logical_Switch db other_config:subnt=1", 0, "New problems: 1"),
+        ("--check=gate acl-add db to-lport 9 tcp drop", 1, "1 line of gate would newly fail"),
+        ("--preview set Logical_Switch_Port vm1 name=vm2", 1, "constraint violation"),
+    ],
+)
+def test_northd_and_the_command_give_the_same_preview(central, words, status, said):
+    (central.folder / "gate").write_text("must web db tcp/5432\n")
+    before = central.sh("ovn-nbctl --wait=sb sync && ovn-sbctl lflow-list").stdout
+    (forked, compiled), (own, compiled_own) = previewed(central, words, True), previewed(central, words, False)
+    assert (compiled, compiled_own) == (False, True)
+    assert forked == own and forked[0] == status and said in "".join([forked[1], *forked[2]])
+    assert central.sh("ovn-nbctl --wait=sb sync && ovn-sbctl lflow-list").stdout == before
+
+
+def test_the_compiler_previews_for_the_rows_that_the_command_has_read(central):
+    # This server's rows differ from the compiler's, as they do if the compiler is behind.
+    central.sh("ovn-nbctl --wait=sb acl-add db to-lport 9 udp drop && cp ovnnb_db.db earlier.db")
+    central.sh("ovn-nbctl --wait=sb acl-del db -- acl-add db to-lport 9 tcp drop")
+    socket = central.folder / "earlier.sock"
+    with subprocess.Popen([BIN / "ovsdb-server", f"--remote=punix:{socket}", central.folder / "earlier.db"], env=central.env) as server:
+        try:
+            eventually(lambda: not central.sh(f"ovn-nbctl --db=unix:{socket} ls-list").returncode)
+            forked, compiled = previewed(central, f"--db=unix:{socket} --preview acl-del db", True)
+            assert not compiled and "gained vm1, vm3 → vm2 udp" in " ".join(forked[1].split())
+            assert forked == previewed(central, f"--db=unix:{socket} --preview acl-del db", False)[0]
+        finally:
+            server.terminate()
+            central.sh("ovn-nbctl --wait=sb acl-del db")
+
+
+def test_the_compiler_declines_other_releases_and_databases(central):
+    trial = {"tables": {"NB_Global": []}, "operations": [], "preview": "some", "check": "", "expected": "", "json": 0, "well_behaved": 0}
+    declined = ["0.1", "", trial], [pyovn.__version__, "unix:other", trial], [pyovn.__version__, "", trial]
+    assert [central.ask(json.dumps(each), "pyovn/preview") for each in declined] == [""] * 3
+    with pytest.raises(blocking.CallError, match="ended with status 1"):
+        central.ask("nonsense", "pyovn/preview")
+    (central.folder / "wrong").write_text("must\n")
+    done = central.sh("ovn-nbctl --check=wrong ls-add x")
+    assert done.returncode == 1 and done.stderr.startswith("ovn-nbctl: wrong:1: ") and done.stderr.count("\n") == 1
+
+
+def test_other_commands_do_not_load_the_compiler(central):
+    loaded = central.sh(f"{sys.executable} -X importtime -m pyovn.programs.ovn_nbctl lr-route-list r1")
+    assert "0.0.0.0/0" in loaded.stdout and not any(word in loaded.stderr for word in (".why", ".reach", ".northd"))

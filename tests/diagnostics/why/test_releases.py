@@ -1,0 +1,120 @@
+"""Databases as other releases write them, and as support gets them."""
+
+from __future__ import annotations
+
+import gzip
+import io
+import lzma
+import tarfile
+from pathlib import Path
+
+import pytest
+
+from pyovn.cli import nbctl
+from pyovn.diagnostics.reach.condition import NEVER
+from pyovn.diagnostics.reach.conjuncts import conjuncts
+from pyovn.diagnostics.reach.matches import _plain, actions_of
+from pyovn.diagnostics.reach.store import fetch_in
+from pyovn.diagnostics.why.answer import answer
+from pyovn.diagnostics.why.causes.dropped import STAGES
+from pyovn.diagnostics.why.stages import stage_named
+from pyovn.logical.tables import Pipeline
+from pyovn.ovsdb.row import tables_of
+from pyovn.programs.client.ctl import connect
+from pyovn.programs.client.database_copy import CopyError, read_database
+from pyovn.programs.subcommands import graph, why
+from pyovn.schemas import nb, sb
+
+DATA = Path(__file__).parent / "data"
+RELEASES = sorted((Path(__file__).parents[2] / "histories" / "releases").glob("*.tar.xz"))
+
+
+def unpacked(archive, folder):
+    with tarfile.open(archive) as files:
+        for name in ("nb.db", "sb.db"):
+            (folder / name).write_bytes(files.extractfile(next(each for each in files if each.name.endswith(name))).read())
+    return folder / "nb.db", folder / "sb.db"
+
+
+@pytest.fixture(scope="module")
+def oldest(tmp_path_factory):
+    """What ovn-northd 22.03.0 made of a small network, in clustered files."""
+    paths = unpacked(DATA / "22.03.tar.xz", tmp_path_factory.mktemp("oldest"))
+    return [fetch_in(read_database(module, str(path)), tables_of(module)) for module, path in zip((nb, sb), paths)]
+
+
+@pytest.mark.parametrize(
+    ("question", "said"),
+    [
+        ("web2 10.96.0.1 tcp/80", "web2 reaches 10.96.0.1"), ("db2 172.16.0.20", "db2 reaches 172.16.0.20"),
+        ("web3 db2 tcp/5432", "ACL to-lport 1001 of port group sg drops it"), ("web2@10.0.1.9 web3", "port_security of web2"),
+    ],
+)  # fmt: skip
+def test_flows_of_the_oldest_release_are_understood(oldest, question, said):
+    assert answer(*oldest, *question.split()).sentence.startswith(said)
+
+
+@pytest.mark.parametrize("archive", RELEASES, ids=lambda path: path.name)
+def test_all_actions_are_understood_and_each_stage_with_rows_that_drop_has_a_cause(archive, tmp_path):
+    flows = read_database(sb, str(unpacked(archive, tmp_path)[1])).rows(sb.LogicalFlow).values()
+    assert not [flow for flow in flows if actions_of(flow.actions, Pipeline[flow.pipeline.upper()], flow.table_id)[1] is NEVER]
+    parts = {part for flow in flows for part in conjuncts(flow.match) if not {"$", "@", "^"} & set(part)}
+    assert not [part for part in parts if _plain(part) is NEVER and "ct_label." not in part]
+    dropping = {flow.external_ids["stage-name"] for flow in flows if "drop" in flow.actions and "stage-hint" in flow.external_ids}
+    assert dropping and {name for name in dropping if stage_named(name) not in STAGES} == set()
+
+
+def torn(data):
+    return data + b"OVSDB CLUSTER 500 " + b"0" * 40 + b'\n{"index":'
+
+
+@pytest.mark.parametrize(
+    ("damage", "warning"),
+    [(gzip.compress, ""), (torn, "was cut short"), (lambda data: gzip.compress(data)[:-4], "compressed data is cut short")],
+    ids=["gzipped", "torn", "gzipped and cut"],
+)
+def test_every_command_reads_database_files(tmp_path, capsys, damage, warning):
+    northbound, southbound = unpacked(DATA / "22.03.tar.xz", tmp_path)
+    for path in (northbound, southbound):
+        path.write_bytes(damage(path.read_bytes()))
+    (tmp_path / "expected").write_text("never web3 db2 tcp/5432")
+    files = [f"--nb={northbound}", f"--sb={southbound}"]
+
+    def run_nbctl(*words):
+        out = io.StringIO()
+        status = nbctl.run([f"--db={northbound}", *words], {"OVN_SB_DB": str(southbound)}, out=out, err=out, connect=connect)
+        print(out.getvalue())
+        return status
+
+    for command, status, said in (
+        (lambda: why.main([*files, "--no-hosts", "web3", "db2", "tcp/5432"]), 1, "ACL to-lport 1001 of port group sg"),
+        (lambda: why.check([*files, "--no-hosts", "--well-behaved", str(tmp_path / "expected")]), 0, "1 of 1 hold"),
+        (lambda: graph.main(files), 0, "switch web"),
+        (lambda: run_nbctl("problems"), 0, ""),
+        (lambda: run_nbctl("--preview", "lsp-del", "db2"), 0, "lost"),
+        (lambda: run_nbctl("lsp-del", "db2"), 1, "is a file, which is only read"),
+    ):
+        found, (out, err) = command(), capsys.readouterr()
+        assert (found, said in out, warning in err, bool(err)) == (status, True, True, bool(warning)), out + err
+
+
+@pytest.mark.parametrize("archive", RELEASES, ids=lambda path: path.name)
+def test_problems_reads_the_files_of_each_release(archive, tmp_path):
+    out, files = io.StringIO(), unpacked(archive, tmp_path)
+    assert nbctl.run([f"--db={files[0]}", "problems"], {"OVN_SB_DB": str(files[1])}, out=out, err=out, connect=connect) == 0, out.getvalue()
+
+
+@pytest.mark.parametrize(
+    ("damage", "said"),
+    [
+        (lambda data: data[:300], "is cut off"), (lambda data: gzip.compress(data)[:300], "is cut off"), (lzma.compress, "unpack it"),
+        (lambda data: gzip.compress(data)[:-8] + bytes(8), "is damaged"), (lambda data: b"", "is empty"),
+        (lambda data: b"ACL table\n_uuid action\n", "ovsdb-client backup"), (lambda data: b"{}", "such as a schema"),
+    ],
+)  # fmt: skip
+@pytest.mark.parametrize("archive", [DATA / "22.03.tar.xz", RELEASES[-1]], ids=["clustered", "standalone"])
+def test_a_file_that_cannot_be_read_names_the_cause(tmp_path, archive, damage, said):
+    path = unpacked(archive, tmp_path)[0]
+    path.write_bytes(damage(path.read_bytes()))
+    with pytest.raises(CopyError, match=said):
+        read_database(nb, str(path))

@@ -1,0 +1,82 @@
+"""A remedy works, opens little, says what else it opens, and names the object of a cloud management system."""
+
+from __future__ import annotations
+
+import json
+
+import pytest
+
+from pyovn.cli.why import replies
+from tests.diagnostics.why.small_network import type_in
+
+
+def asked(net, question):
+    return json.loads(net.sh("node1", f"pyovn why --json {question}").out)
+
+
+def connects(net, vm, address):
+    return net.sh("node1" if vm == "vm1" else "node2", f"ip netns exec {vm} nc -z -w1 {address} 80").status == 0
+
+
+@pytest.mark.parametrize(
+    "mistake",
+    [
+        "set NB_Global . options:default_acl_drop=true -- acl-add db to-lport 10 udp allow",
+        "lr-policy-add r1 32767 'ip4.dst == 10.0.2.0/24' drop",
+        "acl-add db to-lport 32767 ip drop",
+        """acl-add db to-lport 1000 'outport == "vm2" && ip' drop""",
+    ],
+    ids=["default_acl_drop", "policy", "highest priority", "stateless switch"],
+)
+def test_the_commands_open_one_port_for_one_pair(net, mistake):
+    type_in(net, mistake)
+    found = asked(net, "vm1 vm2 tcp/80")
+    assert found["effect"].startswith("the traffic passes in a test copy of the network") and not connects(net, "vm1", "10.0.2.2")
+    type_in(net, "\n".join(f"node1# {command}" for command in found["remedy"]))
+    assert connects(net, "vm1", "10.0.2.2") and not connects(net, "vm3", "10.0.2.2") and not connects(net, "vm2", "10.0.1.2")
+    assert found["opens"] == found["closes"] == []
+
+
+def test_preview_shows_the_gain_for_spoofing_senders(net):
+    type_in(net, "acl-add db to-lport 5 ip drop")
+    assert any("vm3" in line and "from 10.0.1.2" in line for line in asked(net, "--preview vm1 vm2 tcp/80")["opens"])
+
+
+def test_one_port_is_published_without_the_others(net):
+    found = asked(net, "internet vm2 tcp/80")
+    assert found["remedy"] == ["ovn-nbctl lb-add vm2-tcp-80 172.16.0.2:80 10.0.2.2:80 tcp -- lr-lb-add r1 vm2-tcp-80"]
+    type_in(net, f"node1# {found['remedy'][0]}")
+    assert [net.sh("outside", command).status for command in ("nc -z -w1 172.16.0.2 80", "ping -c1 -W1 172.16.0.2")] == [0, 1]
+
+
+def test_broad_fix_shows_all_that_it_opens(net):
+    said = net.sh("node1", "pyovn why internet vm2 icmp").out
+    assert "dnat_and_snat" in said and "→ 172.16.0.2  all" in said.partition("  opens:")[2]
+
+
+def test_fix_is_verified_only_on_request_in_a_large_network(net, ordinary_only, monkeypatch):
+    monkeypatch.setitem(replies.SMALL, "Port_Binding", 3)
+    type_in(net, "lsp-set-enabled vm2 disabled")
+    assert "effect:  not tested" in net.sh("node1", "pyovn why vm1 vm2").out
+    assert "effect:  the traffic passes in a test copy" in net.sh("node1", "pyovn why --preview vm1 vm2").out
+
+
+def test_neutron_s_security_groups_are_named(net):
+    type_in(net, "pg-add neutron_pg_drop vm2 -- acl-add neutron_pg_drop to-lport 1001 'outport == @neutron_pg_drop && ip' drop")
+    type_in(net, """set Logical_Switch_Port vm2 'external_ids:"neutron:security_group_ids"="sg1 sg2"'""")
+    fact, command = asked(net, "--no-preview vm1 vm2 tcp/22")["owner"]
+    assert fact.startswith("Neutron") and fact.endswith("of vm2: sg1, sg2")
+    assert command.endswith(" rule create --ingress --ethertype IPv4 --protocol tcp --dst-port 22 --remote-ip 10.0.1.2/32 sg1")
+    type_in(net, "lsp-set-enabled vm1 disabled -- set Logical_Switch_Port vm1 'external_ids:\"neutron:revision_number\"=1'")
+    assert asked(net, "--no-preview vm1 vm2")["owner"][0].startswith("Neutron's port vm1;")
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "said"),
+    [("NetpolNamespace", "shop", "NetworkPolicies of the namespace shop"), ("AdminNetworkPolicy", "closed", "AdminNetworkPolicy closed;")],
+)
+def test_kubernetes_objects_are_named(net, kind, name, said):
+    ids = f"external_ids:k8s.ovn.org/owner-type={kind} external_ids:k8s.ovn.org/name={name}"
+    type_in(net, f"--id=@a create ACL direction=to-lport match=ip action=drop {ids} -- add Logical_Switch db acls @a")
+    type_in(net, "set Logical_Switch_Port vm2 external_ids:namespace=shop external_ids:pod=true")
+    assert asked(net, "--no-preview vm1 shop/vm2")["owner"][0].startswith(f"Kubernetes' {said}")

@@ -1,0 +1,130 @@
+"""Transactions: what one row is refused for holds up no other."""
+
+import logging
+
+import pytest
+
+from pyovn.ovsdb.client.local import Local
+from pyovn.ovsdb.errors import OvsdbError
+from pyovn.ovsdb.operation import Insert, Named, Update, by_uuid
+from pyovn.ovsdb.store import Pending
+from pyovn.query.edits.writer import OPERATIONS, Writer
+from pyovn.schemas import sb
+from tests.controller.host import database
+
+
+def writer_of(store):
+    return Writer("OVNSB", store, OPERATIONS, logging.getLogger("main"))
+
+
+def meter(name):
+    """A row of a table in which names are unique."""
+    band = Insert(sb.MeterBand, {"action": "drop", "rate": 1}, uuid_name=f"band_{name}")
+    return [Insert(sb.Meter, {"name": name, "unit": "pktps", "bands": (Named(band.uuid_name),)}), band]
+
+
+@pytest.fixture
+def store():
+    made = Local(database(sb, 1))
+    made.transact(meter("taken") + meter("gone"))
+    return made
+
+
+def missing(store, *names):
+    """What is to be written: the meters of these names that are not there, and one that has another's name."""
+    wrong = [[Update(sb.Meter, by_uuid(uuid_of(store, "gone")), {"name": "taken"})]] if store.find(sb.Meter, "name", "gone") else []
+    return [*(meter(name) for name in names if not store.find(sb.Meter, "name", name)), *wrong]
+
+
+def uuid_of(store, name):
+    return next(iter(store.find(sb.Meter, "name", name))).uuid
+
+
+def run(writer, store, now, *names):
+    """Rounds until nothing more happens at once."""
+    for _ in range(40):
+        if writer.ready(now):
+            writer.send(missing(store, *names), now)
+
+
+def names_of(store):
+    return {row.name for row in store.rows(sb.Meter).values()}
+
+
+def test_other_rows_are_written_and_the_refusal_is_logged_once(store, caplog):
+    writer = writer_of(store)
+    run(writer, store, 0.0, *"abcdefgh")
+    assert names_of(store) == {"taken", "gone", *"abcdefgh"}
+    assert [text.partition(":")[0] for text in caplog.messages] == [f"OVNSB commit failed, Meter {uuid_of(store, 'gone')}"]
+    told = writer.count
+    assert told < 16
+    assert writer.due(0.0) == 1.0
+    # It is tried again later, by itself, and holds up nothing then either.
+    run(writer, store, 1.0, *"abcdefghi")
+    assert "i" in names_of(store)
+    assert writer.count == told + 2
+    assert len(caplog.messages) == 1
+    assert writer.due(1.0) == 3.0
+
+
+def test_new_refusal_reason_is_logged_again(store, caplog):
+    writer = writer_of(store)
+    wrong = uuid_of(store, "gone")
+    for now, column, value in ((0.0, "name", "taken"), (10.0, "name", "taken"), (20.0, "unit", "bananas")):
+        assert writer.ready(now)
+        writer.send([[Update(sb.Meter, by_uuid(wrong), {column: value})]], now)
+        assert writer.ready(now)
+    assert ["multiple rows" in text for text in caplog.messages] == [True, False]
+
+
+def test_corrected_row_is_written_with_the_others(store):
+    writer = writer_of(store)
+    run(writer, store, 0.0)
+    store.transact([Update(sb.Meter, by_uuid(uuid_of(store, "taken")), {"name": "moved"})])
+    run(writer, store, 1.0)
+    assert names_of(store) == {"moved", "taken"}
+    assert writer.due(1.0) == float("inf")
+
+
+class Deaf:
+    """A database that cannot be reached."""
+
+    connected = False
+
+    def transact(self, operations):
+        return Pending(done=True, error=OvsdbError("disconnected", "connection closed"))
+
+
+def test_disconnect_marks_no_row_as_refused():
+    writer = writer_of(Deaf())
+    assert writer.send([meter("a"), meter("b")], 0.0)
+    assert not writer.ready(0.0)
+    assert writer.due(0.0) == 1.0
+    assert writer.ready(1.0)
+    assert writer.count == 1
+
+
+def test_disconnect_is_logged_once(store, caplog):
+    class Reachable(Deaf):
+        connected = True
+
+    caplog.set_level("INFO")
+    away = Reachable()
+    writer = writer_of(away)
+    assert writer.ready(0.0)
+    away.connected = False
+    assert writer.ready(1.0)
+    assert writer.ready(2.0)
+    assert len(caplog.messages) == 1
+    assert caplog.messages[0].startswith("OVNSB commit failed")
+
+
+def test_refused_column_does_not_block_other_columns(store):
+    writer = writer_of(store)
+    row = by_uuid(uuid_of(store, "gone"))
+    for now, unit in ((0.0, "pktps"), (0.5, "kbps")):
+        for _ in range(9):
+            if writer.ready(now):
+                writer.send([[Update(sb.Meter, row, {"name": "taken"})], [Update(sb.Meter, row, {"unit": unit})]], now)
+        (changed,) = store.find(sb.Meter, "name", "gone")
+        assert changed.unit == unit

@@ -1,0 +1,31 @@
+"""Linux 6.1 limits the depth and the stack of call chains more strictly than the kernels on which most tests run."""
+
+from functools import cache
+
+import pytest
+
+from pyovn.ebpf.compiler import _translate
+from pyovn.ebpf.operations import Function, allocate
+from pyovn.vswitch.datapath.ebpf.program import programs, upkeep
+
+MAX_FRAMES, MAX_STACK, FRAME_UNIT = 8, 512, 32
+
+
+@cache
+def chains(function):
+    """The chain with the most frames and the one with the most stack, as names with their bytes."""
+    size = max(function.stack, -min(allocate(function).values()), 1)
+    frame = function.name, -(-size // FRAME_UNIT) * FRAME_UNIT
+    below = [chain for op in function.ops if isinstance(op.label, Function) for chain in chains(op.label)] or [()]
+    return (frame, *max(below, key=len)), (frame, *max(below, key=stack_of))
+
+
+def stack_of(chain):
+    return sum(size for _, size in chain)
+
+
+@pytest.mark.parametrize("program", [programs.receive, upkeep.upkeep])
+def test_call_chains_fit_linux_6_1(program):
+    deepest, largest = chains(_translate(program, 0))
+    assert len(deepest) <= MAX_FRAMES, deepest
+    assert stack_of(largest) <= MAX_STACK, largest

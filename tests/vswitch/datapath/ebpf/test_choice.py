@@ -1,0 +1,39 @@
+"""The eBPF datapath's choice of a bucket, run by CPython, beside the daemon's."""
+
+from __future__ import annotations
+
+from random import Random
+from zlib import crc32
+
+import pytest
+
+from pyovn.packet import slot
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6
+from pyovn.vswitch.datapath.actions import Choice, Recirc
+from pyovn.vswitch.datapath.ebpf import keys
+from pyovn.vswitch.datapath.ebpf.actions import encode
+from pyovn.vswitch.datapath.ebpf.program import choice
+from pyovn.vswitch.datapath.ebpf.program.actions import Kind
+from pyovn.vswitch.datapath.ebpf.program.key import Key
+from pyovn.vswitch.datapath.recirc import RecircPoint
+from pyovn.vswitch.model.rendezvous import score
+
+COMMON = slot.ETH_SRC, slot.NW_PROTO, slot.TP_SRC, slot.TP_DST
+SLOTS = {ETH_IPV4: (slot.NW_SRC, slot.NW_DST, *COMMON), ETH_IPV6: (slot.IPV6_SRC, slot.IPV6_DST, *COMMON)}
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_the_program_chooses_the_daemons_bucket(seed):
+    random = Random(seed)
+    eth_type = random.choice(list(SLOTS))
+    fields, slots = keys.fields_for(eth_type), random.sample(SLOTS[eth_type], random.randint(0, 6))
+    values = [random.choice((0, fields[at].ones, random.randint(0, fields[at].ones))) for at in slots]
+    ids = random.sample([*range(40), 0xFFFFFF00], random.choice((2, 3, 30)))
+    wanted = Choice(random.choice((0, 2**64 - 1)), tuple(slots), tuple(ids))
+    key = Key.from_buffer_copy(sum(value << fields[at].shift for at, value in zip(slots, values)).to_bytes(keys.SIZE))
+    scratch = choice.Scratch()
+    for step in encode([Recirc(RecircPoint(None, 1), None, wanted)], eth_type, {})[:-1]:
+        run, arguments = (choice.draw, choice.Buckets) if step.kind is Kind.DRAW else (choice.hash_fields, choice.Fields)
+        run(scratch, key, arguments.from_buffer_copy(step.arguments.ljust(100, b"\0")), step.number)
+    basis = crc32(repr((wanted.seed, values)).encode())
+    assert key.dp_hash - 1 == max(ids, key=lambda each: score(basis, each, 100))

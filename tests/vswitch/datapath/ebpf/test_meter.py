@@ -1,0 +1,29 @@
+"""The eBPF datapath's meter, run by CPython in simulated time."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from pyovn.vswitch.datapath.ebpf.program import meter
+
+MS = 1_000_000
+
+
+def flood(monkeypatch, step_ns):
+    """The milliseconds at which packets pass, of one each millisecond for four seconds, at 50 a second with a burst of 50."""
+    state, passed = meter.Meter(is_by_packets=True, count=1, step_ns=step_ns), []
+    state.bands[0].rate, state.bands[0].burst_ns = 50, 1000 * MS
+    for now in range(4000):
+        monkeypatch.setattr(meter, "monotonic_ns", lambda now=now: (10_000 + now) * MS)
+        passed += [now] * meter.admits(state, 100)
+    assert state.bands[0].packets.value == 4000 - len(passed)
+    return passed
+
+
+def test_a_flood_passes_steadily_after_its_burst(monkeypatch):
+    assert [now for now in flood(monkeypatch, 0) if now >= 100] == [*range(100, 4000, 20)]
+
+
+def test_with_steps_it_passes_in_bursts_at_the_same_rate(monkeypatch):
+    passed = flood(monkeypatch, 500 * MS)
+    assert Counter(now // 50 for now in passed) == {0: 50, **dict.fromkeys(range(10, 80, 10), 25)}

@@ -1,0 +1,145 @@
+"""Connections through two stateful firewalls must come out of the exact-match cache as by the megaflows, and leave the same entries."""
+
+from random import Random
+
+import pytest
+
+from pyovn.vswitch.conntrack.entry import connections
+from pyovn.vswitch.datapath.python import exact_match, forward
+from pyovn.vswitch.datapath.rounds import refresh
+from tests.conntrack_oracle.packets import packets_of
+from tests.conntrack_oracle.scripts import Step, script_of
+from tests.vswitch.board import Board, ethernet, ipv6, make_board, parse_rule, tcp, udp
+from tests.vswitch.datapath.python.test_exact_match import counters, make_pair
+
+ACK, SYN, SYN_ACK, FIN_ACK, RST = 0x10, 0x02, 0x12, 0x11, 0x04
+FLAGS = (SYN, SYN, SYN_ACK, SYN_ACK, ACK, ACK, ACK, FIN_ACK, RST, 0)
+HOSTS = {1: "10.0.0.1", 2: "10.0.0.2", 3: "10.0.1.1"}
+FIREWALL = (
+    "table=0,priority=1,ip actions=ct(zone=NXM_OF_IN_PORT[],table=1)",
+    "table=0,priority=1,ipv6 actions=ct(zone=NXM_OF_IN_PORT[],table=1)",
+    "table=1,priority=9,ct_state=+inv+trk actions=drop",
+    "table=1,priority=7,ct_state=+est+trk,ct_mark=0x1/0x1 actions=drop",
+    "table=1,priority=1,ct_state=+trk actions=ct(commit,zone=NXM_OF_IN_PORT[]),resubmit(,2)",
+    "table=2,priority=1,in_port=1 actions=ct(zone=2,table=3)",
+    "table=2,priority=1,in_port=2 actions=ct(zone=1,table=3)",
+    "table=3,priority=9,ct_state=+inv+trk actions=drop",
+    "table=3,priority=5,ct_state=+est+trk actions=resubmit(,4)",
+    "table=4,priority=1,in_port=1 actions=dec_ttl,mod_dl_src:02:00:00:00:00:99,output:2",
+    "table=4,priority=1,in_port=2 actions=dec_ttl,output:1",
+)
+"""Two stateful firewalls in a row, as between two machines on one host, each with a zone of its own."""
+
+
+def beginning(commit: str = "") -> tuple[str, str]:
+    """The second firewall lets a new connection in."""
+    return (
+        f"table=3,priority=4,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=2{commit}),resubmit(,4)",
+        f"table=3,priority=4,ct_state=+new+trk,in_port=2 actions=ct(commit,zone=1{commit}),resubmit(,4)",
+    )
+
+
+def random_rules(random: Random) -> list[str]:
+    """What a new connection meets."""
+    commit = random.choice(("", ",exec(set_field:0x1/0x1->ct_mark)", ",exec(set_field:5->ct_label)", ",nat(src=0.0.0.0)"))
+    port = random.choice(("tp_dst=80", "tp_dst=0x50/0xfff0", "tp_src=1001"))
+    original = random.choice(("ct_tp_dst=80", "ct_tp_src=1001", "ct_nw_src=10.0.0.2"))
+    return [
+        f"table=1,priority=8,tcp,ct_state=+new+trk,{port} actions={random.choice(('drop', 'resubmit(,2)', 'output:3'))}",
+        *beginning(commit),
+        f"table=3,priority=6,tcp,ct_state=+est+trk,ct_nw_proto=6,{original} actions=mod_nw_tos:32,resubmit(,4)",
+        "table=3,priority=5,tcp,tp_dst=81,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=2,table=4,nat(src=10.0.0.1:1000-1003))",
+    ]
+
+
+def random_frame(random: Random) -> tuple[str, bytes]:
+    """A packet between the first two hosts, of one of many connections."""
+    src, dst = random.choice(((1, 2), (2, 1)))
+    client, server = random.randrange(1000, 1000 + random.choice((2, 40))), random.choice((80, 81, 443))
+    ports = (client, server) if src == 1 else (server, client)
+    if random.random() < 0.2:
+        frame = udp(HOSTS[src], HOSTS[dst], *ports, bytes(random.choice((0, 30))), ttl=random.choice((64, 64, 1)))
+    else:
+        frame = tcp(HOSTS[src], HOSTS[dst], *ports, random.choice(FLAGS))
+    if random.random() < 0.2:
+        frame = ipv6(f"fd00::{src}", f"fd00::{dst}", frame[23], frame[34:])
+    return f"p{src}", frame if random.random() < 0.9 else frame[:12] + b"\x81\x00\x00\x07" + frame[12:]
+
+
+def tracked(board: Board) -> list[tuple[object, ...]]:
+    """All connections with everything that is known of them."""
+    refresh(board.switch.ofproto, board.now)
+    found = connections(board.switch.userspace.conntrack)
+    return sorted((each.key, each.answer, each.replied, each.mark, each.label, each.expires, each.stage) for each in found)
+
+
+@pytest.mark.parametrize("seed", range(60))
+def test_cache_gives_the_same_result_as_the_megaflows(seed):
+    random = Random(seed)
+    pair = make_pair()
+    for board in pair:
+        board.ask(*(parse_rule(rule) for rule in FIREWALL))
+    for step in range(400):
+        if step % 100 == 0:
+            rules = random_rules(random)
+            for board in pair:
+                board.ask(*(parse_rule(rule) for rule in rules))
+        port, frame = random_frame(random)
+        out = [board.send(port, frame) for board in pair]
+        assert out[0] == out[1], f"step {step}: {port} {frame.hex()}"
+        if random.random() < 0.02:
+            later = random.choice((1.0, 31.0))
+            for board in pair:
+                board.now += later
+                board.settle()
+    assert counters(pair[0]) == counters(pair[1])
+    assert tracked(pair[0]) == tracked(pair[1])
+
+
+def test_cache_gives_the_same_result_in_faulty_conversations():
+    """Here the two zones mostly have one state of the TCP windows."""
+    pair, twins = make_pair(), set()
+    for board in pair:
+        board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
+    for seed in range(60):
+        for step in (each for each in script_of(seed).steps if isinstance(each, Step) and not each.fault):
+            ends = step.ends._replace(src=1, dst=2, sport=1000 + seed)
+            is_reply, (packet, *fragments) = packets_of(step._replace(ends=ends), ends, 0)
+            frame = ethernet(1, 2, 0x0800 if ends.family == 4 else 0x86DD, packet)
+            assert fragments or pair[0].send(f"p{1 + is_reply}", frame) == pair[1].send(f"p{1 + is_reply}", frame), f"seed {seed}"
+            twins |= {each for each in connections(pair[0].switch.userspace.conntrack) if each.twin and each.assured}
+        assert tracked(pair[0]) == tracked(pair[1]), f"seed {seed}"
+    assert len(twins) > 20
+
+
+def test_only_the_handshake_passes_the_megaflows(monkeypatch):
+    board, passed, enter = make_board("p1", "p2", "p3"), [], forward._by_megaflows
+    board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
+    monkeypatch.setattr(forward, "_by_megaflows", lambda *arguments: (passed.append(flags), enter(*arguments)))
+    for sender, flags in ((1, SYN), (2, SYN_ACK), (1, ACK), (1, ACK), (2, ACK), (1, FIN_ACK), (2, FIN_ACK), (1, ACK)):
+        ports = (1000, 443) if sender == 1 else (443, 1000)
+        assert len(board.send(f"p{sender}", tcp(HOSTS[sender], HOSTS[3 - sender], *ports, flags))) == 1
+    assert passed == [SYN, SYN_ACK, ACK]
+
+
+@pytest.mark.parametrize("action", ["mod_nw_dst:10.0.0.2", "mod_tp_dst:80"])
+def test_a_field_is_set_although_the_first_packet_had_that_value(action):
+    warm, cold = pair = make_pair()
+    for board in pair:
+        board.ask(parse_rule(f"tcp actions={action},output:2"))
+    for frame in (tcp(HOSTS[1], HOSTS[2], 1000, 80, SYN), tcp(HOSTS[1], HOSTS[3], 1000, 81, SYN)):
+        assert warm.send("p1", frame) == cold.send("p1", frame)
+
+
+def test_the_cache_is_bounded_by_port_and_empties_itself(monkeypatch):
+    monkeypatch.setattr(exact_match, "MAX_ENTRIES", 90)
+    board = make_board("p1", "p2", "p3")
+    board.ask(parse_rule("actions=output:3"))
+    for port, count in (("p2", 5), ("p1", 200)):
+        for client in range(count):
+            assert board.send(port, udp(HOSTS[1], HOSTS[2], 1000 + client, 53))
+    entries = [board.switch.userspace.ports[port].entries for port in ("p1", "p2")]
+    assert list(map(len, entries)) == [20, 5]
+    board.now += 2 * exact_match.LIFE_S
+    board.settle()
+    assert not any(entries)

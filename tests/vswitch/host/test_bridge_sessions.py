@@ -1,0 +1,51 @@
+"""Who speaks OpenFlow to a bridge hears when it is deleted, and finds the one that is made in its place."""
+
+from __future__ import annotations
+
+import socket
+
+import pytest
+
+from tests.vswitch.host.test_dummy import Host
+from tests.waiting import PATIENCE_S
+
+pytestmark = pytest.mark.slow
+
+
+def session(host):
+    """A connection to a bridge's management socket, after the switch's greeting."""
+    made = socket.socket(socket.AF_UNIX)
+    made.settimeout(PATIENCE_S)
+    made.connect(str(host.folder / "br0.mgmt"))
+    assert made.recv(4)[1] == 0
+    return made
+
+
+def test_sessions_end_with_their_bridge(tmp_path):
+    host = Host(tmp_path / "a")
+    try:
+        host.boot()
+        host.vsctl("add-br", "br0")
+        with session(host) as old:
+            host.vsctl("del-br", "br0")
+            while old.recv(100):
+                pass
+        host.vsctl("add-br", "br0")
+        session(host).close()
+    finally:
+        host.end()
+
+
+def test_incoming_controllers_get_the_versions_of_the_bridge(tmp_path):
+    host = Host(tmp_path / "a")
+    try:
+        host.boot()
+        target = f"punix:{host.folder}/br0.controller"
+        host.vsctl("add-br", "br0", "--", "set", "bridge", "br0", "protocols=OpenFlow13", "--", "set-controller", "br0", target)
+        with socket.socket(socket.AF_UNIX) as made:
+            made.settimeout(PATIENCE_S)
+            made.connect(str(host.folder / "br0.controller"))
+            # A greeting of version 4 alone.
+            assert made.recv(100) == bytes.fromhex("04000010000000010001000800000010")
+    finally:
+        host.end()

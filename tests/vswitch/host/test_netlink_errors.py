@@ -1,0 +1,71 @@
+"""Errors of netlink sockets end no daemon, and a temporary refusal has no lasting effect. A mock socket stands in for the module."""
+
+import errno
+import os
+from struct import Struct
+from types import SimpleNamespace
+
+import pytest
+
+from pyovn.runtime.linux.netlink import attribute
+from pyovn.vswitch.datapath.module.families import Families
+from pyovn.vswitch.datapath.module.flows import FlowTable, KernelFlow
+from pyovn.vswitch.datapath.module.key_shapes import KernelMask
+
+
+class Socket:
+    """Sending fails with `error`, if there is one. `replies` are datagrams or errors."""
+
+    def __init__(self):
+        self.error, self.sent, self.replies = 0, [], []
+
+    def send(self, data):
+        if self.error:
+            raise OSError(self.error, os.strerror(self.error))
+        self.sent.append(data)
+
+    def recv(self, *_):
+        reply = self.replies.pop(0) if self.replies else BlockingIOError()
+        if isinstance(reply, OSError):
+            raise reply
+        return reply
+
+
+@pytest.fixture
+def kernel(monkeypatch):
+    made = Socket()
+    monkeypatch.setattr("pyovn.runtime.linux.genetlink.open_socket", lambda *_: made)
+    monkeypatch.setattr("pyovn.runtime.linux.genetlink.Channel.family", lambda *_: 20)
+    monkeypatch.setattr(Families, "dump", lambda *_: ())
+    return made
+
+
+def put(table):
+    megaflow = SimpleNamespace(handle=None, is_slow=False)
+    table.put(KernelFlow(megaflow, None, KernelMask(attribute(1, b"\xff"), Struct("4x1s"), 0xFF), 0.0), attribute(1, b"\1"), b"")
+    table.flush()
+    return megaflow
+
+
+@pytest.mark.parametrize(("error", "is_slow"), [(errno.ENOBUFS, False), (errno.ENOMEM, False), (errno.EMSGSIZE, True)])
+def test_only_a_lasting_refusal_makes_a_megaflow_slow(kernel, error, is_slow):
+    kernel.error = error
+    assert put(FlowTable(Families())).is_slow is is_slow
+
+
+def test_failed_deletion_is_repeated_until_it_succeeds(kernel):
+    table = FlowTable(Families())
+    (ufid,) = put(table).handle
+    kernel.error, kernel.sent = errno.ENOBUFS, []
+    table.change((), [ufid])
+    table.delete_again()
+    kernel.error = 0
+    table.delete_again()
+    table.delete_again()
+    assert [ufid in data for data in kernel.sent] == [True]
+
+
+def test_lost_reply_is_an_error(kernel):
+    kernel.replies = [OSError(errno.ENOBUFS, "overflow")]
+    with pytest.raises(OSError, match="overflow"):
+        Families().request(20, 1, b"")

@@ -1,0 +1,149 @@
+"""Ports that always have frames share the daemon, in simulated time."""
+
+from __future__ import annotations
+
+import os
+from contextlib import ExitStack, closing
+
+import pytest
+
+from pyovn.runtime.io.loop import Loop
+from pyovn.vswitch.host.devices import BATCH
+from pyovn.vswitch.host.rx import HOLD_S, URGENT, Intake
+from tests.vswitch.board import make_board, parse_rule, tcp
+
+FRAME_S = {"scanner": 0.002, "stream": 0.00001, "other": 0.0001}
+"""The time that a frame of each port takes."""
+
+
+class Sender:
+    """A device that is always readable."""
+
+    def __init__(self):
+        self._descriptor = os.eventfd(1)
+        self._frames = [tcp("10.0.0.1", "10.0.0.2", 1000, 80, 0x10)] * BATCH
+
+    def fileno(self):
+        return self._descriptor
+
+    def read(self):
+        return self._frames
+
+    def dropped(self):
+        return 0
+
+    def close(self):
+        os.close(self._descriptor)
+
+
+def test_ports_that_compete_get_equal_time_and_one_alone_gets_all():
+    board = make_board(*FRAME_S, "target")
+    board.ask(parse_rule("actions=output:4"))
+    ports = {name: board.switch.ofproto.ingress_ports[name].port for name in FRAME_S}
+    with ExitStack() as stack:
+        loop = stack.enter_context(closing(Loop()))
+        loop.clock = lambda: board.now + sum(port.rx_packets * FRAME_S[name] for name, port in ports.items())
+        intake = stack.enter_context(closing(Intake(loop, board.switch, board.switch.take)))
+        senders = {name: stack.enter_context(closing(Sender())) for name in FRAME_S}
+
+        def shares():
+            """Of 0.5 s, in which each turn of the loop costs a little, too."""
+            before, began = {name: port.rx_packets for name, port in ports.items()}, loop.now()
+            while loop.now() < began + 0.5:
+                board.now += 0.00001
+                loop.run(lambda: True)
+                intake.turn(loop.now())
+                board.switch.tick(loop.now())
+            return [(port.rx_packets - before[name]) * FRAME_S[name] / (loop.now() - began) for name, port in ports.items()]
+
+        # Who comes late has saved up nothing.
+        for name, expected in (("scanner", [1, 0, 0]), ("stream", [1 / 2, 1 / 2, 0]), ("other", [1 / 3] * 3)):
+            intake.add(senders[name], name)
+            assert shares() == pytest.approx(expected, abs=0.03)
+        intake.remove(senders["stream"])
+        intake.remove(senders["other"])
+        assert shares() == pytest.approx([1, 0, 0], abs=0.03)
+
+
+class Host:
+    """A scheduler whose upcalls are names, each of which takes a millisecond."""
+
+    def __init__(self, stack):
+        self.board, self.served = make_board("p1"), []
+        self.loop = stack.enter_context(closing(Loop()))
+        self.loop.clock = lambda: self.board.now
+        self.intake = stack.enter_context(closing(Intake(self.loop, self.board.switch, self.board.switch.take)))
+
+    def put(self, port, destination, count):
+        for _ in range(count):
+            self.intake.put(port, destination, destination, self._serve)
+
+    def _serve(self, name, now):
+        self.served.append(name)
+        self.board.now += 0.001
+
+    def serve(self, count):
+        self.served.clear()
+        while len(self.served) < count:
+            self.board.now += 0.0001
+            self.intake.turn(self.board.now)
+        return self.served[:count]
+
+
+@pytest.fixture
+def host():
+    with ExitStack() as stack:
+        yield Host(stack)
+
+
+def test_guests_behind_one_port_take_turns(host):
+    host.put(1, "flooded", 200)
+    host.serve(20)
+    host.put(1, "quiet", 3)
+    assert host.serve(6).count("quiet") == 3
+
+
+def test_a_port_gains_nothing_by_many_destinations(host):
+    for destination in range(200):
+        host.put(1, destination, 1)
+    host.put(2, "other", 200)
+    assert host.serve(100).count("other") == pytest.approx(50, abs=2)
+
+
+def test_link_protocols_come_first_but_starve_nobody(host):
+    for port in range(50):
+        host.put(port, "flood", 100)
+    host.serve(20)
+    host.put(URGENT, "bfd", 1000)
+    served = host.serve(200)
+    assert served[0] == "bfd"
+    assert 30 < served.count("bfd") < 170
+
+
+@pytest.mark.parametrize("turn_s", [0.0002, 0.002, 0.008])
+def test_sessions_get_half_of_the_time_during_a_flood(host, turn_s):
+    host.put(1, "flood", 1000)
+    host.board.switch.due = lambda: 0.0
+    while host.board.now < 1:
+        host.intake.turn(host.board.now)
+        host.board.now += turn_s
+    assert len(host.served) == pytest.approx(500, abs=25)
+
+
+def test_link_protocols_do_not_wait_for_the_share_of_sessions(host):
+    host.put(1, "flood", 1000)
+    host.board.switch.due = lambda: 0.0
+    host.serve(20)
+    host.served.clear()
+    host.put(URGENT, "bfd", 1)
+    host.intake.turn(host.board.now)
+    assert host.served == ["bfd"]
+
+
+def test_a_held_budget_is_released_later(host):
+    released = []
+    host.intake.hold(lambda: released.append(True))
+    host.intake.turn(HOLD_S / 2)
+    assert (released, host.intake.due()) == ([], HOLD_S)
+    host.intake.turn(HOLD_S)
+    assert released == [True]
