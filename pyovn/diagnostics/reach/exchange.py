@@ -10,13 +10,14 @@ from pyovn.core.value import Value
 from pyovn.diagnostics.reach import assignments, lookups, neighbors, output, tracking
 from pyovn.diagnostics.reach.addresses import PRIVATE, PortAddress
 from pyovn.diagnostics.reach.connections import ends_of, put_ends, same_ends, turned
-from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, OUTWARD, PHYSICAL
+from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, OUTWARD, PHYSICAL
 from pyovn.diagnostics.reach.origins import BitSource, Tabulated
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.physical import has_disabled_gateway, physical_routers, vm_addresses
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SOURCE_PORT, TARGET, Box, Divided, divide, lowest, members, spread, subtract, tidy
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at, within
 from pyovn.diagnostics.reach.walk import SetWalk, WalkContext
+from pyovn.diagnostics.trace.network import LogicalPort
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
 
@@ -113,6 +114,8 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
     port = context.network.port_at(outport) if anywhere and isinstance(outport, int) else None
     if port and port.kind in OUTWARD and outport == context.sender.port:
         anywhere = []
+    elif port and _is_bystander(context, port, last):
+        anywhere = output.owned(context, port, last.copy(anywhere))[0]
     elif port and (port.kind in OUTWARD or "unknown" in port.addresses) and last.destination == sent.destination:
         # No machine has the address of a router, a NAT rule or a load balancer.
         anywhere = divide(anywhere, TARGET, target.virtual)[1]
@@ -120,6 +123,14 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
         # A backend or NAT rule has the address of a VM, but a route or policy has sent the packet outside.
         anywhere = within(last.destination, vm_addresses(context.network, last.ipv6), anywhere)[1]
     return equal(outport, target.port, boxes)[0] + anywhere
+
+
+def _is_bystander(context: WalkContext, port: LogicalPort, last: PacketSet) -> bool:
+    """Whether a VM with `unknown` addresses has received a flooded copy of a frame for a machine on its physical network."""
+    network, mac = context.network, last.fields[slot.ETH_DST]
+    if port.kind not in MACHINES or "unknown" not in port.addresses or not network.localnets(port.datapath):
+        return False
+    return not isinstance(mac, int) or network.fdb(port.datapath).get(mac) != network.port_number(port.name)
 
 
 def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 
 from pyovn.diagnostics.reach.addresses import PortAddress, addresses_in, mac_in
 from pyovn.diagnostics.reach.assignments import symbolic
-from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST, PHYSICAL
+from pyovn.diagnostics.reach.network import ANY_HOST, MACHINES, NO_HOST, PHYSICAL
 from pyovn.diagnostics.reach.output import owned
 from pyovn.diagnostics.reach.packets import PacketSet, entering
 from pyovn.diagnostics.reach.physical import distributed_addresses
@@ -95,7 +95,9 @@ class Resolution:
                 there.fields[OUTPORT] = number
                 own, others = owned(self._scene, port, there)
                 candidates.append((0, _at_parent(self._scene, port, there.copy(own)), ()))
-                if port.kind in PHYSICAL or "unknown" in port.addresses:
+                # On a provider network, addresses without an owner are outside, even if the way there is cut.
+                may_be_inside = self._scene.watched or not self._scene.network.localnets(port.datapath)
+                if port.kind in PHYSICAL or ("unknown" in port.addresses and (may_be_inside or port.kind not in MACHINES)):
                     # No machine has the address of a router, a NAT rule or a load balancer.
                     inside = equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0]
                     others = subtract(others, inside) if inside else others
