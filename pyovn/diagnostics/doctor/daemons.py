@@ -9,10 +9,10 @@ from functools import partial
 
 from pyovn.core.tls_settings import EXPIRY_WARNING_S
 from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
-from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer
 from pyovn.diagnostics.why.words import some_of
 from pyovn.schemas.sb_settings import GlobalOptions
-from pyovn.schemas.vswitch_settings import HostIds
+from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 
 SETTLING_S = 0.5
 """A daemon that is behind gets this much time to catch up."""
@@ -42,10 +42,13 @@ def _stays_behind(node: Node, wanted: int, reached: Callable[[], int]) -> bool:
 def switch_daemons(node: Node) -> Iterator[Finding]:
     """The host's `ovsdb-server` and `ovs-vswitchd`."""
     if reason := _failure(lambda: node.settings):
-        yield Finding("the switch's ovsdb-server does not answer", reason, "ovs-ctl start")
+        yield Finding("the switch's ovsdb-server does not answer", reason, "ovs-ctl restart")
     if reason := _failure(lambda: node.system.ask("ovs-vswitchd", "version")):
         yield Finding("ovs-vswitchd does not answer", reason, "ovs-ctl restart")
         return
+    if any(SwitchSettings.flow_restore_wait(row["other_config"]) for row in node.rows(SWITCH, SWITCH, "other_config")):
+        fix = "ovs-vsctl remove Open_vSwitch . other_config flow-restore-wait"
+        yield Finding("ovs-vswitchd waits for its flows to be restored, unless it is just restarting", "flow-restore-wait is true", fix)
     counter = partial(_counter, node, SWITCH, SWITCH)
     if _stays_behind(node, wanted := counter("next_cfg"), lambda: counter("cur_cfg")):
         evidence = f"cur_cfg is {counter('cur_cfg')}, and next_cfg is {wanted}"
@@ -59,13 +62,21 @@ def controller(node: Node) -> Iterator[Finding]:
     except CannotCheck as error:
         yield Finding("ovn-controller does not answer", str(error), "ovn-ctl restart_controller")
         return
-    if status != "connected":
+    if _is_paused(node):
+        yield Finding("ovn-controller is paused", "its debug/status is `paused`", "ovn-appctl -t ovn-controller debug/resume")
+    elif status != "connected":
         remote = HostIds.ovn_remote(node.settings)
         evidence = f"its connection-status is `{status}`; {_failure(lambda: node.all_chassis) or 'the database answers this command'}"
-        fix = "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE"
+        fix = (
+            "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE  # if the address is wrong; else check the server and the network"
+        )
         yield Finding(f"ovn-controller is not connected to the southbound database {remote}", evidence, fix)
     else:
         yield from _late_hosts(node, [HostIds.system_id(node.settings)])
+
+
+def _is_paused(node: Node) -> bool:
+    return node.system.ask("ovn-controller", "debug/status").strip() == "paused"
 
 
 def all_controllers(node: Node) -> Iterator[Finding]:
@@ -94,7 +105,7 @@ def central_daemons(node: Node) -> Iterator[Finding]:
         if reason := _failure(lambda database=database, table=table: node.rows(database, table, "")):  # type: ignore[misc]
             yield Finding(f"the database {database} does not answer", reason, f"ovn-ctl restart_{short}_ovsdb")
     counter = partial(_counter, node, NORTHBOUND, "NB_Global")
-    if node.has_northbound_server and (finding := local_northd(node)):
+    if node.expects_northd and (finding := local_northd(node)):
         yield finding
     elif _stays_behind(node, wanted := counter("nb_cfg"), lambda: counter("sb_cfg")):
         evidence = f"NB_Global.sb_cfg is {counter('sb_cfg')}, and nb_cfg is {wanted}"
@@ -107,7 +118,7 @@ def local_northd(node: Node) -> Finding | None:
         status = node.system.ask("ovn-northd", "status")
     except CannotCheck as error:
         problem = "ovn-northd does not answer; unless another node runs it, changes of the northbound database have no effect"
-        return Finding(problem, str(error), "ovn-ctl start_northd")
+        return Finding(problem, str(error), "ovn-ctl restart_northd" if isinstance(error, NoAnswer) else "ovn-ctl start_northd")
     return Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume") if "paused" in status else None
 
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 from functools import cached_property
 from typing import Any
 
-from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths
+from pyovn.core.paths import default_nb_db, default_sb_db, ovs_paths, paths_of
 from pyovn.diagnostics.doctor.system import CannotCheck, System
 from pyovn.diagnostics.reach.rows import Fetch, only
 from pyovn.diagnostics.trace.network import Row, as_list
@@ -28,6 +28,7 @@ class Node:
         self.system, self._options = system, options
         self.remotes = {SWITCH: f"unix:{ovs_paths(env).rundir}/db.sock", NORTHBOUND: options.get("nb") or default_nb_db(env)}
         self._default_southbound, self._rundir = default_sb_db(env), ovs_paths(env).rundir
+        self._ovn_rundir = str(paths_of("ovn-", env).rundir).rstrip("/")
         self._connections: dict[str, Fetch | CannotCheck] = {}
 
     @cached_property
@@ -50,6 +51,13 @@ class Node:
         return remote.startswith("unix:") and self.system.exists(remote.removeprefix("unix:"))
 
     @property
+    def expects_northd(self) -> bool:
+        """Whether `ovn-northd` should be in OVN's run directory. A database socket elsewhere may belong to a container."""
+        directory = self.remotes[NORTHBOUND].removeprefix("unix:").rpartition("/")[0].rstrip("/")
+        # /var/run is a link to /run.
+        return self.has_northbound_server and directory.removeprefix("/var") == self._ovn_rundir.removeprefix("/var")
+
+    @property
     def is_central(self) -> bool:
         """Whether the whole network is to be checked."""
         return self.has_northbound_server or bool(self._options.get("nb"))
@@ -60,7 +68,9 @@ class Node:
         """Where a database is. A host uses the same southbound server as its `ovn-controller`."""
         if database != SOUTHBOUND:
             return self.remotes[database]
-        return self._options.get("sb") or (self._default_southbound if self.is_central else HostIds.ovn_remote(self.settings))
+        if given := self._options.get("sb"):
+            return given
+        return HostIds.ovn_remote(self.settings) if self.is_host and not self.has_northbound_server else self._default_southbound
 
     def rows(self, database: str, table: str, columns: str, column: str = "", values: Iterable[Any] = ()) -> list[Row]:
         """All rows of a table, or those that have one of the values in `column`."""
@@ -130,10 +140,11 @@ class Node:
 
     @cached_property
     def all_chassis(self) -> list[Row]:
-        """Each row also has `ips`, its tunnel endpoints."""
-        ips = {row["_uuid"]: row["ip"] for row in self.rows(SOUTHBOUND, "Encap", "ip")}
+        """Each row also has `ips` and `types`, its tunnel endpoints and tunnel types."""
+        encaps = {row["_uuid"]: row for row in self.rows(SOUTHBOUND, "Encap", "ip type")}
         rows = self.rows(SOUTHBOUND, "Chassis", "name hostname encaps other_config")
-        return [row | {"ips": {ips[uuid] for uuid in as_list(row["encaps"]) if uuid in ips}} for row in rows]
+        both = ((row, [encaps[uuid] for uuid in as_list(row["encaps"]) if uuid in encaps]) for row in rows)
+        return [row | {"ips": {each["ip"] for each in own}, "types": {each["type"] for each in own}} for row, own in both]
 
     @cached_property
     def chassis(self) -> Row:

@@ -11,10 +11,15 @@ from pyovn.diagnostics.doctor.daemons import local_northd
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.report import BOTH, HOST, result_of
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
+from pyovn.diagnostics.doctor.tunnels import rivals
 from pyovn.diagnostics.why.result import Answer
 
-CHECKS = ("switch", "ovn-controller", "tunnels", "uplinks", "VM devices", "conntrack", "MAC bindings")
+CHECKS = ("switch", "ovn-controller", "identity", "tunnels", "uplinks", "flows", "VM devices", "conntrack", "MAC bindings")
 """The other checks find faults that `pyovn why` sees in the databases."""
+HIDDEN_CAUSES = ("switch", "ovn-controller", "identity", "MAC bindings")
+"""These faults can be the real cause of a *no*."""
+MISLEADING = ("switch", "identity")
+"""With these faults, the host's BFD sessions and port bindings in the databases may not be those that forward packets."""
 
 
 class LocalFault(NamedTuple):
@@ -27,19 +32,26 @@ class LocalFault(NamedTuple):
 
 def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
     """Whether `ovn-northd` runs beside the northbound database, and with `as_host` the faults of the host."""
-    if node.has_northbound_server and (finding := local_northd(node)):
+    if node.expects_northd and (finding := local_northd(node)):
         yield LocalFault("", "", finding)
     with suppress(CannotCheck):
         for check in CHECKS if as_host and node.is_host else ():
-            host = node.chassis["hostname"] or node.chassis["name"]
+            host = _host_name(node)
             yield from (LocalFault(host, check, finding) for finding in result_of(check, (HOST | BOTH)[check], node).findings)
 
 
+def _host_name(node: Node) -> str:
+    """The host's name in an answer. After a change of `system-id`, the ports are still on the old chassis."""
+    row = next(iter(rivals(node)), None) or node.chassis
+    return str(row["hostname"] or row["name"])
+
+
 def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
-    """The answer with a note for each fault on its path. A fault of a host turns a *yes* into *unknown*."""
-    relevant = [fault for fault in faults if not fault.host or (answer.reached and _is_on_path(answer, fault))]
+    """The answer with a note for each fault on its path. A fault of a host turns a *yes* into *unknown*, and some also a *no*."""
+    possible = (fault for fault in faults if not fault.host or answer.reached or fault.check in HIDDEN_CAUSES)
+    relevant = [fault for fault in possible if not fault.host or _is_on_path(answer, fault)]
     notes = (f"{f'on {host}, ' if host else ''}{finding.problem}: {finding.fix}" for host, _, finding in relevant)
-    is_doubted = answer.reached and any(fault.host for fault in relevant)
+    is_doubted = any(fault.host and (answer.reached or fault.check in MISLEADING) for fault in relevant)
     return replace(answer, notes=(*answer.notes, *notes), certain=answer.certain and not is_doubted)
 
 

@@ -11,7 +11,7 @@ from pyovn.diagnostics.reach.network import bridge_mappings
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.reach.walk import RESIDENT
 from pyovn.diagnostics.trace.network import Row, as_list
-from pyovn.diagnostics.why.words import command, some_of, vsctl
+from pyovn.diagnostics.why.words import command, nearest, some_of, vsctl
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceOptions
@@ -39,15 +39,39 @@ def uplinks(node: Node) -> Iterator[Finding]:
         add_port = ("add-port", bridge, "DEVICE")
         if bridge not in node.bridges:
             problem = f"the bridge {bridge} of the physical network {network} does not exist"
-            yield Finding(problem, f"the bridges are {some_of(sorted(node.bridges))}", vsctl("add-br", bridge, "--", *add_port))
+            unused = sorted(node.bridges.keys() - {node.integration_bridge, *mapped_bridges(node).values()})
+            meant = nearest(bridge, unused, 0.8)
+            fix = _mapping(node, network, meant[0]) if meant else vsctl("add-br", bridge, "--", *add_port)
+            yield Finding(problem, f"the bridges are {some_of(sorted(node.bridges))}", fix)
             continue
         found, addresses = uplinks_of(node, bridge), node.devices.get(bridge, {}).get("addr_info", ())
         if not found and not any(info["scope"] == "global" for info in addresses):
             evidence = f"its interfaces are {some_of(sorted(row['name'] for row in node.bridges[bridge]))}"
             yield Finding(f"the bridge {bridge} has no uplink to the physical network {network}", evidence, vsctl(*add_port))
         elif found and all(only(row["error"]) or only(row["link_state"]) == "down" for row in found):
-            evidence = only(found[0]["error"]) or f"the link_state of {found[0]['name']} is down"
-            yield Finding(f"the uplink of the bridge {bridge} is down", evidence, command("ip", "link", "set", found[0]["name"], "up"))
+            name = found[0]["name"]
+            evidence, fix = only(found[0]["error"]) or f"the link_state of {name} is down", command("ip", "link", "set", name, "up")
+            if "UP" in node.devices.get(name, {}).get("flags", ()) and not only(found[0]["error"]):
+                evidence, fix = f"{name} has no carrier", command("ethtool", name) + "  # and check its cable and the physical switch"
+            yield Finding(f"the uplink of the bridge {bridge} is down", evidence, fix)
+
+
+def flows(node: Node) -> Iterator[Finding]:
+    """The integration bridge and the provider bridges have OpenFlow flows."""
+    node.system.ask("ovs-vswitchd", "version")
+    for bridge in sorted({node.integration_bridge, *mapped_bridges(node).values()} & node.bridges.keys()):
+        said = node.system.run("ovs-ofctl", "-O", "OpenFlow10,OpenFlow13,OpenFlow15", "dump-aggregate", bridge, "table=0")
+        is_provider = bridge != node.integration_bridge
+        if "flow_count=0" in said.split() and (is_provider or node.plugged):
+            add_flow = command("ovs-ofctl", "add-flow", bridge, "priority=0,actions=NORMAL") + "  # unless a controller manages it"
+            fix = add_flow if is_provider else "ovn-ctl restart_controller"
+            yield Finding(f"the bridge {bridge} has no flows, so it drops all packets", "its table 0 is empty", fix)
+
+
+def _mapping(node: Node, network: str, bridge: str) -> str:
+    """The command that maps a network to a bridge, and keeps the other mappings."""
+    wanted = ",".join(f"{name}:{own}" for name, own in {**mapped_bridges(node), network: bridge}.items())
+    return vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-bridge-mappings={wanted}")
 
 
 def mappings(node: Node) -> Iterator[Finding]:
@@ -58,8 +82,8 @@ def mappings(node: Node) -> Iterator[Finding]:
             missing.setdefault(network_of(localnets[0]), reason)
     for network, reason in missing.items():
         bridge = next((each[network] for each in map(bridge_mappings, node.all_chassis) if network in each), "BRIDGE")
-        wanted = ",".join(f"{name}:{own}" for name, own in {**mapped, network: bridge}.items())
-        fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-bridge-mappings={wanted}")
+        # A bridge that served two physical networks would join them.
+        fix = _mapping(node, network, "BRIDGE" if bridge in mapped.values() else bridge)
         yield Finding(f"this host maps no bridge to the physical network {network}", reason, fix)
 
 

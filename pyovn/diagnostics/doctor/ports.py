@@ -8,7 +8,7 @@ from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import Finding
 from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import Row, as_list
-from pyovn.diagnostics.why.words import atom, command, nearest, set_port, vsctl
+from pyovn.diagnostics.why.words import atom, command, nearest, set_port, some_of, vsctl
 from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
@@ -25,6 +25,12 @@ def devices(node: Node) -> Iterator[Finding]:
             yield Finding(
                 f"the device {name} of {port} is down", "it has no carrier", "ip link set DEVICE up  # in the VM or container", port
             )
+    usable: dict[str, list[str]] = {}
+    for row in (row for row in node.bridges.get(node.integration_bridge, ()) if not only(row["error"])):
+        usable.setdefault(InterfaceIds.iface_id(row["external_ids"]), []).append(row["name"])
+    for port, names in ((port, names) for port, names in usable.items() if port and len(names) > 1):
+        fix = "ovs-vsctl del-port DEVICE  # the one that the VM does not use"
+        yield Finding(f"{some_of(sorted(names))} have the iface-id {port}", "only one of them gets the port's packets", fix, port)
     for bridge, row in ((bridge, row) for bridge, rows in node.bridges.items() for row in rows if bridge != node.integration_bridge):
         if (port := InterfaceIds.iface_id(row["external_ids"])) and port not in node.plugged:
             plug = (
@@ -46,14 +52,32 @@ def bindings(node: Node) -> Iterator[Finding]:
     rows = {row["logical_port"]: row for row in node.bindings("logical_port", node.plugged)}
     for port, interface in node.plugged.items():
         row = rows.get(port)
+        if only(interface["error"]):
+            continue
         if row is None:
             yield _unknown_port(node, port, interface["name"])
-        elif not row["type"] and not only(interface["error"]) and (finding := _unbound(node, row, interface)):
+        elif not row["type"] and (finding := _unbound(node, row, interface)):
             yield finding
+    yield from _unnamed_devices(node)
+
+
+def _unnamed_devices(node: Node) -> Iterator[Finding]:
+    """Devices without an `iface-id` that have the MAC address of an unbound port. Other devices may serve mirrors or scripts."""
+    interfaces = (row for row in node.bridges.get(node.integration_bridge, ()) if not InterfaceIds.iface_id(row["external_ids"]))
+    macs = {mac: row["name"] for row in interfaces if (mac := InterfaceIds.attached_mac(row["external_ids"]).lower())}
+    for row in _unbound_ports(node) if macs else ():
+        for mac in macs.keys() & {text.partition(" ")[0].lower() for text in as_list(row["mac"])}:
+            port = row["logical_port"]
+            evidence = f"its attached-mac is that of {port}, which no host has bound"
+            yield Finding(f"the device {macs[mac]} has no iface-id", evidence, _set_id(macs[mac], "iface-id", port), port)
+
+
+def _unbound_ports(node: Node) -> list[Row]:
+    return [row for row in node.bindings("chassis", [["set", []]]) if not row["type"]]
 
 
 def _unknown_port(node: Node, port: str, device: str) -> Finding:
-    unbound = [row["logical_port"] for row in node.bindings("chassis", [["set", []]]) if not row["type"]]
+    unbound = [row["logical_port"] for row in _unbound_ports(node)]
     meant = [*nearest(port, unbound, 0.6), "PORT"][0]
     evidence = "no such port is in the southbound database; if it is in the northbound database, check ovn-northd"
     return Finding(f"the iface-id {port} of {device} names no logical port", evidence, _set_id(device, "iface-id", meant))
@@ -69,7 +93,7 @@ def _unbound(node: Node, row: Row, interface: Row) -> Finding | None:
     if ours["_uuid"] in (only(row["chassis"]), *as_list(row["additional_chassis"])):
         return None
     if requested and {ours["name"], ours["hostname"]}.isdisjoint(requested.split(",")):
-        evidence = f"its requested-chassis is {requested}, and this host's system-id is {ours['name']}"
+        evidence = f"its requested-chassis is {requested}; this host has the system-id {ours['name']} and the hostname {ours['hostname']}"
         return Finding(f"{port} may not be bound to this host", evidence, set_port(port, "options:requested-chassis", ours["name"]))
     if holder:
         return Finding(f"{port} is bound to another host", f"{holder} has it, too", vsctl("del-port", device) + "  # on the wrong host")

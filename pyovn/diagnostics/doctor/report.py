@@ -18,6 +18,7 @@ HOST: dict[str, Check] = {
     "tunnels": tunnels.endpoint,
     "bridge mappings": physical.mappings,
     "uplinks": physical.uplinks,
+    "flows": physical.flows,
     "MTUs": tunnels.mtus,
     "VM devices": ports.devices,
     "port bindings": ports.bindings,

@@ -12,6 +12,10 @@ class CannotCheck(Exception):
     """Some input of a check is missing; the text says why."""
 
 
+class NoAnswer(CannotCheck):
+    """A daemon has not answered in time."""
+
+
 class Finding(NamedTuple):
     """A fault."""
 

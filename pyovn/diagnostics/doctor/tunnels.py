@@ -27,15 +27,20 @@ def _endpoints(node: Node) -> list[str]:
     return [str(parse_address(text) or text) for text in HostIds.ovn_encap_ip(node.settings).replace(" ", "").split(",") if text]
 
 
+def rivals(node: Node) -> list[Row]:
+    """The other chassis that have this host's tunnel endpoint."""
+    name, endpoints = HostIds.system_id(node.settings), _endpoints(node)
+    return [row for row in node.all_chassis if row["name"] != name and not row["ips"].isdisjoint(endpoints)]
+
+
 def identity(node: Node) -> Iterator[Finding]:
     """The host is registered under its `system-id`, and no other chassis has its tunnel endpoint."""
-    name, endpoints = HostIds.system_id(node.settings), _endpoints(node)
-    rivals = [row for row in node.all_chassis if row["name"] != name and not row["ips"].isdisjoint(endpoints)]
-    for row in rivals:
+    name = HostIds.system_id(node.settings)
+    for row in rivals(node):
         problem = f"chassis {row['name']} has this host's tunnel endpoint; has the host's system-id changed?"
         restore = vsctl("set", "Open_vSwitch", ".", f"external_ids:system-id={atom(row['name'])}")
         yield Finding(problem, f"system-id is {name or 'not set'}", f"{restore}  # or {command('ovn-sbctl', 'chassis-del', row['name'])}")
-    if not rivals and all(row["name"] != name for row in node.all_chassis):
+    if not rivals(node) and all(row["name"] != name for row in node.all_chassis):
         evidence = f"no Chassis row is called {name}" if name else "external_ids:system-id is not set"
         yield Finding("this host is not registered in the southbound database", evidence, "ovn-ctl restart_controller")
 
@@ -56,15 +61,36 @@ def gateways(node: Node) -> Iterator[Finding]:
 
 
 def endpoint(node: Node) -> Iterator[Finding]:
-    """The host has its tunnel endpoint, and BFD is up wherever it runs."""
+    """The host has its tunnel endpoint and a usable tunnel type, and BFD is up wherever it runs."""
+    # A wrong endpoint also takes BFD down, which then says nothing about firewalls.
+    yield from list(_wrong_endpoints(node)) or _broken_tunnels(node)
+    yield from _wrong_types(node)
+
+
+def _wrong_types(node: Node) -> Iterator[Finding]:
+    text = node.settings.get(HostIds.ovn_encap_type, "")
+    own = set(text.replace(" ", "").split(","))
+    others = [row["types"] for row in node.all_chassis if row["ips"].isdisjoint(_endpoints(node)) and "is-vtep" not in row["other_config"]]
+    usable = sorted(set().union(*others) or {*UDP_PORTS, *(kind for row in node.all_chassis for kind in row["types"])})
+    if own.isdisjoint(usable):
+        fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-type={usable[0]}")
+        yield Finding("this host has no tunnel type that other hosts use", f"ovn-encap-type is {text or 'not set'}", fix)
+
+
+def _wrong_endpoints(node: Node) -> Iterator[Finding]:
     own = sorted({info["local"] for device in node.devices.values() for info in device["addr_info"] if info["scope"] == "global"})
-    fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-encap-ip=IP")
+    fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-ip={atom(own[0]) if len(own) == 1 else 'IP'}")
     for address in _endpoints(node) or [""]:
         if is_loopback(address):
             yield from [Finding(f"the tunnel endpoint {address} is a loopback address", "other hosts exist", fix)] if tunnels(node) else ()
         elif address not in own:
             problem = f"the tunnel endpoint {address} is not an address of this host" if address else "no tunnel endpoint is set"
             yield Finding(problem, f"its addresses are {some_of(own)}", fix)
+
+
+def _broken_tunnels(node: Node) -> Iterator[Finding]:
+    # Only a running switch keeps `bfd_status` up to date.
+    node.system.ask("ovs-vswitchd", "version")
     for tunnel in tunnels(node):
         if error := only(tunnel["error"]):
             yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, "ovs-ctl restart")

@@ -9,8 +9,8 @@ import sys
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import Future
-from contextlib import closing
+from concurrent.futures import Future, InvalidStateError
+from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
 from typing import TypeVar
@@ -18,7 +18,7 @@ from typing import TypeVar
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.why.servers import fetch_through
 from pyovn.core.paths import paths_of
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.doctor.system import CannotCheck, NoAnswer
 from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.packet import arp, ethernet
 from pyovn.packet.address import format_mac, parse_ipv4
@@ -27,7 +27,7 @@ from pyovn.programs.client import blocking, ctl
 from pyovn.programs.client.appctl import AppctlError, socket_of
 
 _Result = TypeVar("_Result")
-_FAILURES = (OSError, AppctlError, CommandError, ServerError, Unreachable, blocking.ConnectError)
+_FAILURES = (OSError, AppctlError, CommandError, Unreachable, blocking.ConnectError)
 _ALL_PROTOCOLS = 3
 ARP_TRIES, ARP_WAIT_S = 3, 0.3
 
@@ -39,32 +39,39 @@ class LocalSystem:
         self._timeout_s = timeout_s
         self._silent: dict[str, CannotCheck] = {}
 
-    def _bounded(self, peer: str, call: Callable[[], _Result]) -> _Result:
-        """A peer that has not answered in time is not asked again. The thread that waits for it ends with the process."""
+    def _bounded(self, peer: str, *calls: Callable[[], _Result]) -> _Result:
+        """The outcome of the call that ends first. A peer that has not answered in time is not asked again. The threads that wait for it
+        end with the process."""
         if peer in self._silent:
             raise self._silent[peer]
         future: Future[_Result] = Future()
 
-        def work() -> None:
-            try:
-                future.set_result(call())
-            except Exception as error:
-                future.set_exception(error)
+        def work(call: Callable[[], _Result]) -> None:
+            with suppress(InvalidStateError):
+                try:
+                    future.set_result(call())
+                except Exception as error:
+                    future.set_exception(error)
 
-        threading.Thread(target=work, daemon=True).start()
+        for call in calls:
+            threading.Thread(target=work, args=(call,), daemon=True).start()
         try:
             return future.result(self._timeout_s)
         except TimeoutError:
-            self._silent[peer] = CannotCheck(f"{peer} gave no answer within {self._timeout_s} s")
+            self._silent[peer] = NoAnswer(f"{peer} gave no answer within {self._timeout_s} s")
             raise self._silent[peer] from None
-        except blocking.CallError as error:
-            raise CannotCheck(f"{peer}: {str(error.error).strip()}") from None
+        except (blocking.CallError, ServerError) as error:
+            reason = error.error.get("details") or error.error.get("error") if isinstance(error.error, dict) else error.error
+            raise CannotCheck(f"{peer}: {str(reason).strip()}") from None
         except _FAILURES as error:
             raise CannotCheck(f"{peer}: {error}") from None
 
     def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
-        """See `System`."""
-        fetch = fetch_through(self._bounded(remote, partial(ctl.connect, Target(remote, name, leader_only=False, tls=dict(tls)))), name)
+        """See `System`. One attempt starts at each member of a cluster, so that a silent member does not use up the time."""
+        members = remote.split(",")
+        orders = (",".join(members[at:] + members[:at]) for at in range(len(members)))
+        targets = (Target(order, name, leader_only=False, shuffle=False, tls=dict(tls)) for order in orders)
+        fetch = fetch_through(self._bounded(remote, *(partial(ctl.connect, target) for target in targets)), name)
         return lambda table, conditions, columns: self._bounded(remote, partial(fetch, table, conditions, columns))
 
     def close(self) -> None:

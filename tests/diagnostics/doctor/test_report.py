@@ -7,7 +7,9 @@ import pytest
 
 from pyovn.cli import doctor
 from pyovn.cli.why.servers import fetch_through
-from pyovn.diagnostics.doctor.system import CannotCheck
+from pyovn.diagnostics.doctor.daemons import local_northd
+from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.system import CannotCheck, NoAnswer
 from tests.diagnostics.why.small_network import in_lab
 
 DEVICES = [{"ifname": "ens3", "mtu": 9000, "flags": ["UP"], "addr_info": [{"local": "192.168.0.2", "scope": "global"}]}]
@@ -23,10 +25,14 @@ class LabSystem:
         self.replies = {"ip -j address": json.dumps(DEVICES), "ip -j route get 192.168.0.1": '[{"dev": "ens3"}]'}
 
     def database(self, name, remote, tls):
+        if "ovnsb_db.sock" in remote:
+            raise CannotCheck(f"{remote}: No such file or directory")
         server = self.lab.nodes["node2"].databases if name == "Open_vSwitch" else self.lab.nodes["node1"].central.databases
         return fetch_through(server.connect("doctor"), name)
 
     def run(self, *words):
+        if words[0] == "ovs-ofctl":
+            return self.lab.must("node2", " ".join(words))
         reply = self.replies[" ".join(words)]
         if isinstance(reply, Exception):
             raise reply
@@ -110,3 +116,54 @@ def test_names_are_quoted_in_the_fix(system, lab):
 def test_bad_arguments_get_one_line(system, word):
     status, text = run(system, word)
     assert status == 2 and text.startswith("pyovn doctor: ") and text.count("\n") == 1
+
+
+def test_host_checks_the_whole_network_with_its_own_southbound_remote(system):
+    status, text = run(system, "--nb=tcp:192.168.0.1:6641")
+    assert status == 0 and "central daemons" in text
+
+
+SETTING = "ovs-vsctl set Open_vSwitch . external_ids:"
+PLUG = "ovs-vsctl add-port br-int spare -- set Interface spare external_ids:iface-id="
+FAULTS = {
+    "misspelled tunnel type": (f"{SETTING}ovn-encap-type=geneva", "no tunnel type", f"{SETTING}ovn-encap-type=geneve"),
+    "other tunnel type": (f"{SETTING}ovn-encap-type=vxlan", "no tunnel type", f"{SETTING}ovn-encap-type=geneve"),
+    "tunnel address": (f"{SETTING}ovn-encap-ip=192.168.0.7", "not an address", f"{SETTING}ovn-encap-ip=192.168.0.2"),
+    "provider flows": (
+        "ovs-ofctl del-flows br-ex",
+        "br-ex has no flows",
+        "ovs-ofctl add-flow br-ex priority=0,actions=NORMAL  # unless a controller manages it",
+    ),
+    "bridge name": (f"{SETTING}ovn-bridge-mappings=physnet1:br-exx", "not exist", f"{SETTING}ovn-bridge-mappings=physnet1:br-ex"),
+    "paused": ("ovn-appctl -t ovn-controller debug/pause", "is paused", "ovn-appctl -t ovn-controller debug/resume"),
+    "flow-restore-wait": (
+        "ovs-vsctl set Open_vSwitch . other_config:flow-restore-wait=true",
+        "waits for its flows",
+        "ovs-vsctl remove Open_vSwitch . other_config flow-restore-wait",
+    ),
+    "no iface-id": (
+        """ovs-vsctl set Interface vm3 'external_ids={attached-mac="02:00:00:00:01:03"}'""",
+        "vm3 has no iface-id",
+        "ovs-vsctl set Interface vm3 external_ids:iface-id=vm3",
+    ),
+    "two devices": (f"{PLUG}vm3 type=internal", "have the iface-id vm3", "ovs-vsctl del-port DEVICE  # the one that the VM does not use"),
+    "device of a deleted VM": (f"{PLUG}gone || true", "cannot be used", "ovs-vsctl del-port spare  # if its VM is gone"),
+}
+
+
+@pytest.mark.parametrize("name", FAULTS)
+def test_one_fault_is_reported_and_its_fix_works(system, lab, name):
+    cause, problem, fix = FAULTS[name]
+    lab.must("node2", cause)
+    lab.wait(1)
+    found = [fault for check in json.loads(run(system, "--json")[1])["checks"] for fault in check["faults"]]
+    lab.must("node2", fix.replace("DEVICE", "spare"))
+    lab.wait(1)
+    assert [(problem in fault["problem"], fault["fix"]) for fault in found] == [(True, fix)], found
+    assert run(system)[0] == 0
+
+
+def test_hung_northd_is_restarted_and_a_dead_one_is_started(system):
+    for error, fix in ((NoAnswer("timed out"), "ovn-ctl restart_northd"), (CannotCheck("no pidfile"), "ovn-ctl start_northd")):
+        system.replies["status"] = error
+        assert local_northd(Node(system, {}, {})).fix == fix
