@@ -70,8 +70,8 @@ def _why(call: QuestionRun) -> int:
     request = [[call.remote(NORTHBOUND), call.remote(SOUTHBOUND)], words, list(options), interfaces]
     reply = None if "direct" in options else call.host.ask_compiler(text_of(request))
     result = value_at(reply)[0] if reply else None
-    # An answer from ovn-northd stands, unless it is a yes and this machine is a host with faults.
-    amend = _local_faults(call, as_host=bool(interfaces)) if result is None or (result[0] == YES and interfaces) else None
+    # An answer from ovn-northd stands, unless this machine is a host with faults.
+    amend = _local_faults(call, as_host=bool(interfaces)) if result is None or interfaces else None
     if result is None or amend:
         from pyovn.cli.why.replies import about_groups, about_pair
 
@@ -102,6 +102,9 @@ def _interfaces(call: QuestionRun) -> list[Row]:
     """The interfaces of this host's switch, if there is one; a tunnel with the MTU of the device by which its packets leave."""
     from pyovn.cli.vsctl import default_remote
 
+    if call.host.is_hung(default_remote(call.env)):
+        call.err.write("pyovn why: the database of this host's switch does not answer, so the host is not examined; run pyovn doctor\n")
+        return []
     try:
         (rows,) = call.open("Open_vSwitch", default_remote(call.env)).fetch("Interface", [[]], INTERFACE)
     except (Unreachable, ServerError):

@@ -61,6 +61,10 @@ class HostAccess:
         """The machine for the checks of `pyovn doctor`; None if they cannot run here."""
         return None
 
+    def is_hung(self, remote: str) -> bool:
+        """Whether a local database server accepts a connection, but does not answer."""
+        return False
+
     def ask_compiler(self, request: str) -> str | None:
         """The reply of this machine's ovn-northd to `pyovn/diagnostics/why`; None if there is none."""
         return None

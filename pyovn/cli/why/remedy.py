@@ -17,6 +17,7 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.why.answer import answer
 from pyovn.diagnostics.why.consequences import consequences
 from pyovn.diagnostics.why.difference import TrafficChange
+from pyovn.diagnostics.why.notes import NOT_COMPILED
 from pyovn.diagnostics.why.preview import Preview
 from pyovn.diagnostics.why.result import Answer, Unclear
 from pyovn.diagnostics.why.words import counted, is_complete, some_of
@@ -42,6 +43,11 @@ class _PreviewClient(ReadOnlyClient):
 def tried(found: Answer, preview: Preview, source: str, destination: str, *, thoroughly: bool = False, on_hosts: bool = True) -> Answer:
     """A no whose remedy `is_complete`, with the further commands that it needs, and with their effect: on some ordinary
     traffic, or `thoroughly` as by `ovn-nbctl --preview`."""
+    # The copy is compiled afresh, so it has the changes that ovn-northd has not compiled.
+    if answer(*preview.fetches, source, destination, found.traffic, on_hosts=on_hosts).reached:
+        sentence = f"the northbound database allows it, but {NOT_COMPILED}"
+        notes = (f"at present, {found.sentence}", *(note for note in found.notes if note != NOT_COMPILED))
+        return replace(found, sentence=sentence, row=None, remedy=(), owner=(), notes=notes)
     commands, after, said = list[str](), found, StringIO()
     while not after.reached and is_complete(after.remedy) and after.remedy[0] not in commands and len(commands) < MAX_COMMANDS:
         commands.append(after.remedy[0])

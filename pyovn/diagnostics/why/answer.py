@@ -14,7 +14,7 @@ from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.why.causes.ordered import causes
 from pyovn.diagnostics.why.causes.owners import owner_of
 from pyovn.diagnostics.why.depends import depends
-from pyovn.diagnostics.why.endpoints import check_sender, find_end, member_of, unknown_name
+from pyovn.diagnostics.why.endpoints import INTERNET, End, check_sender, find_end, member_of, unknown_name
 from pyovn.diagnostics.why.entry import aliases, entry_of, is_inside_address, seen_from_outside
 from pyovn.diagnostics.why.notes import doubts, notes
 from pyovn.diagnostics.why.packet_trace import packet_traces
@@ -56,15 +56,26 @@ def is_one_kind(traffic: tuple[Box, ...]) -> bool:
 
 
 def decide(question: Question) -> Answer:
-    """Like `explain`, but after a no, try the receiver's other addresses. For an external sender they can make it a yes; otherwise they add
-    a note."""
+    """Like `explain`, but after a no, try the receiver's other addresses. For an external sender they can change the answer; otherwise they
+    add a note."""
     start, goal, first = question.start, question.goal, explain(question)
     if first.reached:
         return _by_family(question, first)
     others = [goal.at(each) for each in goal.addresses[1:] if goal.port] if start.port else aliases(question.network, goal)
-    answers = (explain(replace(question, goal=other)) for other in others[:MAX_ADDRESSES] if goal.name not in goal.addresses)
-    working = next((each for each in answers if each.reached), None)
-    return replace(first, notes=(*first.notes, working.sentence)) if working and start.port else working or first
+    closest = first
+    for other in others[:MAX_ADDRESSES] if goal.name not in goal.addresses else ():
+        found = explain(replace(question, goal=other))
+        if found.reached:
+            return replace(first, notes=(*first.notes, found.sentence)) if start.port else found
+        if start.key == INTERNET.key and _is_stopped_at(found, goal) and not _is_stopped_at(closest, goal):
+            closest = found
+    return closest
+
+
+def _is_stopped_at(found: Answer, goal: End) -> bool:
+    """Whether an ACL drops the packet on its way out to the receiver, so that the address that it was sent to is right."""
+    is_there = goal.port is not None and bool(found.way) and found.way[-1].outport == goal.port.name
+    return is_there and found.row is not None and found.row.table == "ACL"
 
 
 def _by_family(question: Question, found: Answer) -> Answer:

@@ -6,6 +6,7 @@ An answer whose path uses one of them is *unknown*.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import pairwise
 
 from pyovn.diagnostics.reach.network import ReadNetwork
 from pyovn.diagnostics.reach.physical import distributed_addresses
@@ -16,7 +17,7 @@ from pyovn.diagnostics.why.question import Question
 from pyovn.diagnostics.why.words import called
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig, SwitchPortOptions
-from pyovn.schemas.sb_settings import PortOptions
+from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 
 _PORT_TYPES = {"vtep": "the port of a VTEP gateway", "l2gateway": "the port of an L2 gateway", "external": "an external port"}
 _ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distributed load balancer"}
@@ -35,6 +36,7 @@ def unverified_features(question: Question) -> Iterator[str]:
             yield f"the path depends on a learned route to {route['ip_prefix']}, which is not analyzed"
     yield from _committing_routers(question)
     yield from _ambiguous_vip(question)
+    yield from _replaced_macs(question)
     switches = {table.datapath.northbound: table.datapath for table in tables if not table.datapath.is_router and table.datapath.northbound}
     for row in network.northbound.among("Logical_Switch", "_uuid", list(switches), columns="other_config"):
         if SwitchConfig.dynamic_routing_vni in row["other_config"]:
@@ -68,6 +70,18 @@ def _ambiguous_vip(question: Question) -> Iterator[str]:
     is_on_all_hosts = port is not None and port.kind == "patch" and not _is_gateway_port(port)
     if is_on_all_hosts and leg.destination in balanced(network):
         yield f"several hosts answer for the VIP {leg.destination} on a physical network, whose switches may choose any of them"
+
+
+def _replaced_macs(question: Question) -> Iterator[str]:
+    """A host puts its own MAC address on a gateway router's ARP requests. OVN's responders reply to that address, and the reply is lost."""
+    network = question.network
+    for table, following in (pair for leg in question.legs for pair in pairwise(leg.tables)):
+        inport, outport, entry = map(network.port_at, (table.packet[INPORT], table.packet[OUTPORT], following.packet[INPORT]))
+        if inport and outport and entry and (inport.kind, outport.kind, entry.kind) == ("l3gateway", "localnet", "localnet"):
+            chassis, name = network.chassis(table.host), PortOptions.network_name(outport.options)
+            mappings = ChassisConfig.ovn_chassis_mac_mappings(chassis["other_config"]) if chassis else ""
+            if name in (entry.partition(":")[0] for entry in mappings.split(",")):
+                yield f"the host of {inport.name} has ovn-chassis-mac-mappings for {name}, so its gateway router may get no ARP replies"
 
 
 def _feature_of(network: ReadNetwork, port: LogicalPort) -> str:

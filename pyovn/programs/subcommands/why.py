@@ -8,7 +8,7 @@ import sys
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.why.invocation import HostAccess
-from pyovn.programs.client import compiler
+from pyovn.programs.client import blocking, compiler
 from pyovn.programs.client.ctl import connect, read_file
 
 TYPE_CHECKING = False
@@ -50,6 +50,18 @@ class ThisHost(HostAccess):
         from pyovn.programs.client.local_system import LocalSystem
 
         return LocalSystem(DAEMON_TIMEOUT_S)
+
+    def is_hung(self, remote: str) -> bool:
+        """See `HostAccess`."""
+        try:
+            client = blocking.connect(remote)
+            try:
+                client.call("echo", [], DAEMON_TIMEOUT_S)
+            finally:
+                client.close()
+        except (TimeoutError, blocking.ConnectError, blocking.CallError) as error:
+            return isinstance(error, TimeoutError)
+        return False
 
     def ask_compiler(self, request: str) -> str | None:
         """See `HostAccess`."""

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import pytest
 
+from pyovn.diagnostics.doctor.node import Node
+from pyovn.diagnostics.doctor.path import local_faults
 from pyovn.lab import load
+from pyovn.lab.ovn_tools.doctor import NodeSystem
 
 TENANTS = """
 hosts: 2
@@ -167,3 +170,79 @@ def test_no_says_that_northd_is_not_running(lab):
     lab.stop("node1", "ovn-northd")
     done = lab.sh("node1", "pyovn why a c tcp/80")
     assert done.status == 1 and "ovn-northd does not answer" in done.out
+
+
+def test_uncompiled_rule_is_not_suggested_again(lab):
+    change(lab, "acl-add red to-lport 1000 tcp drop")
+    lab.stop("node1", "ovn-northd")
+    lab.must("node1", "ovn-nbctl acl-add red to-lport 1001 tcp allow-related")
+    said = lab.sh("node1", "pyovn why a c tcp/80").out
+    assert "lacks the latest changes" in said.splitlines()[0] and "acl-add" not in said
+
+
+def provider_switch(lab):
+    return lab.must("node1", "ovn-nbctl --bare --columns=name find Logical_Switch name!=red name!=blue").strip()
+
+
+@pytest.mark.parametrize("is_learned", [False, True])
+def test_vm_without_port_security_is_not_taken_for_the_physical_network(lab, is_learned):
+    change(lab, f"lsp-add {provider_switch(lab)} open -- lsp-set-addresses open '02:00:00:00:09:09 172.16.0.99' unknown")
+    lab.guest("node1", "open", "02:00:00:00:09:09", "172.16.0.99/24", port="open")
+    assert not is_learned or lab.sh("a", "ping -c 3 172.16.0.1").status == 0
+    said = lab.must("node1", "pyovn why a internet")
+    assert "→ network " in said and "open" not in said
+    localnet = lab.must("node1", "ovn-nbctl --bare --columns=name find Logical_Switch_Port type=localnet").strip()
+    change(lab, f"lsp-set-enabled {localnet} disabled")
+    assert lab.sh("a", "ping -c 2 172.16.0.1").status != 0
+    assert all(lab.sh("node1", f"pyovn why a {target}").status for target in ("172.16.0.1", "internet"))
+
+
+def test_forwarded_port_is_named_instead_of_a_missing_nat_rule(lab):
+    change(lab, "lb-add forward 172.16.0.23:8080 10.0.2.2:80 -- lr-lb-add r2 forward")
+    said = lab.sh("node1", "pyovn why internet b tcp/80").out
+    assert "172.16.0.23:8080" in said.splitlines()[0] and "lb-add" not in said
+
+
+def test_fix_that_publishes_a_port_goes_on_to_the_acl(lab):
+    change(lab, """acl-add blue to-lport 1000 'outport == "b" && ip' drop""")
+    said = lab.sh("node1", "pyovn why internet b tcp/80").out
+    assert (said.count(" lb-add "), said.count(" acl-add ")) == (1, 1) and "the traffic passes in a test copy" in said
+
+
+def test_gateway_router_behind_a_chassis_mac_is_unknown(lab):
+    change(lab, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1")
+    change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2")
+    assert lab.sh("node1", "pyovn why a 172.16.0.22 tcp/80").status == 0
+    lab.must("node1", "ovs-vsctl set open . external_ids:ovn-chassis-mac-mappings=outside:1e:00:00:00:00:01")
+    change(lab, "sync")
+    assert lab.sh("node1", "pyovn why a 172.16.0.22 tcp/80").status == 2
+    assert lab.sh("node1", "pyovn why a internet").status == 0
+
+
+def test_no_names_a_stale_mac_binding_of_this_host(lab):
+    change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- set Logical_Switch_Port outside-r2 options:nat-addresses=router")
+    assert lab.sh("a", "ping -c 3 172.16.0.22").status == 0
+    row = "$(ovn-sbctl --bare --columns=_uuid find MAC_Binding ip=172.16.0.22 logical_port=r1-outside)"
+    lab.must("node1", f"""ovn-sbctl set MAC_Binding {row} 'mac="02:00:00:00:de:ad"'""")
+    done = lab.sh("node1", "pyovn why a 172.16.0.22")
+    assert done.status == 1 and "ovn-sbctl destroy MAC_Binding" in done.out
+
+
+def test_answer_on_a_host_with_another_identity_is_unknown(lab):
+    lab.stop("node1", "ovn-controller")
+    lab.must("node1", "ovs-vsctl set open . external_ids:system-id=renamed")
+    done = lab.sh("node1", "pyovn why a c")
+    assert done.status == 2 and "system-id changed" in done.out
+
+
+def test_yes_through_a_bridge_without_flows_is_unknown(lab):
+    lab.must("node1", "ovs-ofctl del-flows br-ex")
+    done = lab.sh("node1", "pyovn why a internet")
+    assert done.status == 2 and "br-ex has no flows" in done.out
+
+
+def test_northd_is_not_missed_beside_a_database_of_another_directory(lab):
+    lab.stop("node1", "ovn-northd")
+    system = NodeSystem(lab.nodes["node1"])
+    for remote, count in (("unix:/var/run/ovn/ovnnb_db.sock", 1), ("unix:/container/ovnnb_db.sock", 0)):
+        assert len(list(local_faults(Node(system, {"OVN_NB_DB": remote}, {}), as_host=False))) == count

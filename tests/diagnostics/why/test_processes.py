@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import socket
 import subprocess
 import sys
 import time
@@ -178,3 +179,23 @@ def test_the_compiler_declines_other_releases_and_databases(central):
 def test_other_commands_do_not_load_the_compiler(central):
     loaded = central.sh(f"{sys.executable} -X importtime -m pyovn.programs.ovn_nbctl lr-route-list r1")
     assert "0.0.0.0/0" in loaded.stdout and not any(word in loaded.stderr for word in (".why", ".reach", ".northd"))
+
+
+def test_a_hung_database_of_the_switch_does_not_hold_up_the_answer(central):
+    with socket.socket(socket.AF_UNIX) as hung:
+        hung.bind(str(central.folder / "db.sock"))
+        hung.listen()
+        try:
+            done = central.sh("timeout 60 pyovn why vm1 vm2 --no-preview")
+        finally:
+            (central.folder / "db.sock").unlink()
+    assert done.returncode == 1 and "switch does not answer" in done.stderr
+
+
+def test_the_doctor_reads_from_the_member_of_a_cluster_that_answers(central):
+    with socket.socket(socket.AF_UNIX) as hung:
+        hung.bind(str(central.folder / "hung.sock"))
+        hung.listen()
+        remotes = f"unix:{central.folder}/hung.sock," * 5 + f"unix:{central.folder}/ovnsb_db.sock"
+        checks = json.loads(central.sh(f"pyovn doctor --json --timeout=30 --sb={remotes}").stdout)["checks"]
+    assert next(check["status"] for check in checks if check["name"] == "other hosts") == "passed"

@@ -7,8 +7,10 @@ from ipaddress import ip_address
 
 from pyovn.core.value import replace
 from pyovn.diagnostics.reach.addresses import is_private, is_within, text_of
+from pyovn.diagnostics.reach.balancers import vips_of, without_port
 from pyovn.diagnostics.reach.links import distances
 from pyovn.diagnostics.reach.network import PHYSICAL, bridge_mappings
+from pyovn.diagnostics.reach.rows import only
 from pyovn.diagnostics.trace.network import LogicalPort, as_list
 from pyovn.diagnostics.trace.network import Row as Columns
 from pyovn.diagnostics.why.causes.route_commands import network_of
@@ -29,6 +31,8 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
         return
     if port is None or address not in ips_of(port):
         yield Cause(f"{address} is a private address, to which the internet has no route; name an external machine by its address")
+    elif vips := _forwarding_vips(question, address):
+        yield Cause(f"{address} is a private address; a load balancer forwards {some_of(vips)} to it, so ask about that address and port")
     else:
         router, free = _free_address(question, port)
         remedy = _published(question, router, free, address)
@@ -37,6 +41,17 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
             "no NAT rule gives it an external address"
         )
         yield Cause(fact, Row("Logical_Router", router, "nat"), (remedy,))
+
+
+def _forwarding_vips(question: Question, address: str) -> list[str]:
+    """The VIPs on the external network that lead to the asked port of an address from another port."""
+    network, port = question.network, question.traffic.port
+    subnets = [str(own.network) for _, own in question.routers(network.datapath(question.entry.datapath))] if question.entry else []
+    backend = f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
+    rows = (row for row in question.northbound.where("Load_Balancer") if (only(row["protocol"]) or "tcp") == question.traffic.protocol)
+    vips = {vip for row in rows for vip, backends in vips_of(network, row) if backend in backends.split(",")}
+    outer = (vip for vip in vips if without_port(vip) and any(is_within(without_port(vip), subnet) for subnet in subnets))
+    return sorted(vip for vip in outer if not vip.endswith(f":{port}"))
 
 
 def _published(question: Question, router: str, outside: str, inside: str) -> str:
