@@ -13,5 +13,8 @@ the result of queries (`pyovn.query`). When a VM is plugged in:
 `host/` maintains the bridge, tunnels and the chassis rows. `pinctrl/` answers the packets that flows send to the agent, such as DHCP and
 ARP. `routing.py` and `evpn/` exchange routes with routing daemons through the kernel's tables (`kernel/`).
 
+Flows are computed and sent in slices, so that claims and failovers do not wait for them. A restarted agent reads the switch's flows and
+sends only the differences. It writes southbound rows only while both of its databases are connected.
+
 An exception in a query or a service loses only that result. Without a southbound connection, the installed flows stay.
 """

@@ -12,6 +12,16 @@ Only `southbound/reconcile.py` and `southbound/flow_table.py` track changes. The
 difference until the database shows that it is gone. Tunnel keys and dynamic addresses must keep their values once assigned, so they are no
 function of the rows: `allotments.py` assigns them, and feeds them to the queries as further rows.
 
-All this state is one `Compilation`, which is rebuilt from the databases whenever this instance becomes active (`northd.py`). Begin with
-`pipeline.py` and a small feature such as `switch/dns.py`.
+All this state is one `Compilation`, which is rebuilt from the databases whenever this instance becomes active (`northd.py`).
+
+Four invariants hold across restarts, takeovers and restores. `tests/histories/compiler.py` checks them.
+
+- It writes only while it holds the lock, both databases are connected, and each has answered a request since then (`Term` in `northd.py`).
+- Keys, tags and addresses keep their values in the databases while they are valid, and none is assigned twice. So after a takeover, also
+  from upstream's `ovn-northd`, it finds the rows that it wants and writes nothing (`compilation.py`, `allotments.py`).
+- The order of rows in an update has no meaning. Columns that other clients write too are changed by key or under a condition
+  (`corrections.py`).
+- A refused transaction is never repeated unchanged. The rows at fault are skipped, and the rest is written (`writer.py`, `faults.py`).
+
+Begin with `pipeline.py` and a small feature such as `switch/dns.py`.
 """

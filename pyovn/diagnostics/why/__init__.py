@@ -12,6 +12,9 @@ is missed there, and `witness.py` picks an example packet.
 compare the networks before and after, `dependencies.py` lists the effects that flows do not show, and `gate.py` checks the change against
 expectations.
 
+`--check` commits with `wait` operations on all rows that it has examined, so a concurrent change makes it start again. The running
+`ovn-northd` previews in a fork, which it first brings up to the rows that the command has read.
+
 An answer that depends on anything outside the databases, or on a feature in `unverified.py`, is *unknown*. A question that cannot be
 understood raises `Unclear`.
 """
