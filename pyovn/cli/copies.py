@@ -35,7 +35,6 @@ class ReadOnlyClient:
         self._database, self._name = database, name
 
     def call(self, method: str, params: list[Any], /) -> Any:
-        """See `Client`."""
         if method == "get_schema":
             return self._database.schema.to_json()
         if method != "transact" or any(operation["op"] != "select" for operation in params[1:]):
@@ -43,7 +42,6 @@ class ReadOnlyClient:
         return transact_json(self._database, params[1:])
 
     def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
-        """See `Client`."""
         return []
 
     def close(self) -> None:

@@ -39,18 +39,18 @@ and the same number for new connections. An extra line counts the packets that w
 OPTIONS = (*map(Option, ("dropped", "new", "json")), Option("from", "required"), Option("to", "required"), Option("help", short="h"))
 INTERVAL_S = 0.5
 SAME_CONNECTION_S = 30.0
-"""Repeated SYNs, the datagrams that nobody has answered, and further pings are no new connection within this time."""
+"""Within this time, repeated SYNs, unanswered datagrams and further pings do not count as a new connection."""
 WRONG = 2
 """The exit status."""
 
 
-class Surroundings(NamedTuple):
-    """What the command needs of its host."""
+class ObserveHost(NamedTuple):
+    """The services that the command needs from its host."""
 
     ask: Callable[[str, Sequence[str]], str]
     """A daemon's reply to a management command; raises `CommandError`."""
     name: str
-    """Tells this observer from the others."""
+    """Distinguishes this observer from the others."""
     now: Callable[[], float]
     clock: Callable[[float], str]
     """A time of day as text."""
@@ -61,7 +61,7 @@ class Surroundings(NamedTuple):
 class Observation:
     """A running command. Call `poll` at once and then every `INTERVAL_S`; all raise `CommandError`."""
 
-    def __init__(self, words: Sequence[str], around: Surroundings) -> None:
+    def __init__(self, words: Sequence[str], around: ObserveHost) -> None:
         try:
             self.options = options = parse_options(words, OPTIONS)
             rest = list(options.operands)
@@ -76,7 +76,7 @@ class Observation:
         self._connections: dict[tuple[object, ...], float] = {}
 
     def poll(self) -> None:
-        """Print what has happened since the last call."""
+        """Print the events since the last call."""
         around, as_json = self._around, "json" in self.options
         names = [] if self._has_begun else [*self._selection.names()]
         if names and (unknown := self._describe([], names).unknown):

@@ -158,12 +158,12 @@ class MonitorConditions:
             released = []
         else:
             released = self._held.release(changes, lacking & self._copied)
-            self._tell_mode()
+            self._log_mode()
         if self._has_host_rows:
             self._admit(lacking | self._held.subjects, {reason.datapath for reason in reasons})
         return released
 
-    def _tell_mode(self) -> None:
+    def _log_mode(self) -> None:
         if self._is_conditional is self._everything:
             self._is_conditional, fact = not self._everything, Conditional()
             self._facts.append(Fact(Conditional, CONDITIONAL, *((None, fact) if self._is_conditional else (fact, None))))

@@ -15,7 +15,7 @@ log = logging.getLogger("failure")
 REMEMBERED = 1000
 """How many logged errors are remembered, to suppress duplicates."""
 
-_told: dict[str, None] = {}
+_logged: dict[str, None] = {}
 
 
 def place_of(error: BaseException) -> str:
@@ -27,17 +27,17 @@ def place_of(error: BaseException) -> str:
 def log_skipped(what: str, error: BaseException, place: str = "") -> None:
     """Log the skipped item and the exception, unless the same message was logged before."""
     text = f"{what} left out: {type(error).__name__}: {error} ({place or place_of(error)})"
-    if text in _told:
+    if text in _logged:
         return
-    if len(_told) >= REMEMBERED:
-        del _told[next(iter(_told))]
-    _told[text] = None
+    if len(_logged) >= REMEMBERED:
+        del _logged[next(iter(_logged))]
+    _logged[text] = None
     log.error("%s", text)
 
 
 def forget_logged() -> None:
     """Forget the logged errors, so that they are logged again if they recur."""
-    _told.clear()
+    _logged.clear()
 
 
 class LeftOut:

@@ -287,7 +287,6 @@ class DatabaseServer:
     # The task
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         for offer in self.offers.values():
             if isinstance(offer.source, Backup) and offer.source.replica.refusal:
                 log.error("%s: %s", offer.name, offer.source.replica.refusal)
@@ -305,7 +304,6 @@ class DatabaseServer:
         return has_ended
 
     def due(self) -> float:
-        """See `Task`."""
         if self._compactions:
             return self._network.loop.now()
         return self._next_compaction if self.files else NEVER

@@ -97,7 +97,6 @@ class Endpoints:
         self.open.clear()
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         if self._read and self._has_changed():
             self.update()
         for endpoint in self.open.values():
@@ -112,7 +111,6 @@ class Endpoints:
         return any(_position(databases, name) != seen for name, seen in self._read.items())
 
     def due(self) -> float:
-        """See `Task`."""
         earliest = self._next_report
         for endpoint in self.open.values():
             if endpoint.listener is None:

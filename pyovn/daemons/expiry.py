@@ -27,7 +27,6 @@ class ExpiryWatch:
         return tls.expiring(self._process.world.now_ms() / 1000) if tls.settings.certificate else ()
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         if not self._process.network.tls.settings.certificate:
             self._at = NEVER
         elif self._at == NEVER or now >= self._at:
@@ -37,5 +36,4 @@ class ExpiryWatch:
         return False
 
     def due(self) -> float:
-        """See `Task`."""
         return self._at

@@ -56,21 +56,17 @@ class Link:
         return self._has_input
 
     def due(self) -> float:
-        """See `Task`."""
         return self.machine.due()
 
     def opened(self, stream: ByteStream) -> None:
-        """See `StreamUser`."""
         stream.on_progress = lambda: self._deliver(Progress())
         stream.read_size = self.read_size or stream.read_size
         self._deliver(Opened(stream.name, stream.certified_name))
 
     def arrived(self, stream: ByteStream, data: bytes) -> None:
-        """See `StreamUser`."""
         self._deliver(data)
 
     def closed(self, stream: ByteStream, reason: str) -> None:
-        """See `StreamUser`."""
         self.stream = None
         self._slow = False
         self._deliver(Closed(reason))
@@ -214,20 +210,16 @@ class Service:
         return news
 
     def due(self) -> float:
-        """See `Task`."""
         return self.machine.due()
 
     def opened(self, stream: ByteStream) -> None:
-        """See `StreamUser`."""
         stream.on_progress = lambda: self._deliver(stream, Progress())
         self._deliver(stream, Opened(stream.name, stream.certified_name))
 
     def arrived(self, stream: ByteStream, data: bytes) -> None:
-        """See `StreamUser`."""
         self._deliver(stream, data)
 
     def closed(self, stream: ByteStream, reason: str) -> None:
-        """See `StreamUser`."""
         number = self._numbers.pop(stream)
         del self._streams[number]
         self._forget(number)

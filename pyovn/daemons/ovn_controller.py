@@ -57,7 +57,6 @@ class Agent:
         self.expiry = ExpiryWatch(process)
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         before = self.machine.activity_count, self._southbound.reconnect.remotes, self._bridge_remote
         if now >= self._monitor_at:
             self._monitor_at = now + LOOK_AGAIN_S
@@ -77,7 +76,6 @@ class Agent:
         return before != (self.machine.activity_count, self._southbound.reconnect.remotes, self._bridge_remote)
 
     def due(self) -> float:
-        """See `Task`."""
         watched = self._monitor_at if not self.machine.is_catching_up and is_encrypted(self.machine.db) else NEVER
         return min(self.machine.due(), self._look_again_at, watched)
 

@@ -31,23 +31,21 @@ class GatewayTask:
         self._process = process
         self._machine = machine
         self._southbound = southbound
-        self._told: set[str] = set()
+        self._logged: set[str] = set()
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         before = self._machine.transactions
         self._machine.tick(now)
         self._southbound.reconnect.probe_every(self._machine.setting("ovn-remote-probe-interval"))
         complaints = set(self._machine.complaints) if self._machine.is_active else set()
-        for text in sorted(complaints - self._told):
+        for text in sorted(complaints - self._logged):
             log.warning("%s", text)
-        self._told = complaints
+        self._logged = complaints
         if self._machine.has_left:
             self._process.exit()
         return self._machine.transactions != before
 
     def due(self) -> float:
-        """See `Task`."""
         return self._machine.due()
 
 

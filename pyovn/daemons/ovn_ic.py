@@ -45,7 +45,6 @@ class InterconnectTask:
         self._logged: set[str] = set()
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         machine, before = self._machine, self._machine.transactions
         asks = follow_lock(machine, LOCK, self._replicas[nb.NBGlobal][1], (machine.nb, machine.ic_nb, machine.ic_sb))
         self._machine.tick(now)
@@ -54,7 +53,6 @@ class InterconnectTask:
         return self._machine.transactions != before or asks
 
     def due(self) -> float:
-        """See `Task`."""
         return self._machine.due()
 
     def _follow_settings(self) -> None:

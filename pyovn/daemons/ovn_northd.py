@@ -48,7 +48,7 @@ class NorthdTask:
         self._replicas = replicas
         self._trim = trim
         self._was_active = False
-        self._told: set[object] = set()
+        self._logged: set[object] = set()
         self._is_checked = True
         """Whether the problems of the last round have been logged."""
 
@@ -62,21 +62,20 @@ class NorthdTask:
         transactions, rounds = machine.transactions, machine.rounds
         machine.tick(now)
         if machine.rounds != rounds or machine.is_active is not self._was_active:
-            self._tell_status()
+            self._log_status()
             self._is_checked &= machine.rounds == rounds
             for replica in self._replicas:
                 replica.reconnect.probe_every(global_option(machine.db, GlobalOptions.northd_probe_interval))
         return machine.transactions != transactions or asks or has_more or not self._is_checked
 
     def due(self) -> float:
-        """See `Task`."""
         return self._machine.due()
 
-    def _tell_status(self) -> None:
+    def _log_status(self) -> None:
         machine = self._machine
         if machine.is_active is self._was_active:
             return
-        self._was_active, self._told = machine.is_active, set()
+        self._was_active, self._logged = machine.is_active, set()
         words = ("acquired", "active") if self._was_active else ("lost", "on standby")
         log.info("ovn-northd lock %s. This ovn-northd instance is now %s.", *words)
         if self._was_active:
@@ -87,19 +86,19 @@ class NorthdTask:
         """The work after a round that can wait until its transactions are sent."""
         machine = self._machine
         if not self._is_checked and self._was_active:
-            self._tell_problems(machine.problems)
+            self._log_problems(machine.problems)
         self._is_checked = True
         if machine.had_bulk and not machine.is_waiting:
             machine.had_bulk = False
             self._trim()
 
-    def _tell_problems(self, problems: list[Problem]) -> None:
+    def _log_problems(self, problems: list[Problem]) -> None:
         for problem in problems:
-            if problem not in self._told:
+            if problem not in self._logged:
                 log.warning("%s%s", problem.text, f"; {problem.remedy}" if problem.remedy else "")
-        if problems and not self._told:
+        if problems and not self._logged:
             log.warning("`ovn-nbctl problems` lists these errors with commands that fix them")
-        self._told = set(problems)
+        self._logged = set(problems)
         self._machine.count_problems(len(problems))
 
 

@@ -57,7 +57,6 @@ class Starting:
         self._is_locked_out = False
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         store = self._switch.store
         is_locked_out = store.connected and not (store.has_lock and self._switch.may_lead)
         if is_locked_out and not self._is_locked_out:
@@ -71,7 +70,6 @@ class Starting:
         return False
 
     def due(self) -> float:
-        """See `Task`."""
         return self._ends
 
 
@@ -113,7 +111,6 @@ class Answers:
         return True
 
     def due(self) -> float:
-        """See `Task`."""
         return 0.0 if self._running else NEVER
 
     @contextmanager

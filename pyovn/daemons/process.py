@@ -31,7 +31,7 @@ class SwitchSession(Protocol):
 
     @property
     def channel(self) -> Channel:
-        """Its messages."""
+        """The channel for the session's messages."""
 
     def set_remotes(self, remotes: Sequence[str]) -> None:
         """Replace the remotes; does nothing if they are the same."""

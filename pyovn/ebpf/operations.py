@@ -44,7 +44,7 @@ class Op:
     offset: int
     label: Label | None
     place: str
-    """Its file and line."""
+    """The source file and line of the operation."""
     loops: int
     """The number of loops around it."""
 

@@ -12,17 +12,13 @@ class Agenda:
         self._queue = TimerQueue[int]()
 
     def plan(self, number: int, due: float) -> None:
-        """See `TimerQueue`."""
         self._queue.plan(number, due)
 
     def forget(self, number: int) -> None:
-        """See `TimerQueue`."""
         self._queue.forget(number)
 
     def earliest(self) -> float:
-        """See `TimerQueue`."""
         return self._queue.earliest()
 
     def take_ripe(self, now: float) -> list[int]:
-        """See `TimerQueue`."""
         return self._queue.pop_expired(now)

@@ -34,7 +34,6 @@ class Central:
 
     @property
     def northd(self) -> Northd:
-        """The compiler."""
         return self.ovn_northd.machine
 
     def share(self) -> None:

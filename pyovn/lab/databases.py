@@ -49,7 +49,6 @@ class Databases(LabDaemon[DatabaseServer]):
             self.add(module)
 
     def start(self) -> None:
-        """See `LabDaemon`."""
         if not self.running:
             super().start()
             for file in self.machine.files.values():
@@ -118,7 +117,6 @@ class Session:
         return bool(self.streams)
 
     def post(self, call: Callable[[], None]) -> None:
-        """See `Owner`."""
         call()
 
     def say(self, data: bytes) -> None:
@@ -152,7 +150,6 @@ class LabClient(Session):
         self.notifications: list[tuple[str, object]] = []
 
     def arrived(self, stream: ByteStream, data: bytes) -> None:
-        """See `StreamUser`."""
         for text in self._framer.feed(data):
             message = json.loads(text)
             if message.get("method") == "echo":

@@ -60,7 +60,7 @@ class Node(Machine):
         """Daemons that only some hosts run, such as ovn-ic."""
         self.uplink = self._connect_uplink(uplink)
         self.start()
-        # As the system's start script does.
+        # The system's start script does this too.
         external_ids = {"hostname": name, "rundir": "/var/run/openvswitch", "system-id": uuid_source(name, SYSTEM_ID)()}
         self.ovs.transact([Insert(vswitch.OpenvSwitch, {"external_ids": external_ids})])
 
@@ -81,12 +81,10 @@ class Node(Machine):
 
     @property
     def switch(self) -> Switch:
-        """The switch."""
         return self.vswitchd.switch
 
     @property
     def agent(self) -> Controller:
-        """The agent."""
         return self.ovn_controller.machine
 
     @property

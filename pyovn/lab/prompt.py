@@ -264,7 +264,6 @@ def save(prompt: Prompt, words: list[str]) -> Outcome:
 
 
 def usage(prompt: Prompt, words: list[str]) -> Outcome:
-    """The commands."""
     own = [
         ("HOST COMMAND", "run a command line on a host: `node2 ovs-vsctl show`; `ovn-nbctl` and similar commands need no host"),
         ("VM COMMAND", "run it in a VM, where names stand for addresses: `vm1 ping vm2`"),

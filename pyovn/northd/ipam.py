@@ -39,7 +39,7 @@ class Request(NamedTuple):
     """A port's request for dynamic addresses."""
 
     port: str
-    """Its uuid."""
+    """The port's uuid."""
     switch: str
     pool: Pool
     mac: str
@@ -50,7 +50,7 @@ class Request(NamedTuple):
     prefix: str
     """The first three octets of generated MAC addresses; empty as long as there is no NB_Global."""
     held: str
-    """Its `dynamic_addresses`."""
+    """The port's `dynamic_addresses`."""
 
 
 @query
@@ -248,7 +248,8 @@ class Allotter:
                 self._wait(lease, f"addresses: another port has {lease.wish}; {lease.ipv4} is used instead", remedy)
 
     def _keep_or_move(self, leases: list[Lease]) -> None:
-        """Ports get the address that they ask for unless a port that stays has it, so two can swap. The others keep what they have."""
+        """A port gets its requested address unless a port that keeps its own has it, so two ports can swap. Other ports keep their
+        addresses."""
         moving: dict[tuple[str, str], Lease] = {}
         for lease in leases:
             if lease.wish not in ("", lease.held[1]):

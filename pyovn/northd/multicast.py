@@ -146,7 +146,7 @@ def _asked(db: Engine, row: sb.IGMPGroup) -> Iterator[str]:
                 yield port.name
 
 
-def _heard(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
+def _learned(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
     row = db.get(sb.IGMPGroup, ref)
     holder = reporting_switch(db, row) if row else None
     if row is None or holder is None:
@@ -187,7 +187,7 @@ def _router_port_member(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str],
 
 
 def _reported_member(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
-    return _having_keys(db, _heard(db, ref))
+    return _having_keys(db, _learned(db, ref))
 
 
 MEMBERS = index((nb.LogicalSwitchPort, _switch_port_member), (nb.LogicalRouterPort, _router_port_member), (sb.IGMPGroup, _reported_member))
@@ -195,7 +195,7 @@ MEMBERS = index((nb.LogicalSwitchPort, _switch_port_member), (nb.LogicalRouterPo
 
 
 def _groups(db: Engine, ref: str) -> Iterator[SnoopedGroup]:
-    for (datapath, name), _ in _heard(db, ref):
+    for (datapath, name), _ in _learned(db, ref):
         if name != MROUTERS:
             yield SnoopedGroup(datapath, name)
 

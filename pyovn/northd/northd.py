@@ -97,7 +97,7 @@ class Northd:
         """Nothing is received: changes come through the stores."""
 
     def due(self) -> float:
-        """Without changes, only what has failed is tried again, and aged rows are removed."""
+        """Without changes, work is due only to retry failed writes and to remove expired rows."""
         term = self._term
         if term is None or term.is_busy:
             return self._unfinished_at

@@ -11,7 +11,7 @@ from enum import Enum, unique
 
 @unique
 class Stage(Enum):
-    """Every stage in the order in which a packet meets it; its value is the sentence that says what it is for."""
+    """The stages in the order in which a packet passes them. Each value describes the stage's purpose."""
 
     LS_IN_CHECK_PORT_SEC = "Checks port security of the sender, and drops VLAN-tagged frames and invalid source addresses."
     LS_IN_APPLY_PORT_SEC = "Drops packets that failed port security."

@@ -98,7 +98,7 @@ class Statistics:
         self._ran[function] += 1
 
     def close_round(self, anew: bool) -> None:
-        """Ends a round; `anew` if it was a recompute."""
+        """Ends a round. `anew` is true if it was a recompute."""
         worked = NODES.keys() if anew else {node for function in self._lost.union(self._ran) for node in nodes_of(function)}
         (self.recomputed if anew else self.computed).update(worked)
         for function, times in self._ran.items():

@@ -49,7 +49,6 @@ class LocalChannel:
         self._next_xid = 1
 
     def send(self, message: Message, xid: int | None = None) -> int:
-        """See `Channel`."""
         if xid is None:
             xid = self._next_xid
             self._next_xid = self._next_xid % 0xFFFFFFFF + 1
@@ -58,7 +57,6 @@ class LocalChannel:
         return xid
 
     def take(self) -> list[tuple[int, Message]]:
-        """See `Channel`."""
         received, self._inbox = self._inbox, []
         return received
 

@@ -100,13 +100,11 @@ class Connection:
                 self._disconnect("other remotes")
 
     def probe_every(self, setting: str) -> None:
-        """See `Reconnect`."""
         self._reconnect.probe_every(setting)
 
     # The machine.
 
     def receive(self, port: object, data: object, now: float) -> None:
-        """See `Machine`."""
         self._now, self._is_logged = now, traffic_log.isEnabledFor(logging.DEBUG)
         match data:
             case Opened(peer):
@@ -120,7 +118,6 @@ class Connection:
                 self._read()
 
     def tick(self, now: float) -> None:
-        """See `Machine`."""
         self._now, self._is_logged = now, traffic_log.isEnabledFor(logging.DEBUG)
         if now >= self._hello_by:
             self._disconnect("no Hello")
@@ -138,11 +135,9 @@ class Connection:
                 self._disconnect("no answer")
 
     def due(self) -> float:
-        """See `Machine`."""
         return min(self._reconnect.due(), self._hello_by) if self._reconnect.remotes else NEVER
 
     def take(self) -> list[bytes | Open | Close]:
-        """See `Machine`."""
         effects, self._effects, self._loose = self._effects, [], 0
         return effects
 
@@ -305,7 +300,6 @@ class SnoopConnection(Connection):
             self._effects.append(data)
 
     def receive(self, port: object, data: object, now: float) -> None:
-        """See `Machine`."""
         match data:
             case Slow(is_slow):
                 self._is_slow = is_slow
@@ -313,7 +307,6 @@ class SnoopConnection(Connection):
         self.channel.take()
 
     def due(self) -> float:
-        """See `Machine`."""
         return 0.0 if self._effects else NEVER
 
 
@@ -330,7 +323,6 @@ class StreamChannel:
         self._next_xid = 1
 
     def send(self, message: Message, xid: int | None = None) -> int:
-        """See `Channel`."""
         if xid is None:
             self._next_xid = xid = self._next_xid % 0xFFFFFFFF + 1
         if self.connected:
@@ -338,7 +330,6 @@ class StreamChannel:
         return xid
 
     def take(self) -> list[tuple[int, Message]]:
-        """See `Channel`."""
         messages, self.inbox = self.inbox, []
         return messages
 

@@ -104,7 +104,7 @@ _encoders: dict[tuple[type, int], Callable[[Any, int, int], bytes]] = {}
 
 
 def declare(kind: type[Message], text: Callable[[Any, Printing], str] | None, *forms: WireForm) -> None:
-    """Declare a message: what is printed after its header, and its forms, of which the first that fits is sent."""
+    """Declare a message with the text that is printed after its header, and its wire forms. The first form that fits is sent."""
     FORMS[kind] = forms
     for form in forms:
         form.layout, form.text = WireLayout(kind, *form.parts, **form.conversions), text

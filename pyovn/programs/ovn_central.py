@@ -49,13 +49,11 @@ class _Writable:
     stores: Sequence[Local]
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         for store in self.stores:
             store.connected = not self.server.databases[store.database.schema.name].read_only
         return False
 
     def due(self) -> float:
-        """See `Task`."""
         return NEVER
 
 

@@ -48,13 +48,11 @@ class Monitor:
         self._check_at = 0.0
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         if self._store.synced and (self._store.take_changes() or now >= self._check_at):
             self._check_at = now + (CHECK_S if self._follow() else RETRY_S)
         return False
 
     def due(self) -> float:
-        """See `Task`."""
         return self._check_at if self._store.synced else NEVER
 
     def _follow(self) -> bool:

@@ -45,7 +45,6 @@ class _Unreachable(CommandError):
 
 
 def main() -> NoReturn:
-    """The program."""
     end(run(sys.argv[1:], os.environ))
 
 

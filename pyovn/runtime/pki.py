@@ -170,7 +170,7 @@ def request_for(key: Path, subject: str, common: str = "") -> str:
 
 
 def authority_of(pki: Path, kind: str) -> Path:
-    """The folder of the authority for switches or controllers."""
+    """The directory of the CA for switches or controllers."""
     if kind not in AUTHORITIES:
         raise PkiError("type argument must be 'switch' or 'controller'")
     folder = pki / AUTHORITIES[kind]

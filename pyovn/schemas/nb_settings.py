@@ -298,7 +298,7 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """The burst size for `qos_max_rate`, in bits."""
 
     hostname = Text("hostname", "a host name")
-    """The host name that DHCP tells the VM."""
+    """The host name that DHCP gives the VM."""
 
     force_fdb_lookup = Flag("force_fdb_lookup")
     """With the address `unknown`: look up the port's configured MAC addresses in the FDB, too, instead of installing flows for them."""

@@ -51,7 +51,7 @@ class Setting(str, Generic[T]):
         raise NotImplementedError
 
     def fault(self, text: str) -> str:
-        """What is wrong with a value; empty if it is valid."""
+        """The error in a value; empty if it is valid."""
         raise NotImplementedError
 
     @property
@@ -121,7 +121,7 @@ class Number(Setting[int]):
 
 
 class Text(Setting[str]):
-    """Text; `check` returns what is wrong with a value, or ""."""
+    """A text setting. `check` returns the error in a value, or ""."""
 
     check: Callable[[str], str] | None
     form: str
@@ -218,7 +218,7 @@ def setting_docs(settings: type[Settings]) -> dict[str, str]:
 
 
 def fault(settings: type[Settings], key: str, value: str) -> str:
-    """What is wrong with a pair in the settings' column; empty if nothing is, or if the key belongs to other software."""
+    """The error in a key and value of the settings' column. Empty if the pair is valid, or if the key belongs to other software."""
     name = settings.column.partition(".")[2]
     setting = settings.every.get(key)
     if setting is None:

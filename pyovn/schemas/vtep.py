@@ -129,7 +129,7 @@ class LogicalSwitch(Table, table="Logical_Switch", indexes=(("name",),), root=Tr
     """The VNI in VXLAN tunnels."""
 
     replication_mode: Annotated[str, OneOf("service_node", "source_node")] | None
-    """Who replicates BUM traffic: a service node or the source."""
+    """The node that replicates BUM traffic: a service node or the source."""
 
     other_config: dict[str, str]
     """Settings by key."""

@@ -47,7 +47,7 @@ def test_stored_topology_and_check_files_load(name):
 @pytest.mark.parametrize("stored", RESTART["connections"], ids=["translated tcp", "udp over ipv6"])
 def test_a_connection_survives_a_restart(stored):
     (found,) = unpack(pack([record.read_record(bytes.fromhex(stored["record"]), 0.0)]), 0.0)
-    assert (list(found.key), list(found.answer)) == (stored["original"], stored["reply"])
+    assert (list(found.original), list(found.reply)) == (stored["original"], stored["reply"])
     assert (found.mark, found.label) == (stored["mark"], stored["label"])
 
 
@@ -60,7 +60,7 @@ def test_established_connection_of_layout_6_accepts_any_window():
         for packet in map(Packet, (data, acknowledgment)):
             track(tracker, packet, Ct(7, nat=Nat("")), 1.0)
             assert packet.flow[slot.CT_STATE] & ESTABLISHED and packet.flow[slot.CT_MARK] == 2
-    assert [each.expires for each in entry.connections(tracker) if each.key.sport == 40000] == [432001]
+    assert [each.expires for each in entry.connections(tracker) if each.original.sport == 40000] == [432001]
 
 
 def test_the_map_of_connections_is_recognized():

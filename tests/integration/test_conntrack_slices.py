@@ -77,9 +77,9 @@ def in_ebpf(own_namespace):
 @pytest.fixture
 def in_linux(own_namespace):
     def creation(each):
-        tuples = (attribute(kind | 0x8000, module._tuple(key)) for kind, key in ((1, each.key), (2, each.answer)))
-        numbers = attribute(7, (900).to_bytes(4)) + attribute(8, each.mark.to_bytes(4)) + attribute(18, each.key.zone.to_bytes(2))
-        return 0x100, CREATE, module._head(each.key.family) + b"".join(tuples) + numbers
+        tuples = (attribute(kind | 0x8000, module._tuple(key)) for kind, key in ((1, each.original), (2, each.reply)))
+        numbers = attribute(7, (900).to_bytes(4)) + attribute(8, each.mark.to_bytes(4)) + attribute(18, each.original.zone.to_bytes(2))
+        return 0x100, CREATE, module._head(each.original.family) + b"".join(tuples) + numbers
 
     try:
         with closing(Channel(12)) as netfilter:
@@ -100,9 +100,9 @@ def test_table_walks_find_matches_and_yield(request, name):
     assert sum(each is not None for each in tracker.dump(1, now)) == COUNT // 3
     for flush in REQUESTS:
         list(tracker.flush(flush))
-        before, left = len(left), [each for each in left if not matches(flush, each.key, each.answer, each.mark, each.label)]
+        before, left = len(left), [each for each in left if not matches(flush, each.original, each.reply, each.mark, each.label)]
         assert len(left) < before or flush.zone == 9
-        assert {each.original for each in tracker.dump(None, now) if each} == {each.key for each in left}, flush
+        assert {each.original for each in tracker.dump(None, now) if each} == {each.original for each in left}, flush
         assert sum(tracker.count(now)) == len(left)
 
 

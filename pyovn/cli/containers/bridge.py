@@ -74,7 +74,7 @@ def add_port(database: Database, attachment: Attachment, chassis: Chassis) -> No
 
 
 def await_flows(database: Database, device: str, timeout_s: int) -> None:
-    """Return when the agent says that the switch has the flows of a device's logical port."""
+    """Wait until ovn-controller reports that the flows of the device's logical port are installed."""
     try:
         late = f"the host has not installed the flows of {device} in {timeout_s} s"
         database.transact(wait_for_row("Interface", device, having(INSTALLED), timeout_s), if_late=late)
@@ -104,5 +104,5 @@ def delete_interfaces(database: Database, uuids: Collection[list[str]]) -> None:
 
 
 def attachments(database: Database, network: str) -> set[Attachment]:
-    """Those in a network that have a port."""
+    """The attachments of a network that have a bridge port."""
     return set(map(attachment_in, database.rows("Interface", "external_ids", having({NETWORK: network}))))

@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from ipaddress import IPv4Interface, IPv6Interface
 
     from pyovn.cli.containers.database import Json
-    from pyovn.cli.containers.request import Wishes
+    from pyovn.cli.containers.request import AddParameters
 
 PORT, UUID = "cni-port", "cni-port-uuid"
 """The external ids by which a row names its logical port."""
@@ -19,7 +19,7 @@ OWNER = "cni-owner"
 """The external id that is the same for a container and for one that replaces it."""
 
 
-def add(ids: Mapping[str, str], wishes: Wishes, addresses: Sequence[IPv4Interface | IPv6Interface]) -> list[Json]:
+def add(ids: Mapping[str, str], wishes: AddParameters, addresses: Sequence[IPv4Interface | IPv6Interface]) -> list[Json]:
     """The operations that record a container's names, and delete the records of an earlier container with the same `OWNER`."""
     if not wishes.dns_names:
         return []

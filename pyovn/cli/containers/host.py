@@ -1,4 +1,4 @@
-"""What attaching a container needs of a host: its databases, its daemons, and network namespaces."""
+"""The interface to the host that attaching a container needs: its databases, its daemons, and network namespaces."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ if TYPE_CHECKING:
     from pyovn.cli.client import Client, Target
 
     class Namespace(Protocol):
-        """A network namespace. Addresses have a prefix length. What the kernel refuses raises `OSError`."""
+        """A network namespace. Addresses have a prefix length. A request that the kernel refuses raises `OSError`."""
 
         def link(self, name: str, /) -> Link | None:
             """A device; None if there is none of this name."""
@@ -61,7 +61,7 @@ if TYPE_CHECKING:
             """Delete a device, if it exists, and its peer."""
 
         def silence(self, name: str, /) -> None:
-            """Keep a device from soliciting routers and from detecting duplicate addresses, if the kernel can be told so."""
+            """Disable router solicitations and duplicate address detection on a device, if the kernel allows it."""
 
         def set_up(self, name: str, mac: str, /) -> None:
             """Give a device an Ethernet address, unless that is empty, and set it up."""
@@ -88,7 +88,7 @@ if TYPE_CHECKING:
             """Exclude other processes of this host that take the lock. It is released if this process dies."""
 
         def limit(self, seconds: float, /) -> None:
-            """Let whatever still waits after this time raise `TimedOut`; an earlier limit ends."""
+            """Set a deadline after which any wait raises `TimedOut`. It replaces an earlier deadline."""
 
 
 def digest(*words: str) -> str:

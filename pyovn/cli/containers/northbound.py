@@ -28,7 +28,7 @@ from pyovn.cli.containers.database import (
     without_port,
 )
 from pyovn.cli.containers.errors import IN_USE, INVALID_CONFIG, TRY_AGAIN_LATER, CniError
-from pyovn.cli.containers.request import Attachment, Wishes
+from pyovn.cli.containers.request import AddParameters, Attachment
 from pyovn.core.value import Value, replace
 from pyovn.ovsdb.data.plain import elements, plain
 from pyovn.packet.address_list import split_words
@@ -119,7 +119,7 @@ def _subnets(config: Mapping[str, str]) -> Iterator[IPv4Network | IPv6Network]:
 
 
 def _interface(text: str) -> IPv4Interface | IPv6Interface | None:
-    """An address that somebody has written into the database; None if it is none."""
+    """Parse an address from the database; None if it is invalid."""
     try:
         return ip_interface(text)
     except ValueError:
@@ -148,7 +148,7 @@ def is_full(database: Database, switch: Switch) -> bool:
     return subnet.version == 4 and {str(subnet[1])}.union(taken(database, switch)).issuperset(map(str, subnet.hosts()))
 
 
-def check_wishes(database: Database, switch: Switch, wishes: Wishes, port: str) -> None:
+def check_wishes(database: Database, switch: Switch, wishes: AddParameters, port: str) -> None:
     """Refuse addresses that a port cannot have on the switch, or that another port has."""
     for address in wishes.addresses:
         subnet = next((subnet for subnet in switch.subnets if address in subnet), None)
@@ -161,7 +161,7 @@ def check_wishes(database: Database, switch: Switch, wishes: Wishes, port: str) 
         raise CniError(IN_USE, f"another port of logical switch {switch.name} has {min(used)}")
 
 
-def add_port(database: Database, attachment: Attachment, chassis: str, wishes: Wishes) -> None:
+def add_port(database: Database, attachment: Attachment, chassis: str, wishes: AddParameters) -> None:
     """The first step: a port that asks for addresses. The compiler takes either an Ethernet address or IP addresses as given."""
     addresses = f"{wishes.mac} dynamic" if wishes.mac and not wishes.addresses else " ".join(("dynamic", *map(str, wishes.addresses)))
     ids = {
@@ -174,7 +174,7 @@ def add_port(database: Database, attachment: Attachment, chassis: str, wishes: W
     database.transact(insert(PORTS, row), change_ports("Logical_Switch", "insert", inserted(PORTS), named(wishes.switch)))
 
 
-def await_lease(database: Database, port: str, switch: Switch, wishes: Wishes, timeout_s: int) -> tuple[list[str], Lease]:
+def await_lease(database: Database, port: str, switch: Switch, wishes: AddParameters, timeout_s: int) -> tuple[list[str], Lease]:
     """The port's uuid, and the requested addresses together with those that the compiler assigns."""
     _, (row,) = database.transact(
         wait_for_row(PORTS, port, ["dynamic_addresses", "!=", ["set", []]], timeout_s),
@@ -241,5 +241,5 @@ def await_release(database: Database, uuids: Collection[list[str]], timeout_s: i
 
 
 def attachments(database: Database, network: str, chassis: str) -> set[Attachment]:
-    """Those of a host in a network that have a logical port."""
+    """The attachments of a host and network that have a logical port."""
     return set(map(attachment_in, database.rows(PORTS, "external_ids", having({NETWORK: network, CHASSIS: chassis}))))

@@ -93,7 +93,7 @@ class Docker:
             raise
 
     def carry_out(self, options: Options) -> None:
-        """Do what a command line says."""
+        """Run a command line."""
         match options.operands:
             case ("add-port", bridge, interface, container):
                 self.add_port(bridge, interface, container, options)

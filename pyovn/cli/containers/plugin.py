@@ -98,7 +98,7 @@ class Plugin:
         return result_of(request, [outer, inner], gateways, lease, routes)
 
     def delete(self) -> None:
-        """Remove what there is of an attachment. The namespace is not needed: a veth pair goes with either end."""
+        """Remove the existing parts of an attachment. The namespace is not needed, because deleting either end deletes a veth pair."""
         attachment = self._request.attachment
         self._wiring().detach(attachment)
 
@@ -157,7 +157,7 @@ class Plugin:
             yield f"the gateway {gateway} is no longer on logical switch {switch.name}"
 
     def status(self) -> None:
-        """Whether ADD can succeed, as far as this host can tell: it does not see the compiler."""
+        """Check whether ADD can succeed. Only this host is checked, not ovn-northd."""
         wishes = self._request.wishes
         if self._host.ask("ovs-vswitchd", "version") is None:
             raise CniError(errors.LIMITED_CONNECTIVITY, "ovs-vswitchd does not run")

@@ -1,6 +1,6 @@
-"""What a runtime sends to the plugin: variables of the environment, and the network's configuration (CNI specification, section 2).
+"""Parses a runtime's request: environment variables and the network's configuration (CNI specification, section 2).
 
-Each command reads only what it needs. So a mistake that makes ADD fail does not keep DEL from succeeding, which runtimes repeat forever.
+Each command reads only the fields that it needs. So an error that makes ADD fail does not make DEL fail, which runtimes repeat forever.
 """
 
 from __future__ import annotations
@@ -63,8 +63,8 @@ class Attachment(Value, frozen=True):
         return f"{self.container[:12]}-{digest(chassis, self.network, self.container, self.interface)}"
 
 
-class Wishes(Value, frozen=True):
-    """What ADD is to make. An empty MAC address, an MTU of 0, no routes at all and an empty gateway leave the choice to the plugin."""
+class AddParameters(Value, frozen=True):
+    """The parameters of ADD. The plugin chooses the MAC address, MTU, routes and gateway if they are empty or 0."""
 
     switch: str
     mac: str
@@ -73,7 +73,7 @@ class Wishes(Value, frozen=True):
     routes: tuple[Route, ...] | None
     dns: dict[str, Any]
     name: str
-    """What people call the container, if the runtime tells."""
+    """The container's name, if the runtime provides it."""
     host_gateway: bool = False
     domain: str = ""
     dns_names: tuple[str, ...] = ()
@@ -113,7 +113,7 @@ def _is_unicode(text: str) -> bool:
 
 
 class Request:
-    """One call of the plugin. Each member raises `CniError` if what it reads is wrong."""
+    """One call of the plugin. Each member raises `CniError` if its input is invalid."""
 
     def __init__(self, env: Mapping[str, str], config: Mapping[str, Any]) -> None:
         self._env = env
@@ -136,7 +136,7 @@ class Request:
 
     @property
     def attachment(self) -> Attachment:
-        """What ADD, CHECK and DEL are about."""
+        """The attachment that ADD, CHECK and DEL apply to."""
         return Attachment(self.network, self._variable("CNI_CONTAINERID", _is_identifier), self._variable("CNI_IFNAME", is_device_name))
 
     @property
@@ -166,7 +166,7 @@ class Request:
 
     @property
     def valid_attachments(self) -> set[Attachment]:
-        """Those that GC leaves. Go writes an empty list as null."""
+        """The attachments that GC must keep. Go writes an empty list as null."""
         key = "cni.dev/valid-attachments"
         if key not in self._config:
             raise CniError(INVALID_CONFIG, f'"{key}" is missing')
@@ -176,7 +176,7 @@ class Request:
         return {Attachment(self.network, *pair) for pair in pairs}
 
     @property
-    def wishes(self) -> Wishes:
+    def wishes(self) -> AddParameters:
         """The configuration for ADD. Addresses come from `runtimeConfig`, or else from `args.cni`, or else from CNI_ARGS."""
         config = self._config
         for key, value in config.items():
@@ -197,7 +197,7 @@ class Request:
         name = [part for key in ("K8S_POD_NAMESPACE", "K8S_POD_NAME") if (part := arguments.get(key))]
         aliases = _field(_field(runtime, "aliases", dict, {}), self.network, list, [])
         names = (text.lower() for text in (".".join(reversed(name)), *aliases) if domain and type(text) is str)
-        return Wishes(
+        return AddParameters(
             _text(config, "switch", self.network),
             mac and _parsed(device_mac, mac),
             tuple(addresses),

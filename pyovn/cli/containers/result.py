@@ -52,7 +52,7 @@ def default_routes(gateways: Mapping[int, str]) -> list[Route]:
 
 
 def result_of(request: Request, interfaces: Sequence[Json], gateways: Mapping[int, str], lease: Lease, routes: Sequence[Route]) -> Json:
-    """The previous result with what was added. The container's interface is the last of `interfaces`."""
+    """The previous result, extended by this attachment. The container's interface is the last of `interfaces`."""
     previous, version = request.previous, request.version
     if version < "1.1.0":
         interfaces = [{key: value for key, value in each.items() if key != "mtu"} for each in interfaces]

@@ -23,7 +23,7 @@ from pyovn.cli.containers import bridge, dns, errors, northbound
 from pyovn.cli.containers.database import named
 from pyovn.cli.containers.errors import CniError, ConditionUnmet
 from pyovn.cli.containers.host import derived_mac, digest, is_device_name
-from pyovn.cli.containers.request import Attachment, Wishes
+from pyovn.cli.containers.request import AddParameters, Attachment
 from pyovn.core.value import replace
 
 TYPE_CHECKING = False
@@ -62,7 +62,7 @@ class Wiring:
         self._timeout_s = timeout_s
         self.chassis = bridge.read_chassis(local)
 
-    def attach(self, attachment: Attachment, namespace: str, switch: Switch, wishes: Wishes, mtu: int) -> Lease:
+    def attach(self, attachment: Attachment, namespace: str, switch: Switch, wishes: AddParameters, mtu: int) -> Lease:
         """Create the three parts, and configure the interface in the namespace of a file, or else in the host's."""
         name, inside = attachment.interface, self._host.namespace(namespace)
         # In the host's namespace, udev would replace a random Ethernet address.
@@ -71,14 +71,14 @@ class Wiring:
         # The switch opens the device while the compiler assigns addresses.
         bridge.add_port(self._local, attachment, self.chassis)
         lease = self._lease(attachment, switch, wishes)
-        # It gets its addresses and routes from the plugin, and what it solicits would be flooded to all other containers.
+        # The plugin sets the addresses and routes, and the container's solicitations would be flooded to all other containers.
         inside.silence(name)
         inside.set_up(name, lease.mac)
         for address in lease.addresses:
             inside.add_address(name, str(address))
         return lease
 
-    def _lease(self, attachment: Attachment, switch: Switch, wishes: Wishes) -> Lease:
+    def _lease(self, attachment: Attachment, switch: Switch, wishes: AddParameters) -> Lease:
         """If another port has claimed an assigned address, ask again with another Ethernet address, which gives another IPv6 address."""
         port, asked = attachment.port(self.chassis.name), wishes
         owner = digest(self.chassis.name, attachment.network, attachment.interface, wishes.name or port)
@@ -95,7 +95,7 @@ class Wiring:
                 return lease
         raise CniError(errors.IN_USE, f"another port of logical switch {switch.name} has one of the addresses {lease.text}")
 
-    def check_wishes(self, attachment: Attachment, switch: Switch, wishes: Wishes) -> None:
+    def check_wishes(self, attachment: Attachment, switch: Switch, wishes: AddParameters) -> None:
         """Refuse addresses that are not free. Just after a boot, stale ports are still up, so this waits until they can be reclaimed."""
         port = attachment.port(self.chassis.name)
         try:
@@ -121,7 +121,7 @@ class Wiring:
             earlier = tuple(map(ip_address, self._addresses(port, switch).values()))
             self.detach(gateway)
             with self.undoing(gateway):
-                lease = self.attach(gateway, "", switch, Wishes(switch.name, derived_mac(port), earlier, mtu, None, {}, ""), mtu)
+                lease = self.attach(gateway, "", switch, AddParameters(switch.name, derived_mac(port), earlier, mtu, None, {}, ""), mtu)
             return {address.version: str(address.ip) for address in lease.addresses}
 
     def host_addresses(self, switch: Switch) -> dict[int, str]:
@@ -171,5 +171,5 @@ class Wiring:
         return sorted(attachment.port(self.chassis.name) for attachment in ports)
 
     def _lost(self, rows: Mapping[Attachment, list[str]]) -> dict[Attachment, list[str]]:
-        """Those without a device."""
+        """The attachments whose device is missing."""
         return {attachment: uuid for attachment, uuid in rows.items() if not self._host.namespace().link(attachment.device)}

@@ -40,7 +40,7 @@ class Progress:
         ]
 
     def wrap_around(self) -> Any:
-        """The operation that begins to count anew if the counter has its largest value."""
+        """The operation that resets the counter to 0 if it has its largest value."""
         where = [[self.counter, "==", MAX_COUNTER]]
         return ops.update(self.table, where, dict.fromkeys((self.counter, *self.done), 0))
 

@@ -39,7 +39,7 @@ def problems(nb: Rows) -> str:
     rows = selected(nb.client, northbound, whole_tables(nb.client, northbound))
     copy = scratch(northbound, rows)
     root = next(iter(copy.rows(northbound.NBGlobal).values()), None)
-    # A compiler in this process knows of no hosts, and would remove what they reported.
+    # A compiler in this process has no chassis rows, and would remove the problems that hosts have reported.
     reported, left_out = (root.external_ids.get(key, "") if root else "" for key in ("ovn-problems", "ovn-left-out"))
     there = southbound_rows(nb, root.options.get("mac_prefix") if root else None, HOSTS)
     more = shown([*rows, *there])

@@ -61,7 +61,7 @@ def about_pair(
 
 
 def about_groups(network: ReadNetwork, words: Sequence[str], options: Collection[str]) -> tuple[int, str]:
-    """The table of who reaches whom."""
+    """The table of the pairs that can reach each other."""
     found = table_of(network, words[0], words[1], SurveyTerms(traffic_of(words[2:]), "no-hosts" not in options, by_aliases=True))
     lines = table_lines(found, everything="all" in options, packets="packets" in options)
     return YES if found.reached else NO if found.certain else WRONG, as_json(found) if "json" in options else as_text(lines)

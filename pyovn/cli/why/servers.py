@@ -1,4 +1,4 @@
-"""Reads databases on servers, of this release or another: the rows that are asked for, and what changes."""
+"""Reads databases on servers of any release: the requested rows, and their changes."""
 
 from __future__ import annotations
 
@@ -34,7 +34,6 @@ class ServedDatabase:
         return [column for column in columns if column == "_uuid" or column in theirs["columns"]] if theirs else []
 
     def fetch(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[Row]]:
-        """See `pyovn.diagnostics.reach.rows.Fetch`."""
         asked = list(columns) if self._schema is None else self._known(table, columns)
         if not asked or not conditions:
             return [[] for _ in conditions]

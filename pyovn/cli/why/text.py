@@ -45,7 +45,7 @@ def answer_lines(answer: Answer) -> Iterator[str]:
 
 
 def example_lines(answer: Answer) -> Iterator[str]:
-    """The same for one packet of many."""
+    """The lines of an answer for one example packet of a set."""
     yield f"{answer.source} → {answer.destination}, {answer.traffic}: {'it passes' if answer.reached else answer.sentence}"
     yield from _details(answer)
 

@@ -40,7 +40,6 @@ class KernelTask(Generic[W]):
         self._tables: Tables[W] | None = None
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         if self._agent.is_catching_up:
             return False
         wanted = () if self._agent.left else self._agent.db.items(self._wanted)
@@ -55,7 +54,6 @@ class KernelTask(Generic[W]):
         return bool(facts)
 
     def due(self) -> float:
-        """See `Task`."""
         return NEVER
 
     def close(self) -> None:

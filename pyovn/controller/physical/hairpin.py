@@ -50,7 +50,7 @@ def parse_address(text: str) -> Address | None:
 
 
 class Balancer(NamedTuple):
-    """What all VIPs of a load balancer have in common."""
+    """The settings that all VIPs of a load balancer share."""
 
     protocol: int
     cookie: int

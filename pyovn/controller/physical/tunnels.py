@@ -20,7 +20,7 @@ ICMP, ICMPV6 = 1, 58
 FIRST_GROUP = 0x8000
 """The bit of an output port's key that marks a multicast group."""
 VXLAN_GROUP = 0x800000
-"""The same in a VXLAN key."""
+"""The bit that marks a multicast group in a VXLAN key."""
 
 
 def arrival_rules(_: Engine, tunnel: Tunnel) -> Iterator[Rule]:

@@ -41,7 +41,7 @@ EPHEMERAL, PORTS = 49152, 16384
 
 
 class Target(NamedTuple):
-    """What is checked, from where, how often, and how many results in a row change the status."""
+    """One health check: its target, source and interval, and the number of consecutive results that change the status."""
 
     row: str
     datapath: int

@@ -41,13 +41,11 @@ class Coverage:
         self._samples = 0
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         if now >= self._sampled + INTERVAL_S:
             self._sample(now)
         return False
 
     def due(self) -> float:
-        """See `Task`."""
         return NEVER
 
     def show(self, now: float) -> str:

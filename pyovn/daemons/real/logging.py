@@ -58,7 +58,6 @@ class VlogFormatter(logging.Formatter):
         self.facility = LOCAL0
 
     def format(self, record: logging.LogRecord) -> str:
-        """See `logging.Formatter`."""
         # A rotating file formats each record twice, first to learn its length.
         self._count += record is not self._last
         self._last = record

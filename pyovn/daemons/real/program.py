@@ -102,7 +102,6 @@ class Process(DaemonProcess):
         self.after_start: Callable[[], None] = lambda: None
 
     def absolute(self, path: str) -> str:
-        """See `DaemonProcess`."""
         return os.path.abspath(path)
 
     def drive(self, machine: Machine, carry: Callable[[Any], None]) -> None:
@@ -110,7 +109,6 @@ class Process(DaemonProcess):
         self.loop.add(Drive(machine, carry))
 
     def add_timed(self, name: str, task: Task, *parts: Stopwatch) -> None:
-        """See `DaemonProcess`."""
         whole = Stopwatch(name)
         offer_stopwatches(self.commands, (whole, *parts))
         self.loop.add(TimedTask(task, whole))
@@ -124,12 +122,10 @@ class Process(DaemonProcess):
         return session
 
     def read_text(self, path: str) -> str:
-        """See `DaemonProcess`."""
         with open(path, encoding="utf-8-sig", errors="replace") as file:
             return file.read()
 
     def is_running(self, name: str) -> bool:
-        """See `DaemonProcess`."""
         try:
             os.kill(int(self.read_text(f"{self.network.rundir}/{name}.pid")), 0)
         except PermissionError:
@@ -147,7 +143,6 @@ class Process(DaemonProcess):
         return None
 
     def trim(self) -> None:
-        """See `DaemonProcess`."""
         trim()
 
     def listen(self, remote: str, new_machine: Callable[[], Machine]) -> StreamListener:

@@ -38,10 +38,8 @@ class TimedTask:
     stopwatch: Stopwatch
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         with self.stopwatch:
             return self.task.turn(now)
 
     def due(self) -> float:
-        """See `Task`."""
         return self.task.due()

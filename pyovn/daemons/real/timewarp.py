@@ -49,7 +49,6 @@ class Timewarp:
         return self._answer
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         if self._answer is None:
             return False
         if self._to_go > 0:
@@ -63,7 +62,6 @@ class Timewarp:
         return True
 
     def due(self) -> float:
-        """See `Task`."""
         return 0.0 if self._answer is not None else float("inf")
 
 

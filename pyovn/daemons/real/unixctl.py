@@ -54,11 +54,9 @@ class ControlServer:
         """See `Machine`."""
 
     def due(self) -> float:
-        """See `Machine`."""
         return 0.0 if self._long_replies else NEVER
 
     def take(self) -> list[tuple[int, bytes | Close]]:
-        """See `Machine`."""
         for port, ident, later in [each for each in self._awaited if each[2].done]:
             self._awaited.remove((port, ident, later))
             if port in self._framers and later.parts and not later.problem:

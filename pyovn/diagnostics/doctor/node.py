@@ -122,7 +122,6 @@ class Node:
 
     @property
     def integration_bridge(self) -> str:
-        """Its name."""
         return HostIds.ovn_bridge(self.settings) or "br-int"
 
     @cached_property

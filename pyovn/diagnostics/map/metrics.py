@@ -1,6 +1,6 @@
-"""Figures in the text format of Prometheus: daemons, ports, problems, traffic.
+"""Metrics in the text format of Prometheus, for daemons, ports, problems and traffic.
 
-Names follow its rules: what they count, the unit, and `_total` for counters. A figure that cannot be had is left out.
+Names follow Prometheus's conventions, with the unit, and `_total` for counters. A metric that cannot be read is omitted.
 """
 
 from __future__ import annotations

@@ -77,11 +77,9 @@ class Server(ABC):
             self._leave(port, "silent")
 
     def due(self) -> float:
-        """See `Machine`."""
         return min(map(self._ends, self._streams.values()), default=NEVER)
 
     def take(self) -> list[tuple[int, Any]]:
-        """See `Machine`."""
         taken, self._effects = self._effects, []
         return taken
 

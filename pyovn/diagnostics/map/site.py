@@ -15,7 +15,7 @@ from pyovn.diagnostics.map.view import refusal
 JSON, SVG, EVENTS = "application/json", "image/svg+xml", "text/event-stream"
 
 LOOK_S, BEAT_S = 1.0, 20.0
-"""How often watchers are told of changes, or that there are none."""
+"""How often watchers are notified of changes, and how often they get a keepalive."""
 
 Then = Callable[[bytes], None]
 Ask = Callable[[str, str, str, Then], bool]
@@ -23,7 +23,7 @@ Ask = Callable[[str, str, str, Then], bool]
 
 
 class Seen(Protocol):
-    """What the site shows."""
+    """The data that the site shows."""
 
     def look(self) -> int:
         """The number of the picture, which changes with it."""
@@ -44,11 +44,11 @@ class Site(Server):
         self._ask = ask
         self._metrics = metrics
         self._watchers: dict[int, int] = {}
-        """The streams that follow changes, each with the number of the picture that it was last told of."""
+        """The streams that follow changes, each with the number of the last picture that it got."""
         self._look_at = self._beat_at = 0.0
 
     def tick(self, now: float) -> None:
-        """Tell watchers of changes."""
+        """Notify watchers of changes."""
         self._watchers = {port: told for port, told in self._watchers.items() if port in self._streams}
         if self._watchers and now >= self._look_at:
             self._look_at = now + LOOK_S
@@ -61,7 +61,6 @@ class Site(Server):
         super().tick(now)
 
     def due(self) -> float:
-        """See `Machine`."""
         return min(self._look_at if self._watchers.keys() & self._streams.keys() else NEVER, super().due())
 
     def _answer(self, port: int, request: Request) -> None:

@@ -113,7 +113,7 @@ def interfaces(node: Node) -> Iterator[Metric]:
 
 
 def progress(node: Node) -> Iterator[Metric]:
-    """How far the latest configuration has come. Hosts are left out if they are told not to report it."""
+    """The configuration numbers that the central node and the hosts have reached. Hosts are omitted if their reports are disabled."""
     for row in node.rows(NORTHBOUND, "NB_Global", "nb_cfg sb_cfg hv_cfg"):
         yield configuration_numbers(row["nb_cfg"], row["sb_cfg"], row["hv_cfg"])
     if all(GlobalOptions.enable_chassis_nb_cfg_update(row["options"]) for row in node.rows(SOUTHBOUND, "SB_Global", "options")):

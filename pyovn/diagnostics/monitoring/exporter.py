@@ -37,5 +37,4 @@ class Exporter(Server):
         super().tick(now)
 
     def due(self) -> float:
-        """See `Machine`."""
         return 0.0 if self._collection is not None and self._collection.done else super().due()

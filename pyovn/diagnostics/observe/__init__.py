@@ -1,6 +1,7 @@
-"""`pyovn observe`: the drops and new connections on a host, with names and the row that decided.
+"""`pyovn observe`: the drops and new connections on a host, with names and the deciding row.
 
-While somebody watches, the switch's megaflows for such packets take samples, each with the cookies of the last flows on its way
-(`vswitch/xlate/sampling.py`). The agent has the southbound rows behind these cookies, and puts them into words: begin with `describe`.
-The command (`cli/observe.py`) passes samples from the one to the other, and selects and prints them (`selection`, `text`).
+While an observer runs, the switch's megaflows sample such packets, each with the cookies of the last flows on its path
+(`vswitch/xlate/sampling.py`). ovn-controller has the southbound rows behind these cookies, and describes them: begin with `describe.py`.
+The command (`cli/observe.py`) passes samples from the switch to ovn-controller, and filters and prints them. Samples are rate-limited by
+port, and the suppressed ones are counted.
 """

@@ -28,7 +28,6 @@ class TraceStep(NamedTuple):
 
     @property
     def stage(self) -> Stage | None:
-        """Its stage."""
         return stage_named(FlowIds.stage_name(self.flow.external_ids))
 
     def cause(self, kind: str, text: str) -> Cause:
@@ -86,7 +85,7 @@ def _by_acl(passed: Sequence[TraceStep]) -> Cause:
 
 
 def _balancer(db: Engine, packet: Sampled, last: TraceStep) -> str:
-    """Its name, if the host has its row."""
+    """The load balancer's name, if the host has its row."""
     vips = {packet.dst, f"[{packet.dst}]:{packet.dst_port}" if ":" in packet.dst else f"{packet.dst}:{packet.dst_port}"}
     rows = [row for ref in db.every(sb.LoadBalancer) if (row := db.get(sb.LoadBalancer, ref)) and not vips.isdisjoint(row.vips)]
     hint = FlowIds.stage_hint(last.flow.external_ids)

@@ -73,7 +73,7 @@ def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequenc
 
 
 def without_agent(packet: Sampled) -> Described | None:
-    """What can be said of a packet from the switch's words alone."""
+    """Describe a packet from the switch's sample alone, without ovn-controller."""
     if packet.fate == "to-controller" or is_chatter(packet):
         return None
     ends = End(packet.src or packet.eth_src), End(packet.dst or packet.eth_dst)
@@ -81,7 +81,7 @@ def without_agent(packet: Sampled) -> Described | None:
 
 
 def by_switch(packet: Sampled) -> Cause | None:
-    """What needs no logical flow to be understood."""
+    """The cause of a drop that the switch decides without a logical flow."""
     return {
         "new": Cause("forwarded", f"out by {packet.out_port}"),
         "too-big": Cause("mtu", f"longer than the MTU of {packet.mtu}, reported by {packet.reporter}"),

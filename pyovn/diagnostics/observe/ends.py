@@ -1,4 +1,5 @@
-"""Who is behind an address. Tenants may share addresses, so it is looked for near the packet first, and only in connected networks."""
+"""Finds the port that owns an address. Tenants may share addresses, so the search starts near the packet and covers only connected
+networks."""
 
 from __future__ import annotations
 
@@ -16,7 +17,7 @@ from pyovn.schemas.vswitch_settings import InterfaceIds
 
 
 def name_of(datapath: sb.DatapathBinding) -> str:
-    """What people call a switch or router."""
+    """The display name of a switch or router."""
     return DatapathIds.name2(datapath.external_ids) or DatapathIds.name(datapath.external_ids) or str(datapath.tunnel_key)
 
 
@@ -59,7 +60,7 @@ class Directory:
         return None
 
     def end(self, address: str, port: sb.PortBinding | None) -> End:
-        """An address with what is known of its port."""
+        """An address with its port, if that is known."""
         datapath = None if port is None else self._db.get(sb.DatapathBinding, port.datapath or "")
         if port is None or datapath is None:
             return End(address)

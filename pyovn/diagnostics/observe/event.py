@@ -1,4 +1,4 @@
-"""What the switch has seen, and what the agent makes of it."""
+"""The samples of the switch, and ovn-controller's descriptions of them."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from msgspec import Struct
 
 
 class Sampled(Struct, frozen=True):
-    """A packet, as `observe/read` tells it."""
+    """A sampled packet, as `observe/read` returns it."""
 
     time: float
     fate: str
@@ -71,7 +71,7 @@ class Described(Struct, frozen=True):
 
 
 class Question(Struct, frozen=True):
-    """What the agent is asked: packets, and names that it shall look for."""
+    """A request to ovn-controller: packets to describe, and names to resolve."""
 
     packets: list[Sampled]
     names: list[str]

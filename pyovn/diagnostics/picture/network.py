@@ -131,7 +131,7 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Itera
 
 
 def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Problem]:
-    """The problems of a switch or router, and of what belongs to it."""
+    """The problems of a switch or router, and of its ports and rules."""
     owned = (ref for column in OWNED for ref in getattr(row, column, ())) if faults else ()
     for ref in (row.uuid, *owned):
         yield from faults.get(ref, ())

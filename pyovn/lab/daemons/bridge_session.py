@@ -37,7 +37,6 @@ class BridgeSession:
         """Does nothing, because the simulated session needs no probes."""
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         if not self._near.connected and self._vswitchd.has_bridge(self._bridge):
             far = LocalChannel()
             self._vswitchd.attach_agent(self._bridge, far, WakingChannel(far, self._loop.ring, self._copy))
@@ -45,7 +44,6 @@ class BridgeSession:
         return False
 
     def due(self) -> float:
-        """See `Task`."""
         return NEVER
 
     def _copy(self, message: Message, xid: int) -> None:

@@ -20,7 +20,6 @@ class OvnController(LabDaemon[Controller]):
         databases.watchers.append(lambda committed: self._release())
 
     def start(self) -> None:
-        """See `LabDaemon`."""
         super().start()
         if self._is_held:
             self.freeze()

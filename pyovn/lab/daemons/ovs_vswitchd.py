@@ -65,7 +65,6 @@ class Vswitchd(LabDaemon[Switch]):
         return self.machine
 
     def stop(self, *, abruptly: bool = False) -> None:
-        """See `LabDaemon`."""
         super().stop(abruptly=abruptly)
         self._close_sessions()
 
@@ -98,7 +97,6 @@ class Vswitchd(LabDaemon[Switch]):
             self.process.loop.ring()
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         switch = self.switch
         switch.tick(now)
         self._carry(switch.take())
@@ -106,7 +104,6 @@ class Vswitchd(LabDaemon[Switch]):
         return has_output
 
     def due(self) -> float:
-        """See `Task`."""
         return self.switch.due()
 
     def _carry(self, effects: list[Any]) -> None:

@@ -126,7 +126,6 @@ class LabLoop:
                 self.ring()
 
     def due(self) -> float:
-        """See `Machine`."""
         return NEVER if self.is_frozen else min([task.due() for task in self._tasks], default=NEVER)
 
     def take(self) -> list[object]:

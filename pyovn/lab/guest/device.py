@@ -96,8 +96,8 @@ class Device:
 
     def _has_changed(self) -> None:
         self.wake()
-        for tell in self.changed:
-            tell()
+        for notify in self.changed:
+            notify()
 
     def move(self, namespace: str) -> None:
         """Move the device to another namespace; as with a real one, it goes down and its addresses are lost."""

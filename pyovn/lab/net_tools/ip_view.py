@@ -37,7 +37,6 @@ class View:
 
     @property
     def now(self) -> float:
-        """The time."""
         return self.devices.world.now
 
     def guests(self, name: str = "") -> list[Guest]:

@@ -36,7 +36,6 @@ class _OneDatabase(LabClient):
     only: str | None = None
 
     def call(self, method: str, params: list[object], /) -> object:
-        """See `LabClient`."""
         return [self.only, "_Server"] if method == "list_dbs" and self.only else super().call(method, params)
 
 

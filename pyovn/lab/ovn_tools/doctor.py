@@ -25,7 +25,6 @@ class NodeSystem:
         self._clients: list[Client] = []
 
     def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
-        """See `System`."""
         try:
             self._clients.append(self._node.connect(Target(remote, name)))
         except Unreachable as error:
@@ -33,43 +32,34 @@ class NodeSystem:
         return fetch_through(self._clients[-1], name)
 
     def close(self) -> None:
-        """See `System`."""
         while self._clients:
             self._clients.pop().close()
 
     def ask(self, daemon: str, *words: str) -> str:
-        """See `System`."""
         return self.run(f"{daemon[:3]}-appctl", "-t", daemon, *words)
 
     def command_line(self, daemon: str) -> Sequence[str]:
-        """See `System`."""
         return ()
 
     def run(self, *words: str) -> str:
-        """See `System`."""
         outcome = self._node.shell.call(list(words))
         if outcome.status:
             raise CannotCheck((outcome.err.strip() or f"{words[0]} failed").splitlines()[0])
         return outcome.out
 
     def read(self, path: str) -> str:
-        """See `System`."""
         return self.run("cat", path)
 
     def exists(self, path: str) -> bool:
-        """See `System`."""
         return path.endswith("/db.sock") or (path.endswith("/ovnnb_db.sock") and self._node.central is not None)
 
     def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
-        """See `System`."""
         raise CannotCheck("a simulated host cannot send ARP probes")
 
     def now(self) -> float:
-        """See `System`."""
         return self._node.world.now
 
     def sleep(self, seconds: float) -> None:
-        """See `System`."""
         self._node.world.run(seconds)
 
 

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 from functools import partial
 
 from pyovn.cli.client import CommandError
-from pyovn.cli.observe import INTERVAL_S, USAGE, Observation, Surroundings
+from pyovn.cli.observe import INTERVAL_S, USAGE, Observation, ObserveHost
 from pyovn.core.management import CommandError as Refused
 from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
@@ -20,7 +20,7 @@ HINT = "pyovn observe: runs in the background; `fg` stops it and shows its outpu
 def observe(run: NodeRun) -> int:
     """Begin to watch."""
     world, jobs = run.node.world, run.node.shell.jobs
-    around = Surroundings(partial(_ask, run.node), f"{world.now}:{len(jobs.running)}", lambda: world.now, _clock, run.out, run.err)
+    around = ObserveHost(partial(_ask, run.node), f"{world.now}:{len(jobs.running)}", lambda: world.now, _clock, run.out, run.err)
     observation = Observation(run.words, around)
     if "help" in observation.options:
         run.out.write(USAGE)

@@ -15,11 +15,9 @@ class NodeAccess(HostAccess):
         self._run = run
 
     def read(self, name: str) -> str:
-        """See `HostAccess`."""
         return self._run.read(name).decode(errors="replace")
 
     def system(self) -> NodeSystem:
-        """See `HostAccess`."""
         return NodeSystem(self._run.node)
 
 

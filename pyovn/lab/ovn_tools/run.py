@@ -27,7 +27,6 @@ class NodeRun:
 
     @property
     def env(self) -> dict[str, str]:
-        """The environment."""
         return self.node.shell.environment
 
     def read(self, name: str) -> bytes:

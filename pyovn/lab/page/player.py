@@ -107,7 +107,7 @@ class Player:
         joined, self._joined_now = tuple(self._joined_now), []
         return replace(self._judge(replace(step, command=command), host, outcome), joined=joined)
 
-    # What the page takes for granted
+    # Setup that the page assumes
 
     def _prepare(self, step: Step, host: str) -> None:
         """Join the hosts to the overlay that the command, or its output on the page, treats as chassis."""

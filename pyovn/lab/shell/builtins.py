@@ -227,7 +227,7 @@ def command(shell: Interpreter, words: list[str], streams: Streams) -> int:
         shell.functions = functions
 
 
-def tell(shell: Interpreter, words: list[str], streams: Streams) -> int:
+def print_help(shell: Interpreter, words: list[str], streams: Streams) -> int:
     """`help`: the programs that there are."""
     names = sorted(name for name in {*shell.programs, *BUILTINS} if name[0].isalpha())
     lines = [""]
@@ -256,7 +256,7 @@ def lacking(what: str) -> Builtin:
 BUILTINS: dict[str, Builtin] = {
     ".": source, ":": nothing(0), "[": test("]"), "[[": test("]]"), "alias": lacking("aliases; write a function"), "bash": open_shell,
     "break": leave("break"), "cd": cd, "clear": nothing(0), "command": command, "continue": leave("continue"), "env": env,
-    "eval": evaluate, "exec": execute, "exit": leave("exit"), "false": nothing(1), "hash": finder(""), "help": tell, "let": let,
+    "eval": evaluate, "exec": execute, "exit": leave("exit"), "false": nothing(1), "hash": finder(""), "help": print_help, "let": let,
     "logout": leave("exit"), "nice": prefix("", "n"), "nohup": prefix(), "return": leave("return"), "setsid": prefix("w"),
     "sh": open_shell, "shift": shift, "shopt": lacking("these options"), "source": source, "stdbuf": prefix("", "ioe"), "su": su,
     "sudo": sudo, "test": test(""), "time": time, "true": nothing(0), "type": finder("{0} is /usr/bin/{0}\n"),

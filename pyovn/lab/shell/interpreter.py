@@ -334,7 +334,7 @@ class Interpreter:
             try:
                 return self.builtins[name](self, words[1:], streams)
             except ToolError as error:
-                # The script ends here, because what follows relies on the builtin.
+                # The script ends here, because its later commands rely on the builtin.
                 raise ValueError(self._refused(name, error)) from None
         if name not in self.programs:
             return self._unknown(words, streams)

@@ -55,7 +55,6 @@ class CtLb(Value, frozen=True):
     flag: str = ""
 
     def format(self) -> str:
-        """The call."""
         if not self.backends:
             return f"{self.keyword};"
         text = f"{self.keyword}(backends={','.join(backend.format() for backend in self.backends)}"
@@ -92,7 +91,6 @@ class Select(Value, frozen=True):
     hash_fields: str = ""
 
     def format(self) -> str:
-        """The assignment."""
         choices = ", ".join(f"{value}={weight}" for value, weight in self.choices)
         if self.hash_fields:
             choices = f'values=({choices}); hash_fields="{self.hash_fields}"'
@@ -115,7 +113,6 @@ class FwdGroup(Value, frozen=True):
     liveness: bool = False
 
     def format(self) -> str:
-        """The call."""
         ports = ", ".join(quote(port) for port in self.ports)
         liveness = 'liveness="true", ' if self.liveness else ""
         return f"fwd_group({liveness}childports={ports});"

@@ -40,7 +40,6 @@ class Check(Value, frozen=True):
     target: FieldRef
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = {self.keyword}();"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -73,7 +72,6 @@ class CtOriginal(Value, frozen=True):
     target: FieldRef
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = {self.keyword}();"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -97,7 +95,6 @@ class CheckPktLarger(Value, frozen=True):
     length: int
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = check_pkt_larger({self.length});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -111,7 +108,6 @@ class DnsLookup(Value, frozen=True):
     target: FieldRef
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = dns_lookup();"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:

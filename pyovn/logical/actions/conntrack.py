@@ -25,7 +25,6 @@ class CtNext(Value, frozen=True):
     zone: str
 
     def format(self) -> str:
-        """The call."""
         return f"ct_next({self.zone});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -55,7 +54,6 @@ class CtCommitToZone(Value, frozen=True):
     zone: str
 
     def format(self) -> str:
-        """The call."""
         return f"ct_commit_to_zone({self.zone});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -69,7 +67,6 @@ class CtCommitNat(Value, frozen=True):
     zone: str
 
     def format(self) -> str:
-        """The call."""
         return f"ct_commit_nat({self.zone});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -97,7 +94,6 @@ class CtNat(Value, frozen=True):
     """First and last port; last is 0 for a single port, both are 0 for any."""
 
     def format(self) -> str:
-        """The call."""
         if not self.address:
             return f"{self.keyword};"
         first, last = self.ports
@@ -118,7 +114,6 @@ class CtClear(Value, frozen=True):
     """`ct_clear;`: clear the packet's connection tracking state."""
 
     def format(self) -> str:
-        """The word."""
         return "ct_clear;"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:

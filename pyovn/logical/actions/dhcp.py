@@ -134,7 +134,6 @@ class PutDhcpOptions(Value, frozen=True):
     settings: tuple[Setting, ...]
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = put_dhcp_opts({', '.join(s.format() for s in self.settings)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -157,7 +156,6 @@ class PutDhcpv6Options(Value, frozen=True):
     settings: tuple[Setting, ...]
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = put_dhcpv6_opts({', '.join(s.format() for s in self.settings)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -181,7 +179,6 @@ class DhcpRelayCheck(Value, frozen=True):
     server: int
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = {self.keyword}({format_ipv4(self.relay)}, {format_ipv4(self.server)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:

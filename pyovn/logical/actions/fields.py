@@ -20,7 +20,6 @@ class Load(Value, frozen=True):
     value: Constant | str
 
     def format(self) -> str:
-        """The assignment."""
         value = quote(self.value) if isinstance(self.value, str) else format_constant(self.value)
         return f"{format_ref(self.target)} = {value};"
 
@@ -41,7 +40,6 @@ class Move(Value, frozen=True):
     source: FieldRef
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = {format_ref(self.source)};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -56,7 +54,6 @@ class Exchange(Value, frozen=True):
     right: FieldRef
 
     def format(self) -> str:
-        """The exchange."""
         return f"{format_ref(self.left)} <-> {format_ref(self.right)};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -71,7 +68,6 @@ class Push(Value, frozen=True):
     source: FieldRef
 
     def format(self) -> str:
-        """The call."""
         return f"push({format_ref(self.source)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -85,7 +81,6 @@ class Pop(Value, frozen=True):
     target: FieldRef
 
     def format(self) -> str:
-        """The call."""
         return f"pop({format_ref(self.target)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -97,7 +92,6 @@ class DecTtl(Value, frozen=True):
     """`ip.ttl--;`: decrement the TTL and drop the packet if it expires."""
 
     def format(self) -> str:
-        """The decrement."""
         return "ip.ttl--;"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -117,7 +111,6 @@ class OvnFieldLoad(Value, frozen=True):
     value: Constant
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = {format_constant(self.value)};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:

@@ -16,7 +16,6 @@ class Output(Value, frozen=True):
     """`output;`: continue in the egress pipeline, or leave by the logical port."""
 
     def format(self) -> str:
-        """The word."""
         return "output;"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -49,7 +48,6 @@ class Clone(Value, frozen=True):
     actions: tuple[Action, ...]
 
     def format(self) -> str:
-        """The block."""
         return f"clone {{ {format_actions(self.actions)} }};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -63,7 +61,6 @@ class Mirror(Value, frozen=True):
     port: str
 
     def format(self) -> str:
-        """The call."""
         return f"mirror({quote(self.port)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -84,7 +81,6 @@ class Resubmission(Value, frozen=True):
     table: Table
 
     def format(self) -> str:
-        """The word."""
         return f"{self.keyword};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:

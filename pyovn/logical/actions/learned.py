@@ -50,7 +50,6 @@ class CommitEcmpNextHop(Value, frozen=True):
     protocol: str
 
     def format(self) -> str:
-        """The call."""
         return f"commit_ecmp_nh(ipv6 = {str(self.ipv6).lower()}, proto = {self.protocol});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -96,7 +95,6 @@ class CommitLbAffinity(Value, frozen=True):
     timeout_s: int
 
     def format(self) -> str:
-        """The call."""
         protocol = f"proto = {self.protocol}, " if self.protocol else ""
         return f'commit_lb_aff(vip = "{self.vip.format()}", backend = "{self.backend.format()}", {protocol}timeout = {self.timeout_s});'
 

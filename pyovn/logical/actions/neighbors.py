@@ -54,7 +54,6 @@ class GetMac(Value, frozen=True):
     address: FieldRef
 
     def format(self) -> str:
-        """The call."""
         return f"{self.keyword}({format_ref(self.port)}, {format_ref(self.address)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -74,7 +73,6 @@ class PutMac(Value, frozen=True):
     mac: FieldRef
 
     def format(self) -> str:
-        """The call."""
         return f"{self.keyword}({format_ref(self.port)}, {format_ref(self.address)}, {format_ref(self.mac)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -96,7 +94,6 @@ class LookupMac(Value, frozen=True):
     mac: FieldRef
 
     def format(self) -> str:
-        """The assignment."""
         arguments = ", ".join(format_ref(ref) for ref in (self.port, self.address, self.mac))
         return f"{format_ref(self.target)} = {self.keyword}({arguments});"
 
@@ -119,7 +116,6 @@ class LookupMacIp(Value, frozen=True):
     address: FieldRef
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = {self.keyword}({format_ref(self.port)}, {format_ref(self.address)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -158,7 +154,6 @@ class GetFdb(Value, frozen=True):
     mac: FieldRef
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = {self.keyword}({format_ref(self.mac)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -177,7 +172,6 @@ class PutFdb(Value, frozen=True):
     mac: FieldRef
 
     def format(self) -> str:
-        """The call."""
         return f"put_fdb({format_ref(self.port)}, {format_ref(self.mac)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -194,7 +188,6 @@ class LookupFdb(Value, frozen=True):
     mac: FieldRef
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = lookup_fdb({format_ref(self.port)}, {format_ref(self.mac)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:

@@ -45,7 +45,6 @@ class Nested(Value, frozen=True):
     actions: tuple[Action, ...]
 
     def format(self) -> str:
-        """The block."""
         return f"{self.keyword} {{ {format_actions(self.actions)} }};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:

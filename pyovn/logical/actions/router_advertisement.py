@@ -147,7 +147,6 @@ class PutRaOptions(Value, frozen=True):
     settings: tuple[Setting, ...]
 
     def format(self) -> str:
-        """The assignment."""
         return f"{format_ref(self.target)} = put_nd_ra_opts({', '.join(s.format() for s in self.settings)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:

@@ -26,7 +26,6 @@ class Log(Value, frozen=True):
     meter: str = ""
 
     def format(self) -> str:
-        """The call."""
         parts = [f"name={quote(self.name)}"] if self.name else []
         parts += [f"verdict={self.verdict}", f"severity={self.severity}"]
         parts += [f"meter={quote(self.meter)}"] if self.meter else []
@@ -50,7 +49,6 @@ class Service(Value, frozen=True):
     keyword: str
 
     def format(self) -> str:
-        """The word."""
         return f"{self.keyword}();" if SERVICES[self.keyword][1] else f"{self.keyword};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -65,7 +63,6 @@ class BindVport(Value, frozen=True):
     parent: FieldRef
 
     def format(self) -> str:
-        """The call."""
         return f"bind_vport({quote(self.vport)}, {format_ref(self.parent)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -83,7 +80,6 @@ class HandleSvcCheck(Value, frozen=True):
     port: FieldRef
 
     def format(self) -> str:
-        """The call."""
         return f"handle_svc_check({format_ref(self.port)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -103,7 +99,6 @@ class TriggerEvent(Value, frozen=True):
     settings: tuple[tuple[str, str], ...]
 
     def format(self) -> str:
-        """The call."""
         parts = [f'event = "{self.event}"']
         parts += [f"{key} = {quote(value)}" for key, value in self.settings]
         return f"trigger_event({', '.join(parts)});"

@@ -20,7 +20,6 @@ class SetQueue(Value, frozen=True):
     queue: int
 
     def format(self) -> str:
-        """The call."""
         return f"set_queue({self.queue});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -35,7 +34,6 @@ class SetMeter(Value, frozen=True):
     burst_kb: int = 0
 
     def format(self) -> str:
-        """The call."""
         return f"set_meter({self.rate_kbps}, {self.burst_kb});" if self.burst_kb else f"set_meter({self.rate_kbps});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -54,7 +52,6 @@ class Sample(Value, frozen=True):
     point: int | str | FieldRef = 0
 
     def format(self) -> str:
-        """The call."""
         point = format_ref(self.point) if isinstance(self.point, FieldRef) else f"${self.point}" if self.point == COOKIE else self.point
         return f"sample(probability={self.probability},collector_set={self.collector_set},obs_domain={self.domain},obs_point={point});"
 

@@ -1,4 +1,4 @@
-"""Defaults of every router stage: pass on, or drop what has no port, address or route."""
+"""The default flows of each router stage: continue, or drop packets without a port, address or route."""
 
 from __future__ import annotations
 

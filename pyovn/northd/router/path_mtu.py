@@ -64,7 +64,7 @@ def refusals(db: Engine, port: RouterPort) -> Iterator[Flow]:
     mtu = mtu_of(port)
     if not mtu:
         return
-    for source in _tellers(db, port):
+    for source in _error_senders(db, port):
         match = f"inport == {port.json} && ip{source.version} && {TOO_LARGE}"
         yield Flow(Stage.LR_IN_IP_INPUT, 150, match, _refusal(source, mtu), hint=port.uuid, meter=source.meter)
     if everywhere(db, COMMIT_NAT_V2):
@@ -96,7 +96,7 @@ class ErrorSource(NamedTuple):
     meter: str | None
 
 
-def _tellers(db: Engine, port: RouterPort) -> Iterator[ErrorSource]:
+def _error_senders(db: Engine, port: RouterPort) -> Iterator[ErrorSource]:
     for version, networks in ((4, port.ipv4), (6, port.ipv6)):
         if networks:
             yield ErrorSource(port.uuid, port.json, port.mac, version, networks[0].address, _meter(db, port.router, version))
@@ -120,7 +120,7 @@ def _has_narrow(db: Engine, router: str) -> bool:
 def _error_sources(db: Engine, ref: str) -> Iterator[tuple[str, ErrorSource]]:
     port = router_port(db, ref)
     if port is not None and _has_narrow(db, port.router):
-        yield from ((port.router, source) for source in _tellers(db, port))
+        yield from ((port.router, source) for source in _error_senders(db, port))
 
 
 def _refused(limited: LimitedPort, source: ErrorSource) -> Iterator[Placed]:

@@ -26,7 +26,7 @@ from pyovn.schemas.sb_settings import FlowIds
 NO_TAGS: dict[str, str] = {}
 
 Identity = tuple[Any, ...]
-"""What identifies a flow: everything but hint and source. A plain tuple, because there are hundreds of thousands."""
+"""The columns that identify a flow: all except hint and source. A plain tuple, because there are hundreds of thousands."""
 
 
 def identity_of(flow: Flow) -> Identity:

@@ -67,7 +67,6 @@ class InnerMessage(WirePart):
         self._allowed, self._outer, self._same_xid = allowed, outer, same_xid
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
-        """See `WirePart`."""
         size = int.from_bytes(data[at + 2 : at + 4])
         inner = data[at : at + size]
         if not HEAD.size <= size == len(inner):
@@ -83,7 +82,6 @@ class InnerMessage(WirePart):
         return len(data)
 
     def write(self, members: Members, version: int) -> bytes:
-        """See `WirePart`."""
         return encode(members["message"], version, members["xid"])
 
 

@@ -33,7 +33,6 @@ class MatchPart(WirePart):
         self.name, self._loose = name, loose
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
-        """See `WirePart`."""
         if version == OF10 or data[at : at + 2] == b"\0\0":
             from pyovn.openflow.wire import fixed_match
 
@@ -43,7 +42,6 @@ class MatchPart(WirePart):
         return end
 
     def write(self, members: Members, version: int) -> bytes:
-        """See `WirePart`."""
         if version >= OF12:
             return encode_match(members[self.name], version)
         from pyovn.openflow.wire import fixed_match
@@ -100,7 +98,6 @@ class OxsCounters(WirePart):
         self._parts = {bytes((0x80, 0x02, number << 1, part.size)): part for number, part in parts}
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
-        """See `WirePart`."""
         size = int.from_bytes(data[at + 2 : at + 4])
         if size < 4 or at + size + -size % 8 > len(data):
             raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"counters of {size} bytes in {len(data) - at}")
@@ -113,7 +110,6 @@ class OxsCounters(WirePart):
         return at + size + -size % 8
 
     def write(self, members: Members, version: int) -> bytes:
-        """See `WirePart`."""
         data = b"".join([head + part.write(members, version) for head, part in self._parts.items() if members.get(part.name) is not None])
         return (4 + len(data)).to_bytes(4) + data + bytes((4 - len(data)) % 8)
 

@@ -111,14 +111,12 @@ class FixedPart(WirePart):
         self.name = self._names[0] if self._names else ""
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
-        """See `WirePart`."""
         members.update(zip(self._names, self._struct.unpack_from(data, at)))
         for name, convert, _ in self._conversions:
             members[name] = convert(members[name])
         return at + self.size
 
     def write(self, members: Members, version: int) -> bytes:
-        """See `WirePart`."""
         for name, _, convert in self._conversions:
             members[name] = convert(members[name])
         members["length"] += self.size
@@ -135,7 +133,6 @@ class CodedPart(WirePart):
         self.name, self._decode, self._encode, self._size, self._unit = name, decode, encode, size, 8 if padded else 1
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
-        """See `WirePart`."""
         size: int = self._size if isinstance(self._size, int) else members[self._size] if self._size else len(data) - at
         end = at + size + -size % self._unit
         if end > len(data):
@@ -144,7 +141,6 @@ class CodedPart(WirePart):
         return end
 
     def write(self, members: Members, version: int) -> bytes:
-        """See `WirePart`."""
         data = self._encode(members[self.name], version)
         if isinstance(self._size, str):
             members[self._size] = len(data)
@@ -169,13 +165,11 @@ class Derived(WirePart):
         self._read, self._write = read, write
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
-        """See `WirePart`."""
         if self._read:
             self._read(members, version)
         return at
 
     def write(self, members: Members, version: int) -> bytes:
-        """See `WirePart`."""
         if self._write:
             self._write(members, version)
         return b""
@@ -195,7 +189,6 @@ class PropertyList(WirePart):
         self._absent, self._strict = absent or {}, strict
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
-        """See `WirePart`."""
         members.update(self._absent)
         for kind, payload in read_properties(data[at:]):
             part = self._parts.get(kind)
@@ -208,7 +201,6 @@ class PropertyList(WirePart):
         return len(data)
 
     def write(self, members: Members, version: int) -> bytes:
-        """See `WirePart`."""
         present = ((kind, part) for kind, part in self._parts.items() if members[part.name] != self._absent.get(part.name, ...))
         return b"".join(encode_property(kind, part.write(members, version)) for kind, part in present)
 

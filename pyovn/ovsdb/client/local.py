@@ -46,7 +46,6 @@ class Local:
 
     @property
     def schema(self) -> DatabaseSchema | None:
-        """See `Store`."""
         return self.database.schema
 
     def rows(self, table: type[T]) -> Mapping[Ref[T], T]:
@@ -75,7 +74,6 @@ class Local:
 
     @property
     def conditions_applied(self) -> bool:
-        """See `Store`."""
         return True
 
     def _attempt(self, operations: Sequence[Operation], pending: Pending) -> bool:

@@ -112,7 +112,6 @@ class Replica:
 
     @property
     def has_lock(self) -> bool:
-        """See `Store`."""
         return self.lock is None or self._owns_lock
 
     @property
@@ -124,20 +123,16 @@ class Replica:
 
     @property
     def schema(self) -> DatabaseSchema | None:
-        """See `Store`."""
         return self._schema
 
     def rows(self, table: type[T]) -> Mapping[Ref[T], T]:
-        """See `Store`."""
         return cast("Mapping[Ref[T], T]", self._copy.tables[table.__table__].rows)
 
     def find(self, table: type[T], column: str, value: Any) -> Iterable[T]:
-        """See `Store`."""
         data = self._copy.tables[table.__table__]
         return cast("list[T]", [data.rows[uuid] for uuid in data.find(column, value)])
 
     def take_changes(self) -> list[Change]:
-        """See `Store`."""
         taken, self._changes = self._changes, []
         return taken
 
@@ -238,7 +233,6 @@ class Replica:
         self._disconnect(str(error) if is_disk else f"protocol error: {error!r}")
 
     def tick(self, now: float) -> None:
-        """See `Machine`."""
         self._now = now
         action = self.reconnect.run(now)
         if action is Action.CONNECT:
@@ -251,11 +245,9 @@ class Replica:
             self._effects.append(Close("no response to inactivity probe"))
 
     def due(self) -> float:
-        """See `Machine`."""
         return self.reconnect.due()
 
     def take(self) -> list[bytes | Open | Close]:
-        """See `Machine`."""
         self._send_conditions()
         effects, self._effects = self._effects, []
         return effects
@@ -440,7 +432,7 @@ class Replica:
             known = message.method == "echo"
             self._send(Reply(message.id, message.params if known else None, None if known else "unknown method"))
         else:
-            self._hear(message)
+            self._receive(message)
 
     def _answered(self, reply: Reply) -> None:
         if type(reply.id) is not int:
@@ -457,7 +449,7 @@ class Replica:
             (TXN_SUCCESS if pending.error is None else TXN_BY_ERROR.get(pending.error.tag, TXN_ERROR)).count += 1
             del self._in_flight[reply.id]
 
-    def _hear(self, message: Notify) -> None:
+    def _receive(self, message: Notify) -> None:
         params = message.params
         if message.method in ("update", "update2", "update3"):
             if params[0] == SERVER_MONITOR:

@@ -334,7 +334,7 @@ class Server(ServerState):
                 session.parked.remove(parked)
                 self.send(session, Reply(parked.ident, None, "canceled"))
         else:
-            # It does not support notifications about databases; it will reconnect and look again.
+            # This client does not support notifications about databases, so it has to reconnect.
             self.disconnect(session, f"database {name} was removed or converted")
         self._busy[session] = None
 

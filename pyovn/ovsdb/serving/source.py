@@ -43,21 +43,17 @@ class Source:
         self.replica.set_remotes(())
 
     def receive(self, port: object, data: object, now: float) -> None:
-        """See `Machine`."""
         self.replica.receive(port, data, now)
         self._update_server()
 
     def tick(self, now: float) -> None:
-        """See `Machine`."""
         self.replica.tick(now)
         self._update_server()
 
     def due(self) -> float:
-        """See `Machine`."""
         return self.replica.due()
 
     def take(self) -> list[bytes | Open | Close]:
-        """See `Machine`."""
         return self.replica.take()
 
     def _update_server(self) -> None:

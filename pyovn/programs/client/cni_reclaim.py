@@ -62,7 +62,7 @@ def _files(path: str) -> list[str]:
 
 
 def _requests_in(file: str, env: Mapping[str, str]) -> dict[str, Request]:
-    """By the remotes of their northbound database."""
+    """The requests in a file, keyed by the remotes of their northbound database."""
     with open(file, "rb") as opened:
         data = opened.read(MAX_BYTES + 1)
     try:

@@ -30,20 +30,17 @@ class ThisHost:
         self._namespaces: dict[str, LinuxNamespace] = {}
 
     def connect(self, target: Target, /) -> Client:
-        """See `Host`."""
         try:
             return connect_to(target)
         except CommandError as error:
             raise Unreachable(target.remotes, str(error)) from None
 
     def namespace(self, file: str = "", /) -> LinuxNamespace:
-        """See `Host`."""
         if file not in self._namespaces:
             self._namespaces[file] = LinuxNamespace(file)
         return self._namespaces[file]
 
     def ask(self, daemon: str, command: str, /) -> str | None:
-        """See `Host`."""
         from pyovn.programs.client.appctl import AppctlError, ask, socket_of
 
         try:
@@ -53,7 +50,6 @@ class ThisHost:
 
     @contextmanager
     def lock(self) -> Iterator[None]:
-        """See `Host`."""
         import fcntl
 
         descriptor = os.open(f"{ovs_paths(self._env).rundir}/ovn-cni.lock", os.O_CREAT | os.O_WRONLY, 0o600)
@@ -64,7 +60,6 @@ class ThisHost:
             os.close(descriptor)
 
     def limit(self, seconds: float, /) -> None:
-        """See `Host`."""
         _signal.signal(_signal.SIGALRM, _time_out)
         _signal.setitimer(_signal.ITIMER_REAL, seconds, SPARE_S)
 

@@ -38,7 +38,6 @@ class CtlClient:
             raise Unreachable(self.remote, str(error)) from None
 
     def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
-        """See `Client`."""
         try:
             self._connection.wait(FOREVER_S if seconds is None else seconds)
         except ConnectError as error:
@@ -61,7 +60,6 @@ class DeadlineClient:
         self.close = client.close
 
     def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
-        """See `Client`."""
         left = self._end - time.monotonic()
         if left <= 0:
             raise TimedOut

@@ -67,7 +67,7 @@ class LocalSystem:
             raise CannotCheck(f"{peer}: {error}") from None
 
     def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
-        """See `System`. One attempt starts at each member of a cluster, so that a silent member does not use up the time."""
+        """One attempt starts at each member of a cluster, so that a silent member does not use up the time."""
         members = remote.split(",")
         orders = (",".join(members[at:] + members[:at]) for at in range(len(members)))
         targets = (Target(order, name, leader_only=False, shuffle=False, tls=dict(tls)) for order in orders)
@@ -89,7 +89,6 @@ class LocalSystem:
         return self._bounded(daemon, call)
 
     def command_line(self, daemon: str) -> Sequence[str]:
-        """See `System`."""
         pid = self.read(f"{paths_of(f'{daemon[:3]}-', os.environ).rundir}/{daemon}.pid").strip()
         return self.read(f"/proc/{pid}/cmdline").split("\0")
 
@@ -107,14 +106,12 @@ class LocalSystem:
         return done.stdout
 
     def read(self, path: str) -> str:
-        """See `System`."""
         try:
             return Path(path).read_text(errors="replace")
         except OSError as error:
             raise CannotCheck(f"{path}: {error.strerror}") from None
 
     def exists(self, path: str) -> bool:
-        """See `System`."""
         return os.path.exists(path)
 
     def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
@@ -132,11 +129,9 @@ class LocalSystem:
             raise CannotCheck(f"cannot send on {device}: {error.strerror}") from None
 
     def now(self) -> float:
-        """See `System`."""
         return time.time()
 
     def sleep(self, seconds: float) -> None:
-        """See `System`."""
         time.sleep(seconds)
 
 

@@ -47,7 +47,6 @@ class LinuxNamespace:
         return int(_LINK.unpack_from(self._request(f"find {name}", _GET_LINK, _named(name))[0])[2])
 
     def link(self, name: str, /) -> Link | None:
-        """See `Namespace`."""
         try:
             return _link_in(self._request(f"find {name}", _GET_LINK, _named(name))[0])
         except OSError as error:
@@ -59,12 +58,11 @@ class LinuxNamespace:
         """All addresses, each between its device's index and its prefix length."""
         for body in self._request("list addresses", _GET_ADDRESS, bytes(_ADDRESS.size), DUMP):
             family, length, _, _, index = _ADDRESS.unpack_from(body)
-            said = dict(attributes(body[_ADDRESS.size :]))
+            attrs = dict(attributes(body[_ADDRESS.size :]))
             if family in (AF_INET, AF_INET6):
-                yield index, inet_ntop(family, said.get(_IFA_LOCAL) or said[_IFA_ADDRESS]), length
+                yield index, inet_ntop(family, attrs.get(_IFA_LOCAL) or attrs[_IFA_ADDRESS]), length
 
     def addresses(self, name: str, /) -> list[str]:
-        """See `Namespace`."""
         wanted = self._index(name)
         return [f"{address}/{length}" for index, address, length in self._addresses() if index == wanted]
 
@@ -74,13 +72,12 @@ class LinuxNamespace:
         return None if index == _LOOPBACK else _link_in(self._request("find a device", _GET_LINK, _LINK.pack(0, 0, index, 0, 0))[0]).mtu
 
     def routes(self, name: str, /) -> list[Route]:
-        """See `Namespace`."""
         device, found = _NUMBER.pack(self._index(name)), []
         for body in self._request("list routes", _GET_ROUTE, bytes(_ROUTE.size), DUMP):
             family, length = body[:2]
-            said = dict(attributes(body[_ROUTE.size :]))
-            if said.get(_RTA_OIF) == device and (gateway := said.get(_RTA_GATEWAY)):
-                found.append(Route(f"{inet_ntop(family, said.get(_RTA_DST, bytes(len(gateway))))}/{length}", inet_ntop(family, gateway)))
+            attrs = dict(attributes(body[_ROUTE.size :]))
+            if attrs.get(_RTA_OIF) == device and (gateway := attrs.get(_RTA_GATEWAY)):
+                found.append(Route(f"{inet_ntop(family, attrs.get(_RTA_DST, bytes(len(gateway))))}/{length}", inet_ntop(family, gateway)))
         return found
 
     def add_veth(self, name: str, peer: str, there: str, mtu: int, mac: str = "", /) -> None:
@@ -96,7 +93,6 @@ class LinuxNamespace:
             self._request(f"keep IPv6 from {name}", _NEW_LINK, _named(name) + mode)
 
     def delete(self, name: str, /) -> None:
-        """See `Namespace`."""
         try:
             self._request(f"delete {name}", _DELETE_LINK, _named(name))
         except OSError as error:
@@ -115,13 +111,11 @@ class LinuxNamespace:
         self._request(f"set {name} up", _NEW_LINK, _named(name, _IFF_UP) + _with_mac(mac))
 
     def add_address(self, name: str, address: str, /) -> None:
-        """See `Namespace`."""
         family, packed, length = _packed(address)
         body = _ADDRESS.pack(family, length, _IFA_F_NODAD, 0, self._index(name)) + attribute(_IFA_LOCAL, packed)
         self._request(f"give {name} the address {address}", _NEW_ADDRESS, body, CREATE | EXCLUSIVE)
 
     def add_route(self, name: str, route: Route, /) -> None:
-        """See `Namespace`."""
         family, destination, length = _packed(route.destination)
         body = _ROUTE.pack(family, length, 0, 0, _RT_TABLE_MAIN, _RTPROT_BOOT, 0, _RTN_UNICAST, 0) + attribute(_RTA_DST, destination)
         body += attribute(_RTA_GATEWAY, inet_pton(family, route.gateway)) + attribute(_RTA_OIF, _NUMBER.pack(self._index(name)))
@@ -138,8 +132,8 @@ def _with_mac(mac: str) -> bytes:
 
 
 def _link_in(body: bytes) -> Link:
-    said = dict(attributes(body[_LINK.size :]))
-    return Link(said.get(_IFLA_ADDRESS, b"").hex(":"), _NUMBER.unpack(said[_IFLA_MTU])[0], bool(_LINK.unpack_from(body)[3] & _IFF_UP))
+    attrs = dict(attributes(body[_LINK.size :]))
+    return Link(attrs.get(_IFLA_ADDRESS, b"").hex(":"), _NUMBER.unpack(attrs[_IFLA_MTU])[0], bool(_LINK.unpack_from(body)[3] & _IFF_UP))
 
 
 def _packed(network: str) -> tuple[int, bytes, int]:

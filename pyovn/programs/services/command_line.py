@@ -19,7 +19,7 @@ from pyovn.runtime.pki import PkiError
 
 
 def folders(env: Mapping[str, str]) -> tuple[Folders, Folders]:
-    """The folders of OVN and of Open vSwitch."""
+    """The directories of OVN and of Open vSwitch."""
     ovn_, ovs = ovn_paths(env), ovs_paths(env)
     return (
         Folders(ovn_.rundir, ovn_.dbdir, env.get("OVN_LOGDIR") or "/var/log/ovn", f"{ovn_.sysconfdir}/ovn"),
@@ -28,7 +28,7 @@ def folders(env: Mapping[str, str]) -> tuple[Folders, Folders]:
 
 
 def start(daemon: Daemon, settings: Settings, place: Folders) -> None:
-    """Start a daemon, whose user gets the folders in which it writes."""
+    """Start a daemon, and give its user the directories that it writes to."""
     own_folders(daemon, place)
     if settings["supervised"]:
         service.start_supervised(daemon, say)
@@ -71,7 +71,7 @@ def _check_options(daemon: Daemon, settings: Settings) -> None:
 
 
 def own_folders(daemon: Daemon, place: Folders) -> None:
-    """Give the standard folders to a daemon's user. Others, which options name, are the operator's to prepare."""
+    """Give the standard directories to a daemon's user. The operator must prepare any others that options name."""
     if daemon.user:
         owned = (place.run, place.logs, *([place.databases] if daemon.file else []))
         make_folders(*owned)

@@ -17,7 +17,7 @@ class ServiceError(Exception):
 
 
 def say(text: str) -> None:
-    """Print a line at once, so that it stands before what a daemon prints."""
+    """Print a line and flush it, so that it appears before a daemon's output."""
     _print(text, sys.stdout)
 
 

@@ -45,7 +45,7 @@ def pid_of(daemon: Daemon) -> int:
 
 
 def hand_over(user: str, *paths: str) -> None:
-    """Give folders and files, as far as they exist, to the user of a daemon. Links are not followed: that user may have made them."""
+    """Give the existing directories and files to the user of a daemon. Links are not followed, because that user may have made them."""
     if not user:
         return
     try:
@@ -137,7 +137,7 @@ def become(daemon: Daemon, say: Callable[[str], object]) -> None:
 
 
 def _prepare(daemon: Daemon, say: Callable[[str], object]) -> None:
-    """Create missing folders and the database file, or convert the file to the current schema."""
+    """Create missing directories and the database file, or convert the file to the current schema."""
     check_start(daemon)
     make_folders(os.path.dirname(daemon.pidfile), os.path.dirname(daemon.log))
     if file := daemon.file:

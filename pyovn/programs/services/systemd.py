@@ -113,7 +113,7 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
     Without options, those that the group has are kept."""
     need_systemd()
     folder = Path(UNIT_FOLDER)
-    # The Debian package has the units, and those in this folder would hide its later ones.
+    # The Debian package has the units, and units in this directory would hide its later versions.
     if (folder / f"{group}.service").exists() or not _is_ours(Path(PACKAGED_UNITS, f"{group}.service")):
         install_units(folder)
     file = Path(options_file(group))

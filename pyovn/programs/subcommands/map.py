@@ -84,7 +84,6 @@ class Questions:
         self._waiting = 0
 
     def ask(self, source: str, destination: str, traffic: str, then: Then) -> bool:
-        """See `pyovn.diagnostics.map.site.Ask`."""
         if self._waiting >= MAX_QUESTIONS:
             return False
         self._waiting += 1
@@ -127,7 +126,7 @@ class Questions:
 
 
 def main(words: Sequence[str]) -> int:
-    """Serve until told to stop; returns the exit status."""
+    """Serve until a signal arrives; returns the exit status."""
     try:
         options = parse_options(words, (*COMMON, *OPTIONS, *TLS))
         if "help" in options:

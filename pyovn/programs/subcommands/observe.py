@@ -8,7 +8,7 @@ from collections.abc import Sequence
 from contextlib import closing
 
 from pyovn.cli.client import CommandError
-from pyovn.cli.observe import INTERVAL_S, USAGE, WRONG, Observation, Surroundings
+from pyovn.cli.observe import INTERVAL_S, USAGE, WRONG, Observation, ObserveHost
 from pyovn.programs.client.appctl import AppctlError, socket_of
 from pyovn.programs.client.blocking import CallError, ConnectError, connect
 from pyovn.programs.client.polling import now, poll_until_ended, time_of_day
@@ -18,7 +18,7 @@ PATIENCE_S = 5.0
 
 def main(words: list[str]) -> int:
     """Run until a signal comes, or the output is closed; returns the exit status."""
-    around = Surroundings(_ask, os.urandom(8).hex(), now, time_of_day, sys.stdout, sys.stderr)
+    around = ObserveHost(_ask, os.urandom(8).hex(), now, time_of_day, sys.stdout, sys.stderr)
     try:
         observation = Observation(words, around)
         if "help" in observation.options:

@@ -30,11 +30,9 @@ class ThisHost(HostAccess):
     patience_s = 0
 
     def read(self, name: str) -> str:
-        """See `HostAccess`."""
         return read_file(name)
 
     def database(self, schema: ModuleType, name: str) -> Local:
-        """See `HostAccess`."""
         from pyovn.programs.client.database_copy import CopyError, read_database
 
         try:
@@ -43,7 +41,6 @@ class ThisHost(HostAccess):
             raise CommandError(str(error)) from None
 
     def system(self) -> System:
-        """See `HostAccess`."""
         from pyovn.cli.packages import reach_packages
 
         reach_packages()
@@ -64,7 +61,6 @@ class ThisHost(HostAccess):
         return False
 
     def ask_compiler(self, request: str) -> str | None:
-        """See `HostAccess`."""
         return compiler.ask("pyovn/diagnostics/why", request)
 
 

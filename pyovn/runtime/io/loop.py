@@ -191,7 +191,6 @@ class Drive:
         self._carry = carry
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         if self.machine.due() <= now:
             self.machine.tick(now)
         effects = self.machine.take()
@@ -200,7 +199,6 @@ class Drive:
         return bool(effects)
 
     def due(self) -> float:
-        """See `Task`."""
         return self.machine.due()
 
 

@@ -14,7 +14,7 @@ from pyovn.runtime.io.tls import Tls
 
 @dataclass(frozen=True, slots=True)
 class Network:
-    """What connections need: the loop, the directory of relative socket names, the TLS identity, the default port."""
+    """The context of connections: the loop, the directory of relative socket names, the TLS identity and the default port."""
 
     loop: Loop
     rundir: str

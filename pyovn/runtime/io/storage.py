@@ -121,7 +121,7 @@ class Disk:
 
 
 def disk_world(classes: FindClasses) -> World:
-    """What databases need on this machine: files, clock, random numbers."""
+    """The files, clock and random numbers for databases on this machine."""
     return World(Disk(), new_uuid, lambda: int(time.time() * 1000), classes)
 
 

@@ -45,7 +45,6 @@ class Tls(Identity):
 
     @property
     def revocation_file(self) -> str:
-        """See `Identity`."""
         return "" if self.settings.authority in ("", "none") else revocation_file(self.settings.authority)
 
     def refusal(self, client: Certificate) -> str:
@@ -63,12 +62,10 @@ class Tls(Identity):
         return f"the certificate of {client.name} has been revoked" if is_revoked(client, self._revocations) else ""
 
     def expiry_times(self) -> dict[str, int]:
-        """See `Identity`."""
         self._current()
         return self._expiry_times
 
     def withdraw_deleted(self, now: float) -> None:
-        """See `Identity`."""
         self._current()
         if all(map(os.path.exists, filter(None, (self.settings.private_key, self.settings.certificate)))):
             self._missing_since = None

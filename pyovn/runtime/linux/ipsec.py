@@ -22,7 +22,7 @@ _POLICY = struct.Struct("@16s16s2s2s4xHBBBiI12Q8xBB0Q")
 """struct xfrm_userpolicy_info: the selector, lifetimes, direction and action."""
 
 
-class Flow(NamedTuple):
+class Traffic(NamedTuple):
     """The datagrams of a tunnel in one direction; `ends` are source and destination address, `port` is the destination port."""
 
     direction: int
@@ -31,14 +31,14 @@ class Flow(NamedTuple):
 
 
 class Selector(NamedTuple):
-    """The flows whose addresses and port, as one number, have a value under a mask. `size` is that of `Flow.ends`, 0 for any."""
+    """The flows whose addresses and port, as one number, have a value under a mask. `size` is that of `Traffic.ends`, 0 for any."""
 
     direction: int
     size: int = 0
     value: int = 0
     mask: int = 0
 
-    def matches(self, flow: Flow) -> bool:
+    def matches(self, flow: Traffic) -> bool:
         """Whether the flow is one of them."""
         number = int.from_bytes(flow.ends) << 16 | flow.port
         return flow.direction == self.direction and self.size in (0, len(flow.ends)) and not (number ^ self.value) & self.mask
@@ -50,7 +50,7 @@ class Policies:
     def __init__(self) -> None:
         self._watch: Watch | None = None
         self._selectors: list[Selector] | None = None
-        self._known: dict[Flow, bool] = {}
+        self._known: dict[Traffic, bool] = {}
         try:
             self._watch = Watch(_EXPIRY_GROUP | _POLICY_GROUP, socket.NETLINK_XFRM)
         except OSError as error:
@@ -63,7 +63,7 @@ class Policies:
         """The descriptors to watch for changes."""
         return [] if self._watch is None else [self._watch.fileno()]
 
-    def cover(self, flow: Flow) -> bool:
+    def cover(self, flow: Traffic) -> bool:
         """Whether a policy may apply to a flow. Priorities, marks, devices and source ports are ignored, which errs on the safe side."""
         if flow not in self._known:
             if self._selectors is None:

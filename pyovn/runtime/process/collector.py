@@ -47,7 +47,6 @@ class Pacer:
         self._turns = self._unscanned = 0
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         self._turns += 1
         if not self._turns % MAX_TURNS and (new := len(gc.get_objects(0))) > YOUNG:
             self._unscanned += new
@@ -57,7 +56,6 @@ class Pacer:
         return False
 
     def due(self) -> float:
-        """See `Task`."""
         return NEVER
 
 
@@ -69,7 +67,6 @@ class Collector:
         self._turns = 0
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         self._turns += 1
         if gc.get_count()[0] >= YOUNG or self._turns >= MAX_TURNS:
             self._turns = 0
@@ -79,7 +76,6 @@ class Collector:
         return False
 
     def due(self) -> float:
-        """See `Task`."""
         return NEVER
 
 

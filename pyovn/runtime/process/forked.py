@@ -40,13 +40,11 @@ class Forked:
         loop.add(self)
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         if self.later.is_abandoned and not self.later.done:
             os.kill(self._pid, signal.SIGKILL)
         return False
 
     def due(self) -> float:
-        """See `Task`."""
         return NEVER
 
     def _read(self) -> None:

@@ -35,12 +35,10 @@ class Watchdog:
         self._at = 0.0
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         if now >= self._at:
             self._at = now + self._interval_s
             notify(self._env, "WATCHDOG=1")
         return False
 
     def due(self) -> float:
-        """See `Task`."""
         return self._at

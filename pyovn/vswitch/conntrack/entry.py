@@ -51,11 +51,11 @@ SWEEP_S, SWEPT_AT_ONCE = 5.0, 5000
 MAX_CONNECTIONS = 3_000_000
 
 SHORT_SEARCH, SHORT_SEARCH_S = 128, 1.0
-"""After NAT has searched a whole range in vain, it tries only so many tuples for each packet for so long: a flood must not take the
+"""After NAT has searched a whole range in vain, it tries only this many tuples per packet for this long. So a flood cannot use up the
 daemon's time."""
 
 VICTIM_TRIES = 64
-"""An eviction skips at most so many connections of a zone."""
+"""The maximum number of a zone's connections that an eviction skips."""
 
 FULL, ZONE_FULL, NAT_EXHAUSTED = counter("conntrack_full"), counter("conntrack_zone_full"), counter("conntrack_nat_exhausted")
 EVICTED = counter("conntrack_evicted")
@@ -68,7 +68,7 @@ _Conversation, _Side = as_dataclass(Conversation), as_dataclass(Side)
 
 
 def new_conversation() -> Conversation:
-    """That of a connection without a segment."""
+    """The TCP state of a connection that has had no segment yet."""
     return _Conversation([_Side(), _Side()])
 
 
@@ -80,11 +80,11 @@ class CommitError(Exception):
 class CtEntry:
     """A committed connection."""
 
-    key: Key
+    original: Key
     """The key of its first packet, as it arrived."""
-    answer: Key
+    reply: Key
     """The key of reply packets, as they arrive: the translated key, reversed."""
-    stage: int
+    state: int
     began: float
     expires: float
     replied: bool = False
@@ -101,8 +101,10 @@ class CtEntry:
     translated: bool = field(init=False)
 
     def __post_init__(self) -> None:
-        _, _, protocol, src, dst, sport, dport = self.key
-        self.translated = self.answer[3:] != (dst, src, dport, sport) if protocol in WITH_PORTS else reversed_key(self.answer) != self.key
+        _, _, protocol, src, dst, sport, dport = self.original
+        self.translated = (
+            self.reply[3:] != (dst, src, dport, sport) if protocol in WITH_PORTS else reversed_key(self.reply) != self.original
+        )
 
 
 @dataclass(slots=True, eq=False)
@@ -196,8 +198,8 @@ def _first_stage(protocol: int, icmp_type: int) -> int:
 
 
 def new_twin(first: CtEntry, key: Key, answer: Key) -> CtEntry:
-    """The same as `new_entry` for the packet that has begun `first`, if both zones have the same time-outs."""
-    second = first.twin = CtEntry(key, answer, first.stage, first.began, first.expires, False, 0, 0, False, first.tcp, 0, False, first)
+    """Like `new_entry`, for the packet that has created `first`, if both zones have the same time-outs."""
+    second = first.twin = CtEntry(key, answer, first.state, first.began, first.expires, False, 0, 0, False, first.tcp, 0, False, first)
     return second
 
 
@@ -205,7 +207,7 @@ def join(first: CtEntry, second: CtEntry) -> None:
     """Make twins of two TCP connections, if they have the same state."""
     if first.tcp is None or first is second or first.twin or second.twin or first.assured != second.assured:
         return
-    if (first.stage, first.expires, first.replied, first.tcp) == (second.stage, second.expires, second.replied, second.tcp):
+    if (first.state, first.expires, first.replied, first.tcp) == (second.state, second.expires, second.replied, second.tcp):
         first.twin, second.twin, second.tcp = second, first, first.tcp
 
 
@@ -238,7 +240,7 @@ def _victim(tracker: Conntrack, zone: int, key: Key, now: float) -> CtEntry | No
     for _ in range(min(len(unassured), VICTIM_TRIES)):
         connection = next(iter(unassured))
         is_spared = connection.is_spared and now - connection.began < SPARED_S
-        if not is_spared and LARGER * _load_of(tracker, connection.key) >= load:
+        if not is_spared and LARGER * _load_of(tracker, connection.original) >= load:
             return connection
         unassured.move_to_end(connection)
     return None
@@ -250,7 +252,7 @@ def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> 
         return answer
     if want is not None and (others := tracker.by_source.get(nat.source_of(key))):
         other = next(reversed(others))
-        wire = nat.with_mapping(key, reversed_key(other.answer), want) if other.expires > now else None
+        wire = nat.with_mapping(key, reversed_key(other.reply), want) if other.expires > now else None
         if wire is not None and find(tracker, answer := reversed_key(wire), now) is None:
             return answer
     is_short, tries = now < tracker.short_search_until, 0
@@ -266,9 +268,9 @@ def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> 
 
 def add(tracker: Conntrack, connection: CtEntry, now: float, *, has_chosen_address: bool = False) -> None:
     """Add a connection whose keys are free."""
-    key = connection.key
+    key = connection.original
     zone = key.zone
-    tracker.by_key[key] = tracker.by_key[connection.answer] = connection
+    tracker.by_key[key] = tracker.by_key[connection.reply] = connection
     (tracker.zones.get(zone) or tracker.zones.setdefault(zone, set())).add(connection)
     client = zone, key.src
     tracker.clients[client] = tracker.clients.get(client, 0) + 1
@@ -276,8 +278,8 @@ def add(tracker: Conntrack, connection: CtEntry, now: float, *, has_chosen_addre
         (tracker.unassured.get(zone) or tracker.unassured.setdefault(zone, OrderedDict()))[connection] = None
     if (
         connection.translated
-        and connection.answer.dst != key.src
-        and (has_chosen_address or reversed_key(connection.answer).sport != key.sport)
+        and connection.reply.dst != key.src
+        and (has_chosen_address or reversed_key(connection.reply).sport != key.sport)
     ):
         tracker.by_source.setdefault(nat.source_of(key), {})[connection] = None
     if tracker.sweep_at > now + tracker.sweep_s:
@@ -297,7 +299,7 @@ def advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Se
     """Update a connection for a packet; returns an outcome as in `tcp`."""
     if connection.tcp is None:
         advance_datagram(tracker, connection, is_reply, now)
-        return connection.stage | RENEWS
+        return connection.state | RENEWS
     if tracker.advanced and (connection, is_reply) in tracker.advanced:
         return tracker.advanced.pop((connection, is_reply))
     if connection.twin is not None:
@@ -307,9 +309,9 @@ def advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Se
 
 def advance_datagram(tracker: Conntrack, connection: CtEntry, is_reply: bool, now: float) -> None:
     """Update a connection that is not TCP. All its packets continue it."""
-    stage, is_lasting = _next_datagram_stage(connection.stage, is_reply, connection.replied, now // 1 - connection.began // 1 > STREAM_S)
-    seconds = tracker.policies.get(connection.key[0], TIMEOUTS) if tracker.policies else TIMEOUTS
-    connection.stage, connection.expires = stage, now + seconds[stage]
+    stage, is_lasting = _next_datagram_stage(connection.state, is_reply, connection.replied, now // 1 - connection.began // 1 > STREAM_S)
+    seconds = tracker.policies.get(connection.original[0], TIMEOUTS) if tracker.policies else TIMEOUTS
+    connection.state, connection.expires = stage, now + seconds[stage]
     if is_lasting and not connection.assured:
         _assure(tracker, connection)
     if is_reply and not connection.replied:
@@ -325,23 +327,23 @@ def _next_datagram_stage(stage: int, is_reply: bool, was_replied: bool, is_old: 
 
 def _assure(tracker: Conntrack, connection: CtEntry) -> None:
     connection.assured = True
-    _unlist(tracker.unassured, connection.key[0], connection)
+    _unlist(tracker.unassured, connection.original[0], connection)
 
 
 def _advance_tcp(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Segment, now: float) -> int:
-    """Its twin advances with it."""
+    """Advance the TCP state of a connection, and of its twin."""
     conversation, twin = connection.tcp, connection.twin or connection
     assert conversation is not None
     status = (REPLIED if connection.replied else 0) + (ASSURED if connection.assured else 0)
     outcome = tcp.advance(
-        conversation, segment, connection.stage, 1 if is_reply else 0, status + STRICT if tracker.checks_sequence else status
+        conversation, segment, connection.state, 1 if is_reply else 0, status + STRICT if tracker.checks_sequence else status
     )
-    seconds = tracker.policies.get(connection.key[0], TIMEOUTS) if tracker.policies else TIMEOUTS
+    seconds = tracker.policies.get(connection.original[0], TIMEOUTS) if tracker.policies else TIMEOUTS
     stage, limit, renews, ends = _parts_of(outcome)
     expires = now + seconds[stage] if renews else now if ends else connection.expires
     if limit and now + seconds[limit] < expires:
         expires = now + seconds[limit]
-    connection.stage = twin.stage = stage
+    connection.state = twin.state = stage
     connection.expires = twin.expires = expires
     if status != _SETTLED:
         if outcome & ASSURES and not connection.assured:
@@ -405,18 +407,18 @@ def remove(tracker: Conntrack, connection: CtEntry) -> None:
     if connection.twin is not None:
         connection.twin.twin = None
         connection.twin = None
-    del tracker.by_key[connection.key]
-    tracker.by_key.pop(connection.answer, None)
+    del tracker.by_key[connection.original]
+    tracker.by_key.pop(connection.reply, None)
     if not connection.assured:
-        _unlist(tracker.unassured, connection.key.zone, connection)
-    if connection.translated and connection in tracker.by_source.get(source := nat.source_of(connection.key), ()):
+        _unlist(tracker.unassured, connection.original.zone, connection)
+    if connection.translated and connection in tracker.by_source.get(source := nat.source_of(connection.original), ()):
         _unlist(tracker.by_source, source, connection)
-    if count := tracker.clients.pop(client := (connection.key.zone, connection.key.src)) - 1:
+    if count := tracker.clients.pop(client := (connection.original.zone, connection.original.src)) - 1:
         tracker.clients[client] = count
-    members = tracker.zones[connection.key.zone]
+    members = tracker.zones[connection.original.zone]
     members.remove(connection)
     if not members:
-        del tracker.zones[connection.key.zone]
+        del tracker.zones[connection.original.zone]
 
 
 def _unlist(lists: dict[Any, Any], name: object, connection: CtEntry) -> None:
@@ -428,7 +430,7 @@ def _unlist(lists: dict[Any, Any], name: object, connection: CtEntry) -> None:
 
 def connections(tracker: Conntrack) -> Iterator[CtEntry]:
     """All connections, each once, the oldest first."""
-    return (connection for key, connection in tracker.by_key.items() if key is connection.key)
+    return (connection for key, connection in tracker.by_key.items() if key is connection.original)
 
 
 def flush(tracker: Conntrack, meant: Callable[[CtEntry], bool], zone: int | None = None) -> int:
@@ -445,7 +447,7 @@ def tick(tracker: Conntrack, now: float) -> None:
         return
     unswept = tracker.unswept = tracker.unswept or list(chain.from_iterable(tracker.zones.values()))
     for connection in unswept[-SWEPT_AT_ONCE:]:
-        if connection.expires <= now and tracker.by_key.get(connection.key) is connection:
+        if connection.expires <= now and tracker.by_key.get(connection.original) is connection:
             remove(tracker, connection)
     del unswept[-SWEPT_AT_ONCE:]
     if not unswept:

@@ -68,7 +68,7 @@ class Fragments:
     gatherings: dict[Datagram, Gathering] = field(default_factory=dict)
     counts: dict[int, int] = field(default_factory=dict)
     in_kernel: int = 0
-    """Those that wait in the eBPF datapath, which follows the same settings."""
+    """The number of fragments that wait in the eBPF datapath, which uses the same settings."""
     max_waiting: int = MAX_WAITING
     min_size: dict[int, int] = field(default_factory=lambda: {4: 0, 6: 0})
     """The minimum size of a fragment that is not the last, by IP version."""

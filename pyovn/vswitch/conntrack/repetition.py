@@ -1,7 +1,7 @@
-"""What connection tracking did for a packet, so that it can be repeated for another connection between the same two hosts.
+"""Records the conntrack lookups of a packet, so that they can be repeated for another connection between the same two hosts.
 
-While NAT changes only addresses, each zone looks for a tuple with the packet's own ports. If it finds the like of what it found before, or
-again nothing, it gives the same answer, whatever the ports are. The two ports must differ, or a tuple could be another one's reverse.
+While NAT changes only addresses, each zone looks up a tuple with the packet's own ports. If that finds an equivalent entry, or again none,
+the result is the same for any ports. The two ports must differ, or a tuple could be the reverse of another.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class Found(NamedTuple):
 
     hosts: Hosts
     opposite: Hosts | None
-    """Those of the other direction, if the connection is translated."""
+    """The hosts of the reply direction, if the connection is translated."""
     is_reply: bool
     replied: bool
     mark: int
@@ -65,16 +65,16 @@ def repetition_of(visits: Visits) -> Repetition | None:
     for each, is_reply, version in visits.found:
         if _changes_ports(each) or each.version != version or each in visits.made:
             return None
-        own, opposite = (each.answer, each.key) if is_reply else (each.key, each.answer)
+        own, opposite = (each.reply, each.original) if is_reply else (each.original, each.reply)
         found.append(Found(own[:5], opposite[:5] if each.translated else None, is_reply, each.replied, each.mark, each.label))
     if any(map(_changes_ports, visits.made)):
         return None
-    made = (Made(each.key[:5], each.answer[:5], each.mark, each.label) for each in visits.made)
+    made = (Made(each.original[:5], each.reply[:5], each.mark, each.label) for each in visits.made)
     return Repetition(tuple(found), tuple({key[:5] for key in visits.absent}), tuple(made))
 
 
 def _changes_ports(connection: CtEntry) -> bool:
-    return connection.translated and connection.key[5:] != connection.answer[:4:-1]
+    return connection.translated and connection.original[5:] != connection.reply[:4:-1]
 
 
 def find_alike(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], now: float) -> list[Visit] | None:
@@ -85,11 +85,11 @@ def find_alike(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], now:
     found = []
     for hosts, opposite, is_reply, replied, mark, label in how.found:
         each = by_key.get(key := hosts + ports)
-        if each is None or each.expires <= now or (key != each.key) != is_reply:
+        if each is None or each.expires <= now or (key != each.original) != is_reply:
             return None
         if (each.replied or is_reply) != replied or each.mark != mark or each.label != label:
             return None
-        if each.translated if opposite is None else (each.key if is_reply else each.answer) != opposite + ports[::-1]:
+        if each.translated if opposite is None else (each.original if is_reply else each.reply) != opposite + ports[::-1]:
             return None
         found.append((each, is_reply, each.version))
     for hosts in how.absent:

@@ -34,7 +34,8 @@ Visit: TypeAlias = tuple[CtEntry, bool, int]
 
 @dataclass(slots=True, eq=False)
 class Visits:
-    """What the answers to a packet depended on. While that stays, the next packets with the same headers get the same answers."""
+    """The state that a packet's conntrack results depended on. While it is unchanged, packets with the same headers get the same
+    results."""
 
     found: list[Visit] = field(default_factory=list)
     absent: list[Key] = field(default_factory=list)
@@ -46,7 +47,7 @@ class Visits:
     """Whether a zone has had room for the packet's connection. VMs share the zones of their routers, so it then gets room in the next
     ones too."""
     segment: Segment | None = None
-    """That of the packet, once a pass has found it valid."""
+    """The packet's TCP segment, once a pass has validated it."""
 
 
 def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visits | None = None) -> None:
@@ -62,26 +63,26 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
     segment = visits.segment = None if key is None else visits.segment or _validated(packet, key.protocol, is_known=bool(earlier))
     if key is None or segment is None:
         visits.is_unique = True
-        _tell_invalid(flow, how.zone)
+        _set_invalid(flow, how.zone)
         inner = quoted(flow, packet.frame, packet.layers, how.zone)
         if inner is not None and _validated(packet, flow[slot.NW_PROTO], is_known=bool(earlier)) is not None:
             _track_error(tracker, packet, inner, how=how, now=now)
         return
     connection = _find_again(tracker, key, now) if earlier else None
-    if connection is None or not _was_told(flow, connection, is_reply=key != connection.key):
+    if connection is None or not _has_ct_state(flow, connection, is_reply=key != connection.original):
         connection, earlier = find(tracker, key, now), 0
     if connection is not None:
-        is_reply = key != connection.key
+        is_reply = key != connection.original
         outcome = (
             REOPENS if is_reply and how.force and how.commit else 0 if earlier else advance(tracker, connection, is_reply, segment, now)
         )
         visits.is_unique |= bool(outcome & (REJECTS | REOPENS))
         if outcome & REJECTS:
-            _tell_invalid(flow, how.zone)
+            _set_invalid(flow, how.zone)
             return
         if not outcome & REOPENS:
-            _tell(packet, key, connection, how, ESTABLISHED | REPLY * is_reply if connection.replied else NEW)
-            visits.has_share = visits.has_share or (how.commit and not connection.replied and has_share(tracker, connection.key))
+            _set_ct_state(packet, key, connection, how, ESTABLISHED | REPLY * is_reply if connection.replied else NEW)
+            visits.has_share = visits.has_share or (how.commit and not connection.replied and has_share(tracker, connection.original))
             if earlier:
                 _visit_again(visits, connection)
             else:
@@ -110,12 +111,12 @@ def _validated(packet: Packet, protocol: int, *, is_known: bool) -> Segment | No
 def _find_again(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
     """A reset that has ended its connection still needs it in later passes."""
     connection = tracker.by_key.get(key)
-    return connection if connection is not None and connection.stage == stages.Stage.TCP_CLOSE else find(tracker, key, now)
+    return connection if connection is not None and connection.state == stages.Stage.TCP_CLOSE else find(tracker, key, now)
 
 
-def _was_told(flow: Flow, connection: CtEntry, *, is_reply: bool) -> bool:
+def _has_ct_state(flow: Flow, connection: CtEntry, *, is_reply: bool) -> bool:
     """Whether the ct fields are those of this connection and direction."""
-    return is_reply == bool(flow[slot.CT_STATE] & REPLY) and tuple(flow[_ORIGINAL_SLOTS]) == _fields_of(connection.key)
+    return is_reply == bool(flow[slot.CT_STATE] & REPLY) and tuple(flow[_ORIGINAL_SLOTS]) == _fields_of(connection.original)
 
 
 def _visit_again(visits: Visits, connection: CtEntry) -> None:
@@ -126,26 +127,26 @@ def _track_new(tracker: Conntrack, packet: Packet, key: Key, segment: Segment, h
     visits.absent.append(key)
     if stages.first_stage(key.protocol, segment.kind, key.dport) == stages.INVALID:
         visits.is_unique |= key.protocol == TCP
-        _tell_invalid(packet.flow, key.zone)
+        _set_invalid(packet.flow, key.zone)
     elif not how.commit:
         _describe(packet.flow, TRACKED | NEW, key, 0, 0)
     else:
         visits.has_share = visits.has_share or has_share(tracker, key)
         connection = begin(tracker, key, segment, how.nat, now=now, is_admitted=visits.has_share)
         visits.made.append(connection)
-        _tell(packet, key, connection, how, NEW)
+        _set_ct_state(packet, key, connection, how, NEW)
 
 
-def _tell_invalid(flow: Flow, zone: int) -> None:
+def _set_invalid(flow: Flow, zone: int) -> None:
     forget(flow)
     flow[slot.CT_STATE], flow[slot.CT_ZONE] = TRACKED | INVALID, zone
 
 
-def _tell(packet: Packet, key: Key, connection: CtEntry, how: Ct, state: int) -> None:
+def _set_ct_state(packet: Packet, key: Key, connection: CtEntry, how: Ct, state: int) -> None:
     """Set the fields of a packet that has a connection."""
     if how.commit:
         write_marks(connection, how)
-    _describe(packet.flow, TRACKED | state, connection.key, connection.mark, connection.label)
+    _describe(packet.flow, TRACKED | state, connection.original, connection.mark, connection.label)
     # As in Linux, only a commit translates a new packet.
     # Load balancers with affinity drop the first one, and need its repetition as it was.
     if connection.translated and how.nat is not None and (how.commit or state != NEW):
@@ -170,9 +171,9 @@ def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, v
         visits.absent.append(wanted)
         return False
     _visit_again(visits, connection)
-    if not _was_told(flow, connection, is_reply=wanted == connection.key):
+    if not _has_ct_state(flow, connection, is_reply=wanted == connection.original):
         return False
-    if how.force and how.commit and wanted == connection.key:
+    if how.force and how.commit and wanted == connection.original:
         remove(tracker, connection)
         return False
     if how.commit:
@@ -190,10 +191,10 @@ def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, n
     if connection is None or target != inner.key.src:
         return
     came_back = reversed_key(inner.key)
-    reply = came_back == connection.answer
-    _describe(packet.flow, TRACKED | RELATED | REPLY * reply, connection.key, connection.mark, connection.label)
+    reply = came_back == connection.reply
+    _describe(packet.flow, TRACKED | RELATED | REPLY * reply, connection.original, connection.mark, connection.label)
     if how.nat is not None and connection.translated:
-        original = connection.key if reply else connection.answer
+        original = connection.original if reply else connection.reply
         flow = packet.flow
         source_at, target_at = (slot.NW_SRC, slot.NW_DST) if inner.key.family == 4 else (slot.IPV6_SRC, slot.IPV6_DST)
         if _nat_bits(connection, reply=reply) & SNAT:
@@ -218,8 +219,8 @@ def _fields_of(original: Key) -> tuple[int, ...]:
 
 
 def _translate(packet: Packet, key: Key, connection: CtEntry) -> None:
-    reply = key == connection.answer
-    target = reversed_key(connection.key if reply else connection.answer)
+    reply = key == connection.reply
+    target = reversed_key(connection.original if reply else connection.reply)
     nat.rewrite_flow(packet.flow, key, target)
     if key.protocol in (ICMP, ICMPV6) and key.sport != target.sport:
         packet.frame = nat.rewrite_identifier(packet.frame, packet.layers, target.sport)
@@ -228,7 +229,7 @@ def _translate(packet: Packet, key: Key, connection: CtEntry) -> None:
 
 def _nat_bits(connection: CtEntry, *, reply: bool) -> int:
     """The ct_state bits for translated source or destination addresses."""
-    key, wire = connection.key, reversed_key(connection.answer)
+    key, wire = connection.original, reversed_key(connection.reply)
     source, destination = (key.src, key.sport) != (wire.src, wire.sport), (key.dst, key.dport) != (wire.dst, wire.dport)
     return DNAT * source | SNAT * destination if reply else SNAT * source | DNAT * destination
 

@@ -197,12 +197,12 @@ class Fate(Enum):
     """The outcome of a megaflow's packets, for `pyovn observe`."""
 
     NEW = "new"
-    """They begin a connection, and leave by a port."""
+    """Packets that begin a connection, and leave by a port."""
     DROPPED = "dropped"
     TO_CONTROLLER = "to-controller"
-    """They are sent only to a controller."""
+    """Packets that are sent only to a controller."""
     TOO_BIG = "too-big"
-    """They are ICMP errors about the MTU, and leave by a port."""
+    """ICMP errors about the MTU that leave by a port."""
     GOES_ON = "goes-on"
 
 

@@ -189,11 +189,11 @@ def _update(ofproto: Ofproto, suspects: Iterator[Megaflow], *, translates: bool)
             new.mask = old.mask
             _keep(ofproto, new)
             modified.append((old, new))
-    _tell_datapath(ofproto, modified, deleted)
+    _update_datapath(ofproto, modified, deleted)
     return work < SLICE
 
 
-def _tell_datapath(ofproto: Ofproto, modified: list[tuple[Megaflow, Megaflow]], deleted: list[Megaflow]) -> None:
+def _update_datapath(ofproto: Ofproto, modified: list[tuple[Megaflow, Megaflow]], deleted: list[Megaflow]) -> None:
     MODIFIED.count += len(modified)
     REMOVED.count += len(deleted)
     if deleted:

@@ -85,11 +85,9 @@ class Tap:
         """Unlike `os.read`, it raises no exception if there is no frame."""
 
     def fileno(self) -> int:
-        """See `Device`."""
         return self._fd
 
     def read(self) -> list[bytes | OffloadedFrame]:
-        """See `Device`."""
         return [parse_arrival(data[:HEADER_SIZE], data[HEADER_SIZE:]) for data in self.read_raw()]
 
     def read_raw(self, limit: int = BATCH) -> list[bytes]:
@@ -105,7 +103,6 @@ class Tap:
         return frames
 
     def dropped(self) -> int:
-        """See `Device`."""
         return tx_dropped(self.name)
 
     def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
@@ -143,7 +140,6 @@ class PacketPort:
         self._queues: dict[int, socket.socket] = {}
 
     def fileno(self) -> int:
-        """See `Device`."""
         return self._sock.fileno()
 
     @property
@@ -167,11 +163,9 @@ class PacketPort:
         return frames
 
     def dropped(self) -> int:
-        """See `Device`."""
         return socket_drops(self._sock)
 
     def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
-        """See `Device`."""
         return _write((self._queue(priority) if priority else self._sock).fileno(), frame, offload)
 
     def split(self, mine: Program, others: Program) -> PacketPort:
@@ -209,7 +203,6 @@ class PacketPort:
         return sock
 
     def close(self) -> None:
-        """See `Device`."""
         for sock in (self._sock, *self._queues.values()):
             sock.close()
 

@@ -57,7 +57,6 @@ class HostDevices:
         return self.open[name]
 
     def remove(self, name: str, *, delete: bool) -> None:
-        """See `Provider.close_device`."""
         device = self.open.pop(name, None)
         # A renamed device would take the barrier along, and the next one with its name could not get any.
         if delete or (device is not None and isinstance(device.io, PacketPort) and not device.io.is_bound):
@@ -70,7 +69,6 @@ class HostDevices:
             self._internal.remove(name)
 
     def link(self, name: str) -> LinkState | None:
-        """See `Provider`."""
         if name not in self.open:
             return None
         io, first = self.open[name]

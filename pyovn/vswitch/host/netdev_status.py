@@ -68,7 +68,6 @@ class Survey:
         self._left.append(name)
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         ofproto = self._switch.ofproto
         datapath = MODULE if isinstance(ofproto.datapath, ModuleDatapath) else ""
         if now >= self._round_at:
@@ -98,7 +97,6 @@ class Survey:
         self._left[:0] = [ingress.port.name for ingress in due]
 
     def due(self) -> float:
-        """See `Task`."""
         return 0.0 if self._left else self._round_at
 
     def close(self) -> None:

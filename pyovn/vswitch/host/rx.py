@@ -36,7 +36,7 @@ SLICE_S, BULK_SLICE_S = 0.001, 0.004
 MANY = 8
 """This many frames in one read may be a burst of one connection."""
 COUNT_S = 1.0
-"""The interval for counting what the kernel has dropped."""
+"""The interval at which the kernel's drop counters are read."""
 HOLD_S = 0.25
 """How long an upcall still counts against its budget if the switch had to drop its packet. The kernel then drops the next ones, which is
 cheaper."""

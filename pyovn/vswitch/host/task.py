@@ -96,7 +96,6 @@ class SwitchTask:
         process.at_exit.append(self.close)
 
     def turn(self, now: float) -> bool:
-        """See `Task`."""
         store = self.switch.store
         if self._dummies is None and not self.switch.leads:
             self.switch.may_lead = not (store.synced and store.has_lock) or self._claim.take("".join(store.rows(OpenvSwitch)))
@@ -115,7 +114,6 @@ class SwitchTask:
         return has_news
 
     def due(self) -> float:
-        """See `Task`."""
         if self.switch.ofproto.effects:
             return 0.0
         if not self.switch.may_lead:
@@ -218,7 +216,7 @@ class SwitchTask:
         if name in self._devices:
             _set(SetDevice(name, up=link.up, may_fail=True))
             self._shape(name, device.qos)
-            self._tell_link(name, self._devices[name].link)
+            self._report_link(name, self._devices[name].link)
 
     # Devices
 
@@ -300,9 +298,9 @@ class SwitchTask:
             self._lose(name, os.strerror(errno.ENODEV))
         elif link != device.link:
             device.link = link
-            self._tell_link(name, link)
+            self._report_link(name, link)
 
-    def _tell_link(self, name: str, link: LinkState) -> None:
+    def _report_link(self, name: str, link: LinkState) -> None:
         self._survey.look(name)
         self.switch.receive(name, DeviceChanged(mac_number(link.mac), link.mtu, link.ifindex, link.up, link.running), self._now())
 

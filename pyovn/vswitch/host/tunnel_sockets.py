@@ -41,7 +41,6 @@ class Receiver(NamedTuple):
         ]
 
     def dropped(self) -> int:
-        """See `UdpPort`."""
         return self.port.dropped()
 
 

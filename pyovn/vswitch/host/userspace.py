@@ -48,11 +48,10 @@ class UserspaceProvider:
         leftovers.remove_tunnel_devices()
         tracker, now = self.datapath.conntrack, self._loop.now()
         for connection in unpack(leftovers.take_connections(), now):
-            if connection.key not in tracker.by_key and connection.answer not in tracker.by_key:
+            if connection.original not in tracker.by_key and connection.reply not in tracker.by_key:
                 entry.add(tracker, connection, now)
 
     def open_device(self, name: str, kind: str) -> str:
-        """See `Provider`."""
         io, link = self._devices.add(name, kind, send_only=False)
         self._intake.add(io, name, partial(self._lose, name))
         self._shield(name)
@@ -68,7 +67,6 @@ class UserspaceProvider:
             self._devices.barrier.close_at(io.name, io.ignored_tags)
 
     def close_device(self, name: str, *, delete: bool) -> None:
-        """See `Provider`."""
         if name in self._devices.open:
             self._intake.remove(self._devices.open[name].io)
         if (urgent := self._urgent.pop(name, None)) is not None:
@@ -77,11 +75,9 @@ class UserspaceProvider:
         self._devices.remove(name, delete=delete)
 
     def link(self, name: str) -> LinkState | None:
-        """See `Provider`."""
         return self._devices.link(name)
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
-        """See `Provider`."""
         frames: dict[str, list[Transmit]] = defaultdict(list)
         datagrams, others = [], []
         for effect in effects:
@@ -116,12 +112,10 @@ class UserspaceProvider:
             self._retry_at = self._loop.now() + RETRY_S
 
     def release_stale_ports(self) -> None:
-        """See `Provider`."""
         self._devices.release_stale_ports(has_uplink=self._leftovers.are_there)
         self._leftovers.remove()
 
     def turn(self, now: float) -> None:
-        """See `Provider`."""
         if now >= self._retry_at:
             self._retry_at = NEVER
             for number in list(self._taken):
@@ -140,11 +134,9 @@ class UserspaceProvider:
                 self._intake.add(urgent, name, is_urgent=True)
 
     def due(self) -> float:
-        """See `Provider`."""
         return self._retry_at
 
     def close(self, *, is_final: bool) -> None:
-        """See `Provider`."""
         for name in list(self._devices.open):
             self.close_device(name, delete=is_final)
         self._tunnels.close(self._intake.remove)

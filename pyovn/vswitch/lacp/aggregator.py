@@ -55,18 +55,15 @@ class Aggregator:
         self.ports[port].receive(data, now)
 
     def tick(self, now: float) -> None:
-        """See `Machine`."""
         for port in self.ports.values():
             port.tick(now)
         self._select()
         self._out += ((name, pdu) for name, port in self.ports.items() for pdu in port.transmit(now))
 
     def due(self) -> float:
-        """See `Machine`."""
         return min((port.due() for port in self.ports.values()), default=NEVER)
 
     def take(self) -> list[tuple[str, Lacpdu | Marker]]:
-        """See `Machine`."""
         out, self._out = self._out, []
         return out
 

@@ -69,12 +69,12 @@ def configure(liveness: Liveness, port: BridgePort, bfd_column: Mapping[str, str
         return
     if port.monitor is None:
         session = Session(crc32(port.name.encode(), port.mac & 0xFFFFFFFF) | 1, next_at=now)
-        tell = partial(liveness.news.setdefault, port.name)
-        monitor = Monitor(config, session, tell, on_turn, now=now, looked_at=now, busy_at=now, seen=port.rx_packets)
+        notify = partial(liveness.news.setdefault, port.name)
+        monitor = Monitor(config, session, notify, on_turn, now=now, looked_at=now, busy_at=now, seen=port.rx_packets)
         session.on_change = monitor.changed
         port.monitor = liveness.monitors[port] = monitor
         liveness.ports[monitor] = port
-        tell()
+        notify()
         on_turn()
     if config.decay_min_rx_us != port.monitor.config.decay_min_rx_us:
         port.monitor.idle, port.monitor.busy_at = False, now

@@ -92,7 +92,7 @@ class Ofproto:
     liveness: Liveness = field(default_factory=Liveness)
     bonds: Bonds = field(default_factory=Bonds)
     changes: Changes[Megaflow] = field(default_factory=Changes)
-    """All megaflows, and what they depend on."""
+    """All megaflows, with their dependencies."""
     is_taking_over: Callable[[], bool] = bool
     """Whether the datapath still has flows of a previous process, which the tables may contradict, and is about to delete them."""
     segments: SegmentCache = field(default_factory=SegmentCache)

@@ -144,19 +144,19 @@ def receive_frame(underlay: Underlay, device: str, frame: bytes, now: float) -> 
     try:
         received = ethernet.parse(frame)
         if received.type == TYPE_ARP:
-            return _hear_arp(underlay, device, arp.parse(received.payload), now)
+            return _snoop_arp(underlay, device, arp.parse(received.payload), now)
         if received.type == TYPE_IPV4:
             packet = ipv4.parse(received.payload)
             ends = (packet.src, packet.dst, 4)
-            return _hear_tunnel(underlay, packet.proto, packet.payload, ends, (packet.tos, packet.ttl))
+            return _snoop_tunnel(underlay, packet.proto, packet.payload, ends, (packet.tos, packet.ttl))
         if received.type == TYPE_IPV6:
-            return _hear_ipv6(underlay, device, ipv6.parse(received.payload), now)
+            return _snoop_ipv6(underlay, device, ipv6.parse(received.payload), now)
     except Malformed:
         pass
     return None
 
 
-def _hear_tunnel(underlay: Underlay, protocol: int, data: bytes, ends: tuple[int, int, int], rest: tuple[int, int]) -> Datagram | None:
+def _snoop_tunnel(underlay: Underlay, protocol: int, data: bytes, ends: tuple[int, int, int], rest: tuple[int, int]) -> Datagram | None:
     """Process UDP or GRE; `rest` is type of service and TTL."""
     if protocol not in (ipv4.UDP, GRE):
         return None
@@ -167,7 +167,7 @@ def _hear_tunnel(underlay: Underlay, protocol: int, data: bytes, ends: tuple[int
     return Datagram(remote, local, family, port, payload, *rest)
 
 
-def _hear_arp(underlay: Underlay, device: str, message: arp.Arp, now: float) -> bytes | None:
+def _snoop_arp(underlay: Underlay, device: str, message: arp.Arp, now: float) -> bytes | None:
     sender = IPv4Address(message.spa)
     if message.sha and (message.op == arp.REPLY or message.spa == message.tpa):
         learn_neighbor(underlay, device, sender, message.sha, now)
@@ -178,10 +178,10 @@ def _hear_arp(underlay: Underlay, device: str, message: arp.Arp, now: float) -> 
     return ethernet.build(Ethernet(message.sha, own, TYPE_ARP, arp.build(reply)))
 
 
-def _hear_ipv6(underlay: Underlay, device: str, packet: ipv6.Ipv6, now: float) -> Datagram | bytes | None:
+def _snoop_ipv6(underlay: Underlay, device: str, packet: ipv6.Ipv6, now: float) -> Datagram | bytes | None:
     if packet.proto in (ipv6.UDP, GRE):
         rest = (packet.traffic_class, packet.hops)
-        return _hear_tunnel(underlay, packet.proto, packet.payload, (packet.src, packet.dst, 6), rest)
+        return _snoop_tunnel(underlay, packet.proto, packet.payload, (packet.src, packet.dst, 6), rest)
     if packet.proto != ipv6.ICMPV6:
         return None
     message = icmp6.parse(packet.payload)

@@ -149,21 +149,21 @@ def flows_changed(agent: Agent, bridge: Bridge, cause: Call | None = None) -> St
     for number in bridge.with_thresholds:
         _send_vacancy_event(agent, bridge, number)
     while changes := [bridge.journal.popleft() for _ in range(min(len(bridge.journal), monitors.UPDATES_AT_ONCE))]:
-        _tell_changes(agent, bridge, changes, cause)
+        _send_changes(agent, bridge, changes, cause)
         yield from repeat(None, 2 * len(changes))
 
 
-def _tell_changes(agent: Agent, bridge: Bridge, changes: list[FlowChange], cause: Call | None) -> None:
+def _send_changes(agent: Agent, bridge: Bridge, changes: list[FlowChange], cause: Call | None) -> None:
     removed = [each for each in changes if each.event is of.FlowEvent.DELETED and each.rule.flags & of.FlowFlag.SEND_FLOW_REM]
     if removed:
         refresh_if_cheap(agent.ofproto, agent.now)
     for session in agent.sessions_of(bridge):
         monitors.report(session, changes, cause.xid if cause and cause.session is session else None)
         for change in removed:
-            _tell_removed(session, change.rule, change.reason, agent.now)
+            _send_removed(session, change.rule, change.reason, agent.now)
 
 
-def _tell_removed(session: Session, rule: Rule, reason: of.RemovedReason, now: float) -> None:
+def _send_removed(session: Session, rule: Rule, reason: of.RemovedReason, now: float) -> None:
     version = session.channel.version
     if version < OF14 and reason > (of.RemovedReason.GROUP_DELETE if version == OF13 else of.RemovedReason.DELETE):
         reason = of.RemovedReason.DELETE

@@ -31,7 +31,6 @@ class Rstp(RstpBridge):
         self._tick_at = now + 1
 
     def role(self, port: str) -> Role:
-        """See `SpanningTree`."""
         return self.ports[port].role
 
     def configure(self, settings: BridgeSettings, ports: Mapping[str, PortSettings], now: float) -> None:
@@ -50,7 +49,6 @@ class Rstp(RstpBridge):
         return RstpPort(name, wanted, self.settings.rstp_version, wanted.admin_edge, fd_while=self.settings.times.max_age)
 
     def change_topology(self, now: float) -> None:
-        """See `SpanningTree`."""
         set_tc_prop_tree(self, None)
         self._run()
 
@@ -75,11 +73,9 @@ class Rstp(RstpBridge):
         self._run()
 
     def due(self) -> float:
-        """See `Machine`."""
         return self._tick_at if self.ports else NEVER
 
     def take(self) -> list[Send | Flush]:
-        """See `Machine`."""
         effects, self.effects = self.effects, []
         return effects
 

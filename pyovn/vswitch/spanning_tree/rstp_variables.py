@@ -102,7 +102,6 @@ class RstpPort:
 
     @property
     def state(self) -> State:
-        """See `TreePort`."""
         if not self.settings.port_enabled:
             return State.DISABLED
         return State.FORWARDING if self.forward else State.LEARNING if self.learn else State.DISCARDING

@@ -53,7 +53,6 @@ class Stp:
         return self.root_times.forward_delay if self._topology_change else NEVER
 
     def role(self, port: str) -> Role:
-        """See `SpanningTree`."""
         if self.ports[port].state is State.DISABLED:
             return Role.DISABLED
         return Role.ROOT if port == self.root_port else Role.DESIGNATED if self._is_designated(self.ports[port]) else Role.ALTERNATE
@@ -77,7 +76,6 @@ class Stp:
             self._topology_change_detection()
 
     def change_topology(self, now: float) -> None:
-        """See `SpanningTree`."""
         self._now = now
         self._topology_change_detection()
 
@@ -113,7 +111,6 @@ class Stp:
                 self._transmit_config(port)
 
     def due(self) -> float:
-        """See `Machine`."""
         due, times = min(self._hello_timer, self._tcn_timer, self._topology_change_timer), self.root_times
         for port in self.ports.values():
             held = port.held_until if port.config_pending else NEVER
@@ -121,7 +118,6 @@ class Stp:
         return due
 
     def take(self) -> list[Send | Flush]:
-        """See `Machine`."""
         effects, self._effects = self._effects, []
         return effects
 

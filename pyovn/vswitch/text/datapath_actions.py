@@ -139,7 +139,7 @@ class _Writer:
             self.flow, self.outer_type = kept
 
     def _commit(self) -> None:
-        """Print what differs."""
+        """Print the fields that have changed."""
         base, flow = self.base, self.flow
         masks = {at: mask for at, mask in self.written.items() if (base[at] ^ flow[at]) & mask}
         values = {at: flow[at] & mask for at, mask in masks.items()}

@@ -18,7 +18,7 @@ INDENT = "    "
 
 
 def trace_lines(bridge: str, events: Sequence[TraceEvent], words: Words) -> Iterator[str]:
-    """The lines for what happened on a bridge."""
+    """The trace lines for the events on a bridge."""
     yield from _heading(bridge, "")
     # For each depth: the indentation, and the names of the bridge's ports.
     levels = {0: ("", words.names_on(bridge))}

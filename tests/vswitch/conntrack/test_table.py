@@ -249,7 +249,7 @@ def test_a_zone_takes_no_more_than_its_limit() -> None:
         ct.track(tracker, Packet(udp(A, B, port, 53)), Ct(5, True), 0.0)
     with pytest.raises(CommitError):
         ct.track(tracker, Packet(udp(A, B, 3, 53)), Ct(5, True), 0.0)
-    assert entry.flush(tracker, lambda connection: connection.key.sport == 1) == 1
+    assert entry.flush(tracker, lambda connection: connection.original.sport == 1) == 1
     assert tracker.zone_counts == {5: 1}
 
 

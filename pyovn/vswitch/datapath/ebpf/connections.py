@@ -51,18 +51,16 @@ class KernelConnections:
             self._run(Request(first, len(slots) // SLOT_SIZE - 1, ADOPT))
 
     def dump(self, zone: int | None, now: float) -> Iterator[Connection | None]:
-        """See `Connections`."""
         return (found and describe(found[1], now) for found in self._find(CtFlush(zone=zone), now))
 
     def count(self, now: float) -> Iterator[int]:
-        """See `Connections`."""
         return map(len, self._walk(_request(FIND, CtFlush(), now), range(self._slots.length)))
 
     def _find(self, wanted: CtFlush, now: float) -> Iterator[tuple[int, CtEntry] | None]:
         """The matching connections with their slots, and pauses. A slot may have changed since the program found it."""
         for slots in self._walk(_request(FIND, wanted, now), self._slots_for(wanted.zone)):
             for position, slot in enumerate(slots, 1):
-                if (each := _entry(self._slots.memory, slot, now)) and matches(wanted, each.key, each.answer, each.mark, each.label):
+                if (each := _entry(self._slots.memory, slot, now)) and matches(wanted, each.original, each.reply, each.mark, each.label):
                     yield slot, each
                 if not position % _DECODED_AT_ONCE:
                     yield None
@@ -72,7 +70,6 @@ class KernelConnections:
         return range(self._slots.length if zone is None or self._zones[zone].count.value else 0)
 
     def has(self, key: Key, now: float) -> bool:
-        """See `Connections`."""
         ends = _tuple(key)
         bucket = self._index[scaled(connections.digest_of(ends, self._settings.secret), self._index.length)]
         places = (entry.value & NUMBER for entry in bucket.entries if entry.value)
@@ -80,7 +77,6 @@ class KernelConnections:
         return any(stored.tuples[direction] == ends and stored.state.value > now * SECOND for stored, direction in found)
 
     def flush(self, request: CtFlush) -> Iterator[None]:
-        """See `Connections`."""
         ending = _request(END, request)
         if _is_exact(request):
             yield from (None for _ in self._walk(ending, self._slots_for(request.zone)))
@@ -118,13 +114,11 @@ class KernelConnections:
         return self._found.slots[: self._found.count]
 
     def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
-        """See `Connections`."""
         default = self._settings.default_zone_limit
         asked = {zone: self._zones[zone] for zone in zones or zones_with(self._zones, "limit")}
         return default, [ZoneLimit(zone, each.limit - 1 if each.limit else default, each.count.value) for zone, each in asked.items()]
 
     def set_limit(self, zone: int | None, limit: int | None) -> None:
-        """See `Connections`."""
         if zone is None:
             self._settings.default_zone_limit = limit or 0
         else:
@@ -156,7 +150,7 @@ def _policy(timeouts: Mapping[str, int]) -> Policy:
 
 
 def _request(task: int, wanted: CtFlush, since: float = 0.0) -> Request:
-    """Its terms are met by all connections that match, and with `_is_exact` by no others."""
+    """A request for the kernel's filter. It selects all matching connections, and with `_is_exact` no others."""
     value, mask = connections.Connection(), connections.Connection()
     for direction, ends in enumerate((wanted.original, wanted.reply)):
         fields = {"src": ends.src, "dst": ends.dst, "sport": ends.src_port or None, "dport": ends.dst_port or None}
@@ -203,8 +197,8 @@ def pack(entries: Iterable[CtEntry]) -> bytes:
 
 
 def _slot(entry: CtEntry) -> connections.Connection:
-    state, label = Atomic(int(entry.expires * SECOND) & ~STAGE | entry.stage), Label.from_buffer_copy(entry.label.to_bytes(16))
-    stored = connections.Connection(state, (_tuple(entry.key), _tuple(entry.answer)), label, entry.mark, int(entry.began))
+    state, label = Atomic(int(entry.expires * SECOND) & ~STAGE | entry.state), Label.from_buffer_copy(entry.label.to_bytes(16))
+    stored = connections.Connection(state, (_tuple(entry.original), _tuple(entry.reply)), label, entry.mark, int(entry.began))
     stored.exists, stored.is_replied, stored.is_assured, stored.nat = True, entry.replied, entry.assured, nat_bits(stored)
     if entry.tcp is not None:
         for side, target in zip(entry.tcp.sides, stored.tcp.sides):

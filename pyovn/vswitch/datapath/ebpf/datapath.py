@@ -129,7 +129,6 @@ class EbpfDatapath:
             self._tunnels.add(port, port.tunnel.port)
 
     def remove_port(self, port: BridgePort) -> None:
-        """See `Datapath`."""
         if port.tunnel is not None:
             self._tunnels.remove(port)
 
@@ -148,7 +147,6 @@ class EbpfDatapath:
             port.tx_dropped += packets
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
-        """See `Datapath`."""
         _count_received(megaflow, bool(packet.frame), len(packet.frame))
         key = packet.handle.key & ~keys.RECIRC_ID.bits | megaflow.point.recirc_id << keys.RECIRC_ID.shift
         installed = self._installed.get(megaflow) or self._installed.setdefault(megaflow, _Installed(megaflow))
@@ -195,7 +193,6 @@ class EbpfDatapath:
         return self._actions.place(encode(actions, eth_type, self._kernel.numbers))
 
     def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
-        """See `Datapath`."""
         usages = []
         for old, new in changes:
             installed = self._installed.get(old)
@@ -215,7 +212,6 @@ class EbpfDatapath:
             new.users += 1
 
     def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
-        """See `Datapath`."""
         usages = []
         for megaflow in megaflows:
             if (installed := self._installed.pop(megaflow, None)) is not None:
@@ -225,7 +221,6 @@ class EbpfDatapath:
         return [usage for usage in usages if usage.packets]
 
     def dump(self, now: float) -> Iterator[Usage | None]:
-        """See `Datapath`."""
         self._actions.count_meters()
         for position, megaflow in enumerate(list(self._installed), 1):
             if megaflow in self._installed and (usage := self._usage(self._installed[megaflow])).packets:
@@ -252,7 +247,6 @@ class EbpfDatapath:
         return usage
 
     def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
-        """See `Datapath`."""
         frame = packet.frame
         if len(actions) == 1 and isinstance(only := actions[0], Output | TunnelOutput) and only.max_len:
             frame, actions = frame[: only.max_len], (only._replace(max_len=0),)

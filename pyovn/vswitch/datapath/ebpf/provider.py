@@ -109,30 +109,24 @@ class EbpfProvider:
             self._intake.hold(partial(self._kernel.refund, upcall.reason, upcall.port, upcall.destination, 1))
 
     def open_device(self, name: str, kind: str) -> str:
-        """See `Provider`."""
         return self._ports.open_device(name, kind)
 
     def close_device(self, name: str, *, delete: bool) -> None:
-        """See `Provider`."""
         self._ports.close_device(name, delete=delete)
 
     def link(self, name: str) -> LinkState | None:
-        """See `Provider`."""
         return self._ports.link(name)
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
-        """See `Provider`."""
         return effects
 
     def release_stale_ports(self) -> None:
-        """See `Provider`."""
         self._takeover.configured()
         self._ports.release_stale_ports(set(self._tunnels.users))
         self._kernel.attach_underlay()
         self._leftovers.remove(but=self._kernel.program)
 
     def turn(self, now: float) -> None:
-        """See `Provider`."""
         tracker, settings = self._tracker, self._kernel.settings
         lacks_slots = tracker.chosen_max != self._chosen_max and min(tracker.max_connections, MAX_SLOTS) > self._kernel.slots
         if lacks_slots or self._flow_slots() > self._kernel.flow_slots:
@@ -186,11 +180,9 @@ class EbpfProvider:
             self.datapath.count_too_long(port for _, port in ofproto.by_device.values())
 
     def due(self) -> float:
-        """See `Provider`."""
         return 0.0 if self._chores or self._takeover.is_renewing() else self._turn_at
 
     def close(self, *, is_final: bool) -> None:
-        """See `Provider`."""
         self._tracker.default_max, self._tracker.fragments.in_kernel = entry.MAX_CONNECTIONS, 0
         self._takeover.close()
         self._tracker.limits.clear()

@@ -185,8 +185,8 @@ class ActionTable:
 
 def _move_counters(kernel: Meter | Band, ours: MeterState | Bucket) -> None:
     packets, octets = kernel.packets.value, kernel.octets.value
-    ours.packets, ours.bytes = ours.packets + packets - kernel.settled_packets, ours.bytes + octets - kernel.told_octets
-    kernel.settled_packets, kernel.told_octets = packets, octets
+    ours.packets, ours.bytes = ours.packets + packets - kernel.settled_packets, ours.bytes + octets - kernel.reported_octets
+    kernel.settled_packets, kernel.reported_octets = packets, octets
 
 
 @dataclass(slots=True, eq=False)

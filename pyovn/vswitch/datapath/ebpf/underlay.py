@@ -8,7 +8,7 @@ from ipaddress import ip_address
 
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.linux import netdev, udp
-from pyovn.runtime.linux.ipsec import IN, OUT, Flow, Policies
+from pyovn.runtime.linux.ipsec import IN, OUT, Policies, Traffic
 from pyovn.runtime.linux.routes import Routes
 from pyovn.vswitch.datapath.ebpf.actions import address
 from pyovn.vswitch.datapath.ebpf.kernel import Kernel
@@ -47,7 +47,7 @@ class Underlay:
         if route is None or not route.source:
             return None
         source = address(int.from_bytes(route.source))
-        if not self._policies.cover(Flow(OUT, route.source + remote, ends.dport)):
+        if not self._policies.cover(Traffic(OUT, route.source + remote, ends.dport)):
             return Path(source, route.device, route.mtu)
         self._has_encrypted = True
         try:
@@ -65,7 +65,7 @@ class Underlay:
                     self._peers.put(ends, peer)
 
     def _is_plain(self, ends: Tuple) -> bool:
-        return not self._policies.cover(Flow(IN, b"".join(_addresses(ends)), ends.dport))
+        return not self._policies.cover(Traffic(IN, b"".join(_addresses(ends)), ends.dport))
 
     def _is_new(self, ends: Tuple, device: int = 0) -> bool:
         is_new = (bytes(ends), device) not in self._considered and len(self._considered) < 2 * PATHS.length

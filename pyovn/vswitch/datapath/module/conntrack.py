@@ -140,7 +140,6 @@ class KernelConnections:
                 yield [found for found in entries if wanted.zone in (None, _be(found.get(_ZONE, b"")))]
 
     def dump(self, zone: int | None, now: float) -> Iterator[Connection | None]:
-        """See `Connections`."""
         for entries in self._entries(CtFlush(zone=zone)):
             yield from map(_connection, entries)
             yield None
@@ -150,12 +149,10 @@ class KernelConnections:
         yield _be(dict(attributes(self._netfilter.request(_CT_STATISTICS, 0, _head(0))[4:]))[_STATISTICS_ENTRIES])
 
     def has(self, key: Key, now: float) -> bool:
-        """See `Connections`."""
         body = _head(key.family) + attribute(_TUPLE_ORIG | _NESTED, _tuple(key)) + attribute(_ZONE, key.zone.to_bytes(2, "big"))
         return isinstance(self._netfilter.send([(_CT_GET, 0, body)]).get(0), bytes)
 
     def flush(self, request: CtFlush) -> Iterator[None]:
-        """See `Connections`."""
         takes_all = request == CtFlush(zone=request.zone)
         for entries in self._entries(request):
             self._netfilter.send([_deletion(found) for found in entries if takes_all or matches(request, *_connection(found)[:4])])
@@ -166,13 +163,11 @@ class KernelConnections:
         return self._families.request(self._families.channel.family("ovs_ct_limit"), command, listed)
 
     def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
-        """See `Connections`."""
         reply = self._limit(uapi.CT_LIMIT_CMD_GET, [uapi.ZONE_LIMIT_DEFAULT_ZONE, *zones] if zones else [])
         default, *found = (ZoneLimit(*each) for each in _LIMIT.iter_unpack(parsed(reply)[uapi.CT_LIMIT_ATTR_ZONE_LIMIT]))
         return default.limit, found if zones else sorted(found)
 
     def set_limit(self, zone: int | None, limit: int | None) -> None:
-        """See `Connections`."""
         command = uapi.CT_LIMIT_CMD_DEL if limit is None else uapi.CT_LIMIT_CMD_SET
         try:
             self._limit(command, [uapi.ZONE_LIMIT_DEFAULT_ZONE if zone is None else zone], limit or 0)

@@ -247,7 +247,6 @@ class ModuleDatapath:
         return DpPacket(b"", flow, self._names.get(in_port, ""), recirc_id, 0, tunnel, Received(key, flow[slot.PKT_MARK], b""))
 
     def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
-        """See `Datapath`."""
         self.flush()
         modified, deleted = [], []
         for old, new in changes:
@@ -265,7 +264,6 @@ class ModuleDatapath:
         return filter(None, self._count_tunnels(usage))
 
     def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
-        """See `Datapath`."""
         self.flush()
         return filter(None, self._count_tunnels(self.table.change((), [ufid for each in megaflows for ufid in each.handle or ()])))
 
@@ -289,7 +287,6 @@ class ModuleDatapath:
     # Packets
 
     def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
-        """See `Datapath`."""
         try:
             encoded = self._encoder(packet).encode(actions)
         except Unsupported:

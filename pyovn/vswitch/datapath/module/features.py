@@ -1,4 +1,4 @@
-"""What this kernel's module can do, found by asking it to carry out each action on a frame that goes nowhere."""
+"""Probes the features of the kernel's module, by executing each action on a frame that is not sent anywhere."""
 
 from __future__ import annotations
 

@@ -120,7 +120,6 @@ class FlowTable:
         return usage + self.change((), refused) if refused else usage
 
     def dump(self) -> Iterator[Usage | None]:
-        """See `Datapath.dump`."""
         for count, attrs in enumerate(self._families.dump(self._families.flow, _ONLY_STATS), 1):
             yield from self._usage((attrs,))
             if not count % IN_A_TURN:

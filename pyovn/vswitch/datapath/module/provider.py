@@ -89,7 +89,6 @@ class ModuleProvider:
             self._families.request(self._families.datapath, Cmd.SET, _NAMED + how)
 
     def open_device(self, name: str, kind: str) -> str:
-        """See `Provider`."""
         if kind == "tap":
             with closing(open_tap(name)) as tap:
                 tap.persist(True)
@@ -129,12 +128,10 @@ class ModuleProvider:
         return LinkState(name, index, old.mac if old else "00:00:00:00:00:00", old.mtu if old else 0, True, True)
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
-        """See `Provider`."""
         self.datapath.flush()
         return effects
 
     def release_stale_ports(self) -> None:
-        """See `Provider`."""
         self._takeover.configured()
         for found in list(self._families.dump(self._families.vport)):
             number, name = number_in(found[Vport.PORT_NO]), _name_in(found)
@@ -144,7 +141,6 @@ class ModuleProvider:
                     vports.delete_device(name)
 
     def turn(self, now: float) -> None:
-        """See `Provider`."""
         table = self.datapath.table
         has_renewed = self._takeover.turn(now)
         self.datapath.flush()
@@ -172,11 +168,9 @@ class ModuleProvider:
             self._renew()
 
     def due(self) -> float:
-        """See `Provider`."""
         return 0.0 if self._takeover.is_renewing() else self._check_at
 
     def close(self, *, is_final: bool) -> None:
-        """See `Provider`."""
         self._takeover.close()
         self.datapath.flush()
         self.datapath.close()

@@ -33,11 +33,9 @@ class UpcallSocket:
         self.pid: int = self._sock.getsockname()[0]
 
     def fileno(self) -> int:
-        """See `Source`."""
         return self._sock.fileno()
 
     def read(self) -> list[bytes]:
-        """See `Source`."""
         messages: list[bytes] = []
         while len(messages) < MAX_READ:
             some = batch.shared().receive(self._sock.fileno(), _NLMSG_HEADER)
@@ -48,7 +46,6 @@ class UpcallSocket:
         return messages
 
     def dropped(self) -> int:
-        """See `Source`."""
         return netdev.socket_drops(self._sock)
 
     def close(self) -> None:

@@ -1,10 +1,10 @@
-"""The exact-match cache: for one direction of a connection, all its megaflows and passes through connection tracking as one entry.
+"""The exact-match cache. One entry replaces all megaflows and conntrack passes for one direction of a connection.
 
-An entry is made from what happened to a packet, and applies only to the same headers. Nothing tells it of changes: each packet checks that
-the megaflows are still there, and that the connections have the same version.
+An entry is recorded from the processing of a packet, and applies only to the same headers. It is never invalidated from outside: each
+packet checks that the megaflows still exist, and that the connections have the same version.
 
-A `Pattern` is an entry without the bits of the ports that its megaflows do not read. It serves the first packets of further connections
-between the same two hosts, and gives them their entries.
+A `Pattern` is an entry without the port bits that its megaflows do not read. It serves the first packets of further connections between the
+same two hosts, and creates their entries.
 """
 
 from __future__ import annotations
@@ -51,12 +51,12 @@ _ENDS = frozenset((slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.
 _PORTS = slot.TP_SRC, slot.TP_DST, slot.CT_TP_SRC, slot.CT_TP_DST
 _read_ports = Struct(">HH").unpack
 _SEGMENT = new_segment()
-"""That of the frame at hand."""
+"""Scratch space for the TCP segment of the current frame."""
 
 
 @dataclass(slots=True, eq=False)
 class Trail:
-    """What happens to a packet on its way through the megaflows."""
+    """The record of a packet's path through the megaflows."""
 
     key: bytes
     received: bytes
@@ -70,7 +70,7 @@ class Trail:
 
 @dataclass(slots=True, eq=False)
 class Chain:
-    """Megaflows that packets pass one after the other, and what follows from them alone."""
+    """A sequence of megaflows that packets pass, with the results that depend only on them."""
 
     passes: tuple[tuple[Megaflow, int], ...]
     exit: Output | TunnelOutput | None
@@ -160,7 +160,7 @@ class ExactMatchCache:
     def forward_by_pattern(
         self, tracker: Conntrack, source: BridgePort, entries: dict[bytes, Entry], received: tuple[bytes, bytes, Offload | None], now: float
     ) -> bool:
-        """The same as `forward` for a key, its frame and their offloads, by a pattern."""
+        """Like `forward`, but through a pattern."""
         key, frame, offload = received
         ports = sport, dport = _read_ports(key[-4:])
         if sport == dport:
@@ -286,7 +286,7 @@ class ExactMatchCache:
         return 1 + len(frames)
 
     def forget(self, megaflows: Iterable[Megaflow]) -> None:
-        """These megaflows are gone."""
+        """Remove the entries that use these deleted megaflows."""
         for megaflow in megaflows:
             for chain in megaflow.handle or ():
                 chain.exit = None
@@ -348,7 +348,7 @@ def _is_current(ofproto: Ofproto, chain: Chain) -> bool:
 
 
 def _rewriting_of(trail: Trail) -> Rewriting | None:
-    """What has turned the received frame into the sent one."""
+    """The header changes that turned the received frame into the sent one."""
     before, after = read_headers(trail.received), read_headers(trail.sent)
     if before is None or after is None or (before.eth_type, before.protocol) != (after.eth_type, after.protocol):
         return None

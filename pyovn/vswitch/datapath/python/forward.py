@@ -140,7 +140,7 @@ def receive_datagram(dp: DatapathState, datagram: Datagram, now: float) -> None:
 
 
 def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, frame: bytes, offload: Offload | None, *, now: float) -> None:
-    """What a tunnel's datagrams contained."""
+    """Process the inner frame of a tunnel's datagrams."""
     port, got = arrival.port, arrival.got
     ingress = dp.ports[port.name]
     if len(frame) < MIN_FRAME:
@@ -245,7 +245,7 @@ def _count_sent(port: BridgePort, frame: bytes) -> None:
 
 
 def _frames_of(packet: Packet) -> list[bytes]:
-    """What goes on the wire: segments, or fragments as long as those that the packet was made of."""
+    """The frames to send: segments, or fragments of the size that the packet arrived in."""
     return fragment(packet, *packet.reassembled) if packet.reassembled and packet.layers.l4 >= 0 else packet.whole_frames()
 
 

@@ -30,7 +30,7 @@ _TCP_STATES: dict[int, str] = {
     Stage.TCP_CLOSE: "CLOSING", Stage.TCP_SYN_SENT2: "SYN_SENT",
 }  # fmt: skip
 AT_ONCE = 256
-"""So many connections are read or deleted between two pauses."""
+"""The number of connections that are read or deleted between two pauses."""
 _Item = TypeVar("_Item")
 
 
@@ -47,11 +47,9 @@ class UserspaceDatapath(DatapathState):
 
     @property
     def connections(self) -> UserspaceConnections:
-        """See `Datapath`."""
         return UserspaceConnections(self)
 
     def add_port(self, port: BridgePort) -> None:
-        """See `Datapath`."""
         self.ports[port.name] = PortCache(port, self.ofproto.ingress_ports[port.name].point)
         if port.tunnel is not None:
             self.arrivals.clear()
@@ -60,7 +58,6 @@ class UserspaceDatapath(DatapathState):
                 self.ofproto.effects.append(OpenUdp(port.tunnel.port))
 
     def remove_port(self, port: BridgePort) -> None:
-        """See `Datapath`."""
         del self.ports[port.name]
         if port.tunnel is not None:
             self.arrivals.clear()
@@ -69,17 +66,15 @@ class UserspaceDatapath(DatapathState):
                 self.ofproto.effects.append(CloseUdp(port.tunnel.port))
 
     def count_ports(self) -> None:
-        """They are always up to date."""
+        """Does nothing, because this datapath's port counters are always up to date."""
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
         """Packets find it in its point's cache."""
 
     def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
-        """See `Datapath`."""
         return self.delete([old for old, _ in changes])
 
     def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
-        """See `Datapath`."""
         self.cache.forget(megaflows)
         return ()
 
@@ -89,7 +84,6 @@ class UserspaceDatapath(DatapathState):
         return iter(())
 
     def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
-        """See `Datapath`."""
         parsed = Packet(packet.frame, vlan_limit=self.ofproto.vlan_limit)
         parsed.flow[: slot.ETH_SRC] = packet.flow[: slot.ETH_SRC]
         forward.execute(self, parsed, actions, now)
@@ -114,12 +108,11 @@ class UserspaceConnections:
         """See `Connections`. The oldest come first."""
         by_key = self._tracker.by_key if zone is None or self._tracker.zones.get(zone) else {}
         for keys, entries in zip(_slices(list(by_key)), _slices(list(by_key.values()))):
-            once = (each for key, each in zip(keys, entries) if key is each.key)
-            yield from (describe(each, now) for each in once if zone in (None, each.key.zone) and each.expires > now)
+            once = (each for key, each in zip(keys, entries) if key is each.original)
+            yield from (describe(each, now) for each in once if zone in (None, each.original.zone) and each.expires > now)
             yield None
 
     def count(self, now: float) -> Iterator[int]:
-        """See `Connections`."""
         return (sum(each.expires > now for each in some) for some in _slices(self._entries(None), 16 * AT_ONCE))
 
     def _entries(self, zone: int | None) -> list[CtEntry]:
@@ -127,24 +120,20 @@ class UserspaceConnections:
         return list(chain.from_iterable(zones.values()) if zone is None else zones.get(zone, ()))
 
     def has(self, key: Key, now: float) -> bool:
-        """See `Connections`."""
         return entry.find(self._tracker, key, now) is not None
 
     def flush(self, request: CtFlush) -> Iterator[None]:
-        """See `Connections`."""
         for some in _slices(self._entries(request.zone)):
             for each in some:
-                if self._tracker.by_key.get(each.key) is each and matches(request, each.key, each.answer, each.mark, each.label):
+                if self._tracker.by_key.get(each.original) is each and matches(request, each.original, each.reply, each.mark, each.label):
                     entry.remove(self._tracker, each)
             yield
 
     def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
-        """See `Connections`."""
         limits, default, counts = self._tracker.limits, self._tracker.default_limit, self._tracker.zone_counts
         return default, [ZoneLimit(zone, limits.get(zone, default), counts.get(zone, 0)) for zone in zones or sorted(limits)]
 
     def set_limit(self, zone: int | None, limit: int | None) -> None:
-        """See `Connections`."""
         if zone is None:
             self._tracker.default_limit = limit or 0
         elif limit is None:
@@ -153,7 +142,6 @@ class UserspaceConnections:
             self._tracker.limits[zone] = limit
 
     def set_timeouts(self, policies: Mapping[int, Mapping[str, int]]) -> None:
-        """See `Connections`."""
         self._tracker.policies = {zone: timeouts_of(policy) for zone, policy in policies.items()}
 
 
@@ -163,8 +151,8 @@ def _slices(items: list[_Item], size: int = AT_ONCE) -> Iterator[list[_Item]]:
 
 def describe(connection: CtEntry, now: float) -> Connection:
     """A connection as the interface has it."""
-    states = (_TCP_STATES[connection.stage],) * 3 if connection.stage in _TCP_STATES else ()
-    key, wire = connection.key, reversed_key(connection.answer)
+    states = (_TCP_STATES[connection.state],) * 3 if connection.state in _TCP_STATES else ()
+    key, wire = connection.original, reversed_key(connection.reply)
     holds = {
         Status.SEEN_REPLY: connection.replied,
         Status.ASSURED: connection.assured,
@@ -173,4 +161,4 @@ def describe(connection: CtEntry, now: float) -> Connection:
         Status.DST_NAT: (key.dst, key.dport) != (wire.dst, wire.dport),
     }
     status = Status(sum(compress(holds, holds.values())))
-    return Connection(key, connection.answer, connection.mark, connection.label, connection.expires - now, status, states)
+    return Connection(key, connection.reply, connection.mark, connection.label, connection.expires - now, status, states)

@@ -40,7 +40,7 @@ class Rewriting:
     tcp_at: int
     """See `Headers`."""
     addresses: slice
-    """Their place in a received frame."""
+    """The position of the addresses in a received frame."""
 
 
 def compare(before: Headers, after: Headers) -> Rewriting:

@@ -15,7 +15,7 @@ from pyovn.vswitch.tunnel.arrivals import Arrival
 
 @dataclass(slots=True, eq=False)
 class PortCache:
-    """A port with what is cached for the packets that it receives."""
+    """A port, with the cache for the packets that it receives."""
 
     port: BridgePort
     point: RecircPoint

@@ -1,4 +1,5 @@
-"""What the kernel refused to send: it is counted as dropped, and the sender of a packet that is too long for its tunnel is told."""
+"""Handles packets that the kernel refused to send. They are counted as dropped, and one that is too long for its tunnel gets an
+ICMP error."""
 
 from __future__ import annotations
 

@@ -128,7 +128,7 @@ class Dummies:
         device = self.devices[name]
         if device.up != up:
             device.up = up
-            self._tell_changed(device)
+            self._notify_changed(device)
 
     def close(self) -> None:
         """Close capture files and streams."""
@@ -151,7 +151,7 @@ class Dummies:
             opened = DeviceOpened(device.mac, device.mtu, device.ifindex, device.up)
             self._switch.receive(device.name, opened, self._process.loop.now())
         elif before != (device.mac, device.mtu, device.ifindex):
-            self._tell_changed(device)
+            self._notify_changed(device)
 
     def _set(self, wanted: SetDevice) -> None:
         device = self.devices[wanted.interface]
@@ -160,7 +160,7 @@ class Dummies:
         device.up = device.up if wanted.up is None else wanted.up
         self.underlay.macs[device.name] = device.mac
         if before != (device.mac, device.mtu, device.up):
-            self._tell_changed(device)
+            self._notify_changed(device)
 
     def _configure(self, device: DummyDevice, options: Mapping[str, str]) -> None:
         old, device.options = device.options, options
@@ -205,7 +205,7 @@ class Dummies:
     def _send_outgoing(self, name: str, frame: bytes) -> None:
         self._switch.receive(name, Outgoing(frame), self._process.loop.now())
 
-    def _tell_changed(self, device: DummyDevice) -> None:
+    def _notify_changed(self, device: DummyDevice) -> None:
         changed = DeviceChanged(device.mac, device.mtu, device.ifindex, device.up, device.up)
         self._switch.receive(device.name, changed, self._process.loop.now())
 

@@ -45,7 +45,6 @@ class FrameStream:
             self._effects.append(len(frame).to_bytes(2, "big") + frame)
 
     def receive(self, port: object, data: object, now: float) -> None:
-        """See `Machine`."""
         if isinstance(data, bytes):
             self._buffer += data
             self._read(now)
@@ -56,16 +55,13 @@ class FrameStream:
             self._lose(now)
 
     def tick(self, now: float) -> None:
-        """See `Machine`."""
         if self._life.run(now) is Action.CONNECT:
             self._effects.append(Open(self._life.remote))
 
     def due(self) -> float:
-        """See `Machine`."""
         return self._life.due()
 
     def take(self) -> list[object]:
-        """See `Machine`."""
         effects, self._effects = self._effects, []
         return effects
 
@@ -95,7 +91,7 @@ class Wire:
     def __init__(self, process: Process, stream: str, pstream: str, receive_frame: Callable[[bytes], None]) -> None:
         self.is_active = bool(stream) and not pstream
         self._process = process
-        self._hear = receive_frame
+        self._receive = receive_frame
         self._links: dict[FrameStream, Link] = {}
         self._listener: StreamListener | None = None
         if stream and pstream:
@@ -127,7 +123,7 @@ class Wire:
         self._links.clear()
 
     def _add(self, machine: FrameStream) -> Link:
-        link = self._links[machine] = Link(self._process.network, machine, lambda arrived: self._hear(arrived.frame))
+        link = self._links[machine] = Link(self._process.network, machine, lambda arrived: self._receive(arrived.frame))
         self._process.loop.add(link)
         return link
 

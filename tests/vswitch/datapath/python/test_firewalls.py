@@ -70,7 +70,7 @@ def tracked(board: Board) -> list[tuple[object, ...]]:
     """All connections with everything that is known of them."""
     refresh(board.switch.ofproto, board.now)
     found = connections(board.switch.userspace.conntrack)
-    return sorted((each.key, each.answer, each.replied, each.mark, each.label, each.expires, each.stage) for each in found)
+    return sorted((each.original, each.reply, each.replied, each.mark, each.label, each.expires, each.state) for each in found)
 
 
 @pytest.mark.parametrize("seed", range(60))

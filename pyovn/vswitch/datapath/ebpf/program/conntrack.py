@@ -42,7 +42,7 @@ def track(packet: Packet, ct: Ct) -> int:
     """The outcome of the action for a packet that has been validated."""
     tracked = packet.current.key.ct
     if packet.validity != VALID:
-        return _tell_invalid(tracked, ct)
+        return _set_invalid(tracked, ct)
     earlier = tracked.state if tracked.original.zone == ct.zone and not tracked.state & INVALID else 0
     place = NOWHERE
     # A packet that this zone has translated looks like an inverted packet of the other direction.
@@ -52,7 +52,7 @@ def track(packet: Packet, ct: Ct) -> int:
         if earlier & (SNAT | DNAT):
             earlier = 0
         if not _set_wanted(packet, ct.zone, False):
-            return _tell_invalid(tracked, ct)
+            return _set_invalid(tracked, ct)
         place = connections.find(packet.wanted, NOWHERE)
         if place == NOWHERE:
             return _track_new(packet, ct)
@@ -109,7 +109,7 @@ def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int,
     translated = earlier & (SNAT | DNAT)
     if translated:
         direction ^= 1
-    if earlier and not _was_told(packet.current.key.ct, connection.tuples[ORIGINAL], direction):
+    if earlier and not _has_ct_state(packet.current.key.ct, connection.tuples[ORIGINAL], direction):
         packet.current.key.ct.state = 0
         return AGAIN
     is_error = packet.current.quote.family
@@ -124,19 +124,19 @@ def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int,
         if outcome & tcp.REOPENS:
             return _END
         if outcome & tcp.REJECTS:
-            return _tell_invalid(packet.current.key.ct, ct)
+            return _set_invalid(packet.current.key.ct, ct)
     if ct.commit and not connection.is_replied:
         packet.has_share |= connections.has_share(ct.zone, connection.client)
-    _tell(packet, ct, connection, direction, translated | (RELATED if is_error else ESTABLISHED if connection.is_replied else NEW))
+    _set_ct_state(packet, ct, connection, direction, translated | (RELATED if is_error else ESTABLISHED if connection.is_replied else NEW))
     return GO_ON
 
 
-def _was_told(tracked: Tracked, original: Tuple, direction: int) -> bool:
+def _has_ct_state(tracked: Tracked, original: Tuple, direction: int) -> bool:
     """Whether the key's fields are those of this connection and direction."""
-    told = tracked.original
-    if direction != (tracked.state & IS_REPLY != 0) or told.src != original.src or told.dst != original.dst:
+    recorded = tracked.original
+    if direction != (tracked.state & IS_REPLY != 0) or recorded.src != original.src or recorded.dst != original.dst:
         return False
-    return (told.sport == original.sport and told.dport == original.dport) or is_icmp(original.protocol)
+    return (recorded.sport == original.sport and recorded.dport == original.dport) or is_icmp(original.protocol)
 
 
 @separate
@@ -175,11 +175,11 @@ def _track_new(packet: Packet, ct: Ct) -> int:
     tracked = packet.current.key.ct
     stage = stages.first_stage(packet.wanted.protocol, packet.segment.kind, packet.wanted.dport)
     if stage == stages.INVALID or packet.current.quote.family:
-        return _tell_invalid(tracked, ct)
+        return _set_invalid(tracked, ct)
     if not ct.commit:
         clear(tracked)
         tracked.state = TRACKED | NEW
-        _tell_original(tracked, packet.wanted)
+        _set_original_tuple(tracked, packet.wanted)
         return GO_ON
     zone = ZONES[ct.zone]
     limit = zone.limit - 1 if zone.limit else SETTINGS[0].default_zone_limit
@@ -255,29 +255,29 @@ def _fill(packet: Packet, ct: Ct, slot: int, stage: int) -> None:
     if keeps_mappings(ct.nat) and (ct.nat.addresses > 1 or has_new_source_port(connection)):
         connections.list_source(slot)
     connections.add_to_count(connection, 1)
-    _tell(packet, ct, connection, ORIGINAL, NEW)
+    _set_ct_state(packet, ct, connection, ORIGINAL, NEW)
     connection.state.change(BUSY, _state_after(outcome, 0, ct.zone, packet.now))
 
 
 @separate
-def _tell(packet: Packet, ct: Ct, connection: Connection, direction: int, state: int) -> None:
+def _set_ct_state(packet: Packet, ct: Ct, connection: Connection, direction: int, state: int) -> None:
     """Set the key's fields for a packet that has a connection. As in Linux, only a commit translates a new packet."""
     tracked = packet.current.key.ct
     tracked.state = TRACKED | state | direction * IS_REPLY
     _exchange_marks(tracked, ct, connection)
-    _tell_original(tracked, connection.tuples[ORIGINAL])
+    _set_original_tuple(tracked, connection.tuples[ORIGINAL])
     if ct.nat.kind and connection.nat and not state & (SNAT | DNAT) and (ct.commit or state != NEW):
         translate(packet.current, connection, direction)
 
 
-def _tell_original(tracked: Tracked, original: Tuple) -> None:
+def _set_original_tuple(tracked: Tracked, original: Tuple) -> None:
     tracked.original = original
     if is_icmp(original.protocol):
         tracked.original.sport = original.dport
         tracked.original.dport = 0
 
 
-def _tell_invalid(tracked: Tracked, ct: Ct) -> int:
+def _set_invalid(tracked: Tracked, ct: Ct) -> int:
     clear(tracked)
     tracked.state = TRACKED | INVALID
     tracked.original.zone = ct.zone

@@ -42,7 +42,7 @@ class MaskList(Struct):
     masks: Annotated[list[u16], MAX_LISTED_MASKS]
 
 
-class Flow(Struct):
+class FlowSlot(Struct):
     """A megaflow."""
 
     mask: u32
@@ -61,7 +61,7 @@ class Statistics(Struct):
 
 MASKS = Array("masks", Mask, MAX_MASKS)
 MASK_LISTS = Array("mask_lists", MaskList, 1 << 13)
-FLOWS = Array("flows", Flow, 1 << 16)
+FLOWS = Array("flows", FlowSlot, 1 << 16)
 FLOW_INDEX = Array("flow_index", Bucket, FLOWS.length // ENTRIES_IN_USE)
 STATISTICS = Array("statistics", Statistics, SHARDS * FLOWS.length)
 """The daemon chooses the lengths of these three maps; see `Settings`."""

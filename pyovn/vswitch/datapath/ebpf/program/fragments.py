@@ -19,7 +19,7 @@ from pyovn.vswitch.datapath.ebpf.program.headers import FragmentHeader, Ipv4, Ip
 from pyovn.vswitch.datapath.ebpf.program.index import scaled
 from pyovn.vswitch.datapath.ebpf.program.key import Packet, Tuple
 from pyovn.vswitch.datapath.ebpf.program.parse import FRAGMENT, Cursor, find_fragment_header
-from pyovn.vswitch.datapath.ebpf.program.rewrite import mend_header, sum_of_header
+from pyovn.vswitch.datapath.ebpf.program.rewrite import sum_of_header, update_header_checksum
 from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS, Tally
 from pyovn.vswitch.datapath.ebpf.program.skb import RECOMPUTE_CSUM, Skb
 
@@ -380,8 +380,8 @@ def _write(skb: Skb, packet: Packet, start: int, end: int, place: int) -> bool:
         return False
     failed = skb.store_bytes(packet.layers.l3, header, below(datagram.header_size - 1, _LONGEST_HEADER) + 1, RECOMPUTE_CSUM)
     if extension:
-        told = FragmentHeader(datagram.protocol, 0, start | (place & _MORE != 0), datagram.name.identification)
-        failed |= skb.store_bytes(at, told, sizeof(told), RECOMPUTE_CSUM)
+        fragment = FragmentHeader(datagram.protocol, 0, start | (place & _MORE != 0), datagram.name.identification)
+        failed |= skb.store_bytes(at, fragment, sizeof(fragment), RECOMPUTE_CSUM)
     return not failed and _store(skb, at + extension, packet.datagram, start, end)
 
 
@@ -393,7 +393,7 @@ def _label(datagram: Datagram, header: _Header, size: int, place: int) -> None:
         before = sum_of_header(ip)
         ip.length = datagram.header_size + size
         ip.fragment = place
-        mend_header(ip, before)
+        update_header_checksum(ip, before)
     else:
         view(header, Ipv6).length = datagram.header_size - sizeof(Ipv6) + size
         header.at[datagram.named_at] = FRAGMENT if place else datagram.protocol

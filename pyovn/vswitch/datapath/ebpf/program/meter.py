@@ -20,7 +20,7 @@ class Band(Struct):
     packets: Atomic
     octets: Atomic
     settled_packets: i64
-    told_octets: i64
+    reported_octets: i64
     """The counters when the daemon last read them."""
 
 
@@ -34,7 +34,7 @@ class Meter(Struct):
     packets: Atomic
     octets: Atomic
     settled_packets: i64
-    told_octets: i64
+    reported_octets: i64
     """The counters when the daemon last read them."""
     bands: Annotated[list[Band], MAX_BANDS]
 

@@ -55,7 +55,7 @@ def _adjusted(checksum: int, change: int) -> int:
     return fold((checksum ^ 0xFFFF) + change) ^ 0xFFFF
 
 
-def mend_header(ip: Ipv4, before: int) -> None:
+def update_header_checksum(ip: Ipv4, before: int) -> None:
     """Update the checksum of a header whose sum was `before`."""
     ip.checksum = _adjusted(ip.checksum, _change(before, sum_of_header(ip)))
 
@@ -103,7 +103,7 @@ def _ipv4(skb: Skb, at: int, new: Headers) -> bool:
     ip.ttl = new.ttl
     ip.src = new.ends.src.low
     ip.dst = new.ends.dst.low
-    mend_header(ip, before)
+    update_header_checksum(ip, before)
     return not skb.store_bytes(at, ip, sizeof(ip), 0)
 
 
@@ -140,14 +140,14 @@ def _transport(skb: Skb, packet: Packet) -> bool:
     # that.
     at += checksum_at(protocol)
     flags = ZERO_IS_NONE if protocol == UDP else 0
-    return not (failed or _mend(skb, at, addresses, flags | PSEUDO_HEADER) or _mend(skb, at, swap16(own), flags))
+    return not (failed or _update_checksum(skb, at, addresses, flags | PSEUDO_HEADER) or _update_checksum(skb, at, swap16(own), flags))
 
 
 def _store_short(skb: Skb, at: int, number: int) -> int:
     return skb.store_bytes(at, Short(swap16(number)), sizeof(Short), 0)
 
 
-def _mend(skb: Skb, at: int, change: int, flags: int) -> int:
+def _update_checksum(skb: Skb, at: int, change: int, flags: int) -> int:
     return 0 if change == _NO_CHANGE else skb.l4_csum_replace(at, 0, change, flags)
 
 
@@ -186,7 +186,7 @@ def _quote(skb: Skb, packet: Packet) -> bool:
             failed |= skb.store_bytes(at, checksum, sizeof(checksum), 0)
             total += _change(before, checksum.value)
     packet.wire_quote = new
-    return not (failed or _mend(skb, l3 + packet.layers.l4 + _ICMP_CHECKSUM_AT, fold(total), 0))
+    return not (failed or _update_checksum(skb, l3 + packet.layers.l4 + _ICMP_CHECKSUM_AT, fold(total), 0))
 
 
 def size_of_tags(headers: Headers) -> int:

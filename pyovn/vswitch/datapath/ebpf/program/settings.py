@@ -20,7 +20,7 @@ class Settings(Struct):
     generation: i64
     """The generation of this daemon's flows (`Key.generation`)."""
     inherited_generation: i64
-    """That of a previous daemon's flows, which go first until they are deleted; 0 if there are none."""
+    """The generation of a previous daemon's flows, which take precedence until they are deleted; 0 if there are none."""
     can_change_family: i64
     """Whether the kernel can take IPv6 out of IPv4 and the other way round (Linux 6.3)."""
     vlan_limit: i64
@@ -47,12 +47,12 @@ class Tally(Struct):
     """A number that programs add to."""
 
     total: Atomic
-    told: i64
+    reported: i64
 
     def take(self) -> int:
         """The increase since the last call; not for programs."""
-        before, self.told = self.told, self.total.value
-        return self.told - before
+        before, self.reported = self.reported, self.total.value
+        return self.reported - before
 
 
 class Backlog(Struct):
