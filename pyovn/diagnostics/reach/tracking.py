@@ -20,16 +20,20 @@ from pyovn.logical.actions.environment import SNAT_ZONE
 from pyovn.logical.actions.reader import subfield_of
 from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
+from pyovn.schemas.nb_settings import SwitchPortOptions
 
 ACK = 0x10
 _UNKNOWN = ct.NEW | ct.TRACKED
 
 
-def _zone(packets: PacketSet, of_router: str) -> Zone:
-    """The conntrack zone in use: one for each port of a switch, two for each router."""
+def _zone(walk: SetWalk, packets: PacketSet, of_router: str) -> Zone:
+    """The conntrack zone in use: one for each port of a switch, two for each router. A router and its ports have them on each host."""
     if packets.datapath.is_router:
         return nat_zone(packets, of_router)
-    return packets.datapath.uuid, ANY_HOST, packets.fields[INPORT if packets.pipeline is Pipeline.INGRESS else OUTPORT]
+    number = packets.fields[INPORT if packets.pipeline is Pipeline.INGRESS else OUTPORT]
+    port = walk.network.port_at(number) if isinstance(number, int) else None
+    has_acls = port is not None and SwitchPortOptions.enable_router_port_acl in port.options
+    return packets.datapath.uuid, packets.fields[HOST] if has_acls else ANY_HOST, number
 
 
 def nat_zone(packets: PacketSet, of_router: str) -> Zone:
@@ -116,7 +120,7 @@ def _commit(packets: PacketSet, zone: Zone, sent: Ends, mark: int = 0) -> Commit
 @effect(conntrack.CtNext)
 def ct_next(walk: SetWalk, packets: PacketSet, action: conntrack.CtNext) -> None:
     """`ct_next(ZONE);`"""
-    for further in _look_up(packets, _zone(packets, action.zone), nat=False):
+    for further in _look_up(packets, _zone(walk, packets, action.zone), nat=False):
         walk.go_on(further)
 
 
@@ -130,7 +134,7 @@ def ct_clear(walk: SetWalk, packets: PacketSet, action: conntrack.CtClear) -> No
 @effect(conntrack.CtCommit)
 def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> Sequence[PacketSet]:
     """`ct_commit { … };`: mark and label are set in the connection, and the packets go on untracked."""
-    zone, parts = _zone(packets, "dnat"), []
+    zone, parts = _zone(walk, packets, "dnat"), []
     for part, known, _ in _find(packets, zone, translated=True):
         old = known or _commit(part, zone, ends_of(part.fields))
         # Bits that the actions do not set keep the connection's values.
@@ -147,7 +151,7 @@ def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> 
 @effect(conntrack.CtCommitToZone, conntrack.CtCommitNat)
 def ct_commit_to_zone(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommitToZone | conntrack.CtCommitNat) -> None:
     """`ct_commit_to_zone(ZONE);` and `ct_commit_nat(ZONE);`"""
-    zone = _zone(packets, action.zone)
+    zone = _zone(walk, packets, action.zone)
     for further in _look_up(packets, zone, nat=isinstance(action, conntrack.CtCommitNat)):
         if further.fields[slot.CT_STATE] == _UNKNOWN:
             _commit(further, zone, ends_of(further.fields))
@@ -178,7 +182,7 @@ def ct_nat(walk: SetWalk, packets: PacketSet, action: conntrack.CtNat) -> None:
 @effect(balance.CtLb)
 def ct_lb(walk: SetWalk, packets: PacketSet, action: balance.CtLb) -> None:
     """`ct_lb_mark;` or `ct_lb_mark(backends=…);`: each backend gets some of the connections."""
-    zone = _zone(packets, "dnat")
+    zone = _zone(walk, packets, "dnat")
     for further in _look_up(packets, zone, nat=True):
         if not action.backends or further.fields[slot.CT_STATE] != _UNKNOWN:
             walk.go_on(further)

@@ -35,6 +35,7 @@ def unverified_features(question: Question) -> Iterator[str]:
         if table.stage is Stage.LR_IN_IP_ROUTING and (route := network.southbound.hinted("Learned_Route", table.hint)):
             yield f"the path depends on a learned route to {route['ip_prefix']}, which is not analyzed"
     yield from _committing_routers(question)
+    yield from _bridged_hairpin(question)
     yield from _ambiguous_vip(question)
     yield from _replaced_macs(question)
     switches = {table.datapath.northbound: table.datapath for table in tables if not table.datapath.is_router and table.datapath.northbound}
@@ -55,6 +56,17 @@ def _committing_routers(question: Question) -> Iterator[str]:
             commits = any(RouterOptions.ct_commit_all(row["options"]) for row in rows)
             if commits and any(str(inner) == leg.destination for inner, _ in distributed_addresses(network, router.uuid)):
                 yield f"router {called(router)} has ct-commit-all and a distributed floating IP, a combination that is not analyzed"
+
+
+def _bridged_hairpin(question: Question) -> Iterator[str]:
+    """The gateway chassis gets such a packet before SNAT. It may translate only the destination, and then the reply bypasses it."""
+    network, leg = question.network, question.there
+    outports = {table.packet[OUTPORT]: table.datapath for table in (leg.tables if leg else ()) if table.datapath.is_router}
+    for number, router in outports.items():
+        port = network.port_at(number)
+        if leg and port and port.kind == "chassisredirect" and PortOptions.redirect_type(port.options) == "bridged":
+            if any(str(outer) == leg.destination for _, outer in distributed_addresses(network, router.uuid)):
+                yield f"router {called(router)} has redirect-type=bridged, and traffic to its own distributed floating IPs is not analyzed"
 
 
 def _is_gateway_port(port: LogicalPort | None) -> bool:

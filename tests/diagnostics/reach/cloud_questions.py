@@ -98,7 +98,7 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True):
     add_options(cloud)
     lab, random = bring_up(cloud), cloud.random
     wires, network, results, wrong = CloudWires(lab, cloud), read(lab), Counter(), []
-    questions = []
+    questions, is_centralized = [], any("reside-on-redirect-chassis=true" in command for command in cloud.commands)
     for at, family in enumerate(("v4", "v6")[: 1 + cloud.has_ipv6]):
         ends = [End(each.name, each.name, network.port(each.name), (str(ip_address(getattr(each, family))),)) for each in cloud.machines]
         ends.append(INTERNET._replace(addresses=INTERNET.addresses[at : at + 1]))
@@ -112,8 +112,17 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True):
     for part, start, goal, kind in dict.fromkeys([*passing, *questions][:count]):
         result, line = _compare(wires, network, part, (start, goal, kind))
         results[result] += 1
+        if is_centralized and part.targets[goal].port is None:
+            _forget_macs(lab)
         wrong += [f"seed {seed}: {result}: {line}"] if result.startswith("wrong") else []
     return results, wrong, settings_in(lab)
+
+
+def _forget_macs(lab):
+    """Every host answers ARP for a VIP with the router's MAC address, and the bridges then misdirect the router's traffic until the entry
+    ages out. The answers assume a physical network that delivers correctly (docs/reference/why.md, Assumptions)."""
+    for node in lab.nodes:
+        lab.sh(node, "ovs-appctl fdb/flush")
 
 
 def settings_in(lab):
@@ -158,6 +167,8 @@ def main():
     for seed in range(*map(int, sys.argv[1].split(":"))):
         results, wrong, used = ask(seed, int(sys.argv[2]) if sys.argv[2:] else 200)
         total += results
+        gc.unfreeze()
+        gc.collect()
         unset -= used
         print(*wrong, sep="\n", end="\n" * bool(wrong), flush=True)
     print("never set:", *sorted(unset))

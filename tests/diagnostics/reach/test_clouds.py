@@ -39,8 +39,15 @@ def test_answer_agrees_with_packets(seed, source, target, kind):
         pytest.param(150, "m3-10", "203.0.113.105", id="a policy sends a backend's packets outside"),
         pytest.param(154, "m1-10", "10.0.1.200", id="several hosts answer for a VIP on a VLAN"),
         pytest.param(174, "m9-20", "m3-11", id="ct-commit-all with a distributed floating IP"),
+        pytest.param(188, "m2-42", "203.0.113.105", id="bridged redirection to a distributed floating IP of the same router"),
     ],
 )
 def test_blocked_traffic_does_not_get_a_yes(seed, source, target):
     results, _, _ = ask(seed, 1, lambda *question: question == (source, target, KINDS[1]))
     assert results["no"] + results["unknown"] == 1
+
+
+@pytest.mark.long
+def test_acls_of_a_router_port_track_connections_on_each_host():
+    results, _, _ = ask(198, 1, lambda *question: question == ("m9-21", "m1-12", KINDS[4]))
+    assert results == {"no": 1}
