@@ -128,7 +128,7 @@ class Observation:
 
     def _describe(self, packets: list[Sampled], names: list[str]) -> Answer:
         try:
-            reply = self._around.ask("ovn-controller", ["pyovn/diagnostics/observe", json.encode(Question(packets, names)).decode()])
+            reply = self._around.ask("ovn-controller", ["pyovn/observe", json.encode(Question(packets, names)).decode()])
         except CommandError:
             if self._has_agent:
                 self._around.err.write("pyovn observe: pyovn's ovn-controller does not answer here, so names and causes are not shown\n")

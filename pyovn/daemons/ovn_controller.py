@@ -151,7 +151,7 @@ def offer_observe(process: DaemonProcess, machine: Controller) -> None:
 
         return reply(machine.db, flows, words[0])
 
-    process.commands.register("pyovn/diagnostics/observe", answer, min_args=1, max_args=1, usage="REQUEST")
+    process.commands.register("pyovn/observe", answer, min_args=1, max_args=1, usage="REQUEST")
 
 
 def overriding_name(process: DaemonProcess) -> str:

@@ -123,7 +123,7 @@ def offer_why(process: DaemonProcess, machine: Northd, remotes: Sequence[str]) -
             return reply(machine.nb, machine.sb, remotes, words[0])
         return ""
 
-    process.commands.register("pyovn/diagnostics/why", answer, min_args=1, max_args=1, usage="REQUEST")
+    process.commands.register("pyovn/why", answer, min_args=1, max_args=1, usage="REQUEST")
 
 
 def offer_previews(process: DaemonProcess, machine: Northd, southbound: str) -> None:

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 import pyovn
+from pyovn.programs.manual import management
 from pyovn.programs.pyovn import COMMANDS, run
 from pyovn.runtime.commit import RECORD, commit
 from tests.api.listing import broken, changed, stored
@@ -101,3 +102,9 @@ def test_examples_print_the_output_in_their_comments(name, ovn_sockets):
     text = re.search(rf"^```python\n# {name}.*?\n(.*?)^```", (ROOT / "docs" / "api.md").read_text(), re.MULTILINE | re.DOTALL)[1]
     done = python("-c", text, ovn_sockets.northbound)
     assert done.stdout.splitlines() == re.findall(r"^print.*    # (.*)", text, re.MULTILINE), done.stderr
+
+
+def test_the_commands_by_which_tools_ask_daemons_keep_their_names():
+    """A tool may be newer or older than the running daemon."""
+    names = {usage.split()[0] for sections in management.COMMANDS.values() for commands in sections.values() for usage in commands}
+    assert {"pyovn/why", "pyovn/preview", "pyovn/observe", "observe/read", "observe/stop", "debug/left-out", "chassis-status"} <= names

@@ -66,7 +66,7 @@ class HostAccess:
         return False
 
     def ask_compiler(self, request: str) -> str | None:
-        """The reply of this machine's ovn-northd to `pyovn/diagnostics/why`; None if there is none."""
+        """The reply of this machine's ovn-northd to `pyovn/why`; None if there is none."""
         return None
 
 

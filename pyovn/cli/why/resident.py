@@ -1,4 +1,4 @@
-"""`pyovn/diagnostics/why` of ovn-northd: it has both databases in memory, so it answers for two machines sooner than their flows can be
+"""`pyovn/why` of ovn-northd: it has both databases in memory, so it answers for two machines sooner than their flows can be
 fetched."""
 
 from __future__ import annotations

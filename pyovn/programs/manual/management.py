@@ -77,7 +77,7 @@ _NORTHD = {
     "debug/problems": "List the configuration errors, as `ovn-nbctl problems` does.",
     "debug/chassis-features-list": "Print which optional features all chassis support.",
     "parallel-build/get-n-threads": "Print 1, because the daemon compiles in one thread.",
-    "pyovn/diagnostics/why REQUEST": "Used by `pyovn why`. The format of the request is internal.",
+    "pyovn/why REQUEST": "Used by `pyovn why`. The format of the request is internal.",
     "pyovn/preview REQUEST": "Used by `pyovn preview`. The format of the request is internal.",
 }
 
@@ -109,7 +109,7 @@ _CONTROLLER = {
     "evpn/vtep-multicast-group-list": "List the remote VTEPs that receive each switch's broadcasts.",
     "evpn/vtep-fdb-list": "List the MAC addresses behind remote VTEPs.",
     "evpn/vtep-arp-list": "List the IP addresses behind remote VTEPs.",
-    "pyovn/diagnostics/observe REQUEST": "Used by `pyovn observe`. The format of the request is internal.",
+    "pyovn/observe REQUEST": "Used by `pyovn observe`. The format of the request is internal.",
 }
 
 _INTERCONNECTION = {

@@ -61,7 +61,7 @@ class ThisHost(HostAccess):
         return False
 
     def ask_compiler(self, request: str) -> str | None:
-        return compiler.ask("pyovn/diagnostics/why", request)
+        return compiler.ask("pyovn/why", request)
 
 
 def main(words: list[str]) -> int:

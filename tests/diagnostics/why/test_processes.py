@@ -43,7 +43,7 @@ class Central:
     def sh(self, line: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run(line, shell=True, env=self.env, cwd=self.folder, capture_output=True, text=True, timeout=120, check=False)
 
-    def ask(self, request: str, command: str = "pyovn/diagnostics/why") -> str:
+    def ask(self, request: str, command: str = "pyovn/why") -> str:
         client = blocking.connect(f"unix:{self.folder}/ovn-central.{self.daemon.pid}.ctl")
         try:
             return client.call(command, [request])
