@@ -59,13 +59,13 @@ def _short_option(known: Known, argv: list[str], at: int, short: Mapping[str, st
 
 def _whole_name(known: Known, word: str, given: str, additions: Container[str]) -> str:
     """The full name of an option or unambiguous prefix."""
-    found = [word] if word in known else [name for name in known if name.startswith(word)]
-    found = [name for name in found if name not in additions] or found
-    if not found:
+    candidates = [word] if word in known else [name for name in known if name.startswith(word)]
+    candidates = [name for name in candidates if name not in additions] or candidates
+    if not candidates:
         raise WrongOption("unknown", word, given)
-    if len(found) > 1:
-        raise WrongOption("ambiguous", word, given, found)
-    return found[0]
+    if len(candidates) > 1:
+        raise WrongOption("ambiguous", word, given, candidates)
+    return candidates[0]
 
 
 class OptionError(CommandError, ValueError):

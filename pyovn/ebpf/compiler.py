@@ -239,8 +239,8 @@ class _Translator:
                 self.branch(inner, not when, label)
             case ast.BoolOp(op, [*firsts, last]):
                 decisive, end = isinstance(op, ast.Or), Label()
-                for each in firsts:
-                    self.branch(each, decisive, label if decisive == when else end)
+                for operand in firsts:
+                    self.branch(operand, decisive, label if decisive == when else end)
                 self.branch(last, when, label)
                 self.emit("label", label=end)
             case ast.Compare(left, [ast.Is() | ast.IsNot() as test], [ast.Constant(None)]):
@@ -248,7 +248,7 @@ class _Translator:
             case ast.Compare(left, [test], [right]) if type(test) in _COMPARISONS:
                 self.compare(type(test), self.value(left), self.value(right), when, label)
             case ast.Compare(ast.Name() | ast.Attribute() as left, [ast.In() | ast.NotIn() as test], [ast.Tuple(choices)]):
-                is_in = ast.BoolOp(ast.Or(), [ast.Compare(left, [ast.Eq()], [each]) for each in choices])
+                is_in = ast.BoolOp(ast.Or(), [ast.Compare(left, [ast.Eq()], [operand]) for operand in choices])
                 self.branch(is_in, when == isinstance(test, ast.In), label)
             case ast.Compare(left, [first, second], [ast.Name() | ast.Attribute() as middle, right]):
                 both = ast.BoolOp(ast.And(), [ast.Compare(left, [first], [middle]), ast.Compare(middle, [second], [right])])

@@ -108,9 +108,9 @@ def allocate(function: Function) -> dict[Var, int]:
     """Each variable's home: a register, or if negative a place on the stack. The most used choose first. Sets of variables are bits."""
     uses = dict.fromkeys(function.parameters, 1)
     for op in function.ops:
-        for each in (op.out, *op.ins):
-            if isinstance(each, Var):
-                uses[each] = uses.get(each, 0) + 4**op.loops
+        for variable in (op.out, *op.ins):
+            if isinstance(variable, Var):
+                uses[variable] = uses.get(variable, 0) + 4**op.loops
     bits = {var: 1 << position for position, var in enumerate(uses)}
     rivals = defaultdict(int, dict.fromkeys(function.parameters, (1 << len(function.parameters)) - 1))
     friends: dict[Var, list[Var]] = defaultdict(list)
@@ -129,7 +129,9 @@ def allocate(function: Function) -> dict[Var, int]:
         liked = [homes[friend] for friend in friends[var] if friend in homes]
         groups = (_CALLEE_SAVED,) if bits[var] & outlive_calls else (_CALLER_SAVED, _CALLEE_SAVED)
         choices = chain((home for group in groups for home in (*liked, *group) if home in group), stack)
-        home = homes[var] = next(each for each in choices if not (residents[each] & rivals[var] or their_rivals[each] & bits[var]))
+        home = homes[var] = next(
+            variable for variable in choices if not (residents[variable] & rivals[var] or their_rivals[variable] & bits[var])
+        )
         residents[home] |= bits[var]
         their_rivals[home] |= rivals[var]
     return homes

@@ -104,15 +104,15 @@ def encode_counters(
 
 def decode_counters(data: bytes) -> dict[int, tuple[int, ...]]:
     """The counters of such a structure, by number."""
-    size, at, found = int.from_bytes(data[2:4]), 4, {}
+    size, at, values = int.from_bytes(data[2:4]), 4, {}
     if not at <= size <= len(data):
         raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"counters of {size} bytes in {len(data)}")
     while at < size:
         number, length = data[at + 2] >> 1, data[at + 3]
         if number in _COUNTERS and _COUNTERS[number].size == length:
-            found[number] = _COUNTERS[number].unpack_from(data[:size], at + 4)
+            values[number] = _COUNTERS[number].unpack_from(data[:size], at + 4)
         at += 4 + length
-    return found
+    return values
 
 
 def counters_size(data: bytes, at: int) -> int:

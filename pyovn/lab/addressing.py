@@ -63,13 +63,13 @@ class LabSwitch:
         return [f"{address}/{self._subnet(address).prefixlen}" for address in addresses]
 
     def _subnet(self, address: Address) -> Subnet:
-        found = next((subnet for subnet in self.subnets if address in subnet), None)
-        if found is None:
+        containing = next((subnet for subnet in self.subnets if address in subnet), None)
+        if containing is None:
             remedy = f"choose one in {' or '.join(map(str, self.subnets))}" if self.subnets else "give the switch a subnet"
             raise Mistake(f"{address} is not in a subnet of switch {self.name}; {remedy}")
-        if address in (found[0], found[-1]) and found.num_addresses > 2:
-            raise Mistake(f"{address} stands for all of {found}; choose an address from {found[2]} to {found[-2]}")
-        return found
+        if address in (containing[0], containing[-1]) and containing.num_addresses > 2:
+            raise Mistake(f"{address} stands for all of {containing}; choose an address from {containing[2]} to {containing[-2]}")
+        return containing
 
 
 def parse_subnet(text: str, *, strict: bool = True) -> Subnet:

@@ -224,14 +224,14 @@ def _add_vms(topology: Topology, cloud: Cloud, progress: Progress) -> None:
 
 def _switch_of_each_vm(topology: Topology) -> dict[str, str]:
     listed = [(name, on, ("switch", on, "vms")) for on, switch in topology.switches.items() for name in switch.vms]
-    found: dict[str, str] = {}
+    switch_of: dict[str, str] = {}
     for name, on, path in (*listed, *((name, vm.switch, ("vm", name, "switch")) for name, vm in topology.vms.items())):
         with _at(topology.lines, *path):
-            if not found.setdefault(name, on):
+            if not switch_of.setdefault(name, on):
                 raise Mistake(f'VM {name} is on no switch; add switch = "NAME"')
-            if on not in ("", found[name]):
-                raise Mistake(f"VM {name} is on switch {found[name]} already; a VM has one port, so choose another name")
-    return found
+            if on not in ("", switch_of[name]):
+                raise Mistake(f"VM {name} is on switch {switch_of[name]} already; a VM has one port, so choose another name")
+    return switch_of
 
 
 @contextmanager

@@ -76,19 +76,19 @@ def _value(node: Any, path: tuple[str, ...], lines: KeyLines, made: Iterator[int
     if next(made) >= MAX_VALUES:
         raise TopologyFileError(f"line {node.start_mark.line + 1}: the file has more than {MAX_VALUES:,} values, with those of its aliases")
     if node.id == "sequence":
-        return [_value(each, (*path, ""), {}, made) for each in node.value]
+        return [_value(child, (*path, ""), {}, made) for child in node.value]
     if node.id == "scalar":
         return node.value if node.style else _plain(node.value, path)
     table, merged = {}, dict[str, Any]()
-    for key, each in node.value:
+    for key, child in node.value:
         name, line = str(key.value) if key.id == "scalar" else "?", key.start_mark.line + 1
         if key.tag == _MERGE:
-            merged = _merged(each, path, made) | merged
+            merged = _merged(child, path, made) | merged
             continue
         if name in table:
             raise TopologyFileError(f"line {line}: {name} is set in line {lines[*path, name]} already; keep one of them")
         lines[*path, name] = line
-        table[name] = _value(each, (*path, name), lines, made)
+        table[name] = _value(child, (*path, name), lines, made)
     for name in merged.keys() - table.keys():
         lines[*path, name] = node.start_mark.line + 1
     return merged | table

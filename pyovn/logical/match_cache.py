@@ -202,17 +202,17 @@ def compile_alike(match: str, needs: Expression | None, lookups: Lookups, beside
 
 def _fill(kind: _Kind, filled: list[FilledPart], lookups: Lookups, terms: tuple[Term, ...]) -> Compiled:
     """The OpenFlow matches of a kind with these parts filled in."""
-    for each in filled:
-        if not each.port:
-            terms += each.terms
-        elif each.slot < 0:
-            if lookups.is_resident(each.port) is (each.about == "!resident"):
+    for part in filled:
+        if not part.port:
+            terms += part.terms
+        elif part.slot < 0:
+            if lookups.is_resident(part.port) is (part.about == "!resident"):
                 return NOTHING
         else:
-            number = lookups.port_key(each.port)
+            number = lookups.port_key(part.port)
             if number is None:
                 return NOTHING
-            terms += ((each.slot, number, _PORT),)
+            terms += ((part.slot, number, _PORT),)
     if kind.overlaps:
         return Compiled(tuple([Rule(match) for common, _, _ in kind.rules if (match := combine_terms(common, terms)) is not None]), 0)
     rules = [Rule(Match(tuple(sorted(common + terms)) if terms else common), number, parts) for common, number, parts in kind.rules]

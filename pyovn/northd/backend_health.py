@@ -69,13 +69,13 @@ def port_of(db: Engine, probe: Probe) -> SwitchPort | None:
     return switch_port(db, found[0]) if found else None
 
 
-def prober(db: Engine, found: Balancer, probe: Probe) -> RouterPort | None:
+def prober(db: Engine, lb: Balancer, probe: Probe) -> RouterPort | None:
     """The router port that has the probes' source address, if it is on the backend's switch and its router has the load balancer."""
     port = port_of(db, probe) if not probe.az else None
     for ref in sides_towards_routers(db, port.switch) if port else ():
         side = switch_port(db, ref)
         towards = router_port(db, side.peer) if side and side.peer else None
-        if towards is not None and towards.router in holders(db, found.uuid, nb.LogicalRouter):
+        if towards is not None and towards.router in holders(db, lb.uuid, nb.LogicalRouter):
             if any(network.address == probe.source for network in towards.ipv4 + towards.ipv6):
                 return towards
     return None

@@ -139,19 +139,19 @@ def blame(sent: Sequence[Operation], pending: Pending, offered: Operations, know
     bulk = [len(each.rows) - 1 for each, result in zip(sent, pending.results) if isinstance(each, InsertRows) and result.uuid is None]
     failed = len(pending.results) + sum(bulk)
     is_located = failed < len(subjects) and pending.error.tag != "duplicate uuid"
-    found = [subjects[failed]] if is_located else _named(subjects, str(pending.error))
-    if not found or any(subject not in offered for subject in found):
+    culprits = [subjects[failed]] if is_located else _named(subjects, str(pending.error))
+    if not culprits or any(subject not in offered for subject in culprits):
         return Fault(by_subject(sent), pending.error, [_line("everything", pending.error)], is_total=True)
-    alike = found[0].table, found[0].kind
+    alike = culprits[0].table, culprits[0].kind
     earlier = sum((subject.table, subject.kind) == alike for fault in known for subject in fault.operations)
     if earlier >= max(MIN_FAULTS, MAX_REPEATED // len(subjects)):
-        found = [subject for subject in subjects if (subject.table, subject.kind) == alike and subject in offered]
+        culprits = [subject for subject in subjects if (subject.table, subject.kind) == alike and subject in offered]
     rows: dict[str, Subject] = {}
-    for subject in found:
+    for subject in culprits:
         columns = rows[subject.uuid].columns if subject.uuid in rows else ()
         rows[subject.uuid] = subject._replace(columns=(*columns, *subject.columns))
     lines = [_line(_described(subject, offered.get(subject), store), pending.error) for subject in rows.values()]
-    return Fault({subject: offered[subject] for subject in found}, pending.error, lines)
+    return Fault({subject: offered[subject] for subject in culprits}, pending.error, lines)
 
 
 def _named(subjects: Sequence[Subject], message: str) -> list[Subject]:

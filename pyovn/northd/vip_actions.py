@@ -92,12 +92,12 @@ def kept_backends(vip: Vip) -> Iterator[Endpoint]:
         yield backend._replace(port=0) if backend.address.startswith(PREFIX) else backend
 
 
-def learned(found: Balancer, vip: Vip, backend: Endpoint) -> tuple[str, str]:
+def learned(lb: Balancer, vip: Vip, backend: Endpoint) -> tuple[str, str]:
     """Match and actions that store a client's backend."""
     seen_port = f" && {VIP_PORT} == {vip.seen.port}" if vip.seen.port else ""
-    backend_port = f" && {found.protocol}.dst == {backend.port}" if backend.port else ""
+    backend_port = f" && {lb.protocol}.dst == {backend.port}" if backend.port else ""
     asked = f"{register_of(vip)} == {vip.seen.address}{seen_port}"
     match = f"{HAS_BACKEND} == 0 && ct.new && {vip.ip} && {asked} && {vip.ip}.dst == {backend.address}{backend_port}"
-    protocol = f", proto = {found.protocol}" if vip.seen.port else ""
-    facts = f'vip = "{vip.seen}", backend = "{backend}"{protocol}, timeout = {found.affinity_s}'
+    protocol = f", proto = {lb.protocol}" if vip.seen.port else ""
+    facts = f'vip = "{vip.seen}", backend = "{backend}"{protocol}, timeout = {lb.affinity_s}'
     return match, f"commit_lb_aff({facts}); /* drop */"

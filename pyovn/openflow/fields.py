@@ -359,21 +359,21 @@ BY_HEADER: dict[tuple[int, int, int], Field] = {
 def parse_subfield(text: str) -> Subfield:
     """Parse `NXM_NX_REG0[0..3]`, `reg0[4]`, `reg0[]` or `reg0`. ValueError names the part that is wrong."""
     name, bracket, rest = text.partition("[")
-    found = FIELDS.get(name)
-    if found is None:
+    whole = FIELDS.get(name)
+    if whole is None:
         raise ValueError(f"{text}: unknown field `{name}'")
     if not bracket or rest == "]":
-        return Subfield(found, 0, found.bits)
+        return Subfield(whole, 0, whole.bits)
     first, _, last = rest.removesuffix("]").partition("..")
     if not rest.endswith("]") or not first.isdigit() or (last and not last.isdigit()):
         raise ValueError(f"{text}: syntax error expecting [] or [<bit>] or [<start>..<end>]")
     start, end = int(first), int(last or first)
     if start > end:
         raise ValueError(f"{text}: starting bit {start} is after ending bit {end}")
-    if end >= found.bits:
-        which = f"starting bit {start}" if start >= found.bits else f"ending bit {end}"
-        raise ValueError(f"{text}: {which} is not valid because field is only {found.bits} bits wide")
-    return Subfield(found, start, end - start + 1)
+    if end >= whole.bits:
+        which = f"starting bit {start}" if start >= whole.bits else f"ending bit {end}"
+        raise ValueError(f"{text}: {which} is not valid because field is only {whole.bits} bits wide")
+    return Subfield(whole, start, end - start + 1)
 
 
 def parse_short_subfield(text: str, context: str) -> Subfield:

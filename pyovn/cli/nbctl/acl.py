@@ -49,13 +49,13 @@ def entity_of(nb: Rows, name: str, kind: str | None) -> Row:
         raise CommandError(
             f"Same name '{name}' exists in both port-groups and logical switches. Specify --type=port-group or switch, or use a UUID."
         )
-    found = group if group is not None else switch
-    if found is None:
+    entity = group if group is not None else switch
+    if entity is None:
         what = {"switch": "switch", "port-group": "port group"}.get(kind or "")
         if what:
             raise CommandError(f"{name}: {what} name not found")
         raise CommandError(f"'{name}' is not found for port-group or switch.")
-    return found
+    return entity
 
 
 def order(acl: Row) -> tuple[int, int, str]:

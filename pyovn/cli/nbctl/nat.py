@@ -252,8 +252,8 @@ def lr_nat_update_ext_ip(nb: Rows, router: str, kind: str, ip: str, address_set:
     """Set the external addresses to which a rule applies, or does not apply."""
     row = router_of(nb, router)
     type_of(kind)
-    found = by_name_or_uuid(nb, "Address_Set", address_set, "Address Sets")
-    if found is None:
+    set_row = by_name_or_uuid(nb, "Address_Set", address_set, "Address Sets")
+    if set_row is None:
         raise CommandError(f"{address_set}: Address Set name not found")
     address = normal_prefix(ip)
     if address is None:
@@ -261,6 +261,6 @@ def lr_nat_update_ext_ip(nb: Rows, router: str, kind: str, ip: str, address_set:
     column = "logical_ip" if kind == "snat" else "external_ip"
     for nat in nb.rows("NAT", row["nat"], *COLUMNS):
         if nat["type"] == kind and (normal_prefix(nat[column]) or nat[column]) == address:
-            nat["exempted_ext_ips" if is_exempted else "allowed_ext_ips"] = found.uuid
+            nat["exempted_ext_ips" if is_exempted else "allowed_ext_ips"] = set_row.uuid
             return
     raise CommandError(f"{router}: Could not locate nat rule for: {ip}.")

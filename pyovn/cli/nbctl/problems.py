@@ -79,12 +79,12 @@ def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -
     except Unreachable:
         return []
     try:
-        found = selected(client, sb, [each for each in whole_tables(client, sb) if each[0] in ("SB_Global", *tables)])
+        by_table = selected(client, sb, [each for each in whole_tables(client, sb) if each[0] in ("SB_Global", *tables)])
     except (Unreachable, ServerError):
         return []
     finally:
         client.close()
     # The compiler writes the same generated `mac_prefix` to both databases, so it shows whether they belong together.
-    if any(isinstance(row.new, sb.SBGlobal) and row.new.options.get("mac_prefix") != mac_prefix for row in found):
+    if any(isinstance(row.new, sb.SBGlobal) and row.new.options.get("mac_prefix") != mac_prefix for row in by_table):
         return []
-    return [row for row in found if row.table.__table__ in tables]
+    return [row for row in by_table if row.table.__table__ in tables]

@@ -84,17 +84,17 @@ def check_same(bridge: Bridge, name: str, parent: str | None, tag: int) -> None:
 @family.command
 def del_br(vs: Rows, bridge: str, *, if_exists: bool = False) -> None:
     """Delete BRIDGE and all its ports."""
-    found = find_bridge(vs, bridge) if if_exists else bridge_of(vs, bridge)
-    if found is None:
+    target = find_bridge(vs, bridge) if if_exists else bridge_of(vs, bridge)
+    if target is None:
         return
-    if found.port is not None:
-        for port in [*ports_of(vs, found), found.port]:
-            drop_port(vs, port, found.row)
+    if target.port is not None:
+        for port in [*ports_of(vs, target), target.port]:
+            drop_port(vs, port, target.row)
         return
-    for port in vs.rows("Port", found.row["ports"], "interfaces"):
-        drop_port(vs, port, found.row)
-    vs.singleton("Open_vSwitch").remove("bridges", [found.row.uuid])
-    found.row.delete()
+    for port in vs.rows("Port", target.row["ports"], "interfaces"):
+        drop_port(vs, port, target.row)
+    vs.singleton("Open_vSwitch").remove("bridges", [target.row.uuid])
+    target.row.delete()
 
 
 @family.command

@@ -40,39 +40,39 @@ class _PreviewClient(ReadOnlyClient):
         return [{"uuid": ["uuid", ""]} for _ in params[1:]]
 
 
-def tried(found: Answer, preview: Preview, source: str, destination: str, *, thoroughly: bool = False, on_hosts: bool = True) -> Answer:
+def tried(original: Answer, preview: Preview, source: str, destination: str, *, thoroughly: bool = False, on_hosts: bool = True) -> Answer:
     """A no whose remedy `is_complete`, with the further commands that it needs, and with their effect: on some ordinary
     traffic, or `thoroughly` as by `ovn-nbctl --preview`."""
     # The copy is compiled afresh, so it has the changes that ovn-northd has not compiled.
-    if answer(*preview.fetches, source, destination, found.traffic, on_hosts=on_hosts).reached:
+    if answer(*preview.fetches, source, destination, original.traffic, on_hosts=on_hosts).reached:
         sentence = f"the northbound database allows it, but {NOT_COMPILED}"
-        notes = (f"at present, {found.sentence}", *(note for note in found.notes if note != NOT_COMPILED))
-        return replace(found, sentence=sentence, row=None, remedy=(), owner=(), notes=notes)
-    commands, after, said = list[str](), found, StringIO()
+        notes = (f"at present, {original.sentence}", *(note for note in original.notes if note != NOT_COMPILED))
+        return replace(original, sentence=sentence, row=None, remedy=(), owner=(), notes=notes)
+    commands, after, said = list[str](), original, StringIO()
     while not after.reached and is_complete(after.remedy) and after.remedy[0] not in commands and len(commands) < MAX_COMMANDS:
         commands.append(after.remedy[0])
         if nbctl.run(shlex.split(commands[-1])[1:], {}, out=said, err=said, connect=lambda target: _PreviewClient(preview)):
             return replace(
-                found, remedy=tuple(commands), effect=f"a copy of the database rejects the fix: {said.getvalue().splitlines()[-1]}"
+                original, remedy=tuple(commands), effect=f"a copy of the database rejects the fix: {said.getvalue().splitlines()[-1]}"
             )
         try:
-            after = answer(*preview.fetches, source, destination, found.traffic, on_hosts=False)
+            after = answer(*preview.fetches, source, destination, original.traffic, on_hosts=False)
         except Unclear as error:
-            after = replace(found, sentence=str(error), remedy=())
+            after = replace(original, sentence=str(error), remedy=())
     changes = consequences(preview, None, MAX_STEPS if thoroughly else MAX_STEPS // 10, unusual=thoroughly)
-    others = [each for each in changes.reachability if not _is_asked(each, found, after)]
+    others = [each for each in changes.reachability if not _is_asked(each, original, after)]
     is_opening = {each: not each.change.startswith(("lost", "only")) for each in others}
     opens, closes = (tuple(_lines([each for each in others if is_opening[each] == wanted])) for wanted in (True, False))
     effect = "the traffic passes in a test copy of the network" if after.reached else f"not enough; in a test copy, {after.sentence}"
     # The copy has no ovn-controller, so a fix that hosts must act on cannot be verified.
-    if after.reached and on_hosts and not (hosted := answer(*preview.fetches, source, destination, found.traffic)).reached:
+    if after.reached and on_hosts and not (hosted := answer(*preview.fetches, source, destination, original.traffic)).reached:
         effect = (
             f"not verified; the logical network of a test copy allows the traffic, but with the hosts as they are now, {hosted.sentence}"
         )
     limits = changes.left_out or (() if thoroughly else ("--preview also tests forged packets and fragments",))
     effect = "; ".join((effect, *(() if opens else ["the test found no other traffic that the fix allows"]), *limits))
     needs = tuple(f"{each.table} {each.row}: {each.sentence}" for each in changes.dependencies)
-    return replace(found, remedy=tuple(commands), effect=effect, opens=opens, closes=closes, depends=needs)
+    return replace(original, remedy=tuple(commands), effect=effect, opens=opens, closes=closes, depends=needs)
 
 
 def _is_asked(change: TrafficChange, before: Answer, after: Answer) -> bool:

@@ -36,7 +36,7 @@ def about_pair(
     interfaces: Sequence[Row],
     copy: Callable[[], Preview] | None,
     *,
-    amend: Callable[[Answer], Answer] = lambda found: found,
+    amend: Callable[[Answer], Answer] = lambda decision: decision,
 ) -> tuple[int, str] | None:
     """The answer about one packet between two ends. None if the question is about more, or if a remedy is to be tried without `copy`."""
     traffic = traffic_of(words[2:] or ["icmp"])
@@ -45,19 +45,19 @@ def about_pair(
     if start is None or goal is None:
         return None
     question = Question(network, start, goal, kind_of(traffic[0]), "no-hosts" not in options, interfaces)
-    found = decide(question)
-    if not words[2:] and (found.certain or found.reached) and found.destination == goal.name:
-        found = replace(found, passes=passing(question))
-    if is_complete(found.remedy) and "no-preview" not in options and ("preview" in options or is_small(network)):
+    decision = decide(question)
+    if not words[2:] and (decision.certain or decision.reached) and decision.destination == goal.name:
+        decision = replace(decision, passes=passing(question))
+    if is_complete(decision.remedy) and "no-preview" not in options and ("preview" in options or is_small(network)):
         if copy is None:
             return None
         preview = copy()
         from pyovn.cli.why.remedy import tried
 
-        found = tried(found, preview, words[0], words[1], thoroughly="preview" in options, on_hosts=question.on_hosts)
-    found = amend(found)
-    status = WRONG if not found.certain else YES if found.reached else NO
-    return status, as_json(found) if "json" in options else as_text(answer_lines(found))
+        decision = tried(decision, preview, words[0], words[1], thoroughly="preview" in options, on_hosts=question.on_hosts)
+    decision = amend(decision)
+    status = WRONG if not decision.certain else YES if decision.reached else NO
+    return status, as_json(decision) if "json" in options else as_text(answer_lines(decision))
 
 
 def about_groups(network: ReadNetwork, words: Sequence[str], options: Collection[str]) -> tuple[int, str]:

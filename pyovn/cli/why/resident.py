@@ -35,10 +35,10 @@ def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request:
     *fetches, indexes = _readers(northbound, southbound)
     network = ReadNetwork(*fetches, indexes=indexes)
     try:
-        found = about_pair(network, words, options, interfaces, None)
+        result = about_pair(network, words, options, interfaces, None)
     except Unclear:
         return ""
     finally:
         # The results refer back to the network, and `ovn-northd` seldom collects such cycles.
         network.memory.results.clear()
-    return json.dumps(found) if found else ""
+    return json.dumps(result) if result else ""

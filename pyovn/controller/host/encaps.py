@@ -145,15 +145,15 @@ def _full_id(db: Engine, port: vswitch.Port) -> str:
     key = port.external_ids[KEY]
     if key == EVERYBODY:
         return f"{EVERYBODY} {port.external_ids.get(TYPE, '')}"
-    found = parse_tunnel_id(key)
-    if found is None or found[2]:
+    parsed = parse_tunnel_id(key)
+    if parsed is None or parsed[2]:
         return key
     rows = (db.get(vswitch.Interface, interface) for interface in port.interfaces)
     local_ip = next(
         (row.options[InterfaceOptions.local_ip] for row in rows if row and InterfaceOptions.local_ip in row.options),
         (*encap_ips(db), "")[0],
     )
-    return tunnel_id(found[0], found[1], local_ip)
+    return tunnel_id(parsed[0], parsed[1], local_ip)
 
 
 HELD = index((vswitch.Port, _held))

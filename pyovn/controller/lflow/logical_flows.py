@@ -335,13 +335,13 @@ def _passes_here(db: Engine, where: LocalDatapath, pipeline: Pipeline, match: Ma
     return True
 
 
-def _rules(row: sb.LogicalFlow, table: int, found: Iterable[Matched], conjunctions: int, actions: Actions) -> list[Rule]:
+def _rules(row: sb.LogicalFlow, table: int, matches: Iterable[Matched], conjunctions: int, actions: Actions) -> list[Rule]:
     cookie = cookie_of(row.uuid)
     if not conjunctions:
-        return [Rule(table, row.priority, rule.match, actions, cookie) for rule in found]
+        return [Rule(table, row.priority, rule.match, actions, cookie) for rule in matches]
     base = cookie - 1 if 0 < cookie <= 0xFFFFFFFF - conjunctions else 0
     rules = []
-    for rule in found:
+    for rule in matches:
         match, parts = number_rule(rule, base)
         clauses = tuple(Conjunction(part.conjunction, part.dimension + 1, part.dimensions) for part in parts)
         rules.append(Rule(table, row.priority, match, clauses or actions, 0 if clauses else cookie))

@@ -186,13 +186,13 @@ class Dispatcher:
     def operations(self, wall_ms: int) -> list[Operation]:
         """The operations for everything learned since the last call."""
         self._written, self._learned = self._learned, {}
-        found = list(learning_operations(self._db, self._written | dict.fromkeys(self._announcer.learned()), wall_ms, self._claims.add))
+        writes = list(learning_operations(self._db, self._written | dict.fromkeys(self._announcer.learned()), wall_ms, self._claims.add))
         for service in (self._sessions, self._prober, self._snooper, self._events, self._activations, self._delegations):
             with _service_left_out(service):
-                found += service.operations()
+                writes += service.operations()
         with _service_left_out(self._refresher):
-            found += self._refresher.operations(wall_ms)
-        return found
+            writes += self._refresher.operations(wall_ms)
+        return writes
 
     def repeat(self) -> None:
         """Let the next operations include those of the last call, which may not have been written."""

@@ -15,18 +15,18 @@ def offer_stopwatches(commands: Commands, stopwatches: Sequence[Stopwatch]) -> N
     """Give them a clock, and register the commands."""
 
     def chosen(words: Sequence[str]) -> list[Stopwatch]:
-        if not (found := [each for each in stopwatches if not words or each.name == words[0]]):
+        if not (found := [watch for watch in stopwatches if not words or watch.name == words[0]]):
             raise CommandError("No such stopwatch")
         return found
 
     def reset(words: Sequence[str]) -> str:
-        for each in chosen(words):
-            each.reset()
+        for watch in chosen(words):
+            watch.reset()
         return ""
 
-    for each in stopwatches:
-        each.clock = time.perf_counter
-    commands.register("stopwatch/show", lambda words: "".join(each.shown() for each in chosen(words)), max_args=1, usage="[NAME]")
+    for watch in stopwatches:
+        watch.clock = time.perf_counter
+    commands.register("stopwatch/show", lambda words: "".join(watch.shown() for watch in chosen(words)), max_args=1, usage="[NAME]")
     commands.register("stopwatch/reset", reset, max_args=1, usage="[NAME]")
 
 

@@ -44,14 +44,14 @@ def uplinks(node: Node) -> Iterator[Finding]:
             fix = _mapping(node, network, meant[0]) if meant else vsctl("add-br", bridge, "--", *add_port)
             yield Finding(problem, f"the bridges are {some_of(sorted(node.bridges))}", fix)
             continue
-        found, addresses = uplinks_of(node, bridge), node.devices.get(bridge, {}).get("addr_info", ())
-        if not found and not any(info["scope"] == "global" for info in addresses):
+        links, addresses = uplinks_of(node, bridge), node.devices.get(bridge, {}).get("addr_info", ())
+        if not links and not any(info["scope"] == "global" for info in addresses):
             evidence = f"its interfaces are {some_of(sorted(row['name'] for row in node.bridges[bridge]))}"
             yield Finding(f"the bridge {bridge} has no uplink to the physical network {network}", evidence, vsctl(*add_port))
-        elif found and all(only(row["error"]) or only(row["link_state"]) == "down" for row in found):
-            name = found[0]["name"]
-            evidence, fix = only(found[0]["error"]) or f"the link_state of {name} is down", command("ip", "link", "set", name, "up")
-            if "UP" in node.devices.get(name, {}).get("flags", ()) and not only(found[0]["error"]):
+        elif links and all(only(row["error"]) or only(row["link_state"]) == "down" for row in links):
+            name = links[0]["name"]
+            evidence, fix = only(links[0]["error"]) or f"the link_state of {name} is down", command("ip", "link", "set", name, "up")
+            if "UP" in node.devices.get(name, {}).get("flags", ()) and not only(links[0]["error"]):
                 evidence, fix = f"{name} has no carrier", command("ethtool", name) + "  # and check its cable and the physical switch"
             yield Finding(f"the uplink of the bridge {bridge} is down", evidence, fix)
 

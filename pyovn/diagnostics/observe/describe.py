@@ -43,15 +43,15 @@ def reply(db: Engine, flows: dict[int, str], request: str) -> str:
 
 def _passed(db: Engine, flows: dict[int, str], directory: Directory, trail: Sequence[tuple[int, int, int]]) -> list[TraceStep]:
     """Empty unless the last logical flow is known: an earlier one would be blamed wrongly."""
-    found: list[TraceStep] = []
+    steps: list[TraceStep] = []
     for _, cookie, key in (each for each in trail if each[1] and _is_logical(each[0])):
         flow, datapath = db.get(sb.LogicalFlow, flows.get(cookie, "")), directory.datapath(key)
         if flow is None or datapath is None:
-            found.clear()
+            steps.clear()
         else:
             is_router = FlowIds.stage_name(flow.external_ids).startswith("lr_")
-            found.append(TraceStep(flow, f"{'router' if is_router else 'switch'} {name_of(datapath)}"))
-    return found
+            steps.append(TraceStep(flow, f"{'router' if is_router else 'switch'} {name_of(datapath)}"))
+    return steps
 
 
 def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequence[TraceStep]) -> Described | None:

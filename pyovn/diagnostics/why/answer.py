@@ -78,14 +78,14 @@ def _is_stopped_at(found: Answer, goal: End) -> bool:
     return is_there and found.row is not None and found.row.table == "ACL"
 
 
-def _by_family(question: Question, found: Answer) -> Answer:
+def _by_family(question: Question, first: Answer) -> Answer:
     """Qualify a yes as "by IPv4 only" if both endpoints have IPv6 too, and that fails."""
     if len(question.families) < 2:
-        return found
+        return first
     other = explain(replace(question, goal=question.goal._replace(addresses=tuple(question.goal.family(ipv6=True)))))
     if other.reached:
-        return found
-    return replace(found, sentence=f"{found.sentence}, by IPv4 only", notes=(*found.notes, f"by IPv6: {other.sentence}"))
+        return first
+    return replace(first, sentence=f"{first.sentence}, by IPv4 only", notes=(*first.notes, f"by IPv6: {other.sentence}"))
 
 
 def explain(question: Question) -> Answer:

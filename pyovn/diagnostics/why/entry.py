@@ -51,13 +51,13 @@ def _router_port_for(network: ReadNetwork, address: PortAddress) -> list[str]:
 @remembered
 def _balancers_by_address(network: ReadNetwork) -> dict[str, set[str]]:
     """The uuids of the load balancers for each VIP, and of their groups."""
-    groups, found = network.northbound.where("Load_Balancer_Group"), dict[str, set[str]]()
+    groups, by_address = network.northbound.where("Load_Balancer_Group"), dict[str, set[str]]()
     members = {group["_uuid"]: set(as_list(group["load_balancer"])) for group in groups}
     for row in network.northbound.where("Load_Balancer"):
         owners = {row["_uuid"], *(group for group, balancers in members.items() if row["_uuid"] in balancers)}
         for vip, _ in vips_of(network, row):
-            found.setdefault(without_port(vip), set()).update(owners)
-    return found
+            by_address.setdefault(without_port(vip), set()).update(owners)
+    return by_address
 
 
 @remembered

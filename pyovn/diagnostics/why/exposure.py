@@ -110,14 +110,14 @@ def _asked(packets: PacketSet, traffic: tuple[Box, ...]) -> list[Box]:
 
 @remembered
 def _plan(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms, ipv6: bool) -> _Plan:
-    found, watch = _Plan({}, {}), watch_of(network, targets, ipv6)
+    planned, watch = _Plan({}, {}), watch_of(network, targets, ipv6)
     for end in sorted(senders, key=lambda end: end.key):
         for spoofer in _machine(network, end, watch, terms) if end.port else _outsider(network, end, watch, terms):
             assert spoofer.member.port is not None
             pinned = f"{spoofer.member.address} {spoofer.member.address.mac}" if spoofer.sources is None else ""
             element = network.spoofer_number(f"{end.key} {spoofer.member.port.name} {pinned}")
-            found.spoofers[element], found.senders[element] = spoofer, end
-    return found
+            planned.spoofers[element], planned.senders[element] = spoofer, end
+    return planned
 
 
 def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:

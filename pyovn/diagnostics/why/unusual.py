@@ -82,15 +82,15 @@ def _everything(*, ipv6: bool) -> Box:
 
 def _genuine(arrival: Arrival, boxes: list[Box]) -> list[Box]:
     """The packets whose source addresses are not spoofed."""
-    network, ipv6, found = arrival.attack.network, arrival.packets.ipv6, []
+    network, ipv6, genuine = arrival.attack.network, arrival.packets.ipv6, []
     for element in members(spread(boxes, SENDER)):
         end, spoofer, own = arrival.senders[element], arrival.attack.spoofers[element], dict[int, object]()
         if end.port is None:
             own = {IP_SRC: PUBLIC[ipv6] if end == INTERNET else _of_neighbors(network, ipv6)}
         elif spoofer.sources is not None:
             own = {IP_SRC: span_of(end, ipv6=ipv6), ETH_SRC: exactly([spoofer.member.address.mac])}
-        found += headers.restricted(boxes, {SENDER: 1 << element, **own})
-    return found
+        genuine += headers.restricted(boxes, {SENDER: 1 << element, **own})
+    return genuine
 
 
 @remembered

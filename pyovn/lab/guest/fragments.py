@@ -38,16 +38,16 @@ class Fragments:
     def add(self, packet: Packet, now: float) -> Packet | None:
         """Take a fragment; returns the packet once it is complete."""
         assert packet.part is not None, "a whole packet needs no other parts"
-        self.incomplete = {key: found for key, found in self.incomplete.items() if now < found.since + PATIENCE_S}
+        self.incomplete = {key: datagram for key, datagram in self.incomplete.items() if now < datagram.since + PATIENCE_S}
         key = packet.src, packet.dst, packet.proto, packet.ident
-        found = self.incomplete.setdefault(key, Incomplete(now))
+        datagram = self.incomplete.setdefault(key, Incomplete(now))
         offset, more = packet.part
         if not packet.payload or offset + len(packet.payload) > MAX_DATAGRAM_BYTES:
             return None
-        found.parts[offset] = packet.payload
+        datagram.parts[offset] = packet.payload
         if not more:
-            found.length = offset + len(packet.payload)
-        payload = found.payload()
+            datagram.length = offset + len(packet.payload)
+        payload = datagram.payload()
         if payload is None:
             return None
         del self.incomplete[key]

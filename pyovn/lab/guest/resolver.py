@@ -68,10 +68,10 @@ class Lookup:
 
 def hosts(text: str, name: str) -> list[Address]:
     """The addresses of a name in a text like /etc/hosts."""
-    found: list[Address] = []
+    matches: list[Address] = []
     for line in text.splitlines():
         words = line.partition("#")[0].split()
         if name in words[1:]:
             with suppress(ValueError):
-                found.append(ip_address(words[0]))
-    return found
+                matches.append(ip_address(words[0]))
+    return matches

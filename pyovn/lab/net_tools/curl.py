@@ -84,14 +84,14 @@ def wget(call: Call) -> Outcome:
 
 def outcome(connection: TcpSocket, url: http.Url, seconds: float, given: dict[str, str]) -> Outcome:
     """The output, error output and exit status of curl."""
-    head, found, body = bytes(connection.received).partition(http.END)
+    head, separator, body = bytes(connection.received).partition(http.END)
     if head and not _STATUS.match(head):
         return Outcome(err="curl: (1) Received HTTP/0.9 when not allowed\n", status=1)
-    if found:
+    if separator:
         status = int(head.split()[1])
         if "f" in given and status >= 400:
             return Outcome(err=f"curl: (22) The requested URL returned error: {status}\n", status=22)
-        text = (head + found).decode("latin-1").replace("\r", "") if "I" in given or "i" in given else ""
+        text = (head + separator).decode("latin-1").replace("\r", "") if "I" in given or "i" in given else ""
         text += "" if "I" in given or "o" in given else body.decode(errors="replace")
         return Outcome(text)
     if connection.state in (State.REFUSED, State.UNREACHABLE):

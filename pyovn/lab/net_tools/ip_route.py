@@ -107,35 +107,35 @@ def _delete(view: View, network: Network, via: Address | None, values: dict[str,
 
 def _show(view: View, wanted: str, name: str) -> str:
     version = view.family or 4
-    found = [(guest, each) for guest in view.guests(name) for each in guest.stack.routing.routes(version) if guest.up]
+    routes = [(guest, each) for guest in view.guests(name) for each in guest.stack.routing.routes(version) if guest.up]
     # IPv6 lists default routes last.
-    found.sort(key=lambda pair: (version == 6 and pair[1].network == EVERYWHERE[6], int(pair[1].network.network_address), pair[1].metric))
+    routes.sort(key=lambda pair: (version == 6 and pair[1].network == EVERYWHERE[6], int(pair[1].network.network_address), pair[1].metric))
     if wanted:
         network = _network(wanted, version)
-        found = [(guest, each) for guest, each in found if each.network == network]
-    records = [_record(guest, each, view.now) for guest, each in found]
+        routes = [(guest, each) for guest, each in routes if each.network == network]
+    records = [_record(guest, each, view.now) for guest, each in routes]
     return view.printed(records, map(_text, records))
 
 
-def _record(guest: Guest, each: Route, now: float) -> Record:
-    version, network = each.network.version, each.network
+def _record(guest: Guest, route: Route, now: float) -> Record:
+    version, network = route.network.version, route.network
     whole = str(network.network_address) if network.prefixlen == network.max_prefixlen else str(network)
     record: dict[str, Any] = {"dst": "default" if network == EVERYWHERE[version] else whole}
-    if each.via is not None:
-        record["gateway"] = str(each.via)
+    if route.via is not None:
+        record["gateway"] = str(route.via)
     record["dev"] = guest.name
-    if each.origin not in UNNAMED:
-        record["protocol"] = each.origin
-    if version == 4 and each.via is None:
+    if route.origin not in UNNAMED:
+        record["protocol"] = route.origin
+    if version == 4 and route.via is None:
         record["scope"] = "link"
-    if version == 4 and each.origin == "kernel":
+    if version == 4 and route.origin == "kernel":
         record["prefsrc"] = next(str(own.ip) for own in guest.addresses if own.network == network)
-    if version == 6 or each.metric:
-        record["metric"] = each.metric or (CONNECTED_METRIC if each.origin == "kernel" else ROUTER_METRIC)
+    if version == 6 or route.metric:
+        record["metric"] = route.metric or (CONNECTED_METRIC if route.origin == "kernel" else ROUTER_METRIC)
     record["flags"] = []
     if version == 4:
         return record
-    return {**record, **({"expires": int(each.until - now)} if each.until < NEVER else {}), "pref": "medium"}
+    return {**record, **({"expires": int(route.until - now)} if route.until < NEVER else {}), "pref": "medium"}
 
 
 def _text(record: Record) -> str:

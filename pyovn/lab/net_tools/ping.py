@@ -62,13 +62,13 @@ def _ends(call: Call, options: ToolArguments) -> tuple[Guest, Address, Address |
     if "I" not in options:
         return guest, destination, None
     name = options.given["I"]
-    found = call.names.devices.find(name, call.namespace)
-    if found is None and not set(name) & set(".:"):
+    device = call.names.devices.find(name, call.namespace)
+    if device is None and not set(name) & set(".:"):
         raise ToolError(f"SO_BINDTODEVICE {name}: No such device", 2)
-    if found is not None and not found.reaches(destination):
+    if device is not None and not device.reaches(destination):
         raise ToolError("connect: Network is unreachable", 2)
-    if found is not None:
-        return found, destination, None
+    if device is not None:
+        return device, destination, None
     # Replies come back to the device that has the address.
     source = call.own(name, destination.version)
     return next((each for each in (guest, *call.devices) if each.stack.routing.is_own(source)), guest), destination, source

@@ -25,24 +25,24 @@ def tc(call: Call) -> Outcome:
         raise ToolError(f'Object "{words[0]}" is unknown here; the lab has qdisc' if words else USAGE)
     command = words[1] if words[1:] else "show"
     name = words[words.index("dev") + 1] if "dev" in words[:-1] else ""
-    found = [guest for guest in call.devices if name in ("", guest.name)]
-    if not found:
+    devices = [guest for guest in call.devices if name in ("", guest.name)]
+    if not devices:
         raise ToolError(f'Cannot find device "{name}"')
     if command in ("show", "list", "ls"):
-        return Outcome("".join(_text(guest) for guest in found))
+        return Outcome("".join(_text(guest) for guest in devices))
     if not name:
         raise ToolError(USAGE)
     if command == "del":
-        if found[0].queue is None:
+        if devices[0].queue is None:
             raise ToolError("Error: Cannot delete qdisc with handle of zero.", 2)
-        found[0].queue = None
+        devices[0].queue = None
         return Outcome()
-    if command == "add" and found[0].queue is not None:
+    if command == "add" and devices[0].queue is not None:
         raise ToolError("Error: Exclusivity flag on, cannot modify.", 2)
     kind = next((word for word in words if word in ("netem", "tbf")), "")
     if command not in ("add", "change", "replace") or not kind:
         raise ToolError(USAGE)
-    found[0].queue = _queue(found[0], kind, words[words.index(kind) + 1 :])
+    devices[0].queue = _queue(devices[0], kind, words[words.index(kind) + 1 :])
     return Outcome()
 
 

@@ -77,14 +77,14 @@ def _write_along(call: Call, path: str, capture: Capture) -> None:
 
 
 def _taps(call: Call, name: str) -> list[list[Tap]]:
-    found = [guest.taps for guest in call.devices if name in ("any", guest.name)]
+    tap_lists = [guest.taps for guest in call.devices if name in ("any", guest.name)]
     if name == "lo":
-        found = [guest.stack.loopback_taps for guest in call.devices]
+        tap_lists = [guest.stack.loopback_taps for guest in call.devices]
     elif name in TUNNEL_DEVICES and not call.namespace:
-        found = [call.names.devices.tunnel_taps.setdefault(TUNNEL_DEVICES[name], [])]
-    elif not found:
+        tap_lists = [call.names.devices.tunnel_taps.setdefault(TUNNEL_DEVICES[name], [])]
+    elif not tap_lists:
         raise ToolError(f"{name}: No such device exists")
-    return found
+    return tap_lists
 
 
 def _finish(options: ToolArguments, capture: Capture) -> Outcome:

@@ -90,15 +90,15 @@ class Inventory:
 
     def named(self, text: str) -> list[str]:
         """The hosts that a text names beside each other, such as `node1, node2 and node3`."""
-        found: list[str] = []
+        mentioned: list[str] = []
         end = 0
         names = "|".join(re.escape(name) for name in sorted(self.hosts, key=len, reverse=True))
         for match in re.finditer(rf"(?<![\w.-])(?:{names})(?![\w-]|\.\w)", text, re.ASCII) if names else ():
-            if found and (match.start() - end > 6 or ":" in text[end : match.start()]):
+            if mentioned and (match.start() - end > 6 or ":" in text[end : match.start()]):
                 break
-            found.append(match[0])
+            mentioned.append(match[0])
             end = match.end()
-        return list(dict.fromkeys(found))
+        return list(dict.fromkeys(mentioned))
 
 
 def find_cast(text: str, steps: list[Step]) -> Inventory:

@@ -88,14 +88,14 @@ def parse(words: Sequence[str], flags: str, valued: str, long: Mapping[str, str]
     known = [Option(f"-{letter}", "required" if letter in valued else "no", letter) for letter in flags + valued]
     known += (Option(name, "required" if key.endswith("=") or key in set(valued) else "optional") for name, key in long.items())
     try:
-        found = parse_options(words, known, stop_at_operand=first)
+        parsed = parse_options(words, known, stop_at_operand=first)
     except OptionError as error:
         letters = " ".join(f"-{letter}" for letter in sorted(flags + valued) if letter.isalnum())
         raise ToolError(f"{error}; in the lab it takes {letters or 'no options'}", 2) from None
     every: dict[str, list[str]] = {}
-    for name, values in found.values.items():
+    for name, values in parsed.values.items():
         every.setdefault(keys[name].rstrip("="), []).extend(values)
-    return ToolArguments(every, list(found.operands))
+    return ToolArguments(every, list(parsed.operands))
 
 
 def leading(words: Sequence[str], flags: str, valued: str = "", long: Mapping[str, str] = {}) -> ToolArguments:

@@ -56,14 +56,14 @@ class Expansion:
 
     def words(self, typed: tuple[str, ...]) -> list[str]:
         """The words of a command."""
-        found: list[str] = []
+        expanded: list[str] = []
         for word in typed:
             for part in braces(word):
-                found += self._word(part)
-            if len(found) > MAX_WORDS:
+                expanded += self._word(part)
+            if len(expanded) > MAX_WORDS:
                 raise TooMuch(f"a command has more than {MAX_WORDS} words")
-        _limited(found)
-        return found
+        _limited(expanded)
+        return expanded
 
     def text(self, typed: str) -> str:
         """A word that is neither split nor matched with file names, such as an assigned value."""

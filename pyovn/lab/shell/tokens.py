@@ -30,7 +30,7 @@ _ENDS_WORD = " \t\r\n;&|<>()"
 
 def tokens(text: str) -> list[Token]:
     """The tokens of a script; Incomplete if a quote or a here-document is open at its end."""
-    found: list[Token] = []
+    scanned: list[Token] = []
     waiting: list[Token] = []
     at = 0
     while at < len(text):
@@ -41,24 +41,24 @@ def tokens(text: str) -> list[Token]:
             at = _end_of_line(text, at)
         elif opening := _PARENTHESIZED.match(text, at):
             end = skip(text, opening.end())
-            found.append(Token(text[at:end]))
+            scanned.append(Token(text[at:end]))
             at = end
         elif operator := _OPERATOR.match(text, at):
             at = operator.end()
-            found.append(Token(operator[0], operator=True))
+            scanned.append(Token(operator[0], operator=True))
             if operator[0] == "\n":
                 at = _read_here(text, at, waiting)
                 waiting = []
         else:
             end = end_of_word(text, at)
-            found.append(Token(text[at:end]))
-            if len(found) > 1 and found[-2].operator and found[-2].text in _BEGINS_HERE:
-                waiting.append(found[-2])
-                waiting[-1].here = found[-1].text
+            scanned.append(Token(text[at:end]))
+            if len(scanned) > 1 and scanned[-2].operator and scanned[-2].text in _BEGINS_HERE:
+                waiting.append(scanned[-2])
+                waiting[-1].here = scanned[-1].text
             at = end
     if waiting:
         raise Incomplete(f"the here-document that ends with {waiting[0].here} is open")
-    return found
+    return scanned
 
 
 def _end_of_line(text: str, at: int) -> int:

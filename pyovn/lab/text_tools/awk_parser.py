@@ -45,20 +45,20 @@ class Expression:
 
 def split_tokens(source: str) -> list[tuple[str, str]]:
     """The kinds and texts of the tokens."""
-    found: list[tuple[str, str]] = []
+    scanned: list[tuple[str, str]] = []
     at = 0
     while at < len(source):
-        after_value = found and found[-1][0] != "regex" and _BEFORE_DIVISION.match(found[-1][1][-1:])
+        after_value = scanned and scanned[-1][0] != "regex" and _BEFORE_DIVISION.match(scanned[-1][1][-1:])
         regex = _REGEX.match(source, at) if not after_value else None
         match = regex or _TOKEN.match(source, at)
         if match is None:
             raise ValueError(f"syntax error at {source[at : at + 20]}")
         at = match.end()
         if regex:
-            found.append(("regex", regex[1].replace("\\/", "/")))
+            scanned.append(("regex", regex[1].replace("\\/", "/")))
         elif match.lastgroup != "blank":
-            found.append((str(match.lastgroup), match[0]))
-    return found
+            scanned.append((str(match.lastgroup), match[0]))
+    return scanned
 
 
 class Parser:
@@ -88,7 +88,7 @@ class Parser:
 
     def rules(self) -> list[Rule]:
         """All rules of the program."""
-        found: list[Rule] = []
+        parsed: list[Rule] = []
         self._skip("\n", ";")
         while self.rest:
             patterns: list[Value | str] = []
@@ -98,9 +98,9 @@ class Parser:
                 patterns = [self._expression().value]
                 if self._accept(","):
                     patterns.append(self._expression().value)
-            found.append(Rule(patterns, self._block() if self._next() == "{" else lambda run: run.print([run.field(0)])))
+            parsed.append(Rule(patterns, self._block() if self._next() == "{" else lambda run: run.print([run.field(0)])))
             self._skip("\n", ";")
-        return found
+        return parsed
 
     def _block(self) -> Work:
         self._expect("{")

@@ -32,8 +32,8 @@ def grep(words: list[str], given: Input) -> tuple[str, int]:
     regexes = [compile_regex(pattern, extended=extended, fold="i" in chosen) for pattern in patterns]
 
     def match(line: str, at: int) -> Match | None:
-        found = [one for regex in regexes if (one := regex.search(line, at)) and _fits(one, line, chosen)]
-        return min(found, key=lambda one: (one.start(), -one.end()), default=None)
+        matches = [one for regex in regexes if (one := regex.search(line, at)) and _fits(one, line, chosen)]
+        return min(matches, key=lambda one: (one.start(), -one.end()), default=None)
 
     texts = given.texts(others)
     named = ("H" in chosen or len(texts) > 1) and "h" not in chosen
@@ -42,8 +42,8 @@ def grep(words: list[str], given: Input) -> tuple[str, int]:
     for name, text in texts:
         lines += [f"{name}:{line}" if named else line for line in _selected(text.splitlines(), match, chosen)]
     matching = [name for name, text in texts if any((match(line, 0) is None) == ("v" in chosen) for line in text.splitlines())]
-    lines, found = matching if "l" in chosen else lines, bool(matching)
-    return "" if "q" in chosen else "".join(f"{line}\n" for line in lines), int(not found)
+    lines, matches = matching if "l" in chosen else lines, bool(matching)
+    return "" if "q" in chosen else "".join(f"{line}\n" for line in lines), int(not matches)
 
 
 def _fits(match: Match, line: str, chosen: dict[str, str]) -> bool:

@@ -23,14 +23,14 @@ def _ends(words: list[str], given: Input, flags: str, part: Callable[[str, int],
     """head(1) and tail(1). `part` selects the lines for a count such as `+3`."""
     words = [re.sub(r"^-(\d+)$", r"-n\1", word) if before not in ("-n", "-c") else word for before, word in pairwise(["", *words])]
     chosen, names = options(words, "nc", flags, {"lines": "n", "bytes": "c", **({"follow": "f"} if "f" in flags else {})})
-    typed, found = chosen.get("c") or chosen.get("n", "10"), list[str]()
+    typed, parts = chosen.get("c") or chosen.get("n", "10"), list[str]()
     wanted = part(typed, whole(typed, f"number of {'bytes' if 'c' in chosen else 'lines'}"))
     for name, text in given.texts(names):
         data = text.encode(errors="surrogateescape")
         kept = data[wanted] if "c" in chosen else b"".join(data.splitlines(keepends=True)[wanted])
-        title = "\n" * bool(found) + f"==> {name} <==\n" if names[1:] and "q" not in chosen else ""
-        found.append(title + kept.decode(errors="surrogateescape"))
-    return "".join(found), 0
+        title = "\n" * bool(parts) + f"==> {name} <==\n" if names[1:] and "q" not in chosen else ""
+        parts.append(title + kept.decode(errors="surrogateescape"))
+    return "".join(parts), 0
 
 
 def head(words: list[str], given: Input) -> tuple[str, int]:

@@ -59,10 +59,10 @@ class Regex:
         if self.plain is not None:
             start = subject.find(self.plain, at)
             return None if start < 0 else Match(text, (start, start + len(self.plain)))
-        found: Saves | None = None
+        best: Saves | None = None
         threads: dict[int, Saves] = {}
         for here in range(at, len(text) + 1):
-            if found is None:
+            if best is None:
                 self._add(threads, 0, (here, *(-1,) * (2 * self.groups + 1)), subject, here)
             self.steps += len(threads) + 1
             if self.steps > MAX_STEPS:
@@ -71,12 +71,12 @@ class Regex:
                 break
             if len(self.code) - 1 in threads:
                 ended = threads[len(self.code) - 1]
-                if found is None or ended[0] <= found[0]:
-                    found = (ended[0], here, *ended[2:])
-                    threads = {place: saves for place, saves in threads.items() if saves[0] <= found[0]}
+                if best is None or ended[0] <= best[0]:
+                    best = (ended[0], here, *ended[2:])
+                    threads = {place: saves for place, saves in threads.items() if saves[0] <= best[0]}
             if here < len(text):
                 threads = self._advance(threads, subject, here)
-        return None if found is None else Match(text, found)
+        return None if best is None else Match(text, best)
 
     def _advance(self, threads: dict[int, Saves], text: str, here: int) -> dict[int, Saves]:
         following: dict[int, Saves] = {}

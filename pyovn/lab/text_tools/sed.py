@@ -56,14 +56,14 @@ class _Reader:
 
     def commands(self) -> list[Command]:
         """The commands up to the end, or a closing brace."""
-        found: list[Command] = []
+        parsed: list[Command] = []
         while True:
             while self.text[self.at : self.at + 1] and self.text[self.at] in " \t\n;":
                 self.at += 1
             if self.at >= len(self.text) or self.text[self.at] == "}":
                 self.at += 1
-                return found
-            found.append(self._command())
+                return parsed
+            parsed.append(self._command())
 
     def _command(self) -> Command:
         addresses: list[Address] = []
@@ -201,15 +201,15 @@ def replaced(regex: Regex, by: str, text: str, *, first: int = 1, everywhere: bo
     r"""Replace the matches from number `first` on. Returns the text and the number of replacements. `&` and `\\1` insert matched text."""
     result: list[str] = []
     at = seen = count = 0
-    while at <= len(text) and (found := regex.search(text, at)):
+    while at <= len(text) and (hit := regex.search(text, at)):
         seen += 1
         if seen >= first:
-            result += [text[at : found.start()], _filled(by, found)]
+            result += [text[at : hit.start()], _filled(by, hit)]
             count += 1
         else:
-            result.append(text[at : found.end()])
-        at = found.end()
-        if found.end() == found.start():
+            result.append(text[at : hit.end()])
+        at = hit.end()
+        if hit.end() == hit.start():
             result.append(text[at : at + 1])
             at += 1
         if count and not everywhere:

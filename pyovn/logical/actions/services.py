@@ -120,7 +120,7 @@ def _read_choice(reader: Reader, choices: tuple[str, ...], noun: str) -> str:
     return token.name
 
 
-def _read_log_argument(reader: Reader, found: dict[str, str]) -> None:
+def _read_log_argument(reader: Reader, arguments: dict[str, str]) -> None:
     cursor = reader.cursor
     token = cursor.token
     if token.kind != "id" or token.name not in ("verdict", "name", "severity", "meter"):
@@ -128,11 +128,11 @@ def _read_log_argument(reader: Reader, found: dict[str, str]) -> None:
     cursor.at += 1
     cursor.expect("=")
     if token.name == "verdict":
-        found["verdict"] = _read_choice(reader, VERDICTS, "verdict")
+        arguments["verdict"] = _read_choice(reader, VERDICTS, "verdict")
     elif token.name == "severity":
-        found["severity"] = _read_choice(reader, SEVERITIES, "severity")
+        arguments["severity"] = _read_choice(reader, SEVERITIES, "severity")
     else:
-        found[token.name] = reader.string()
+        arguments[token.name] = reader.string()
 
 
 def read_log(reader: Reader) -> Log:

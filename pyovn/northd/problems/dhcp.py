@@ -61,19 +61,19 @@ def client(db: Engine, ref: str) -> Iterator[Problem]:
     if row is None or port is None:
         return
     for column, given in (("dhcpv4_options", row.dhcpv4_options), ("dhcpv6_options", row.dhcpv6_options)):
-        found = db.get(DHCPOptions, given) if given else None
-        subnet = parse_network(found.cidr) if found else None
-        if found is None or subnet is None:
+        options_row = db.get(DHCPOptions, given) if given else None
+        subnet = parse_network(options_row.cidr) if options_row else None
+        if options_row is None or subnet is None:
             continue
-        missing = [name for name in NEEDED[column == "dhcpv6_options"] if name not in found.options]
+        missing = [name for name in NEEDED[column == "dhcpv6_options"] if name not in options_row.options]
         if missing:
-            remedy = nbctl("set", "DHCP_Options", found.uuid, *(f"options:{name}={name.upper()}" for name in missing))
-            yield Problem("DHCP_Options", found.cidr, f"lacks {', '.join(missing)}; its ports get no DHCP reply", remedy)
+            remedy = nbctl("set", "DHCP_Options", options_row.uuid, *(f"options:{name}={name.upper()}" for name in missing))
+            yield Problem("DHCP_Options", options_row.cidr, f"lacks {', '.join(missing)}; its ports get no DHCP reply", remedy)
         own = [network for addresses in port.addresses for network in (addresses.ipv6 if subnet.is_ipv6 else addresses.ipv4)]
         # A port may get its addresses later, from a person or from the switch's subnet.
         is_settled = bool(row.addresses) and not any("dynamic" in text for text in row.addresses)
         if is_settled and not any(is_within(network, subnet) for network in own):
-            fact = f"{column} are for {found.cidr}, in which the port has no address; it gets no DHCP reply"
+            fact = f"{column} are for {options_row.cidr}, in which the port has no address; it gets no DHCP reply"
             yield Problem("Logical_Switch_Port", row.name, fact, nbctl("lsp-set-addresses", row.name, "MAC IP"))
 
 

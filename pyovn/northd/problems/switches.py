@@ -58,13 +58,13 @@ def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
 
 def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
     """An entry of `ip_port_mappings` that cannot be parsed. The text has all entries, so that a change of another one reports it again."""
-    row, found = db.get(LoadBalancer, ref), balancer(db, ref)
-    if row is None or found is None or not row.ip_port_mappings:
+    row, lb = db.get(LoadBalancer, ref), balancer(db, ref)
+    if row is None or lb is None or not row.ip_port_mappings:
         return
     all_mappings = ", ".join(f'{address}="{mapping}"' for address, mapping in row.ip_port_mappings.items())
-    for vip, backend in ((each_vip, backend) for each_vip in found.vips for backend in each_vip.backends):
+    for vip, backend in ((each_vip, backend) for each_vip in lb.vips for backend in each_vip.backends):
         try:
-            mapping_of(db, found, vip, backend)
+            mapping_of(db, lb, vip, backend)
         except ValueError as error:
             remedy = nbctl("set", "Load_Balancer", ref, f"ip_port_mappings:{quoted(backend.address)}=PORT:IP")
             yield Problem("Load_Balancer", row.name, f"{error}; the backend is skipped; ip_port_mappings are {all_mappings}", remedy)

@@ -39,25 +39,25 @@ def connections(db: Engine, router: Router) -> Iterator[Flow]:
 
 def balancer_flows(db: Engine, placed: Placed) -> Iterator[Flow]:
     """Flows of a load balancer on its routers."""
-    found, traits = balancer(db, placed.balancer), placed.place.traits
-    if found is None:
+    lb, traits = balancer(db, placed.balancer), placed.place.traits
+    if lb is None:
         return
     assert isinstance(traits, OnRouters)
-    for vip in found.vips:
+    for vip in lb.vips:
         to_vip = f"ip && {vip.ip}.dst == {vip.seen.address}"
-        if found.has(LoadBalancerOptions.use_stateless_nat):
-            yield Flow(Stage.LR_IN_CT_EXTRACT, 120, to_vip, picked_by_hash(found, vip), hint=found.uuid)
+        if lb.has(LoadBalancerOptions.use_stateless_nat):
+            yield Flow(Stage.LR_IN_CT_EXTRACT, 120, to_vip, picked_by_hash(lb, vip), hint=lb.uuid)
         else:
             # Conntrack must process packets to the VIP, fragments included.
-            yield Flow(Stage.LR_IN_DEFRAG, 100, to_vip, "ct_dnat;", hint=found.uuid)
+            yield Flow(Stage.LR_IN_DEFRAG, 100, to_vip, "ct_dnat;", hint=lb.uuid)
         if vip.is_variable:
             # The VIP may be an address of the router itself.
-            yield Flow(Stage.LR_IN_IP_INPUT, 100, f"{vip.ip}.dst == {vip.seen.address}", NEXT, hint=found.uuid)
-        yield from _event_flows(found, vip, traits)
-        yield from _balanced(db, found, vip, traits)
-        if found.affinity_s:
-            yield from _affinity_flows(found, vip, _snat_mode(found, traits))
-    if found.has(LoadBalancerOptions.skip_snat):
+            yield Flow(Stage.LR_IN_IP_INPUT, 100, f"{vip.ip}.dst == {vip.seen.address}", NEXT, hint=lb.uuid)
+        yield from _event_flows(lb, vip, traits)
+        yield from _balanced(db, lb, vip, traits)
+        if lb.affinity_s:
+            yield from _affinity_flows(lb, vip, _snat_mode(lb, traits))
+    if lb.has(LoadBalancerOptions.skip_snat):
         yield Flow(Stage.LR_OUT_SNAT, 120, "flags.skip_snat_for_lb == 1 && ip", NEXT)
 
 
@@ -91,47 +91,47 @@ def _new(found: Balancer, vip: Vip) -> str:
     return f"ct.new && !ct.rel && {vip.ip} && {tracked(found, vip)}"
 
 
-def _balanced(db: Engine, found: Balancer, vip: Vip, traits: OnRouters) -> Iterator[Flow]:
-    decided, snat_mode = verdict(db, found, vip, on_switch=False), _snat_mode(found, traits)
+def _balanced(db: Engine, lb: Balancer, vip: Vip, traits: OnRouters) -> Iterator[Flow]:
+    decided, snat_mode = verdict(db, lb, vip, on_switch=False), _snat_mode(lb, traits)
     actions = (FLAG[snat_mode] if decided.has_backend or decided.rejects else "") + decided.closed(snat_mode)
     meter = traits.meters.reject or None if decided.rejects else None
     priority = 120 if vip.seen.port else 110
     if not traits.gateways:
-        yield Flow(DNAT, priority, _new(found, vip), actions, hint=found.uuid, meter=meter)
-    if found.has(LoadBalancerOptions.use_stateless_nat) and len(traits.gateways) > 1:
+        yield Flow(DNAT, priority, _new(lb, vip), actions, hint=lb.uuid, meter=meter)
+    if lb.has(LoadBalancerOptions.use_stateless_nat) and len(traits.gateways) > 1:
         for port, redirect in traits.gateways:
-            yield from without_conntrack(found, vip, port, redirect, meter)
+            yield from without_conntrack(lb, vip, port, redirect, meter)
         return
     for port, redirect in traits.gateways:
         # Any chassis may reject; only the gateway chassis chooses a backend, unless the load balancer is distributed.
-        central = not found.has(LoadBalancerOptions.distributed) and (vip.backends or not found.has(LoadBalancerOptions.reject))
+        central = not lb.has(LoadBalancerOptions.distributed) and (vip.backends or not lb.has(LoadBalancerOptions.reject))
         where = f" && {resident(redirect)}" if central else ""
-        yield Flow(DNAT, priority, _new(found, vip) + where, actions, hint=found.uuid, meter=meter)
+        yield Flow(DNAT, priority, _new(lb, vip) + where, actions, hint=lb.uuid, meter=meter)
         if vip.backends:
             restored = "ct_dnat_in_czone;" if global_options.is_on(db, GlobalOptions.use_common_zone) else "ct_dnat;"
-            yield from _reply_flows(found, vip, (port, redirect), FLAG[snat_mode] + NEXT if snat_mode else restored)
+            yield from _reply_flows(lb, vip, (port, redirect), FLAG[snat_mode] + NEXT if snat_mode else restored)
 
 
-def _reply_flows(found: Balancer, vip: Vip, gateway: tuple[str, str], actions: str) -> Iterator[Flow]:
+def _reply_flows(lb: Balancer, vip: Vip, gateway: tuple[str, str], actions: str) -> Iterator[Flow]:
     """Backends' replies go to the gateway port's chassis, where their source becomes the VIP again."""
-    match, (port, redirect) = from_backends(found, vip), gateway
-    distributed = found.has(LoadBalancerOptions.distributed)
+    match, (port, redirect) = from_backends(lb, vip), gateway
+    distributed = lb.has(LoadBalancerOptions.distributed)
     goes = quoted(port if distributed else redirect)
-    yield Flow(Stage.LR_IN_GW_REDIRECT, 200, f"{match} && outport == {quoted(port)}", f"outport = {goes}; {NEXT}", hint=found.uuid)
+    yield Flow(Stage.LR_IN_GW_REDIRECT, 200, f"{match} && outport == {quoted(port)}", f"outport = {goes}; {NEXT}", hint=lb.uuid)
     here = "" if distributed else f" && {resident(redirect)}"
     passes = f"(inport == {quoted(port)} || outport == {quoted(port)}){here}"
-    yield Flow(Stage.LR_OUT_UNDNAT, 120, f"{match} && {passes}", actions, hint=found.uuid)
+    yield Flow(Stage.LR_OUT_UNDNAT, 120, f"{match} && {passes}", actions, hint=lb.uuid)
 
 
-def _affinity_flows(found: Balancer, vip: Vip, snat_mode: str) -> Iterator[Flow]:
+def _affinity_flows(lb: Balancer, vip: Vip, snat_mode: str) -> Iterator[Flow]:
     """Affinity: a client's next connection gets the same backend for some time."""
-    yield Flow(Stage.LR_IN_LB_AFF_CHECK, 100, _new(found, vip), f"{HAS_BACKEND} = chk_lb_aff(); {NEXT}", hint=found.uuid)
-    if found.has(LoadBalancerOptions.template):
+    yield Flow(Stage.LR_IN_LB_AFF_CHECK, 100, _new(lb, vip), f"{HAS_BACKEND} = chk_lb_aff(); {NEXT}", hint=lb.uuid)
+    if lb.has(LoadBalancerOptions.template):
         # As in OVN, all addresses of a template load balancer count as IPv6 here.
         vip = vip._replace(seen=vip.seen._replace(ipv6=True), backends=tuple(backend._replace(ipv6=True) for backend in vip.backends))
     for backend in kept_backends(vip):
-        match, actions = learned(found, vip, backend)
-        yield Flow(Stage.LR_IN_LB_AFF_LEARN, 100, match, actions, hint=found.uuid)
+        match, actions = learned(lb, vip, backend)
+        yield Flow(Stage.LR_IN_LB_AFF_LEARN, 100, match, actions, hint=lb.uuid)
         chosen = f"{HAS_BACKEND} == 1 && ct.new && {vip.ip}.dst == {vip.seen.address} && {is_backend(vip, backend)}"
         decided = Verdict(f"ct_lb_mark(backends={backend}", True, False)
-        yield Flow(DNAT, 150, chosen, FLAG[snat_mode] + decided.closed(snat_mode), hint=found.uuid)
+        yield Flow(DNAT, 150, chosen, FLAG[snat_mode] + decided.closed(snat_mode), hint=lb.uuid)

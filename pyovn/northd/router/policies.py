@@ -56,13 +56,13 @@ def hops(db: Engine, row: LogicalRouterPolicy, router: str) -> tuple[Hop, ...]:
     output = db.get(LogicalRouterPort, row.output_port) if row.output_port else None
     if output is not None and len(row.nexthops) != 1:
         return ()
-    found = []
+    reachable = []
     for text in row.nexthops:
         address = parse_network(text)
         towards = egress_towards(db, router, output.name if output else None, address.address, address.is_ipv6) if address else None
         if address and towards:
-            found.append(Hop(address.address, *towards))
-    return tuple(found)
+            reachable.append(Hop(address.address, *towards))
+    return tuple(reachable)
 
 
 def watchers(db: Engine, row: LogicalRouterPolicy, towards: tuple[Hop, ...]) -> Iterator[tuple[Hop, Session]]:

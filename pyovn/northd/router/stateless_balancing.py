@@ -34,26 +34,26 @@ def picked_by_hash(found: Balancer, vip: Vip) -> str:
     return f"{BACKEND_INDEX} = select({chosen});"
 
 
-def without_conntrack(found: Balancer, vip: Vip, port: str, redirect: str, meter: str | None) -> Iterator[Flow]:
+def without_conntrack(lb: Balancer, vip: Vip, port: str, redirect: str, meter: str | None) -> Iterator[Flow]:
     """Flows for a VIP and its replies on a router with several gateway ports."""
-    here = resident(redirect) if vip.backends or not found.has(LoadBalancerOptions.reject) else ""
+    here = resident(redirect) if vip.backends or not lb.has(LoadBalancerOptions.reject) else ""
     to_vip = f"{here} && {vip.ip} && {vip.ip}.dst == {vip.seen.address}"
     if vip.seen.port:
-        to_vip += f" && {found.protocol} && {found.protocol}.dst == {vip.seen.port}"
+        to_vip += f" && {lb.protocol} && {lb.protocol}.dst == {vip.seen.port}"
     for number, backend in enumerate(vip.backends):
         picked = f" && {BACKEND_INDEX} == {number}" if len(vip.backends) > 1 else ""
-        to_port = f"{found.protocol}.dst = {backend.port}; " if vip.seen.port else ""
+        to_port = f"{lb.protocol}.dst = {backend.port}; " if vip.seen.port else ""
         actions = f"{vip.ip}.dst = {backend.address}; {to_port}{NEXT}"
-        yield Flow(Stage.LR_IN_DNAT, 120 if vip.seen.port else 110, to_vip + picked, actions, hint=found.uuid, meter=meter)
+        yield Flow(Stage.LR_IN_DNAT, 120 if vip.seen.port else 110, to_vip + picked, actions, hint=lb.uuid, meter=meter)
     if vip.backends:
-        yield from _answers(found, vip, quoted(port), redirect)
+        yield from _answers(lb, vip, quoted(port), redirect)
 
 
-def _answers(found: Balancer, vip: Vip, port: str, redirect: str) -> Iterator[Flow]:
-    match = from_backends(found, vip)
+def _answers(lb: Balancer, vip: Vip, port: str, redirect: str) -> Iterator[Flow]:
+    match = from_backends(lb, vip)
     central = f"outport = {quoted(redirect)}; {NEXT}"
-    yield Flow(Stage.LR_IN_GW_REDIRECT, 200, f"{match} && outport == {port}", central, hint=found.uuid)
-    passes = f"{match} && (inport == {port} || outport == {port}) && {resident(redirect)} && {found.protocol}"
-    yield Flow(Stage.LR_OUT_UNDNAT, 120, passes, NEXT, hint=found.uuid)
-    from_port = f"{found.protocol}.src = {vip.seen.port}; " if vip.seen.port else ""
-    yield Flow(Stage.LR_OUT_SNAT, 160, passes, f"{vip.ip}.src = {vip.seen.address}; {from_port}{NEXT}", hint=found.uuid)
+    yield Flow(Stage.LR_IN_GW_REDIRECT, 200, f"{match} && outport == {port}", central, hint=lb.uuid)
+    passes = f"{match} && (inport == {port} || outport == {port}) && {resident(redirect)} && {lb.protocol}"
+    yield Flow(Stage.LR_OUT_UNDNAT, 120, passes, NEXT, hint=lb.uuid)
+    from_port = f"{lb.protocol}.src = {vip.seen.port}; " if vip.seen.port else ""
+    yield Flow(Stage.LR_OUT_SNAT, 160, passes, f"{vip.ip}.src = {vip.seen.address}; {from_port}{NEXT}", hint=lb.uuid)

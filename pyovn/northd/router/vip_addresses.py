@@ -29,15 +29,15 @@ def _mode(found: Balancer) -> str:
 
 
 def _answered(db: Engine, ref: str) -> Iterator[tuple[tuple[str, bool], str]]:
-    found = balancer(db, ref)
-    if found is None or (mode := _mode(found)) == "none":
+    lb = balancer(db, ref)
+    if lb is None or (mode := _mode(lb)) == "none":
         return
-    for vip in found.vips:
+    for vip in lb.vips:
         address = vip.seen.address
         beside = (port.router for port in _ports_towards(db, ref, address))
         for router in holders(db, ref, LogicalRouter) if mode == "all" else dict.fromkeys(beside):
             # A variable's address family is unknown, so all VIPs of a template load balancer are listed as IPv6.
-            yield (router, vip.seen.is_ipv6 or found.has(LoadBalancerOptions.template)), address
+            yield (router, vip.seen.is_ipv6 or lb.has(LoadBalancerOptions.template)), address
 
 
 def _ports_towards(db: Engine, balancer: str, address: str) -> Iterator[RouterPort]:

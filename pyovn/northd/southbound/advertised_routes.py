@@ -128,14 +128,14 @@ STATED = each((ROUTERS, _routes))
 
 def _of_route(db: Engine, ref: str) -> Iterator[Claim]:
     """A static route."""
-    found, row = route(db, ref), db.get(nb.LogicalRouterStaticRoute, ref)
+    usable, row = route(db, ref), db.get(nb.LogicalRouterStaticRoute, ref)
     network = parse_network(row.ip_prefix) if row else None
-    if found is None or found.port is None or network is None or not is_dynamic(db, found.destination.router):
+    if usable is None or usable.port is None or network is None or not is_dynamic(db, usable.destination.router):
         return
-    kinds = redistributed(db, found.port.uuid)
-    is_own = found.destination.origin == connected.CONNECTED
+    kinds = redistributed(db, usable.port.uuid)
+    is_own = usable.destination.origin == connected.CONNECTED
     if not _is_link_local(network) and (CONNECTED in kinds and AS_HOST not in kinds if is_own else STATIC in kinds):
-        yield Claim(Announcement(found.destination.router, found.port.name, _prefix(network)), "")
+        yield Claim(Announcement(usable.destination.router, usable.port.name, _prefix(network)), "")
 
 
 def _translated(db: Engine, key: tuple[str, str]) -> Iterator[str]:

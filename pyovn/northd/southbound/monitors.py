@@ -29,14 +29,14 @@ from pyovn.schemas.sb_settings import MonitorOptions
 
 def service_monitors(db: Engine, ref: str) -> Iterator[Wanted]:
     """Health checks of a load balancer's backends."""
-    found = balancer(db, ref)
-    for vip, probe in probed(db, found) if found else ():
-        check = check_of(db, found, vip) if found else None
-        if found is None or check is None or not is_probed(db, probe):
+    lb = balancer(db, ref)
+    for vip, probe in probed(db, lb) if lb else ():
+        check = check_of(db, lb, vip) if lb else None
+        if lb is None or check is None or not is_probed(db, probe):
             continue
-        source = prober(db, found, probe)
+        source = prober(db, lb, probe)
         options = {**check.options, MonitorOptions.az_name: probe.az} if probe.az else check.options
-        key = probed_backend(found, probe)
+        key = probed_backend(lb, probe)
         yield wanted(
             sb.ServiceMonitor, tuple(key), type="load-balancer", ip=key.address, port=key.port, logical_port=key.logical_port,
             protocol=key.protocol, remote=bool(probe.az), ic_learned=False, options=options,

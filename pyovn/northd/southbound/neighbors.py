@@ -29,13 +29,13 @@ def static_mac_binding(db: Engine, ref: str) -> Iterator[Wanted]:
 
 def next_hop(db: Engine, ref: str) -> Iterator[Wanted]:
     """A next hop with `ecmp_symmetric_reply`: chassis flush its connections when its MAC address changes."""
-    found = route(db, ref)
-    if found is None or not found.symmetric or found.port is None or found.next_hop is None:
+    usable = route(db, ref)
+    if usable is None or not usable.symmetric or usable.port is None or usable.next_hop is None:
         return
-    if is_on(db, GlobalOptions.ecmp_nexthop_monitor_enable) and db.get(PortKey, found.port.name) is not None:
+    if is_on(db, GlobalOptions.ecmp_nexthop_monitor_enable) and db.get(PortKey, usable.port.name) is not None:
         yield wanted(
-            sb.ECMPNexthop, (found.port.name, found.next_hop), nexthop=found.next_hop, port=Key(sb.PortBinding, found.port.name),
-            datapath=datapath(found.port.router), mac=learned_mac(db, found.port.name, found.next_hop),
+            sb.ECMPNexthop, (usable.port.name, usable.next_hop), nexthop=usable.next_hop, port=Key(sb.PortBinding, usable.port.name),
+            datapath=datapath(usable.port.router), mac=learned_mac(db, usable.port.name, usable.next_hop),
         )  # fmt: skip
 
 

@@ -258,18 +258,18 @@ class Reconciler:
         unsettled.update((Key(want.table, want.key), None) for want, _ in self._sent.values())
         self._sent.clear()
         self._made.clear()
-        found: list[Operation] = [Delete(type(row), by_uuid(row.uuid)) for row in self.spare.values() if self._is_surplus(row)]
+        writes: list[Operation] = [Delete(type(row), by_uuid(row.uuid)) for row in self.spare.values() if self._is_surplus(row)]
         leaving = self._leaving(unsettled)
         self.is_replacing = bool(leaving)
         if leaving:
             # This round deletes the old bindings, so that chassis release them; the next round inserts the new rows.
             self._unsettled |= unsettled | leaving
-            found += (Delete(key.table, by_uuid(self._existing[key].uuid)) for key in leaving if key in self._existing)
+            writes += (Delete(key.table, by_uuid(self._existing[key].uuid)) for key in leaving if key in self._existing)
         for key in unsettled:
             if key not in leaving:
-                self._compare(key, found)
-        found += [self._insert(key, self._wanted[key]) for key in tuple(self._made) if key.table in CHILDREN and key in self._wanted]
-        return found
+                self._compare(key, writes)
+        writes += [self._insert(key, self._wanted[key]) for key in tuple(self._made) if key.table in CHILDREN and key in self._wanted]
+        return writes
 
     def _compare(self, key: Key, operations: list[Operation]) -> None:
         """Add the operations for one row. Children come and go with the references to them."""

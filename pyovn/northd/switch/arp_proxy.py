@@ -63,17 +63,17 @@ def has_proxy(db: Engine, switch: str) -> bool:
 
 def replies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """Answers ARP and ND requests for the `arp_proxy` networks, unless they come from a router."""
-    found, peer = proxied(port), router_port(db, port.peer) if port.peer else None
-    if found is None or peer is None:
+    proxy, peer = proxied(port), router_port(db, port.peer) if port.peer else None
+    if proxy is None or peer is None:
         return
     mac = own_mac(port) or peer.mac
     asked = f"{SKIP_ARP_REPLY} == 0 &&"
-    if found.ipv4:
-        networks = ",".join(f"{network.address}/{network.prefix}" for network in found.ipv4)
+    if proxy.ipv4:
+        networks = ",".join(f"{network.address}/{network.prefix}" for network in proxy.ipv4)
         yield Flow(Stage.LS_IN_ARP_RSP, 30, f"{asked} arp.op == 1 && arp.tpa == {{{networks}}}", arp_reply(mac), hint=port.uuid)
-    if found.ipv6:
-        targets = ", ".join(f"{network.address}/{network.prefix}" for network in found.ipv6)
-        groups = ", ".join(f"{network.address}/{network.prefix}, {network.solicited_node}/{network.prefix}" for network in found.ipv6)
+    if proxy.ipv6:
+        targets = ", ".join(f"{network.address}/{network.prefix}" for network in proxy.ipv6)
+        groups = ", ".join(f"{network.address}/{network.prefix}, {network.solicited_node}/{network.prefix}" for network in proxy.ipv6)
         match = f"{asked} nd_ns && ip6.dst == {{ {groups} }} && nd.target == {{ {targets} }}"
         advert = f"eth.src = {mac}; ip6.src = nd.target; nd.target = nd.target; nd.tll = {mac}; {SEND_BACK}"
         meter = controller_meter(db, port.switch, "nd-na")

@@ -18,16 +18,16 @@ from pyovn.schemas import nb, sb
 
 def flows(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
     """Flows on the backends' switches for a load balancer's health checks; yields the switch with each flow."""
-    found = balancer(db, ref)
-    for _, probe in probed(db, found) if found else ():
+    lb = balancer(db, ref)
+    for _, probe in probed(db, lb) if lb else ():
         port = port_of(db, probe)
-        if found is None or port is None or not probe.source:
+        if lb is None or port is None or not probe.source:
             continue
-        source = prober(db, found, probe)
+        source = prober(db, lb, probe)
         if source is None:
-            yield port.switch, reserved(monitor_mac(db), probe.source, found.uuid)
+            yield port.switch, reserved(monitor_mac(db), probe.source, lb.uuid)
         else:
-            yield port.switch, _answered(db, found, probe, port, source)
+            yield port.switch, _answered(db, lb, probe, port, source)
 
 
 def of_port(db: Engine, port: SwitchPort) -> Iterator[Flow]:

@@ -64,18 +64,18 @@ def hairpins(db: Engine, switch: Switch) -> Iterator[Flow]:
 
 def balancer_flows(db: Engine, placed: Placed) -> Iterator[Flow]:
     """Flows of a load balancer on its switches."""
-    found, traits = balancer(db, placed.balancer), placed.place.traits
-    if found is None:
+    lb, traits = balancer(db, placed.balancer), placed.place.traits
+    if lb is None:
         return
     assert isinstance(traits, OnSwitches)
-    for vip in found.vips:
-        yield from _event_flows(found, vip, traits.meters)
-        yield from _tracked(found, vip)
+    for vip in lb.vips:
+        yield from _event_flows(lb, vip, traits.meters)
+        yield from _tracked(lb, vip)
         if traits.stateless:
-            yield from _tracked_though_stateless(found, vip)
-        yield from _balanced(db, found, vip, traits.meters)
-        if found.affinity_s:
-            yield from _affinity_flows(found, vip)
+            yield from _tracked_though_stateless(lb, vip)
+        yield from _balanced(db, lb, vip, traits.meters)
+        if lb.affinity_s:
+            yield from _affinity_flows(lb, vip)
     if traits.stateless:
         # Stateless ACLs would keep replies from conntrack, which must undo the translation.
         yield Flow(Stage.LS_OUT_PRE_LB, 115, f"{ACL_STATELESS} == 1", f"{NAT_WANTED} = 1; {NEXT}")
@@ -95,13 +95,13 @@ def _tracked(found: Balancer, vip: Vip) -> Iterator[Flow]:
     yield Flow(PRE_STATEFUL, 120, match, f"{remembered(vip)}ct_lb_mark;", hint=found.uuid)
 
 
-def _tracked_though_stateless(found: Balancer, vip: Vip) -> Iterator[Flow]:
+def _tracked_though_stateless(lb: Balancer, vip: Vip) -> Iterator[Flow]:
     """Packets to a VIP, and their replies, pass conntrack in spite of stateless ACLs."""
-    yield Flow(PRE_STATEFUL, 150, addressed(found, vip), f"{remembered(vip)}ct_lb_mark;")
-    own = parse_network(LoadBalancerOptions.hairpin_snat_ip(found.options))
+    yield Flow(PRE_STATEFUL, 150, addressed(lb, vip), f"{remembered(vip)}ct_lb_mark;")
+    own = parse_network(LoadBalancerOptions.hairpin_snat_ip(lb.options))
     address = own.address if own and own.is_host and not own.is_ipv6 else ""
     if address or vip.seen.port:
-        yield Flow(PRE_STATEFUL, 105, f"{found.protocol} && {vip.ip}.dst == {address or vip.seen.address}", "ct_lb_mark;")
+        yield Flow(PRE_STATEFUL, 105, f"{lb.protocol} && {vip.ip}.dst == {address or vip.seen.address}", "ct_lb_mark;")
 
 
 def _balanced(db: Engine, found: Balancer, vip: Vip, meters: Meters) -> Iterator[Flow]:
@@ -111,12 +111,12 @@ def _balanced(db: Engine, found: Balancer, vip: Vip, meters: Meters) -> Iterator
     yield Flow(LB, 120 if vip.seen.port else 110, f"ct.new && {tracked(found, vip)}", decided.closed(), hint=found.uuid, meter=meter)
 
 
-def _affinity_flows(found: Balancer, vip: Vip) -> Iterator[Flow]:
+def _affinity_flows(lb: Balancer, vip: Vip) -> Iterator[Flow]:
     """Affinity: a client's next connection gets the same backend for some time."""
-    check = f"ct.new && {vip.ip} && {tracked(found, vip)}"
-    yield Flow(Stage.LS_IN_LB_AFF_CHECK, 100, check, f"{HAS_BACKEND} = chk_lb_aff(); {NEXT}", hint=found.uuid)
+    check = f"ct.new && {vip.ip} && {tracked(lb, vip)}"
+    yield Flow(Stage.LS_IN_LB_AFF_CHECK, 100, check, f"{HAS_BACKEND} = chk_lb_aff(); {NEXT}", hint=lb.uuid)
     for backend in kept_backends(vip):
-        match, actions = learned(found, vip, backend)
-        yield Flow(Stage.LS_IN_LB_AFF_LEARN, 100, match, actions, hint=found.uuid)
+        match, actions = learned(lb, vip, backend)
+        yield Flow(Stage.LS_IN_LB_AFF_LEARN, 100, match, actions, hint=lb.uuid)
         chosen = f"{HAS_BACKEND} == 1 && ct.new && {vip.ip}.dst == {vip.seen.address} && {is_backend(vip, backend)}"
-        yield Flow(LB, 150, chosen, f"{remembered(vip)}ct_lb_mark(backends={backend});", hint=found.uuid)
+        yield Flow(LB, 150, chosen, f"{remembered(vip)}ct_lb_mark(backends={backend});", hint=lb.uuid)

@@ -104,11 +104,11 @@ def parse_group(text: str, command: GroupCommand = GroupCommand.ADD, names: Name
     require(group.selection_method or not group.selection_param, 'selection_method_param is only allowed with "selection_method"')
     require(group.type is not GroupType.INDIRECT or len(texts) <= 1, "Indirect groups can have at most one bucket.")
     formats, buckets, offset = _WITH_BUCKET_IDS if command in BUCKET_COMMANDS or group.selection_method else ANY_FORMAT, [], len(head)
-    for each in texts:
+    for bucket_text in texts:
         try:
-            buckets.append(_bucket(each, group, names))
+            buckets.append(_bucket(bucket_text, group, names))
         except ValueError as problem:
             raise PlacedError(problem, offset) from None
         formats &= action_formats(buckets[-1].actions, instructions=False)
-        offset += len("bucket=") + len(each)
+        offset += len("bucket=") + len(bucket_text)
     return replace(group, buckets=tuple(buckets)), formats

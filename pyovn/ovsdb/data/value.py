@@ -75,15 +75,15 @@ def _map_reader(type_: Type, read_key: Reader, read_value: Reader) -> Reader:
     keep: Callable[[Any], Any] = sys.intern if type_.key.kind == "string" else lambda key: key
 
     def read(given: Any, resolve: Resolve) -> Any:
-        found: dict[Any, Any] = {}
+        result: dict[Any, Any] = {}
         members = _members(type_, "map", given)
         for member in members:
             if type(member) is not list or len(member) != 2:
                 raise syntax_error(member, "expected 2-element array")
-            found[keep(read_key(member[0], resolve))] = read_value(member[1], resolve)
-        if len(found) != len(members):
+            result[keep(read_key(member[0], resolve))] = read_value(member[1], resolve)
+        if len(result) != len(members):
             raise OvsdbError("ovsdb error", "map contains duplicate key")
-        return dict(sorted(found.items())) if len(found) > 1 else found
+        return dict(sorted(result.items())) if len(result) > 1 else result
 
     return read
 

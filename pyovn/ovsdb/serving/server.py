@@ -303,15 +303,15 @@ class Server(ServerState):
     def _retry(self, session: Session, news: set[str] | None) -> None:
         """Retry waiting transactions of databases with new commits, or all."""
         parked, session.parked = session.parked, []
-        for each in parked:
-            if session.closing is None and (news is None or each.database in news):
-                result = run_transaction(self, session, each)
+        for request in parked:
+            if session.closing is None and (news is None or request.database in news):
+                result = run_transaction(self, session, request)
                 if result is not None:
                     self._has_output = True
                     self.flush(session)
-                    self.send(session, Reply(each.ident, result))
+                    self.send(session, Reply(request.ident, result))
             else:
-                session.parked.append(each)
+                session.parked.append(request)
 
     def _expire(self, session: Session, now: float) -> None:
         self._busy[session] = None

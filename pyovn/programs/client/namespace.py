@@ -72,13 +72,13 @@ class LinuxNamespace:
         return None if index == _LOOPBACK else _link_in(self._request("find a device", _GET_LINK, _LINK.pack(0, 0, index, 0, 0))[0]).mtu
 
     def routes(self, name: str, /) -> list[Route]:
-        device, found = _NUMBER.pack(self._index(name)), []
+        device, routes = _NUMBER.pack(self._index(name)), []
         for body in self._request("list routes", _GET_ROUTE, bytes(_ROUTE.size), DUMP):
             family, length = body[:2]
             attrs = dict(attributes(body[_ROUTE.size :]))
             if attrs.get(_RTA_OIF) == device and (gateway := attrs.get(_RTA_GATEWAY)):
-                found.append(Route(f"{inet_ntop(family, attrs.get(_RTA_DST, bytes(len(gateway))))}/{length}", inet_ntop(family, gateway)))
-        return found
+                routes.append(Route(f"{inet_ntop(family, attrs.get(_RTA_DST, bytes(len(gateway))))}/{length}", inet_ntop(family, gateway)))
+        return routes
 
     def add_veth(self, name: str, peer: str, there: str, mtu: int, mac: str = "", /) -> None:
         """See `Namespace`. The host's end gets no IPv6 address, with which the host would talk past the switch."""

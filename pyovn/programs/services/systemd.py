@@ -148,11 +148,11 @@ def _warn_of_lost_options(daemons: Iterable[Daemon], before: Mapping[str, set[st
 def install_units(folder: Path) -> list[Path]:
     """Write the units for systemd; returns their files."""
     programs = os.path.dirname(commands.program("ovn-ctl"))
-    found = dict(units(programs))
-    others = [name for name in found if (folder / name).exists() and not _is_ours(folder / name)]
+    texts = dict(units(programs))
+    others = [name for name in texts if (folder / name).exists() and not _is_ours(folder / name)]
     if others:
         raise ServiceError(f"{folder / others[0]} was not written by ovn-ctl; remove it first")
     folder.mkdir(parents=True, exist_ok=True)
-    for name, text in found.items():
+    for name, text in texts.items():
         (folder / name).write_text(text)
-    return [folder / name for name in found]
+    return [folder / name for name in texts]

@@ -35,8 +35,8 @@ def dial(remote: Remote) -> socket.socket:
     return sock
 
 
-def look_up(loop: Loop, host: str, found: Callable[[Sequence[str], str], None]) -> None:
-    """Resolve a host name in a thread, because this may block; calls `found` with the addresses or an error."""
+def look_up(loop: Loop, host: str, on_result: Callable[[Sequence[str], str], None]) -> None:
+    """Resolve a host name in a thread, because this may block; calls `on_result` with the addresses or an error."""
 
     def resolve() -> None:
         addresses: list[str] = []
@@ -47,7 +47,7 @@ def look_up(loop: Loop, host: str, found: Callable[[Sequence[str], str], None]) 
             problem = reason_of(error)
         # Addresses that did not answer last time are tried last.
         addresses.sort(key=lambda address: _silent.get(address, 0))
-        loop.post(lambda: found(addresses, problem))
+        loop.post(lambda: on_result(addresses, problem))
 
     threading.Thread(target=resolve, daemon=True).start()
 

@@ -153,18 +153,24 @@ def _cost(port: WantedPort) -> int:
     return DEVICE_COST if port.kind.is_device and not port.error else PORT_COST
 
 
-def _read_ports(applied: AppliedConfig, store: Store, row: db.Bridge, outdated: set[str], found: dict[str, WantedPort]) -> Iterator[int]:
-    """Read a bridge's new and changed ports into `found`, and close those that were removed or that changed their type."""
+def _read_ports(
+    applied: AppliedConfig, store: Store, row: db.Bridge, outdated: set[str], wanted_ports: dict[str, WantedPort]
+) -> Iterator[int]:
+    """Read a bridge's new and changed ports into `wanted_ports`, and close those that were removed or that changed their type."""
     state, members, before = applied.bridges[row.name], set[str](row.ports), list[str]()
     for uuid in sorted(members.symmetric_difference(state.names) | members & outdated):
         before += state.names.pop(uuid, ())
         if uuid in members:
             interfaces = wanted_interfaces(store, row, uuid)
             state.names[uuid] = [port.name for port in interfaces]
-            found.update(zip(state.names[uuid], interfaces))
+            wanted_ports.update(zip(state.names[uuid], interfaces))
         yield 1
-    gone = [name for name in sorted({*before, *found}) if name in state.ports and not _is_same(state.ports[name].wanted, found.get(name))]
-    if any(name not in found and state.ports[name].wanted.row.uuid in store.rows(db.Interface) for name in gone):
+    gone = [
+        name
+        for name in sorted({*before, *wanted_ports})
+        if name in state.ports and not _is_same(state.ports[name].wanted, wanted_ports.get(name))
+    ]
+    if any(name not in wanted_ports and state.ports[name].wanted.row.uuid in store.rows(db.Interface) for name in gone):
         # Another port of the bridge may have the interface, too.
         applied.outdated_ports, applied.is_outdated = applied.outdated_ports | members, True
     yield from _close_all(applied, state, gone)

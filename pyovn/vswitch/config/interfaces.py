@@ -122,14 +122,14 @@ def was_set(applied: AppliedConfig, interface: str, error: str) -> None:
             entry.error, applied.unreported[interface] = error, None
 
 
-def was_examined(applied: AppliedConfig, interface: str, found: Examined) -> None:
+def was_examined(applied: AppliedConfig, interface: str, examined: Examined) -> None:
     """The system reported the state of a device or tunnel."""
     for state, entry in applied.entries(interface):
-        if entry.found._replace(counters=found.counters) != found:
+        if entry.found._replace(counters=examined.counters) != examined:
             applied.unreported[interface] = None
-        entry.found = found
-        if entry.port is not None and entry.port.modes != found.modes:
-            entry.port.modes = found.modes
+        entry.found = examined
+        if entry.port is not None and entry.port.modes != examined.modes:
+            entry.port.modes = examined.modes
             note_links(applied, state)
             port_changed(applied.agent, state.bridge, entry.port, PortReason.MODIFY)
 

@@ -365,23 +365,23 @@ def _parts_of(outcome: int) -> tuple[int, int, bool, bool]:
     return outcome & STAGE, outcome >> LIMIT_SHIFT & STAGE, bool(outcome & RENEWS), bool(outcome & ENDS)
 
 
-def advance_all(tracker: Conntrack, found: Sequence[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
+def advance_all(tracker: Conntrack, passes: Sequence[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
     """For a cached segment: whether it continues all its connections, of which it has at least one. If not, it has to pass the megaflows.
     `advanced` then keeps the outcomes so far, so that no connection sees the segment twice; the caller clears it afterwards."""
-    first, is_reply, _ = found[0]
+    first, is_reply, _ = passes[0]
     twin = first.twin
     # Most segments have one connection, or one with its twin.
     if twin is None:
-        is_one = len(found) == 1
+        is_one = len(passes) == 1
     else:
-        is_one = len(found) == 2 and found[1][0] is twin and found[1][1] is is_reply and not tracker.policies
+        is_one = len(passes) == 2 and passes[1][0] is twin and passes[1][1] is is_reply and not tracker.policies
     if is_one and not tracker.advanced:
         if (outcome := _advance_tcp(tracker, first, is_reply, segment, now)) & _DEVIATES:
             tracker.advanced = {(first, is_reply): outcome, (twin or first, is_reply): outcome}
             return False
         return True
     outcomes = {}
-    for connection, is_reply, _ in found:
+    for connection, is_reply, _ in passes:
         outcome = outcomes[connection, is_reply] = advance(tracker, connection, is_reply, segment, now)
         if outcome & _DEVIATES:
             tracker.advanced = outcomes

@@ -61,16 +61,18 @@ def has_one_choice(want: Nat | None) -> bool:
 def repetition_of(visits: Visits) -> Repetition | None:
     """For the visits of a TCP or UDP packet that are not unique; None if they cannot be repeated. The NAT of its new connections must
     have had one choice."""
-    found = []
-    for each, is_reply, version in visits.found:
-        if _changes_ports(each) or each.version != version or each in visits.made:
+    lookups = []
+    for connection, is_reply, version in visits.found:
+        if _changes_ports(connection) or connection.version != version or connection in visits.made:
             return None
-        own, opposite = (each.reply, each.original) if is_reply else (each.original, each.reply)
-        found.append(Found(own[:5], opposite[:5] if each.translated else None, is_reply, each.replied, each.mark, each.label))
+        own, opposite = (connection.reply, connection.original) if is_reply else (connection.original, connection.reply)
+        lookups.append(
+            Found(own[:5], opposite[:5] if connection.translated else None, is_reply, connection.replied, connection.mark, connection.label)
+        )
     if any(map(_changes_ports, visits.made)):
         return None
-    made = (Made(each.original[:5], each.reply[:5], each.mark, each.label) for each in visits.made)
-    return Repetition(tuple(found), tuple({key[:5] for key in visits.absent}), tuple(made))
+    made = (Made(connection.original[:5], connection.reply[:5], connection.mark, connection.label) for connection in visits.made)
+    return Repetition(tuple(lookups), tuple({key[:5] for key in visits.absent}), tuple(made))
 
 
 def _changes_ports(connection: CtEntry) -> bool:
@@ -82,20 +84,20 @@ def find_alike(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], now:
     Nothing changes."""
     # A plain tuple is equal to the `Key` with the same fields.
     by_key: dict[Any, CtEntry] = tracker.by_key
-    found = []
+    passes = []
     for hosts, opposite, is_reply, replied, mark, label in how.found:
-        each = by_key.get(key := hosts + ports)
-        if each is None or each.expires <= now or (key != each.original) != is_reply:
+        connection = by_key.get(key := hosts + ports)
+        if connection is None or connection.expires <= now or (key != connection.original) != is_reply:
             return None
-        if (each.replied or is_reply) != replied or each.mark != mark or each.label != label:
+        if (connection.replied or is_reply) != replied or connection.mark != mark or connection.label != label:
             return None
-        if each.translated if opposite is None else (each.original if is_reply else each.reply) != opposite + ports[::-1]:
+        if connection.translated if opposite is None else (connection.original if is_reply else connection.reply) != opposite + ports[::-1]:
             return None
-        found.append((each, is_reply, each.version))
+        passes.append((connection, is_reply, connection.version))
     for hosts in how.absent:
         if hosts + ports in by_key:
             return None
-    return found if not how.made or _has_room(tracker, how, ports) else None
+    return passes if not how.made or _has_room(tracker, how, ports) else None
 
 
 def _has_room(tracker: Conntrack, how: Repetition, ports: tuple[int, ...]) -> bool:

@@ -12,13 +12,13 @@ from pyovn.vswitch.tables.lifetimes import is_learned, learn_rule, may_learn, sh
 
 def learn(ofproto: Ofproto, megaflow: Megaflow, now: float) -> None:
     """Apply the side effects for a packet that used the megaflow at this time."""
-    for each in megaflow.learning:
-        if isinstance(each, LearnAddress):
-            _learn_address(ofproto, each, now)
-        elif isinstance(each, LearnRule):
-            learn_rule(ofproto, each.bridge, each.rule, limit=each.limit, now=now)
+    for learning in megaflow.learning:
+        if isinstance(learning, LearnAddress):
+            _learn_address(ofproto, learning, now)
+        elif isinstance(learning, LearnRule):
+            learn_rule(ofproto, learning.bridge, learning.rule, limit=learning.limit, now=now)
         else:
-            shorten_timeouts(ofproto, each)
+            shorten_timeouts(ofproto, learning)
 
 
 def needs_room(megaflow: Megaflow) -> bool:

@@ -9,11 +9,11 @@ from pathlib import Path
 
 def host_statistics(meminfo: Path = Path("/proc/meminfo")) -> dict[str, str]:
     """A key that cannot be read is left out."""
-    found = {"cpu": str(os.sysconf("SC_NPROCESSORS_ONLN"))}
+    statistics = {"cpu": str(os.sysconf("SC_NPROCESSORS_ONLN"))}
     with suppress(OSError):
-        found["load_average"] = ",".join(f"{load:.2f}" for load in os.getloadavg())
+        statistics["load_average"] = ",".join(f"{load:.2f}" for load in os.getloadavg())
     with suppress(OSError, KeyError):
         kb = {name.rstrip(":"): int(value) for name, value, *_ in map(str.split, meminfo.read_text().splitlines())}
         total, swap = kb["MemTotal"], kb["SwapTotal"]
-        found["memory"] = f"{total},{total - kb['MemFree']},{kb['Buffers'] + kb['Cached']},{swap},{swap - kb['SwapFree']}"
-    return found
+        statistics["memory"] = f"{total},{total - kb['MemFree']},{kb['Buffers'] + kb['Cached']},{swap},{swap - kb['SwapFree']}"
+    return statistics

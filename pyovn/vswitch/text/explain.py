@@ -150,22 +150,26 @@ def parse_ct_state(text: str) -> int:
     return sum(bits[word] for word in words)
 
 
-def _lines(each: Round, words: Words) -> Iterator[str]:
-    if each.title:
-        yield from ("", RULE, each.title, RULE, "")
-    names = words.names_on(each.state.bridge)
-    start, final = flow_text(each.start, names), flow_text(each.xlate.flow, names)
+def _lines(trace_round: Round, words: Words) -> Iterator[str]:
+    if trace_round.title:
+        yield from ("", RULE, trace_round.title, RULE, "")
+    names = words.names_on(trace_round.state.bridge)
+    start, final = flow_text(trace_round.start, names), flow_text(trace_round.xlate.flow, names)
     yield f"Flow: {start}"
-    thawed = ["thaw", *(f"    Resuming from table {todo.table}" for todo in each.state.todo[-1:])] if each.start[slot.RECIRC_ID] else []
-    yield from trace_lines(each.state.bridge, [*(Remark(0, line) for line in thawed), *(each.xlate.events or ())], words)
+    thawed = (
+        ["thaw", *(f"    Resuming from table {todo.table}" for todo in trace_round.state.todo[-1:])]
+        if trace_round.start[slot.RECIRC_ID]
+        else []
+    )
+    yield from trace_lines(trace_round.state.bridge, [*(Remark(0, line) for line in thawed), *(trace_round.xlate.events or ())], words)
     yield ""
     yield f"Final flow: {'unchanged' if final == start else final}"
-    yield f"Megaflow: {format_match(_megaflow(each), names=names)}"
-    yield f"Datapath actions: {datapath_actions(each.megaflow.actions, each.start, words)}"
-    if each.megaflow.is_slow:
+    yield f"Megaflow: {format_match(_megaflow(trace_round), names=names)}"
+    yield f"Datapath actions: {datapath_actions(trace_round.megaflow.actions, trace_round.start, words)}"
+    if trace_round.megaflow.is_slow:
         yield from (SLOW_PATH, "  - Uses action(s) not supported by datapath.")
-    if each.xlate.failed:
-        yield f"Translation failed ({each.xlate.failed.value[0]}), packet is dropped."
+    if trace_round.xlate.failed:
+        yield f"Translation failed ({trace_round.xlate.failed.value[0]}), packet is dropped."
 
 
 def flow_text(flow: Flow, names: Mapping[int, str] | None = None) -> str:

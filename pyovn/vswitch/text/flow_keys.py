@@ -140,29 +140,29 @@ def parse_flow_key(text: str, ports: Mapping[str, int] | None = None) -> FlowKey
     return found
 
 
-def _read(text: str, found: FlowKey, ports: Mapping[str, int], depth: int = 0) -> None:
+def _read(text: str, parsed: FlowKey, ports: Mapping[str, int], depth: int = 0) -> None:
     """`depth`: the number of VLAN tags around these keys."""
     for name, inside in _keys(text):
         if name in ("encap", "vlan") and depth > 1:
             raise ValueError("more than 2 VLAN tags")
         if name == "encap":
-            _read(inside, found, ports, depth + 1)
+            _read(inside, parsed, ports, depth + 1)
         elif name == "vlan":
-            _read_parts(name, f"cfi=1,{inside}", found, depth)
+            _read_parts(name, f"cfi=1,{inside}", parsed, depth)
         elif name == "mpls":
             for place, entry in zip(range(len(LABELS)), re.split(r",(?=label=)", inside)):
-                _read_parts(name, entry, found, place)
+                _read_parts(name, entry, parsed, place)
         elif name in _FLAGS:
-            _put(found, KEYS[name][0], *_parse_flags(inside, _FLAGS[name]))
+            _put(parsed, KEYS[name][0], *_parse_flags(inside, _FLAGS[name]))
         elif name == "in_port" and inside.strip('"') in ports:
-            _put(found, KEYS[name][0], ports[inside.strip('"')], 0xFFFFFFFF)
+            _put(parsed, KEYS[name][0], ports[inside.strip('"')], 0xFFFFFFFF)
         elif name in KEYS:
-            _read_parts(name, inside, found)
+            _read_parts(name, inside, parsed)
         elif name not in _IGNORED:
             raise ValueError(f"{name}({inside}): unknown flow key")
 
 
-def _read_parts(name: str, text: str, found: FlowKey, place: int = 0) -> None:
+def _read_parts(name: str, text: str, parsed: FlowKey, place: int = 0) -> None:
     """`place`: which of several tags or labels it is."""
     parts = {part.name: part._replace(at=part.at + place) for part in KEYS[name]}
     for word in split_outside(text):
@@ -170,11 +170,11 @@ def _read_parts(name: str, text: str, found: FlowKey, place: int = 0) -> None:
         part = parts.get(label if equals else "")
         if part is not None:
             written, slash, mask = (value if equals else word).partition("/")
-            _put(found, part, part.form.read(written), part.form.read(mask) if slash else (1 << part.bits) - 1)
+            _put(parsed, part, part.form.read(written), part.form.read(mask) if slash else (1 << part.bits) - 1)
         elif name == "tunnel" and word.startswith("flags("):
-            _read(word, found, {})
+            _read(word, parsed, {})
         elif name == "tunnel" and word.startswith("geneve("):
-            found.options.extend(map(_option, re.findall(r"\{(.*?)\}", word)))
+            parsed.options.extend(map(_option, re.findall(r"\{(.*?)\}", word)))
         elif name != "tunnel" or not word.startswith(("tp_src=", "tp_dst=", "erspan(", "vxlan(")):
             raise ValueError(f"{name}({text}): unknown value {word}")
 

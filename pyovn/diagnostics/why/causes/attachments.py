@@ -64,16 +64,16 @@ def without_router(question: Question, port: LogicalPort, address: str) -> Cause
     name = called(switch)
     subnet, taken = subnet_of(address), {ip for each in question.network.ports(switch.uuid) for ip in ips_of(each)}
     own = f"{next((each for each in subnet.hosts() if str(each) not in taken), subnet[1])}/{subnet.prefixlen}"
-    if found := _faulty(question, switch, SwitchPortOptions.router_port):
-        return found
+    if cause := _faulty(question, switch, SwitchPortOptions.router_port):
+        return cause
     for side in _sides(question, port):
         peer = SwitchPortOptions.router_port(side["options"])
         row = question.northbound.named("Logical_Router_Port", peer) if peer else None
         if row is None:
             return _dangling(question, side, peer)
-        found = disabled_router(question, row)
-        if found is not None:
-            return found
+        cause = disabled_router(question, row)
+        if cause is not None:
+            return cause
         networks = as_list(row["networks"])
         remedy = nbctl("add", "Logical_Router_Port", peer, "networks", atom(own))
         fact = f"{address} of {port.name} is not on the network of its router: {peer} has {', '.join(networks)}"

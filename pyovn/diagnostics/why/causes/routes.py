@@ -91,17 +91,17 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Cause:
     port = network.port_at(last.packet[OUTPORT])
     port = network.port(PortOptions.distributed_port(port.options) or port.name) if port else None
     side = network.peer(port) if port else None
-    if port is not None and (found := unattached(question, leg, port)):
-        return found
+    if port is not None and (cause := unattached(question, leg, port)):
+        return cause
     beyond = network.datapath(side.datapath) if side else last.datapath
     here = [each for each in leg.tables if each.datapath is last.datapath]
     if question.goal.port is None and lacks_localnet(question, beyond):
         return without_localnet(question, beyond)
     if chosen := _chosen(question, leg, here):
         return replace(chosen, sentence=f"no port has the address {chosen.sentence}")
-    found = next(port_faults(question, question.receiver(leg)), None) or no_such_address(question, beyond, address)
-    is_nobody = found.certain and not found.remedy
-    return (missing_backend(question, leg, address) or _nowhere_translated(question, here, address) or found) if is_nobody else found
+    cause = next(port_faults(question, question.receiver(leg)), None) or no_such_address(question, beyond, address)
+    is_nobody = cause.certain and not cause.remedy
+    return (missing_backend(question, leg, address) or _nowhere_translated(question, here, address) or cause) if is_nobody else cause
 
 
 def strayed(question: Question, leg: Leg, port: LogicalPort) -> Cause:

@@ -52,14 +52,14 @@ class Leftovers:
                 self._note_limits(name, kernel_map)
                 os.close(kernel_map.descriptor)
 
-    def _note_limits(self, name: str, found: bpf.Map) -> None:
+    def _note_limits(self, name: str, limit_map: bpf.Map) -> None:
         """Since layout 5, `Zone` is the same and `Settings` has only grown at its end."""
         layout, declared = re.findall(rf"^(?:{ingress_programs.FAMILY}(\d+))?(.*)", name)[0]
         if int(layout or 0) >= 5 and declared == ZONES.name:
-            zones = SharedArray(found, Zone)
+            zones = SharedArray(limit_map, Zone)
             self.limits |= {zone: zones[zone].limit - 1 for zone in zones_with(zones, "limit")}
         elif int(layout or 0) >= 5 and declared == SETTINGS.name:
-            ((_, settings),) = found.items()
+            ((_, settings),) = limit_map.items()
             self.limits[None] = Settings.from_buffer_copy(settings.ljust(sizeof(Settings), b"\0")).default_zone_limit
 
     @property

@@ -168,7 +168,7 @@ class ExactMatchCache:
         for wanted, masks, tracking, entry in self._patterns.get((source, key[:-4]), ()):
             if sport & masks[0] != wanted[0] or dport & masks[1] != wanted[1]:
                 continue
-            if (found := find_alike(tracker, tracking, ports, now)) is None:
+            if (passes := find_alike(tracker, tracking, ports, now)) is None:
                 continue
             how, segment = entry.rewriting, NO_SEGMENT
             if tracking.absent:
@@ -178,17 +178,17 @@ class ExactMatchCache:
                 segment = read
                 if not may_begin(how.protocol, segment.kind):
                     continue
-            own = Entry(source, entry.chain, how, found)
+            own = Entry(source, entry.chain, how, passes)
             if not self.forward(tracker, own, frame, offload, now):
                 continue
             if tracking.made:
                 repeat(tracker, tracking, ports, segment, now=now)
                 return True
-            own.found = [(each, is_reply, each.version) for each, is_reply, _ in found]
+            own.found = [(each, is_reply, each.version) for each, is_reply, _ in passes]
             if tracking.absent:
                 own.absent = [make_key(hosts + ports) for hosts in tracking.absent]
-            if len(found) == 2 and found[0][0].twin is None:
-                join(found[0][0], found[1][0])
+            if len(passes) == 2 and passes[0][0].twin is None:
+                join(passes[0][0], passes[1][0])
             self._keep(entries, key, own)
             return True
         return False
@@ -207,25 +207,27 @@ class ExactMatchCache:
 
     def forward(self, tracker: Conntrack, entry: Entry, frame: bytes, offload: Offload | None, now: float) -> bool:
         """Forward a frame with the entry's key; False if it has to pass the megaflows. Then nothing is done, but see `advance_all`."""
-        chain, how, found = entry.chain, entry.rewriting, entry.found
+        chain, how, passes = entry.chain, entry.rewriting, entry.found
         way, changes, size = chain.exit, self._ofproto.changes, len(frame)
         if way is None or (offload is not None and offload[:2] != how.offloaded):
             return False
         if changes.revalidated != changes.version and not _is_current(self._ofproto, chain):
             return False
-        for connection, _, version in found:
+        for connection, _, version in passes:
             if connection.version != version or connection.expires <= now:
                 return False
         if chain.longest and (size if offload is None else offloads.longest(frame, offload)) > chain.longest:
             return False
         if entry.absent and not _stays_absent(tracker, entry, frame):
             return False
-        if offload is None and (found or entry.absent) and not _is_intact(how, frame):
+        if offload is None and (passes or entry.absent) and not _is_intact(how, frame):
             return False
         if not how.tcp_at:
-            for connection, is_reply, _ in found:
+            for connection, is_reply, _ in passes:
                 advance_datagram(tracker, connection, is_reply, now)
-        elif found and not (read_segment(_SEGMENT, frame, how.tcp_at, _end_of(how, frame)) and advance_all(tracker, found, _SEGMENT, now)):
+        elif passes and not (
+            read_segment(_SEGMENT, frame, how.tcp_at, _end_of(how, frame)) and advance_all(tracker, passes, _SEGMENT, now)
+        ):
             return False
         source = entry.source
         source.rx_packets += 1
