@@ -44,8 +44,7 @@ class ReadOnlyClient:
     def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
         return []
 
-    def close(self) -> None:
-        """See `Client`."""
+    def close(self) -> None: ...
 
 
 def whole_tables(client: Client, module: ModuleType) -> list[Selection]:

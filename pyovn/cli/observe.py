@@ -41,7 +41,7 @@ INTERVAL_S = 0.5
 SAME_CONNECTION_S = 30.0
 """Within this time, repeated SYNs, unanswered datagrams and further pings do not count as a new connection."""
 WRONG = 2
-"""The exit status."""
+"""The exit status for an invalid command line."""
 
 
 class ObserveHost(NamedTuple):

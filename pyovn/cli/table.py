@@ -141,7 +141,6 @@ def csv_cell(text: str) -> str:
 
 
 def as_html(headings: list[str], rows: list[list[str]], style: Style) -> str:
-    """An HTML table."""
     lines = ["<table border=1>"]
     if style.headings:
         lines += ["  <tr>", *(f"    <th>{escaped(heading)}</th>" for heading in headings), "  </tr>"]

@@ -75,7 +75,7 @@ class CtZone(NamedTuple):
 
 @dataclass(frozen=True, slots=True, eq=False)
 class Allocators:
-    """Functions that assign numbers on demand. Existing numbers are kept, so calling these does not affect other results."""
+    """The allocators of group and meter ids. An id never changes, so allocating one invalidates no query result."""
 
     groups: Numbers[GroupSpec] = field(default_factory=Numbers)
     meters: Numbers[str] = field(default_factory=Numbers)

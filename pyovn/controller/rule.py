@@ -31,7 +31,6 @@ class RuleKey(Value, frozen=True, gc=False, cache_hash=True):
 
 
 def place_of(rule: Rule) -> RuleKey:
-    """The flow's identity."""
     return RuleKey(rule.table, rule.priority, rule.match)
 
 

@@ -141,8 +141,7 @@ class EnumKind(type):
         return iter(cls.by_value.values())
 
 
-class Enum(metaclass=EnumKind):
-    """An enumeration."""
+class Enum(metaclass=EnumKind): ...
 
 
 class IntEnum(int, metaclass=EnumKind):

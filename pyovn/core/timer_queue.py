@@ -31,7 +31,6 @@ class TimerQueue(Generic[Key]):
         self._planned.pop(key, None)
 
     def earliest(self) -> float:
-        """The earliest deadline."""
         heap = self._heap
         while heap and self._planned.get(heap[0][2]) != heap[0][0]:
             heappop(heap)

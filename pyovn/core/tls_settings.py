@@ -69,7 +69,7 @@ class Identity:
         return ""
 
     def expiry_times(self) -> dict[str, int]:
-        """The Unix time at which the certificate and the CA certificate expire, by their files."""
+        """The Unix time at which the certificate and the CA certificate expire, keyed by files."""
         return {}
 
     def expiring(self, wall_s: float) -> tuple[str, ...]:

@@ -57,8 +57,6 @@ class StreamUser(Protocol):
 
 
 class StreamListener(Protocol):
-    """A listening socket."""
-
     port: int
     """The TCP port (0 for a unix socket)."""
 

@@ -83,12 +83,11 @@ class DatabaseServer:
 
     @property
     def files(self) -> dict[str, DatabaseFile]:
-        """The open files by their database's name."""
+        """The open files, keyed by database's name."""
         return {name: offer.file for name, offer in self.offers.items() if offer.file is not None}
 
     @property
     def configuration(self) -> Configuration:
-        """The current configuration."""
         return Configuration({offer.key: offer.config for offer in self.offers.values()}, dict(self.endpoints.remotes))
 
     def configure(self, wanted: Configuration) -> list[str]:

@@ -118,17 +118,13 @@ class Link:
 class Sessions(Protocol):
     """A machine with many streams: `port` is a session's number, and effects are `(port, bytes | Close | Reading)`."""
 
-    def receive(self, port: Any, data: Any, now: float) -> None:
-        """See `Machine`."""
+    def receive(self, port: Any, data: Any, now: float) -> None: ...
 
-    def tick(self, now: float) -> None:
-        """See `Machine`."""
+    def tick(self, now: float) -> None: ...
 
-    def due(self) -> float:
-        """See `Machine`."""
+    def due(self) -> float: ...
 
-    def take(self) -> list[tuple[int, Any]]:
-        """See `Machine`."""
+    def take(self) -> list[tuple[int, Any]]: ...
 
 
 class Service:

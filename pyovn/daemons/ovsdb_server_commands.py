@@ -190,7 +190,6 @@ class ServerCommands:
         return self._resync()
 
     def get_active(self, words: list[str]) -> str:
-        """The active server."""
         return self.sync.source + ("\n" if self.sync.source else "")
 
     def connect_active(self, words: list[str]) -> str:
@@ -233,7 +232,6 @@ class ServerCommands:
         return self._resync()
 
     def get_excluded(self, words: list[str]) -> str:
-        """The excluded tables."""
         return self.sync.excluded + ("\n" if self.sync.excluded else "")
 
     def sync_status(self, words: list[str]) -> str:

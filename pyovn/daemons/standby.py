@@ -17,8 +17,7 @@ class Daemon(Protocol):
     paused: bool
 
     @property
-    def is_active(self) -> bool:
-        """Whether it is active."""
+    def is_active(self) -> bool: ...
 
 
 def offer_standby(
@@ -42,7 +41,8 @@ def offer_standby(
 
 
 def _status(machine: Daemon, southbound: Store) -> str:
-    # A replica that asks for no lock claims to have it. That lasts from the return of another database until `follow_lock`.
+    # A replica that requests no lock reports that it holds it. So report standby from the reconnection of another database until
+    # `follow_lock` requests the lock again.
     is_asking = not isinstance(southbound, Replica) or southbound.lock is not None
     return "paused" if machine.paused else "active" if machine.is_active and is_asking else "standby"
 

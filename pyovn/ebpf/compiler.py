@@ -86,7 +86,7 @@ def _translate(source: Any, on_failure: int) -> Function:
 
 @cache
 def _definitions(path: str) -> dict[int, ast.FunctionDef]:
-    """A file's functions and methods, by their first line."""
+    """A file's functions and methods, keyed by first line."""
     tree = ast.parse("".join(linecache.getlines(path)))
     nodes = [each for node in tree.body for each in (node.body if isinstance(node, ast.ClassDef) else [node])]
     functions = (node for node in nodes if isinstance(node, ast.FunctionDef))

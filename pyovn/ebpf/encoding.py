@@ -18,7 +18,7 @@ Immediate: TypeAlias = int | Label | Map[Any]
 
 
 class Encoded(NamedTuple):
-    """A function's instructions."""
+    """The encoded instructions of one function."""
 
     code: bytes
     places: list[str]

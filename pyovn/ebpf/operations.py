@@ -34,8 +34,6 @@ Kind: TypeAlias = Literal[
 
 @dataclass(slots=True)
 class Op:
-    """An operation."""
-
     kind: Kind
     out: Var | None
     ins: tuple[Operand, ...]

@@ -42,7 +42,6 @@ class Prefix(NamedTuple):
 
     @property
     def is_link_local(self) -> bool:
-        """Whether it is link-local."""
         number, length = LINK_LOCAL[self.version]
         return Prefix(self.version, number, length).holds(self)
 

@@ -28,7 +28,6 @@ def gateway_named(db: Engine, name: str) -> ic_sb.Gateway | None:
 
 @query
 def chassis_encaps(db: Engine, ref: str) -> Encaps:
-    """A chassis' encapsulations."""
     row = db.get(sb.Chassis, ref)
     found = [db.get(sb.Encap, encap) for encap in row.encaps] if row else []
     return frozenset((encap.type, encap.ip, tuple(encap.options.items())) for encap in found if encap)
@@ -36,7 +35,6 @@ def chassis_encaps(db: Engine, ref: str) -> Encaps:
 
 @query
 def gateway_encaps(db: Engine, ref: str) -> Encaps:
-    """A gateway's encapsulations."""
     row = db.get(ic_sb.Gateway, ref)
     found = [db.get(ic_sb.Encap, encap) for encap in row.encaps] if row else []
     return frozenset((encap.type, encap.ip, tuple(encap.options.items())) for encap in found if encap)

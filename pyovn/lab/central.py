@@ -24,12 +24,10 @@ class Central:
 
     @property
     def nb(self) -> Database:
-        """The northbound database."""
         return self.databases.named(nb.SCHEMA)
 
     @property
     def sb(self) -> Database:
-        """The southbound database."""
         return self.databases.named(sb.SCHEMA)
 
     @property

@@ -128,14 +128,11 @@ class Session:
         """End the session."""
         self.stream.close()
 
-    def opened(self, stream: ByteStream) -> None:
-        """See `StreamUser`."""
+    def opened(self, stream: ByteStream) -> None: ...
 
-    def arrived(self, stream: ByteStream, data: bytes) -> None:
-        """See `StreamUser`."""
+    def arrived(self, stream: ByteStream, data: bytes) -> None: ...
 
-    def closed(self, stream: ByteStream, reason: str) -> None:
-        """See `StreamUser`."""
+    def closed(self, stream: ByteStream, reason: str) -> None: ...
 
 
 class LabClient(Session):

@@ -36,7 +36,6 @@ class Files:
         return "/" + normpath(join(self.here, name)).lstrip("/")
 
     def read(self, name: str) -> str:
-        """A file's text."""
         path = self.path(name)
         if path == "/dev/null":
             return ""

@@ -76,7 +76,6 @@ class Node(Machine):
 
     @property
     def ovs(self) -> Database:
-        """The host's database."""
         return self.databases.named(vswitch.SCHEMA)
 
     @property

@@ -43,8 +43,6 @@ class Rule(NamedTuple):
 
 
 class Compiled(NamedTuple):
-    """A compiled match."""
-
     rules: tuple[Rule, ...]
     conjunctions: int
     """The number of conjunction ids in use, from 1 on; the caller adds a base of its own."""

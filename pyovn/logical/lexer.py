@@ -123,7 +123,6 @@ class Cursor:
 
     @property
     def token(self) -> Token:
-        """The current token."""
         return self.tokens[self.at]
 
     @property

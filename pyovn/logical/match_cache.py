@@ -54,7 +54,7 @@ class _Kind(NamedTuple):
     rules: tuple[tuple[tuple[Term, ...], int, tuple[Part, ...]], ...]
     conjunctions: int
     overlaps: bool
-    """Whether they match on fields that are filled in, too."""
+    """Whether the extra conditions match on fields that are filled in later."""
 
 
 NOTHING = Compiled((), 0)

@@ -48,7 +48,7 @@ def _any_of(compares: list[Compare], top: int) -> tuple[Cube, ...]:
 
 
 def _one(compare: Compare) -> Expression:
-    """A single comparison."""
+    """Simplify a single comparison."""
     symbol, operator, value, mask = compare
     if isinstance(value, str):
         return compare

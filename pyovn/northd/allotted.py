@@ -15,7 +15,7 @@ class Numbered:
 
 
 class DatapathKey(Numbered):
-    """The tunnel key of a switch or router, by its uuid."""
+    """The tunnel key of a switch or router, keyed by uuid."""
 
     __slots__ = ()
 
@@ -45,7 +45,7 @@ class Queue(Numbered):
 
 
 class SessionPort(Numbered):
-    """Which UDP source port a BFD session uses, counted from 1, by its router port and remote address."""
+    """Which UDP source port a BFD session uses, counted from 1, keyed by router port and remote address."""
 
     __slots__ = ()
 
@@ -57,19 +57,19 @@ class GroupKey(Numbered):
 
 
 class AclNumber(Numbered):
-    """The number of an ACL with `persist-established`, by its uuid."""
+    """The number of an ACL with `persist-established`, keyed by uuid."""
 
     __slots__ = ()
 
 
 class RouteTable(Numbered):
-    """The number of a route table in registers, by its name."""
+    """The number of a route table in registers, keyed by name."""
 
     __slots__ = ()
 
 
 class RoutingNumber(Numbered):
-    """The number of an ECMP policy or route in registers, by its uuid; or of a route group or policy chain, by the router's uuid and the
+    """The number of an ECMP policy or route in registers, keyed by uuid; or of a route group or policy chain, by the router's uuid and the
     destination or the chain's name."""
 
     __slots__ = ()

@@ -52,7 +52,7 @@ FEATURES = {
     "ct_label_flush": FLUSH_LABELS,
     "ct_state_save": STATE_SAVED,
 }
-"""Every feature of OVN 26.03, by its name in `debug/chassis-features-list`."""
+"""Every feature of OVN 26.03, keyed by name in `debug/chassis-features-list`."""
 
 
 def _announced(db: Engine, ref: str) -> Iterator[tuple[tuple[str, bool], bool]]:

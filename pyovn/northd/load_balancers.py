@@ -25,8 +25,6 @@ PROTOCOL_NUMBERS = {"tcp": 6, "udp": 17, "sctp": 132}
 
 @dataclass(frozen=True, slots=True)
 class Balancer:
-    """A load balancer."""
-
     uuid: str
     name: str
     protocol: str

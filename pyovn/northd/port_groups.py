@@ -16,7 +16,7 @@ def _group_members(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]
 
 
 GROUPS_ON_SWITCHES = index((nb.LogicalSwitchPort, _group_members))
-"""Port groups by switch, with the names of the members there."""
+"""The names of a port group's members on each switch."""
 
 
 @projection

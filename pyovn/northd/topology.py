@@ -20,8 +20,6 @@ from pyovn.schemas.nb_settings import RouterOptions, RouterPortOptions, SwitchCo
 
 
 class Switch(NamedTuple):
-    """A logical switch."""
-
     uuid: str
     name: str
     other_config: dict[str, str]
@@ -81,8 +79,6 @@ class SwitchPort(NamedTuple):
 
 
 class Router(NamedTuple):
-    """A logical router."""
-
     uuid: str
     name: str
     options: dict[str, str]
@@ -292,7 +288,7 @@ SIDES = some(LogicalSwitchPort, lambda row: row.type == "router")
 """Switch ports that lead to routers."""
 
 PORTS_TOWARDS = index((SIDES, _by_router_port))
-"""The switch ports that name a router port, by its name."""
+"""The switch ports that name a router port, keyed by name."""
 
 
 def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:

@@ -10,7 +10,7 @@ from pyovn.ovsdb.row import Table
 
 
 def column_docs(table: type[Table]) -> dict[str, str]:
-    """The sentence below each column of a table's class."""
+    """The docstring of each column, keyed by column name."""
     return attribute_docs(table)
 
 

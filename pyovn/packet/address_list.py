@@ -29,7 +29,6 @@ class IpAddress(Value, frozen=True):
 
     @property
     def mask(self) -> int:
-        """The network mask."""
         return (1 << self.bits) - (1 << self.bits - self.length)
 
 

@@ -107,7 +107,6 @@ class Packet:
         return self._frame, self._layers
 
     def copy(self) -> Packet:
-        """An independent copy."""
         other = Packet.__new__(Packet)
         other._frame, other._layers, other._offload, other._seen = self._frame, self._layers, self._offload, self._seen
         other.flow, other.vlan_limit, other._inner, other.reassembled = self.flow.copy(), self.vlan_limit, self._inner, self.reassembled

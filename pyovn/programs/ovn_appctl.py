@@ -10,7 +10,6 @@ from pyovn.programs.ovs_appctl import run
 
 
 def main() -> None:
-    """Run the command line of this process."""
     end(run("ovn-appctl", sys.argv[1:], os.environ))
 
 

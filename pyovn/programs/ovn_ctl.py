@@ -323,7 +323,6 @@ def role_of(server: Daemon) -> str:
 
 
 def main() -> int:
-    """Run the command line of this process."""
     return run(sys.argv[1:], os.environ)
 
 

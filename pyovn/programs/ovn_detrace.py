@@ -11,7 +11,6 @@ from pyovn.programs.client.ctl import connect, end
 
 
 def main() -> None:
-    """Run the command line of this process."""
     words = sys.argv[1:]
     if {"-V", "--version"} & set(words):
         sys.stdout.write(version_text(NAME))

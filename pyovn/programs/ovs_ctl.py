@@ -255,7 +255,6 @@ def _os_release() -> dict[str, str]:
 
 
 def main() -> int:
-    """Run the command line of this process."""
     return run(sys.argv[1:], os.environ)
 
 

@@ -27,7 +27,6 @@ def namespace_of(container: str) -> str:
 
 
 def main() -> int:
-    """Run the command line of this process."""
     return ovs_docker.run(sys.argv[1:], ovs_docker.Docker(ThisHost(os.environ), os.environ, namespace_of), out=sys.stdout, err=sys.stderr)
 
 

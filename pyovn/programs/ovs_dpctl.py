@@ -27,7 +27,6 @@ Without the daemon:
 
 
 def main() -> None:
-    """Run the command line of this process."""
     words = sys.argv[1:]
     if not words or {"-h", "--help", "help", "list-commands"} & set(words):
         sys.stdout.write(USAGE)

@@ -51,7 +51,6 @@ class _Outside:
 
 
 def main() -> None:
-    """Run the command line of this process."""
     # Objects live as long as the command, so garbage collection would only cost time.
     gc.disable()
     try:

@@ -47,7 +47,6 @@ OPTIONS = (
 
 
 def main() -> int:
-    """Run the command line of this process."""
     return run(sys.argv[1:])
 
 

@@ -140,7 +140,6 @@ def run(words: Sequence[str]) -> int:
 
 
 def main() -> int:
-    """Run the command line of this process."""
     try:
         return run(sys.argv[1:])
     except (ServiceError, netdev.NetdevError, ValueError) as error:

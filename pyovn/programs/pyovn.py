@@ -34,7 +34,6 @@ COMMANDS = {
 
 
 def usage() -> str:
-    """The help text."""
     width = max(map(len, COMMANDS))
     lines = (f"  {name:{width}}  {text}" for name, (_, text) in COMMANDS.items())
     return "\n".join([f"usage: {NAME} COMMAND [ARG...]", "", *lines, "", f"`{NAME} COMMAND --help` describes a command.", ""])
@@ -71,7 +70,6 @@ def run(words: Sequence[str]) -> int:
 
 
 def main() -> None:
-    """Run the command line of this process."""
     from pyovn.programs.client.ctl import end
 
     end(run(sys.argv[1:]))

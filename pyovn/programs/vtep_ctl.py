@@ -7,7 +7,6 @@ from pyovn.programs.client.ctl import run_as_process
 
 
 def main() -> None:
-    """Run the command line of this process."""
     run_as_process(PROGRAM)
 
 

@@ -76,7 +76,7 @@ class Live:
         self.restless = restless
         """The engine's heap of collections with pending work."""
         self.stirred = False
-        """Whether this collection is in that heap."""
+        """Whether this collection is in the engine's heap of pending collections."""
 
     def schedule(self) -> None:
         """Add this collection to the engine's heap of pending work."""

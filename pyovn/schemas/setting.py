@@ -76,16 +76,13 @@ class Flag(Setting[bool]):
 
     @property
     def kind(self) -> str:
-        """See `Setting`."""
         return "true or false"
 
     def fault(self, text: str) -> str:
-        """See `Setting`."""
         return "" if text.lower() in ("true", "false") else "is neither true nor false"
 
     @property
     def examples(self) -> tuple[str, ...]:
-        """See `Setting`."""
         return ("false", "true") if self.default else ("true", "false")
 
 
@@ -109,11 +106,9 @@ class Number(Setting[int]):
 
     @property
     def kind(self) -> str:
-        """See `Setting`."""
         return f"a number from {self.low} to {self.high}"
 
     def fault(self, text: str) -> str:
-        """See `Setting`."""
         number = whole(text)
         if number is None:
             return "is not a whole number"
@@ -141,11 +136,9 @@ class Text(Setting[str]):
 
     @property
     def kind(self) -> str:
-        """See `Setting`."""
         return self.form
 
     def fault(self, text: str) -> str:
-        """See `Setting`."""
         return "" if self.check is None else self.check(text)
 
 
@@ -168,18 +161,15 @@ class Choice(Setting[str]):
 
     @property
     def kind(self) -> str:
-        """See `Setting`."""
         return f"{'any' if self.many else 'one'} of {', '.join(self.words)}"
 
     def fault(self, text: str) -> str:
-        """See `Setting`."""
         said = text.split(",") if self.many else [text]
         unknown = [word for word in said if word.strip().lower() not in {known.lower() for known in self.words}]
         return f"is not {self.kind}" if unknown else ""
 
     @property
     def examples(self) -> tuple[str, ...]:
-        """See `Setting`."""
         return self.words
 
 

@@ -65,7 +65,7 @@ _PACKETS = bytes, bytearray, DpPacket, OffloadedFrame, Outgoing, Datagram, Unsen
 
 
 class Switch:
-    """A host's switch."""
+    """The switch of one host, as a state machine."""
 
     def __init__(self, store: Store) -> None:
         self.store = store

@@ -1,4 +1,4 @@
-"""The page about counters and stopwatches lists as present exactly those that the source declares."""
+"""The page about counters and stopwatches lists as present only those that the source declares, and as missing only others."""
 
 import re
 from fnmatch import filter as matching

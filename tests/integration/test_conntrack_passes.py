@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 
 @pytest.mark.parametrize("provider", ["ebpf", "python"])
-def test_a_packet_that_is_turned_into_its_own_reply_is_established(hosts, provider):  # noqa: F811
+def test_packet_with_swapped_addresses_is_an_established_reply(hosts, provider):  # noqa: F811
     """A logical router answers a ping in this way."""
     hosts.vsctl("a", "set", "open_vswitch", ".", f"other_config:datapath-provider={provider}")
     for number in (1, 2):

@@ -69,7 +69,7 @@ def test_a_port_that_is_taken_is_named_and_tried_again(place, reserved_port):
     assert place.run("ovn-nbctl", f"--db=tcp:127.0.0.1:{port}", "show").returncode == 0
 
 
-def test_a_database_that_is_not_reached_is_named(place):
+def test_status_reports_the_disconnected_database(place):
     place.run("ovn-ctl", "start_northd", "--ovn-manage-ovsdb=no")
     status = place.run("ovn-ctl", "status_northd", "--ovn-manage-ovsdb=no")
     place.run("ovn-ctl", "stop_northd")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import pytest
 
+from pyovn.lab import load
 from pyovn.lab.guest import Guest
 from pyovn.lab.guest.guest import NoRoute
 from pyovn.lab.guest.tcp import State
@@ -117,3 +118,12 @@ def test_dhcp_option_of_a_newer_northd_is_served() -> None:
     assert "e0.03.61.62.63" in userdata()
     net.must("node1", f"ovn-sbctl set DHCP_Options {row} code=225")
     assert "e1.03.61.62.63" in userdata()
+
+
+def test_guest_receives_a_dhcpv4_option() -> None:
+    net = load('hosts = 1\n[switch.web]\nsubnet = "10.0.1.0/24"\ndhcp = true\n[vm.a]\nswitch = "web"\n')
+    row = net.nbctl("--bare", "--columns=_uuid", "list", "DHCP_Options").strip()
+    net.nbctl("--wait=hv", "set", "DHCP_Options", row, 'options:wpad="\\"http://proxy/\\""')
+    guest = net.vms["a"].guest
+    guest.dhcp()
+    assert guest.dhcp.lease.options[252] == b"http://proxy/"

@@ -39,7 +39,7 @@ def test_unsupported_actions_are_omitted_or_converted(meant: str, said: str) -> 
     assert format_actions(decode_actions(encode_actions(parse_actions(meant), 1), 1)) == said
 
 
-def test_a_tunnel_option_is_where_open_vswitch_looks_for_it() -> None:
+def test_set_tun_metadata_is_encoded_like_open_vswitch() -> None:
     data = encode_actions(parse_actions("set_field:3->tun_metadata0"), 1)
     assert data.hex() == "ffff001000002320002100015001" + "0300"
 

@@ -22,7 +22,7 @@ INSTALLED = {"ovn-installed": "true"}
 
 
 class Chassis(Value, frozen=True):
-    """The agent's settings."""
+    """The host's OVN settings that the plugin needs."""
 
     name: str
     bridge: str

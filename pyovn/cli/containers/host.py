@@ -16,8 +16,6 @@ _GROUP_BIT = 1 << 40
 
 
 class Link(Value, frozen=True):
-    """A network device."""
-
     mac: str
     mtu: int
     is_up: bool

@@ -68,7 +68,7 @@ class Docker:
         self._vsctl("--if-exists", "del-port", port)
 
     def add_port(self, bridge: str, interface: str, container: str, options: Options) -> None:
-        """If this fails, neither the interface nor its port stays."""
+        """Add an interface to a container. If that fails, the interface and its port are removed again."""
         address, gateway = _option(options, "ipaddress", ip_interface), _option(options, "gateway", ip_address)
         mtu, mac = _option(options, "mtu", _mtu) or ETHERNET_MTU, _option(options, "macaddress", device_mac) or ""
         if not is_device_name(interface):

@@ -128,7 +128,6 @@ class Request:
 
     @property
     def network(self) -> str:
-        """The network's name."""
         name = _field(self._config, "name", str, "")
         if not _is_identifier(name):
             raise CniError(INVALID_CONFIG, f'"name" is invalid: {name!r}')

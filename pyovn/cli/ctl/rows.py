@@ -104,7 +104,7 @@ def mutated(column: Column, value: Any, mutator: str, members: Any) -> Any:
 
 
 class Changed:
-    """The changed rows of a table by the values of a column, or by its members. A row also stays under those that it had before."""
+    """An index of a table's changed rows, by the values or members of a column. A row also stays listed under its earlier values."""
 
     __slots__ = ("by_key", "column", "function", "stale")
 

@@ -60,7 +60,7 @@ class SwitchInventory:
         return self._ask(TlvTableRequest(), TlvTableReply, "index")
 
     def _ask(self, request: Message, reply: type[Message], key: str, formats: int = ANY_FORMAT) -> dict[int, Any] | None:
-        """The entries of a reply by their attribute `key`."""
+        """The entries of a reply, keyed by attribute `key`."""
         try:
             parts = self._call.connect(formats).ask(request, reply)
         except Refusal:

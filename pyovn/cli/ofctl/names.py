@@ -17,7 +17,6 @@ if TYPE_CHECKING:
 
 
 def ports_of(client: OpenFlowClient) -> Sequence[PortDesc]:
-    """The switch's ports."""
     if client.version < OF13:
         (features,) = client.ask(FeaturesRequest(), FeaturesReply)
         if features.has_all_ports(client.version):

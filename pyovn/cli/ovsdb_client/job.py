@@ -91,7 +91,6 @@ class Job:
         self.console.write(("" if first else "\n") + (f"{caption}\n" if caption else "") + table)
 
     def schema(self) -> dict[str, Any]:
-        """The database's schema."""
         answer = self.client.call("get_schema", [self.database])
         assert isinstance(answer, dict)
         return answer

@@ -91,7 +91,6 @@ def _style(options: Options) -> Style:
 
 
 def usage(options: Sequence[Option]) -> str:
-    """The help text."""
     lines = [f"{NAME}: query a database server\nusage: {NAME} [OPTIONS] COMMAND [SERVER] [ARG...]\n\nCommands:"]
     lines += (f"  {name} {takes}".ljust(40) + f" {text}" for name, (takes, text) in HELP.items())
     lines.append("\nOptions:")

@@ -109,7 +109,7 @@ def _watch(report: CheckReport, network: WatchedNetwork, patience_s: int) -> int
 
 
 class CheckReport:
-    """The latest results."""
+    """The latest result of each expectation."""
 
     def __init__(self, call: QuestionRun, expectations: list[Expectation]) -> None:
         self._call, self._expectations = call, expectations

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from pyovn.ovsdb.client.local import Local
 
 YES, NO, WRONG = 0, 1, 2
-"""The exit status."""
+"""The exit statuses for yes, no, and an error or unknown answer."""
 NORTHBOUND, SOUTHBOUND = "OVN_Northbound", "OVN_Southbound"
 
 OPTIONS = "nb= sb= json all no-hosts no-leader-only timeout= help private-key= certificate= ca-cert="

@@ -27,7 +27,7 @@ class Progress:
     applied_cfg: int = -1
     """The latest `nb_cfg` that the switch has applied."""
     at_ms: int = 0
-    """When it was applied: one time stamp for all reports."""
+    """The time at which the switch applied the configuration. All reports use this one time stamp."""
     _gone_since: float = NEVER
     """Since when the switch is disconnected."""
     _nb_cfg: int = 0

@@ -122,7 +122,7 @@ def _patches(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
 
 
 PATCHES = index((vswitch.Port, _patches))
-"""OpenFlow ports of patch ports by their localnet or l2gateway port."""
+"""OpenFlow ports of patch ports, keyed by localnet or l2gateway port."""
 
 
 _OWN_MARKS = (PortIds.ovn_chassis_id, PortIds.ovn_localnet_port, PortIds.ovn_l2gateway_port)

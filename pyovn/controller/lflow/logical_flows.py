@@ -117,7 +117,7 @@ def _members(db: Engine, ref: str) -> Iterator[tuple[Kind, LocalDatapath]]:
 
 
 MEMBERS = index((sb.LogicalDPGroup, _members))
-"""The datapaths in use here by their groups."""
+"""The local datapaths of each datapath group."""
 
 
 def _present(_: Engine, kind: Kind) -> Iterator[tuple[Kind, bool]]:

@@ -49,7 +49,7 @@ def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
 
 
 ROUTER_PORTS = index((some(sb.PortBinding, is_peered), _router_port))
-"""The router ports on this host by their switch, if that is on a physical network."""
+"""The router ports on this host, keyed by switch, if that is on a physical network."""
 
 
 def parse_mappings(text: str) -> Iterator[tuple[str, int]]:

@@ -88,8 +88,6 @@ WATCHED = each((sb.BFD, _watched))
 
 @dataclass(slots=True, eq=False)
 class Running:
-    """A running session."""
-
     watch: Watch
     session: Session
     settles_at: float = NEVER

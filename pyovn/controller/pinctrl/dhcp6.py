@@ -29,8 +29,6 @@ Options = tuple[tuple[int, bytes], ...]
 
 
 class Message(NamedTuple):
-    """A client's message."""
-
     ip: Ip
     kind: int
     transaction: bytes

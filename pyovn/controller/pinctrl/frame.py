@@ -48,7 +48,6 @@ def parse_ip(frame: bytes) -> Ip | None:
 
 
 def ethernet(dst: bytes, src: bytes, kind: int, payload: bytes) -> bytes:
-    """An Ethernet frame."""
     return dst + src + kind.to_bytes(2, "big") + payload
 
 

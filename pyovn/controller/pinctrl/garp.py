@@ -158,7 +158,7 @@ class GarpSender:
         self._last_learned: tuple[Neighbor, ...] = ()
         self._again: tuple[Neighbor, ...] = ()
         self._floods, self._counted_at = FLOOD_BURST, 0.0
-        """A token bucket."""
+        """A token bucket that limits flooded announcements."""
 
     def tick(self, now: float) -> Iterator[PacketOut]:
         """The announcements that are due."""

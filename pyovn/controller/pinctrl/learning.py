@@ -52,7 +52,6 @@ class VportClaim(NamedTuple):
 
 
 LearnedEntry = Neighbor | FdbEntry | VportClaim
-"""A learned entry."""
 DROPPED = {
     Neighbor: counter("pinctrl_drop_put_mac_binding"),
     FdbEntry: counter("pinctrl_drop_put_fdb"),

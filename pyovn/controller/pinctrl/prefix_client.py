@@ -73,12 +73,12 @@ class PrefixClient:
     """The prefix to request."""
     state: State = State.ASKING
     due: float = 0.0
-    """When it sends next."""
+    """The time of the client's next message."""
     server: bytes = b""
     transaction: bytes = b""
     tries: int = 0
     began: float = 0.0
-    """When it started."""
+    """The time at which the current exchange began."""
     given: float = 0.0
     grant: Grant | None = None
     """The lease, while it is valid."""

@@ -214,7 +214,7 @@ def run_until_child_ends(process: Process, command: str) -> None:
 
 
 def shared_options(program: Program) -> dict[str, tuple[Option, ...]]:
-    """The options that a program has without declaring them, by their headings."""
+    """The options that a program has without declaring them, keyed by headings."""
     groups = {"Daemon options": DAEMON, "Logging options": LOGGING, "TLS options": TLS, "Other options": COMMON}
     # A command line that runs as a daemon has a log, so its logging options work.
     declared = {option.name for option in chain(program.options, *groups.values())}

@@ -23,7 +23,6 @@ class Timewarp:
         loop.add(self)
 
     def now(self) -> float:
-        """The current time."""
         return (self._real() if self._stopped_at is None else self._stopped_at) + self._ahead_ms / 1000
 
     def stop(self, words: list[str]) -> str:

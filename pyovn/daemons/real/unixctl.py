@@ -50,8 +50,7 @@ class ControlServer:
             for asker, _, later in self._awaited:
                 later.is_abandoned |= asker == port
 
-    def tick(self, now: float) -> None:
-        """See `Machine`."""
+    def tick(self, now: float) -> None: ...
 
     def due(self) -> float:
         return 0.0 if self._long_replies else NEVER

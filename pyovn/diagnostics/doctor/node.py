@@ -126,7 +126,7 @@ class Node:
 
     @cached_property
     def plugged(self) -> dict[str, Row]:
-        """The interfaces of the integration bridge by their `iface-id`."""
+        """The interfaces of the integration bridge, keyed by `iface-id`."""
         interfaces = self.bridges.get(self.integration_bridge, ())
         return {name: row for row in interfaces if (name := InterfaceIds.iface_id(row["external_ids"]))}
 
@@ -168,7 +168,7 @@ class Node:
 
     @cached_property
     def localnets(self) -> dict[str, list[Row]]:
-        """The localnet ports by their switch."""
+        """The localnet ports, keyed by switch."""
         found: dict[str, list[Row]] = {}
         for row in self.bindings("type", ["localnet"]):
             found.setdefault(row["datapath"], []).append(row)

@@ -17,8 +17,6 @@ class NoAnswer(CannotCheck):
 
 
 class Finding(NamedTuple):
-    """A fault."""
-
     problem: str
     evidence: str
     fix: str

@@ -25,8 +25,6 @@ class BadRequest(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Request:
-    """A request."""
-
     method: str
     path: str
     query: Mapping[str, str] = field(default_factory=dict)
@@ -36,8 +34,6 @@ class Request:
 
 @dataclass(frozen=True, slots=True)
 class Response:
-    """A response."""
-
     body: bytes
     kind: str = "text/plain; charset=utf-8"
     status: int = 200
@@ -98,7 +94,7 @@ class Connection:
         return self._h11.send(h11.Response(status_code=status, reason=HTTPStatus(status).phrase, headers=list(fields.items())))
 
     def more(self, body: bytes) -> bytes:
-        """A further part."""
+        """The next chunk of a streamed response."""
         return self._h11.send(h11.Data(data=body))
 
     @property

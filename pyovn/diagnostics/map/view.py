@@ -31,7 +31,7 @@ class View:
         self._parts = Parts(self.picture)
         self._index: Index | None = None
         self._states: dict[frozenset[tuple[str, str]], bytes] = {}
-        """The latest views of this picture, by their parameters."""
+        """The latest views of this picture, keyed by parameters."""
         self.show(northbound, southbound)
 
     def show(self, northbound: Store, southbound: Store | None) -> None:

@@ -98,13 +98,13 @@ def by_table(packet: Sampled) -> Cause:
 
 
 def is_chatter(packet: Sampled) -> bool:
-    """Whether it is normal that such packets end somewhere: broadcasts, multicasts, ARP and neighbor discovery."""
+    """Whether drops of such packets are normal: broadcasts, multicasts, ARP and neighbor discovery."""
     is_discovery = packet.eth_type == ETH_IPV6 and packet.protocol == ICMPV6 and packet.src_port in _NEIGHBOR_DISCOVERY
     return is_discovery or packet.eth_type not in (ETH_IPV4, ETH_IPV6) or bool(int(packet.eth_dst[:2], 16) & 1)
 
 
 def _answers_too_big(last: TraceStep) -> bool:
-    """Such a packet is reported by its ICMP error, like those that others find too long."""
+    """Whether the flow answers an oversized packet. The drop is then reported through the ICMP error."""
     return "frag_mtu" in last.flow.actions
 
 

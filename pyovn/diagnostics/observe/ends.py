@@ -38,7 +38,6 @@ class Directory:
         return next((self._db.get(sb.DatapathBinding, ref) for ref in self._db.find(sb.DatapathBinding, "tunnel_key", key)), None)
 
     def port(self, name: str) -> sb.PortBinding | None:
-        """A logical port."""
         return next((self._db.get(sb.PortBinding, ref) for ref in self._db.find(sb.PortBinding, "logical_port", name)), None)
 
     def behind(self, interface: str) -> sb.PortBinding | None:
@@ -77,7 +76,7 @@ class Directory:
         )
 
     def _addresses_in(self, datapath: str) -> tuple[dict[str, sb.PortBinding], set[str]]:
-        """A datapath's ports by their addresses, and the datapaths that it is connected to."""
+        """A datapath's ports, keyed by addresses, and the datapaths that it is connected to."""
         ports = [row for ref in self._db.find(sb.PortBinding, "datapath", datapath) if (row := self._db.get(sb.PortBinding, ref))]
         peers = (self.port(name) for port in ports if (name := PortOptions.peer(port.options)))
         machines_last = sorted(ports, key=lambda port: not port.type)

@@ -115,7 +115,7 @@ class LogicalTables:
         """These two are keyed by datapath."""
         self._tables: dict[tuple[str, TableId], LogicalTable] = {}
         self._shared: dict[frozenset[FlowIndex], LogicalTable] = {}
-        """The tables by their parts, because most tables are equal on all switches."""
+        """The tables, keyed by parts, because most tables are equal on all switches."""
 
     def table(self, place: tuple[str, TableId]) -> LogicalTable:
         """One table of a datapath."""

@@ -114,7 +114,7 @@ class ForgedWalk(SetWalk):
         """As in `SetWalk`, but packets that match several flows of one priority take all of them."""
         self.network.pause()
         if self.network.steps > self._limit:
-            raise Undecidable("there are too many kinds of packets to analyze; name fewer VMs in a line")
+            raise Undecidable("there are too many kinds of packets to analyze; list fewer VMs in each line of the check file")
         left = packets.boxes
         for _, rivals in groupby(flows, lambda flow: flow["priority"]):
             before, taken = left, set[str]()

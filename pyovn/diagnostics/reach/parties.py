@@ -22,7 +22,7 @@ class PartyMember(Value, frozen=True):
     """None for a target whose location is unknown."""
     address: PortAddress
     is_internet: bool = False
-    """Whether it is on the internet, which has no routes to private addresses."""
+    """Whether the endpoint is on the internet, which has no routes to private addresses."""
     is_virtual: bool = False
     """Whether the address belongs to a router, a NAT rule or a load balancer, and therefore to no external host."""
 

@@ -33,8 +33,6 @@ class Datapath(Value, frozen=True, eq=False):
 
 
 class LogicalPort(Value, frozen=True, eq=False):
-    """A logical port."""
-
     uuid: str
     name: str
     friendly: str

@@ -89,7 +89,7 @@ def _nearest_outside(network: ReadNetwork, datapath: str) -> list[LogicalPort]:
 
 @remembered
 def _inward_rules(network: ReadNetwork) -> dict[str, list[Row]]:
-    """The NAT rules that translate destinations, by their logical address."""
+    """The NAT rules that translate destinations, keyed by logical address."""
     found: dict[str, list[Row]] = {}
     for row in network.northbound.among("NAT", "type", ("dnat", "dnat_and_snat")):
         if plain_address(row["external_ip"]):

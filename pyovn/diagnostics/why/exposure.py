@@ -37,7 +37,7 @@ class ExposureTerms(NamedTuple):
 
     traffic: tuple[Box, ...]
     well_behaved: bool = False
-    """Whether they use only their own addresses, and open connections as unprivileged programs do."""
+    """Whether senders use only their own addresses, and open connections as unprivileged programs do."""
     max_steps: int = MAX_STEPS
 
 

@@ -39,7 +39,6 @@ class TraceStep(Value, frozen=True):
     description: str = ""
     """The flow's `flow_desc`, which says why it drops."""
     number: int = -1
-    """The table number."""
 
     @property
     def stage(self) -> Stage | None:
@@ -77,7 +76,7 @@ class Leg(Value, frozen=True):
     seen_destination: str = ""
     """The addresses that it had at the end of its path."""
     is_understood: bool = False
-    """Whether it is a reply from the address and port to which the request was sent."""
+    """Whether the reply comes from the address and port to which the request was sent."""
     is_looping: bool = False
     assumed: tuple[tuple[str, str], ...] = ()
     """Addresses that are assumed to exist, each with the port that leads there."""

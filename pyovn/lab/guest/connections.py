@@ -45,7 +45,7 @@ def answering(answer: Callable[[bytes], bytes | None]) -> Server:
 
 @dataclass(slots=True)
 class Connections:
-    """All connections of a guest by their addresses and ports."""
+    """All connections of a guest, keyed by addresses and ports."""
 
     servers: dict[int, Server] = field(default_factory=dict)
     by_ends: dict[Ends, TcpSocket] = field(default_factory=dict)

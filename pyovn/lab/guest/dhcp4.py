@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import Enum
 from ipaddress import IPv4Address, IPv4Interface
@@ -19,8 +20,6 @@ WANTED = bytes((1, 28, 2, 3, 15, 6, 119, 12, 44, 47, 26, 121, 42))
 
 
 class State(Enum):
-    """The client's states."""
-
     SELECTING = "discover"
     REQUESTING = "request"
     BOUND = "bound"
@@ -38,6 +37,8 @@ class Lease:
     until: float
     name_servers: tuple[IPv4Address, ...] = ()
     mtu: int = 0
+    options: Mapping[int, bytes] = field(default_factory=dict)
+    """All options of the server's DHCPACK, keyed by code."""
 
 
 @dataclass(slots=True)
@@ -110,7 +111,8 @@ class Dhcp4Client:
         names, mtu = message.options.get(NAME_SERVERS, b""), int.from_bytes(message.options.get(MTU, b""), "big")
         servers = tuple(IPv4Address(names[at : at + 4]) for at in range(0, len(names) - 3, 4))
         interface = IPv4Interface(f"{address}/{mask}")
-        self.lease = Lease(interface, IPv4Address(router) if router else None, server, seconds, now + seconds, servers, mtu)
+        gateway = IPv4Address(router) if router else None
+        self.lease = Lease(interface, gateway, server, seconds, now + seconds, servers, mtu, message.options)
         self.log.append(f"bound to {address} -- renewal in {seconds // 2} seconds.")
         self.state, self._due = State.BOUND, now + seconds / 2 if seconds else NEVER
 

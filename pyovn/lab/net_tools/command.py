@@ -34,7 +34,6 @@ class Names(NamedTuple):
 
     @property
     def files(self) -> Files:
-        """The host's files."""
         return self.shell.files
 
     @property

@@ -27,12 +27,10 @@ class Seen:
 
     @cached_property
     def frame(self) -> Ethernet:
-        """The Ethernet header."""
         return ethernet.parse(self.data)
 
     @cached_property
     def packet(self) -> Packet | None:
-        """The IP packet."""
         kind = self.frame.type
         return parse(kind, self.frame.payload) if kind in (ethernet.TYPE_IPV4, ethernet.TYPE_IPV6) else None
 

@@ -25,7 +25,7 @@ MULTICAST = {130: "multicast listener query ", 131: "multicast listener report",
 
 
 def icmp4_text(data: bytes) -> str:
-    """An ICMP message."""
+    """tcpdump's text for an ICMP message."""
     kind, code, rest = data[0], data[1], int.from_bytes(data[4:8], "big")
     end = f", length {len(data)}"
     if kind in (icmp4.ECHO_REQUEST, icmp4.ECHO_REPLY):

@@ -39,7 +39,7 @@ Inner = Callable[[bytes], str]
 
 
 def udp_text(packet: Packet, inner: Inner, *, link: bool) -> str:
-    """A datagram."""
+    """tcpdump's text for a UDP datagram."""
     if packet.part is not None:
         return f"UDP, length {int.from_bytes(packet.payload[4:6], 'big') - 8}"
     datagram = udp.parse(packet.payload)

@@ -1,4 +1,4 @@
-"""A node's files as the storage of databases. The usual files of its running databases can be read."""
+"""Database storage on a simulated node's file system. Running databases can be read at their default paths."""
 
 from __future__ import annotations
 

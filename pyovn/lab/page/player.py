@@ -54,7 +54,7 @@ class Played:
 
     @property
     def fine(self) -> bool:
-        """Whether it is as written, or differs for a reason that is checked."""
+        """Whether the output is as written, or differs for a verified reason."""
         return self.verdict is Verdict.AS_WRITTEN or (self.verdict is Verdict.DIFFERS and bool(self.difference.why))
 
 

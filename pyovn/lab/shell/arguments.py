@@ -27,7 +27,7 @@ def unsupported(what: str) -> ToolError:
 
 @dataclass(frozen=True, slots=True)
 class ToolArguments:
-    """The values of each option, by its letter, and the operands."""
+    """The values of each option, keyed by letter, and the operands."""
 
     every: dict[str, list[str]]
     operands: list[str]

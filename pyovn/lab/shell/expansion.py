@@ -52,7 +52,7 @@ class Expansion:
     arguments: list[str] = field(default_factory=list)
     """The positional parameters, `$@`."""
     options: set[str] = field(default_factory=set)
-    """The shell's options, by their names for `set -o`."""
+    """The shell's options, keyed by names for `set -o`."""
 
     def words(self, typed: tuple[str, ...]) -> list[str]:
         """The words of a command."""

@@ -65,7 +65,6 @@ class Interpreter:
 
     @property
     def variables(self) -> Variables:
-        """The shell's variables."""
         return self.expansion.variables
 
     @property

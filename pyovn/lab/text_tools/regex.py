@@ -44,8 +44,6 @@ class Match:
 
 @dataclass(slots=True)
 class Regex:
-    """A compiled pattern."""
-
     code: list[Instruction]
     groups: int
     fold: bool

@@ -36,7 +36,7 @@ Tool = Callable[[list[str], Input], tuple[str, int]]
 
 
 def options(words: list[str], valued: str = "", flags: str = "", long: Mapping[str, str] = {}) -> tuple[dict[str, str], list[str]]:
-    """The last value of each option by its letter, and the other words."""
+    """The last value of each option, keyed by letter, and the other words."""
     found = parse(words, flags, valued, long)
     return found.given, found.operands
 

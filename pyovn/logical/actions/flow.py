@@ -32,7 +32,7 @@ class Next(Value, frozen=True):
     own_table: int
 
     def format(self) -> str:
-        """The shortest form."""
+        """The shortest text of the action."""
         if self.pipeline is not self.own_pipeline:
             return f"next(pipeline={self.pipeline.word}, table={self.table});"
         return "next;" if self.table == self.own_table + 1 else f"next({self.table});"

@@ -10,7 +10,7 @@ from pyovn.openflow.fields import Subfield
 
 
 class Opcode(IntEnum):
-    """The opcodes."""
+    """The opcodes by which a packet-in names its service."""
 
     ARP = 0
     PUT_ARP = 1

@@ -25,7 +25,7 @@ ACL_IDS = each((nb.ACL, _request))
 
 
 def acl_id(db: Engine, ref: str) -> Iterator[Wanted]:
-    """An ACL's row."""
+    """The ACL_ID row of an ACL."""
     allotted = db.get(AclNumber, ref)
     if allotted is not None:
         yield wanted(sb.ACLID, ref, id=allotted.key)

@@ -24,7 +24,7 @@ ANNOUNCED = each((SWITCHES, _announced))
 
 
 def advertised_mac_binding(db: Engine, ref: str) -> Iterator[Wanted]:
-    """A port's rows."""
+    """The Advertised_MAC_Binding rows of a port."""
     port = switch_port(db, ref)
     addresses = _addresses_of(db, port) if port and db.get(PortKey, port.name) else None
     for network in addresses.ipv4 + addresses.ipv6 if addresses else ():

@@ -127,7 +127,7 @@ STATED = each((ROUTERS, _routes))
 
 
 def _of_route(db: Engine, ref: str) -> Iterator[Claim]:
-    """A static route."""
+    """The advertisement of a static route."""
     usable, row = route(db, ref), db.get(nb.LogicalRouterStaticRoute, ref)
     network = parse_network(row.ip_prefix) if row else None
     if usable is None or usable.port is None or network is None or not is_dynamic(db, usable.destination.router):

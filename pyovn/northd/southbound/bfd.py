@@ -77,7 +77,7 @@ def northbound_state(db: Engine, session: Session) -> str | None:
 
 
 def session_row(db: Engine, ref: str) -> Iterator[Wanted]:
-    """A session's row."""
+    """The southbound BFD row of a session."""
     row, session = db.get(nb.BFD, ref), bfd.session(db, ref)
     allotted = db.get(SessionPort, owner(session)) if session else None
     if row is None or session is None or allotted is None:

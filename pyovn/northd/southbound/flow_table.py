@@ -30,7 +30,6 @@ Identity = tuple[Any, ...]
 
 
 def identity_of(flow: Flow) -> Identity:
-    """A flow's identity."""
     return flow[:HINT]
 
 
@@ -134,14 +133,14 @@ class FlowTable:
         """Datapath groups: members (southbound uuids, sorted) → uuid."""
         self._members_of: dict[str, tuple[str, ...]] = {}
         self._users: dict[str, dict[str, LogicalFlow]] = {}
-        """The flows of each datapath group, by its uuid."""
+        """The flows of each datapath group, keyed by uuid."""
         self._unsettled: dict[Entry, None] = {}
         self._scope_members: dict[FlowScope, dict[str, None]] = {}
         """The members of each scope."""
         self._flows_of_scope: dict[FlowScope, dict[Entry, None]] = {}
         """The flows that each scope wants."""
         self._sent: dict[str, Entry] = {}
-        """Flows whose new row was sent, by its uuid: when it arrives, nothing has to be compared."""
+        """Flows whose new row was sent, keyed by uuid: when it arrives, nothing has to be compared."""
         self._expected: dict[str, tuple[str, ...] | None] = {}
         """Datapath groups whose flows must be compared, unless the group arrives with these members."""
 
@@ -345,7 +344,7 @@ class DatapathSet:
     def __init__(self, datapaths: tuple[str, ...], group: str | None) -> None:
         self.datapaths = datapaths
         self.alone = datapaths[0] if len(datapaths) == 1 else None
-        """The only datapath."""
+        """The datapath, if there is exactly one."""
         self.group = group
         """The datapath group, if there are several and it exists."""
 

@@ -38,7 +38,7 @@ def fixed_groups(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def asked_group(db: Engine, group: SnoopedGroup) -> Iterator[Wanted]:
-    """A learned group."""
+    """The Multicast_Group row of a learned group."""
     allotted = db.get(GroupKey, group.owner)
     if allotted is not None:
         yield from _group(db, group.datapath, group.name, BELOW_GROUPS + allotted.key)

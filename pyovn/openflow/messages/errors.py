@@ -1,4 +1,4 @@
-"""The error message."""
+"""OpenFlow's error message."""
 
 from __future__ import annotations
 

@@ -90,7 +90,7 @@ class FlowStatsReply(Message, frozen=True):
 
 
 class AggregateReply(Message, frozen=True):
-    """The totals."""
+    """The totals of the flows that an aggregate request selects."""
 
     packets: int
     bytes: int

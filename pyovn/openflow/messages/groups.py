@@ -101,8 +101,6 @@ class GroupDescRequest(Message, frozen=True):
 
 
 class GroupDesc(Value, frozen=True):
-    """A group."""
-
     group_id: int
     type: GroupType
     buckets: tuple[Bucket, ...] = ()
@@ -112,8 +110,6 @@ class GroupDesc(Value, frozen=True):
 
 
 class GroupDescReply(Message, frozen=True):
-    """The groups."""
-
     groups: tuple[GroupDesc, ...] = ()
     more: bool = False
 

@@ -62,16 +62,12 @@ class MeterConfigRequest(Message, frozen=True):
 
 
 class MeterConfig(Value, frozen=True):
-    """A meter."""
-
     meter_id: int
     flags: int
     bands: tuple[Band, ...] = ()
 
 
 class MeterConfigReply(Message, frozen=True):
-    """The meters."""
-
     meters: tuple[MeterConfig, ...] = ()
     more: bool = False
 

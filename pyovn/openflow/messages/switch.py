@@ -74,8 +74,6 @@ class DescRequest(Message, frozen=True):
 
 
 class DescReply(Message, frozen=True):
-    """The switch's description."""
-
     manufacturer: str = ""
     hardware: str = ""
     software: str = ""

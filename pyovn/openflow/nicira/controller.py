@@ -57,7 +57,7 @@ _WIDTHS = {MAX_LEN: 4, CONTROLLER_ID: 4, REASON: 1, METER_ID: 4}
 @decodes_nicira(CONTROLLER2)
 def _decode2(data: bytes, version: int) -> Action:
     if any(data[10:16]):
-        raise OpenFlowError(Fault.NXBRC_MUST_BE_ZERO, "controller with padding that is not zero")
+        raise OpenFlowError(Fault.NXBRC_MUST_BE_ZERO, "controller action has nonzero padding")
     numbers: dict[int, int] = {}
     userdata, pause = b"", False
     for kind, payload in read_properties(data[16:]):

@@ -496,7 +496,8 @@ class Replica:
                 self._last_transaction, self._former_monitor = NO_TRANSACTION, None
             self._conditions_in_flight = False
         else:
-            # Rows would be missing. The next connection asks for them at its start, or for all rows if that is refused too.
+            # The replica would lack rows, so reconnect. The new monitor request carries the conditions. If that is refused too, all rows
+            # are monitored.
             self._disconnect(f"conditions refused: {error_of(reply.error)}")
 
 

@@ -118,7 +118,7 @@ class ReadColumn:
 
 
 class _Known(dict[bytes, Any]):
-    """The values of a column by their JSON, which mostly repeats that of other rows."""
+    """The values of a column, keyed by JSON, which mostly repeats that of other rows."""
 
     def __init__(self, column: ReadColumn) -> None:
         self._read, self._default = column.read, column.default

@@ -41,6 +41,5 @@ class Locks:
         return [(name, heir) for name, heir in heirs if heir is not None]
 
     def owner(self, name: str) -> Hashable | None:
-        """The lock's owner."""
         line = self.lines.get(name)
         return line[0] if line else None

@@ -67,7 +67,7 @@ class TableData:
         return old
 
     def add(self, made: dict[str, Table]) -> None:
-        """Insert new rows by their uuids."""
+        """Insert new rows, keyed by uuids."""
         self.rows.update(made)
         for index in self.indexes:
             index.add_all(made.values())

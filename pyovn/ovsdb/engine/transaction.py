@@ -76,7 +76,6 @@ class Transaction:
         return uuid
 
     def data(self, table: type[Table]) -> TableData:
-        """A table's data."""
         return self.tables[table.__table__]
 
     def put(self, data: TableData, uuid: str, new: Table | None) -> None:

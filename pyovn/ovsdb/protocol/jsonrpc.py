@@ -44,8 +44,7 @@ class Reply(NamedTuple):
 
 Message = Request | Notify | Reply
 
-# A string without escapes, or a relevant byte. No group repeats: for a long message the regex engine would keep as many
-# positions for backtracking.
+# Matches a string without escapes, a quote or a brace. A repeated group would store a backtracking position for each repetition.
 _TOKEN = re.compile(rb'"[^"\\]*"|["{}]')
 _BACKSLASH = 0x5C
 _OPEN, _CLOSE = b"{}"

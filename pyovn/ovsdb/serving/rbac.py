@@ -25,7 +25,7 @@ WORDS: dict[type, str] = {
 """The verb for each operation in an error."""
 
 OPERATIONS: dict[str, type] = {"insert": Insert, "delete": Delete, "update": Update, "mutate": Mutate}
-"""The operations that change rows, by their names in JSON."""
+"""The operations that change rows, keyed by names in JSON."""
 
 
 @dataclass(frozen=True, slots=True)

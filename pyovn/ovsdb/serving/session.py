@@ -34,7 +34,7 @@ class Watch:
     missed: NetChanges = field(default_factory=dict)
     """The merged changes for this monitor from commits that the history has dropped while the client was slow."""
     shares: dict[int, list[list[Change]]] = field(default_factory=dict)
-    """The changes that concern it and that it has not been sent, by their commit's position."""
+    """The changes that concern it and that it has not been sent, keyed by commit's position."""
     omitted: dict[int, Sequence[str]] = field(default_factory=dict)
     """The tables whose new rows the client knows, by the position of its own commit."""
 

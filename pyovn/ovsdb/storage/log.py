@@ -62,8 +62,7 @@ class Storage(Protocol):
     def lock(self, path: str) -> Callable[[], None]:
         """Lock a file against other writers; returns a function that unlocks it. `BlockingIOError` if it is locked."""
 
-    def read(self, path: str) -> bytes:
-        """The whole file."""
+    def read(self, path: str) -> bytes: ...
 
     def open(self, path: str) -> File:
         """Open an existing file for appending."""

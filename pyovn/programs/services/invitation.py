@@ -44,7 +44,7 @@ class Token(NamedTuple):
 
 
 class Application(NamedTuple):
-    """A host's message."""
+    """A host's request for a certificate."""
 
     secret: str
     request: str

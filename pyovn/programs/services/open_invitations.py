@@ -24,8 +24,6 @@ NO_RENEWAL = "the central node accepts no renewals now; run `ovn-ctl renew-centr
 
 
 class Invitation(NamedTuple):
-    """An open invitation."""
-
     host: str
     """The name in the token. A space and the chassis name follow, if this is the hostname of a chassis that may keep its name."""
     remote: str
@@ -67,7 +65,7 @@ class Invitations:
         return renewal.expires if (renewal := _read(self._renewal)) else None
 
     def unused(self) -> dict[Path, Invitation]:
-        """The invitations that have not expired, by their files."""
+        """The invitations that have not expired, keyed by files."""
         return {file: invitation for file in self.folder.glob("*.json") if (invitation := _read(file))}
 
     def cancel(self, name: str) -> int:

@@ -259,4 +259,4 @@ _PARTS: dict[str, tuple[Callable[[OpenFlowClient], Iterator[str]], Callable[[str
     "groups": (_dump_groups, lambda line: parse_group(line.removeprefix(_ADD_OR_MODIFY), of.GroupCommand.ADD_OR_MODIFY)[0]),
     _FLOWS: (_dump_flows, _parse_flow),
 }
-"""How each file is written and parsed, by its suffix. Entries may refer to those of earlier files."""
+"""How each file is written and parsed, keyed by suffix. Entries may refer to those of earlier files."""

@@ -77,8 +77,6 @@ def plain_text_warnings(settings: Settings) -> Iterator[str]:
 
 
 class Southbound(Database):
-    """The southbound database."""
-
     def __init__(self, settings: Settings) -> None:
         super().__init__(settings, "sb")
 

@@ -19,7 +19,6 @@ from pyovn.schemas import nb, sb
 
 
 def usage() -> str:
-    """The help text."""
     lines = [f"  {shown(option):28}{option.help}" for option in (*OPTIONS, *TLS, *COMMON[:1])]
     return "\n".join([f"usage: {NAME} [OPTIONS] [{'|'.join(PARTS)}]", "", "Draws the logical network, the hosts, or both.", "", *lines, ""])
 

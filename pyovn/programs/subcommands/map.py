@@ -65,7 +65,6 @@ MAX_QUESTIONS = 16
 
 
 def usage() -> str:
-    """The help text."""
     lines = [f"  {shown(option):28}{option.help}" for option in (*OPTIONS, *TLS, *COMMON[:1])]
     about = "Shows the network in a browser, and serves Prometheus metrics at /metrics."
     return "\n".join([f"usage: {NAME} [OPTIONS]", "", about, "", *lines, ""])

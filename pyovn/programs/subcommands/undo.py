@@ -18,7 +18,6 @@ from pyovn.schemas import nb
 
 
 def usage() -> str:
-    """The help text."""
     lines = [f"  {shown(option):28}{option.help}" for option in (*OPTIONS, *TLS[:3], *COMMON[:1])]
     return "\n".join([f"usage: {NAME} [OPTIONS] [TRANSACTION...]", "", DESCRIPTION, "", *lines, ""])
 

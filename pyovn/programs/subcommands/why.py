@@ -49,7 +49,6 @@ class ThisHost(HostAccess):
         return LocalSystem(DAEMON_TIMEOUT_S)
 
     def is_hung(self, remote: str) -> bool:
-        """See `HostAccess`."""
         try:
             client = blocking.connect(remote)
             try:

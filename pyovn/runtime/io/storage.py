@@ -89,7 +89,6 @@ class Disk:
         return unlock
 
     def read(self, path: str) -> bytes:
-        """The whole file."""
         with open(path, "rb") as file:
             return file.read()
 

@@ -190,7 +190,6 @@ def id_of(program: int) -> int:
 
 
 def name_of(program: int) -> str:
-    """A program's name."""
     return _info(program, bytes(_INFO_SIZE))[_NAME_AT : _NAME_AT + MAX_NAME].rstrip(b"\0").decode()
 
 

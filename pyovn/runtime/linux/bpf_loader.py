@@ -87,11 +87,11 @@ class Maps:
         return self._open[name]
 
     def array(self, declared: Array[Value]) -> SharedArray[Value]:
-        """An array."""
+        """Map a declared array into this process."""
         return SharedArray(self._kernel_map(declared), declared.value)
 
     def hash(self, declared: Hash[Key, Value]) -> SharedHash[Key, Value]:
-        """A hash table."""
+        """Open a declared hash table."""
         return SharedHash(self._kernel_map(declared), declared)
 
     def load(self, image: Image) -> int:

@@ -89,7 +89,6 @@ class UdpPort:
 
     @property
     def port(self) -> int:
-        """The port number."""
         return int(self._sock.getsockname()[1])
 
     def join_datagrams(self, is_wanted: bool) -> None:

@@ -39,8 +39,6 @@ DATAPATH_TYPES = ("netdev", "system")
 
 
 class WantedPort(NamedTuple):
-    """An interface's configuration."""
-
     row: Interface
     """The columns that the switch writes may be outdated."""
     owner: Port
@@ -68,8 +66,6 @@ class WantedPort(NamedTuple):
 
 
 class WantedController(NamedTuple):
-    """A controller's configuration."""
-
     row: Controller
     target: str
     inactivity_probe_ms: int

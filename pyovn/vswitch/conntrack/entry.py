@@ -78,7 +78,7 @@ class CommitError(Exception):
 
 @dataclass(slots=True, eq=False)
 class CtEntry:
-    """A committed connection."""
+    """A committed connection, with its tuples in both directions."""
 
     original: Key
     """The key of its first packet, as it arrived."""
@@ -163,8 +163,10 @@ def has_share(tracker: Conntrack, key: Key) -> bool:
 
 
 def begin(tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, now: float, is_admitted: bool) -> CtEntry:
-    """Create a connection for a packet that may begin one; `CommitError` if there is no room or no free tuple. `is_admitted`: the packet
-    has found a zone in which it has a share, this one or an earlier one."""
+    """Create a connection for a packet that may begin one. Raises `CommitError` if the table is full or no tuple is free.
+
+    `is_admitted` says that the packet is within the quota of this zone or of an earlier one.
+    """
     limit = tracker.limits.get(key.zone, tracker.default_limit)
     if limit and len(tracker.zones.get(key.zone, ())) >= limit:
         ZONE_FULL.count += 1

@@ -39,7 +39,6 @@ class Part(NamedTuple):
 
     @property
     def version(self) -> int:
-        """The IP version."""
         return version_of(self.packet)
 
 

@@ -42,10 +42,9 @@ class Visits:
     made: list[CtEntry] = field(default_factory=list)
     """The connections that the packet has begun; their keys are among the absent ones."""
     is_unique: bool = False
-    """Whether they also depended on something else."""
+    """Whether the results also depended on state that is not recorded here, so that they cannot be reused."""
     has_share: bool = False
-    """Whether a zone has had room for the packet's connection. VMs share the zones of their routers, so it then gets room in the next
-    ones too."""
+    """Whether the packet was within its quota in some zone. VMs share their routers' zones, so it then skips the quota of later zones."""
     segment: Segment | None = None
     """The packet's TCP segment, once a pass has validated it."""
 

@@ -77,8 +77,6 @@ class Status(IntFlag):
 
 
 class Connection(NamedTuple):
-    """A tracked connection."""
-
     original: Key
     reply: Key
     mark: int
@@ -132,11 +130,11 @@ class Datapath(Protocol):
 
     @property
     def follows_tracker(self) -> bool:
-        """Whether it uses the settings of the Python datapath's `Conntrack`: table size, sweep interval, checks and fragments."""
+        """Whether the datapath uses the settings of the Python datapath's `Conntrack`: table size, sweep interval, checks and fragments."""
 
     @property
     def chooses_buckets(self) -> bool:
-        """Whether it supports `Recirc.choice`."""
+        """Whether the datapath supports `Recirc.choice`."""
 
     @property
     def first_id(self) -> int:

@@ -26,7 +26,7 @@ class Configuration:
     files: dict[str, str] = field(default_factory=dict)
     """File contents by path, relative to swanctl's directory."""
     connections: dict[str, str] = field(default_factory=dict)
-    """The name of each tunnel's connection, by its interface."""
+    """The name of each tunnel's connection, keyed by interface."""
 
 
 def configuration(tunnels: Iterable[Tunnel], skb_mark: str = "") -> Configuration:

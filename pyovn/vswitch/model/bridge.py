@@ -74,7 +74,7 @@ class Bridge:
     has_default_flow: bool = False
     """Whether the switch has given it a NORMAL flow, because it is not secure and has no controller."""
     is_alone: bool = False
-    """Whether it forwards like an ordinary switch, because no controller is connected."""
+    """Whether the bridge forwards like an ordinary switch, because no controller is connected."""
     ports: dict[int, BridgePort] = field(default_factory=dict)
     bonds: dict[BridgePort, Bond] = field(default_factory=dict)
     """By member."""

@@ -60,7 +60,7 @@ class Classifier:
     order: list[Subtable] = field(default_factory=list)
     """By descending `max_priority`, so that a search can stop early."""
     ordered: dict[Partition, None] = field(default_factory=dict)
-    """The partitions that have an `order`."""
+    """The partitions whose `order` is cached."""
     generated: dict[tuple[Subtable, ...], Search] = field(default_factory=dict)
     """The generated functions, by a partition's `order`."""
     partitions: dict[int, Partition] = field(default_factory=dict)

@@ -58,7 +58,7 @@ class FrozenState(NamedTuple):
     is_new: bool = False
     """Whether the packet has opened a connection in an earlier pass. Only recorded for `pyovn observe`."""
     was_committed: bool = False
-    """Whether it comes from `ct(commit)`. Only recorded for `pyovn observe`."""
+    """Whether the recirculation comes from `ct(commit)`. Only recorded for `pyovn observe`."""
     from_host: bool = False
     """Whether the packet may have connection tracking fields from the host's own stack."""
 

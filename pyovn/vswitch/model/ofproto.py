@@ -114,7 +114,7 @@ class Ofproto:
     """The ports that are network devices, by name."""
     patches: dict[str, tuple[Bridge, BridgePort]] = field(default_factory=dict)
     tunnels: dict[int, list[IngressPort]] = field(default_factory=dict)
-    """Tunnel ports by their remote address; 0 for those that take any."""
+    """Tunnel ports, keyed by remote address; 0 for those that take any."""
     dp_ports: DatapathPorts = field(default_factory=DatapathPorts)
     effects: list[object] = field(default_factory=list)
     packet_ins: list[object] = field(default_factory=list)

@@ -86,7 +86,6 @@ class Rule:
 
     @property
     def removed(self) -> bool:
-        """Whether it has been removed from its table."""
         return self.visibility is GONE
 
     @property

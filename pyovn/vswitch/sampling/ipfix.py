@@ -73,7 +73,7 @@ class Exporter:
         """Oldest first."""
         self.flows = self.messages = 0
         self.sampled = {0: 0, ETH_IPV4: 0, ETH_IPV6: 0}
-        """Packets by their Ethernet type; 0 for others."""
+        """Packets, keyed by Ethernet type; 0 for others."""
         self._templates: dict[tuple[Element, ...], int] = {}
         self._domains: dict[int, Domain] = {}
 

@@ -14,7 +14,6 @@ _STP_STATES: dict[State | None, int] = {State.LEARNING: 1 << 8, State.FORWARDING
 
 
 def describe_port(port: BridgePort) -> PortDesc:
-    """The OpenFlow description of a port."""
     config = port.config | (0 if port.admin_up else PortConfig.DOWN)
     state = PortState.LIVE if port.is_live else 0 if port.up else PortState.LINK_DOWN
     tree = _STP_STATES.get(port.stp_state, 0) | PortState.BLOCKED * port.is_blocked

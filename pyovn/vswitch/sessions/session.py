@@ -76,7 +76,7 @@ class Session:
 
     @property
     def is_ready(self) -> bool:
-        """Whether it has a waiting message that the revalidator does not hold up."""
+        """Whether the session has a waiting message that need not wait for the revalidator."""
         return bool(self.waiting) and not (self.is_blocked and self.is_blocked())
 
     def log_flow_mods(self, now: float) -> None:

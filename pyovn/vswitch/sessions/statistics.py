@@ -37,7 +37,7 @@ def _selected(bridge: Bridge, message: of.FlowStatsRequest | of.AggregateRequest
 
 
 class RestOfDump(Message, frozen=True):
-    """Flows that are still to be sent. This waits before the session's other requests, but not before those of other sessions."""
+    """The unsent part of a flow dump. It blocks this session's later requests, but not other sessions."""
 
     rules: deque[Rule]
     is_plain: bool

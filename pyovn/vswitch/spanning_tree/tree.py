@@ -106,14 +106,10 @@ class SpanningTree(Protocol):
     def change_topology(self, now: float) -> None:
         """Act as if a port had begun to forward."""
 
-    def receive(self, port: str, data: Bpdu, now: float) -> None:
-        """See `Machine`."""
+    def receive(self, port: str, data: Bpdu, now: float) -> None: ...
 
-    def tick(self, now: float) -> None:
-        """See `Machine`."""
+    def tick(self, now: float) -> None: ...
 
-    def due(self) -> float:
-        """See `Machine`."""
+    def due(self) -> float: ...
 
-    def take(self) -> list[Send | Flush]:
-        """See `Machine`."""
+    def take(self) -> list[Send | Flush]: ...

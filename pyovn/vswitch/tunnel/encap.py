@@ -31,7 +31,7 @@ MAX_SEGMENTS, MAX_BYTES = 64, 65000
 
 
 class TunnelError(ValueError):
-    """An invalid datagram."""
+    """A datagram has an invalid tunnel header."""
 
 
 class Decapsulated(NamedTuple):

@@ -99,7 +99,7 @@ def _tunnel_text(op: TunnelOutput, config: TunnelConfig, header: bytes) -> str:
 
 
 def erspan_text(config: gre.GreConfig, session: str = "") -> str:
-    """An ERSPAN header."""
+    """The text of an ERSPAN header in a datapath action."""
     rest = f"idx={config.mark:#x}" if config.version == 1 else f"dir={config.direction},hwid={config.hardware:#x}"
     return f"erspan(ver={config.version},{session}{rest})"
 

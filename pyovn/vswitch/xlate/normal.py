@@ -81,7 +81,6 @@ def _admits(xlate: Xlate, port: BridgePort, vlan: int, source: int) -> bool:
 
 
 def _is_gratuitous_arp(xlate: Xlate) -> bool:
-    """Whether it is gratuitous ARP."""
     if xlate.flow[slot.ETH_TYPE] != ETH_ARP or peek(xlate, slot.ETH_DST) != BROADCAST:
         return False
     op = peek(xlate, slot.NW_PROTO)

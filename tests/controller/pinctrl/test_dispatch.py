@@ -121,7 +121,7 @@ def test_packet_ins_are_logged_at_debug_level(caplog: pytest.LogCaptureFixture) 
     assert line == head + "src-mac=c0:ff:ee:00:00:11, dst-mac=c0:ff:ee:00:00:01| src-ip=10.0.0.11, dst-ip=10.0.0.1"
 
 
-def test_before_the_first_rows_dhcp_is_served_and_the_latest_other_packets_wait() -> None:
+def test_dhcp_is_served_and_other_packets_are_queued_until_rows_are_loaded() -> None:
     desk = Dispatcher(network())
     desk.take_all([*[packet(Opcode.PUT_ARP, udp4())] * 1001, packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"later")], 0.0, has_rows=False)
     assert desk.counters.served == {"PUT_DHCP_OPTS": 1}

@@ -33,11 +33,11 @@ _FEW_PACKETS = 100
 
 
 class FullError(Exception):
-    """A table of the kernel has no room."""
+    """A table of the kernel is full."""
 
 
 class MasksFullError(Exception):
-    """There is no room for a flow's mask."""
+    """A list of masks is full."""
 
 
 class Numbers:

@@ -71,7 +71,7 @@ class ModuleDatapath:
         self._inherited = self.table.inherited_ports | {number_in(found[Vport.PORT_NO]) for found in families.dump(families.vport)}
         self._numbers = cycle(range(1, MAX_PORTS))
         self._packets: dict[int, tuple[DpPacket, Sequence[DpAction], float]] = {}
-        """The packets that wait to be sent, by their position among the requests."""
+        """The packets that wait to be sent, keyed by position among the requests."""
         self._own, self._bfd, self._samples = (UpcallSocket() for _ in range(3))
         """Separate sockets for packets that the switch has made, for BFD, which no flood may delay, and for samples, which must delay
         nothing."""

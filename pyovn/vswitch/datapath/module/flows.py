@@ -55,7 +55,7 @@ class FlowTable:
         self.waiting: list[Request] = []
         """Requests that `flush` sends."""
         self._puts: dict[int, bytes] = {}
-        """The identifiers of the flows in `waiting`, by their position."""
+        """The identifiers of the flows in `waiting`, keyed by position."""
         self._logged: set[int | None] = set()
         self.inherited: dict[bytes, None] = {}
         """The attributes that name the flows of a previous process."""

@@ -78,9 +78,9 @@ class Chain:
     longest: int
     """The maximum length to which this applies; 0: any."""
     allows_patterns: bool
-    """Whether they set no addresses or ports except by NAT, and hash none."""
+    """Whether the megaflows set no addresses or ports except by NAT, and hash none."""
     has_one_choice: bool
-    """Whether this holds for all their NAT."""
+    """Whether each NAT action of the megaflows has only one possible result."""
     port_bits: tuple[int, ...]
     """The bits of `_PORTS` on which they depend."""
     packets: int = 0

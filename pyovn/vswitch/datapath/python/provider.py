@@ -43,7 +43,7 @@ class UserspaceDatapath(DatapathState):
     chooses_buckets: bool = False
     first_id: int = 0
     udp_ports: Counter[int] = field(default_factory=Counter)
-    """The number of tunnels by their UDP port."""
+    """The number of tunnels, keyed by UDP port."""
 
     @property
     def connections(self) -> UserspaceConnections:

@@ -48,7 +48,7 @@ _SLOTS_FOR_A_SOURCE_BUCKET, _LISTED_FOR_A_SOURCE = 16, 4
 
 
 class Connection(Struct):
-    """A slot."""
+    """One slot of the connection table."""
 
     state: Atomic
     tuples: Annotated[list[Tuple], 2]

@@ -195,7 +195,8 @@ def _track_new(packet: Packet, ct: Ct) -> int:
 
 @separate
 def _find_room(packet: Packet, zone: int, client: int) -> int:
-    """Own a slot. VMs share the zones of their routers, so a packet that has had room in one zone gets a free slot in the next ones too."""
+    """Allocate a connection slot, evicting if necessary. VMs share their routers' zones, so a packet within its quota in one zone skips the
+    quota of later zones."""
     packet.has_share |= connections.has_share(zone, client)
     for _ in range(_SEARCHES):
         slot = connections.take_slot(packet.now) if packet.has_share else NOWHERE

@@ -43,7 +43,7 @@ class MaskList(Struct):
 
 
 class FlowSlot(Struct):
-    """A megaflow."""
+    """One slot of the megaflow table."""
 
     mask: u32
     first_action: u32

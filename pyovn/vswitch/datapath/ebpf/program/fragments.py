@@ -93,7 +93,7 @@ class _Unit(Struct):
 
 
 class Contents(Struct):
-    """A slot's bytes."""
+    """The bytes of one reassembly slot."""
 
     seen: _Seen
     """A bit for each unit."""

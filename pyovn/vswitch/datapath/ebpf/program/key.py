@@ -17,8 +17,6 @@ MAX_FORKS = 16
 
 
 class Mac(Struct):
-    """An Ethernet address."""
-
     parts: Annotated[list[u16], 3]
 
 
@@ -69,8 +67,6 @@ class Headers(Struct):
 
 
 class Label(Struct):
-    """A connection's label."""
-
     high: i64
     low: i64
 
@@ -196,7 +192,7 @@ class Packet(Struct):
     """The result of `validation`; 0 until `ct` needs it."""
     segment: Segment
     has_share: i64
-    """Whether a zone has had room for the packet's connection; see `connections.has_share`."""
+    """Whether the packet was within its quota in some zone; see `connections.has_share`."""
     wire: Headers
     wire_quote: Tuple
     """The headers that are currently in the frame's bytes."""

@@ -81,7 +81,7 @@ def _reset(packet: Packet) -> None:
 
 @separate
 def _begin(skb: Skb, packet: Packet) -> int:
-    """The first pass."""
+    """Start a packet's first pass through the flow table."""
     settings = SETTINGS[0]
     if settings.inherited_generation:
         packet.current.key.generation = settings.inherited_generation

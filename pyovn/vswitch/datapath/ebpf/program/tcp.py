@@ -71,7 +71,7 @@ class Side(Struct):
     """The highest number that it has acknowledged, if `has_acknowledged`."""
     has_acknowledged: u8
     is_waiting: u8
-    """Whether it is waiting for the acknowledgment of `end`."""
+    """Whether this side is waiting for the acknowledgment of `end`."""
     options: u8
     is_liberal: u8
     """Whether its segments may be outside the windows."""
@@ -255,7 +255,7 @@ def _after_syn(tcp: Conversation, segment: Segment, stage: int, direction: int) 
             return stage
         tcp.is_simultaneous = True
         return _SYN_SENT2
-    # A firewall admits all segments of a connection, so the server's side must not open a new one this way.
+    # Reject a SYN in the reply direction. ACLs allow all packets of a tracked connection, so the server could use it to bypass them.
     if direction and stage != _TIME_WAIT:
         return REJECTS
     if stage in (_TIME_WAIT, _CLOSE) and (tcp.is_closing or (tcp.last_kind == RST and tcp.last_direction == direction)):
