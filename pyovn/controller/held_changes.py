@@ -165,7 +165,7 @@ def _subjects(db: Engine, change: Change) -> Iterable[str]:
         return ()
     if table is sb.LogicalDPGroup:
         before, after = (set(row.datapaths) if isinstance(row, sb.LogicalDPGroup) else set() for row in (old, new))
-        # A datapath that leaves the group is no longer among the users of its flows' sets.
+        # After a datapath leaves a group, the index no longer links it to the sets of the group's flows.
         flows = (db.get(sb.LogicalFlow, ref) for ref in db.find(sb.LogicalFlow, "logical_dp_group", uuid)) if before - after else ()
         return (uuid, *sorted(before ^ after), *(name for flow in flows if flow for name in _names(expanded(db, flow.match))))
     if table in (sb.ACLID, sb.Meter, sb.MeterBand):
@@ -188,7 +188,7 @@ def _subjects_of(db: Engine, row: object) -> Iterator[str]:
         case sb.AddressSet():
             yield from (row.name, *SET_USERS(db, Clause(sb.AddressSet, "name", "==", row.name)))
         case sb.PortGroup():
-            # Flows name a datapath's part of a group without the datapath's key.
+            # Flows refer to a port group by its name without the datapath's key.
             key, _, name = row.name.partition("_")
             yield from (name if key.isdecimal() else row.name, *SET_USERS(db, Clause(sb.PortGroup, "name", "==", row.name)))
         case sb.LoadBalancer():

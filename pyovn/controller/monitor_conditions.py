@@ -138,7 +138,7 @@ class MonitorConditions:
         answers, missing = self._subscription.answers, self._subscription.missing
         kinds = [(reason.datapath, wide) for reason, clause in missing if reason.is_essential and (wide := wider(clause))]
         waiting = {datapath for datapath, _ in kinds} | (self._held.subjects if kinds else set())
-        # Rows come before the answer to the request that asked for them, and that answer cannot meet the needs that follow from them.
+        # The server sends rows before its reply to the request for them. So that reply cannot cover the further needs of these rows.
         since = self._subscription.answers_before_next_request
         self._waiting_since = {datapath: self._waiting_since.get(datapath, since) for datapath in waiting}
         if kinds and (answers >= min(self._waiting_since.values()) + NARROW_ANSWERS or self._is_overdue()):
@@ -153,7 +153,7 @@ class MonitorConditions:
         self._has_host_rows = HOST not in reasons
         self._follow_configuration(is_consistent=self._has_host_rows and lacking.isdisjoint(self._copied))
         if self._nb_cfg is None or not self._has_host_rows:
-            # The agent gets nothing before its first complete state. Nor after a new name, or while all rows are on their way.
+            # Hold all changes until the first complete state, after a change of the chassis name, and while all rows are being fetched.
             self._held.hold(changes)
             released = []
         else:

@@ -118,7 +118,7 @@ class Answers:
         try:
             yield
         except (CommandRefused, DatapathError) as error:
-            # The same commands as in ovs-dpctl, with a prefix.
+            # These are the commands of ovs-dpctl, so their errors begin with the program's name.
             speaker = f"{self._process.name}: " if command.name.startswith("dpctl/") else ""
             raise CommandError(f"{speaker}{error}") from None
         except Exception as error:

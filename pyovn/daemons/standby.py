@@ -67,7 +67,7 @@ def offer_cluster_reset(commands: Commands, stores: Mapping[str, object]) -> Non
 
 
 def _reset(store: object, _words: Sequence[str]) -> str:
-    # Only a connection to a server has seen a cluster.
+    # Only a replica of a server has a cluster state to reset.
     if isinstance(store, Replica):
         store.reset_cluster_state()
     return ""

@@ -178,7 +178,7 @@ def compile_alike(match: str, needs: Expression | None, lookups: Lookups, beside
     filled: list[FilledPart] = []
     key: list[object] = [id(needs)]
     if "||" in match and "is_chassis_resident" in match:
-        # Among alternatives, a port's name would make a kind of its own.
+        # Replace `is_chassis_resident` by its value. Otherwise each port name would make a new form in the cache.
         match = _NESTED_RESIDENT.sub(lambda found: "1" if lookups.is_resident(found[1]) else "0", match)
     for part in parts_of(match):
         found = read_part(part)

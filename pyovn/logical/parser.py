@@ -279,7 +279,7 @@ def _parse_from_constant(cursor: Cursor, scope: Scope, negated: bool) -> tuple[E
     token = cursor.token
     left = parse_constants(cursor, scope)
     if token.text in ("0", "1") and cursor.kind not in _RELATIONS:
-        # At the end of the input, "1" is a whole match and "2" half a comparison.
+        # At the end of the input, "1" is a complete match, and "2" an incomplete comparison.
         return (TRUE if (token.text == "1") != negated else FALSE), True
     first = _parse_relation(cursor)
     ref = parse_field(cursor, scope)

@@ -190,7 +190,7 @@ def split(offered: Operations, at_fault: Container[Subject], store: Store) -> tu
             break
         left_out |= needy
     kept = [found for subject, each in offered.items() if subject not in left_out and (found := _without(each, absent, store))]
-    # A row of a table that is no root would vanish at once without a reference.
+    # The server garbage-collects a new row of a non-root table if nothing refers to it, so do not send one.
     held = {uuid for each in kept for _, uuid in _references(each.table, values_in(each))}
     lasting = (each for each in kept if not isinstance(each, Insert) or table_schema(each.table).is_root or each.uuid in held)
     return list(lasting), list(left_out.values())

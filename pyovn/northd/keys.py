@@ -186,7 +186,7 @@ class Keys:
 
     def _next_free(self, request: KeyRequest) -> int | None:
         scope, retired = self._scope(request), self.retired.get(request.scope, 0)
-        # An owner may get its own key back.
+        # A freed key is reserved against others, but its former owner may get it back.
         recent = self._freed.get(request.scope, {}) if self._patient or not self._lowest else {}
         freed = {key for owner, key in recent.items() if owner != request.owner}
         if self._lowest:

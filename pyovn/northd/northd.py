@@ -233,7 +233,7 @@ class Northd:
         # Without NB_Global, SB_Global would be deleted, although it also holds the server's remotes.
         missing = compilation.operations(wall_ms) if self.nb.rows(nb.NBGlobal) else []
         sent = term.sb.write(missing, now, partial(fail_closed, self.sb))
-        # If the report itself is refused, it cannot mention that.
+        # Skip the line about a refused report, because the report itself cannot contain it.
         lines = tuple(line for line in self.left_out if not re.search("external_ids.* in NB_Global", line))
         if lines != self._report.left_out:
             self._set_report(replace(self._report, left_out=lines))

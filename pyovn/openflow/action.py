@@ -373,7 +373,7 @@ class DebugSlow(Value, frozen=True):
     """For tests: keep the packet out of the fast path."""
 
 
-# Instructions, which OpenFlow 1.1 and later wrap around an action list.
+# Instructions, which wrap an action list in OpenFlow 1.1 and later.
 
 
 class Meter(Value, frozen=True):

@@ -142,7 +142,7 @@ def encode_parts(message: Message, version: int, xid: int, prefer: Collection[st
     if len(entries) <= 1:
         import logging
 
-        # Only a flow can be this large, in a version whose actions are longer than in its own. The other flows must still be sent.
+        # Only a flow can exceed the limit, when it is dumped in a version with longer actions. Skip it, and send the other flows.
         logging.getLogger("ofp_flow").warning("Flow exceeded the maximum flow statistics reply size and was excluded from the response set")
         return [encode(replace(message, **{name: ()}), version, xid, prefer)]
     first = replace(message, **{name: entries[: len(entries) // 2], "more": True})

@@ -146,7 +146,7 @@ class Session:
         if state == self.state:
             return
         if state == UP:
-            # Packets may be sent faster now, which the peer must know first.
+            # The transmit interval may get shorter, so start a poll sequence to notify the peer first.
             self.is_polling = True
         elif state == DOWN:
             self.diagnostic, self.is_polling = self.terms.diagnostic or diagnostic, False

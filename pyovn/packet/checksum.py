@@ -14,7 +14,7 @@ def ones_sum(data: bytes) -> int:
     """The one's complement sum of big-endian 16-bit words; an odd last byte is padded with zero."""
     number = int.from_bytes(data, "big")
     if len(data) > 1000:
-        # Adding the halves takes less time than it saves in the division.
+        # Fold the number in half first, which makes the division faster.
         number = (number >> _HALF_BITS) + (number & _HALF)
     if len(data) & 1:
         number <<= 8

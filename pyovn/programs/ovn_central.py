@@ -59,10 +59,10 @@ class _Writable:
 
 def setup(process: Process) -> None:
     """Open both files, serve them, and start compiling."""
-    # Clients that reconnect then need not receive hundreds of thousands of flows again.
+    # Keep the history, so that reconnecting clients need not receive hundreds of thousands of flows again.
     databases = DatabaseServer(process.network, disk_world(schemas.classes_for), remembers=True, trim=process.trim)
     process.at_exit.append(databases.close)
-    # The compiler needs exactly these schemas.
+    # Refuse conversions, because ovn-northd needs exactly these schemas.
     databases.server.convert = None
     dbdir, rundir = process.paths.dbdir, process.paths.rundir
     try:

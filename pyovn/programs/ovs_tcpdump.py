@@ -90,7 +90,7 @@ class PortMirror:
         """Make device, port and mirror, and remove them afterwards."""
         is_missing = netdev.read_link(self.device) is None
         if is_missing and self._get("Port", self.device, MARK):
-            # An earlier run was killed.
+            # Remove the mirror that a killed earlier run has left.
             self._remove()
         if self._get("Mirror", self._name):
             raise ServiceError(f"{self._port} already has the mirror {self._name}: does another {NAME} run?")

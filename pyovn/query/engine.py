@@ -313,7 +313,7 @@ class Engine:
         if cell.state > CLEAN:
             self._refresh(cell)
         if cell.state == FAILED:
-            # Queries that read a failed one fail, too, up to the unit that is left out.
+            # Queries that read a failed query fail too. The exception ends at the unit, whose results are skipped.
             raise cell.value.with_traceback(None)
         return cell.value
 

@@ -137,7 +137,7 @@ def taken(database: Database, switch: Switch, but: str = "") -> set[str]:
     conditions = ((with_uuid(["uuid", port]), ["name", "!=", but]) for port in switch.ports)
     found = database.transact(*(select(PORTS, "addresses dynamic_addresses", *where) for where in conditions))
     entries = (split_words(text.lower()) for rows in found for row in rows for value in row.values() for text in elements(value))
-    # An entry with `dynamic` is only a request.
+    # An entry with `dynamic` requests an address, and does not own one yet.
     words = (word for entry in entries if "dynamic" not in entry for word in entry)
     return {*switch.routers, *(str(each.ip) if (each := _interface(word)) else word for word in words)}
 

@@ -76,7 +76,7 @@ class Plugin:
             raise CniError(errors.IN_USE, f"the container has an interface {attachment.interface} already")
         wiring, here = self._wiring(), self._host.namespace()
         bridge.check_joined(wiring.chassis)
-        # A container can come again after a crash of the host, without a DEL.
+        # After a crash of the host, a container can be added again without a DEL.
         wiring.detach(attachment)
         wiring.reclaim(but=gateway_of(wishes.switch) if wishes.host_gateway else None)
         switch = northbound.find_switch(self._northbound, wishes.switch)

@@ -26,7 +26,7 @@ STATUS = ("_version", "up", "status", "is_connected")
 
 def foresee(db: Rows, options: Options, expected: str) -> Foresight:
     """The changes that the commands run on `db` would make, and whether they may be committed."""
-    # The conditions that guard against other writers are about the server's rows.
+    # The `wait` guards refer to the server's rows, so they do not apply to the copy.
     operations = [operation for operation in db.operations() if operation["op"] != "wait"]
     tables = select(db.client, "OVN_Northbound", [(table, []) for table in db.schema.tables]) if operations or options.json else {}
     trial = {

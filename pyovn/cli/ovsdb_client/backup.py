@@ -70,7 +70,7 @@ def _read(data: bytes, *, force: bool) -> Database:
 
 def _in_schema_of_server(job: Job, database: Database) -> Database:
     wanted = schema_from_json(job.schema())
-    # A cluster has no ephemeral columns, and is the same database all the same.
+    # A clustered database has no ephemeral columns, so they are ignored in the comparison.
     if without_ephemeral(database.schema.to_json()) == without_ephemeral(wanted.to_json()):
         return database
     if database.schema.name != wanted.name and database.tables.keys() != wanted.tables.keys():

@@ -129,7 +129,7 @@ def set_replication_mode(vtep: Rows, ls: str, mode: str) -> None:
 @family.command
 def get_replication_mode(vtep: Rows, ls: str) -> str:
     """Print the replication mode of LS."""
-    # The text for an unset mode, which scripts know.
+    # Scripts expect this text for an unset mode.
     return f"{switch_of(vtep, ls)['replication_mode'] or '(null)'}\n"
 
 

@@ -70,7 +70,7 @@ def _why(call: QuestionRun) -> int:
     request = [[call.remote(NORTHBOUND), call.remote(SOUTHBOUND)], words, list(options), interfaces]
     reply = None if "direct" in options else call.host.ask_compiler(text_of(request))
     result = value_at(reply)[0] if reply else None
-    # An answer from ovn-northd stands, unless this machine is a host with faults.
+    # Use the answer from ovn-northd, unless this machine is a host with faults.
     amend = _local_faults(call, as_host=bool(interfaces)) if result is None or interfaces else None
     if result is None or amend:
         from pyovn.cli.why.replies import about_groups, about_pair

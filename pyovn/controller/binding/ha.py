@@ -41,7 +41,8 @@ def sessions_of(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     if group is None or ours is None:
         return
     members = [member.chassis for member in (db.get(sb.HAChassis, member) for member in group.ha_chassis) if member and member.chassis]
-    # A member without a Chassis row counts. If the sessions ended, the active gateway would seem cut off when that member returns.
+    # Count members without a Chassis row, too. Otherwise their BFD sessions would end, and the active gateway would seem cut off when such
+    # a member returns.
     if len(group.ha_chassis) < 2 or ours not in (*members, *group.ref_chassis):
         return
     for chassis in dict.fromkeys((*members, *(group.ref_chassis if ours in members else ()))):

@@ -194,7 +194,7 @@ def binding_operation(binding: Binding, row: sb.PortBinding) -> Operation:
     where = [*by_uuid(binding.port)]
     columns: dict[str, object] = {"chassis": binding.chassis, "encap": binding.encap, "up": binding.up}
     if binding.chassis is None:
-        # A port that migrates may be claimed by its new host before this arrives.
+        # Release the port only if it is still ours: the new host of a migrating port may claim it before this update arrives.
         where.append(Condition("chassis", "==", row.chassis))
         # A virtual port stays released until its address is seen again.
         columns["virtual_parent"] = None

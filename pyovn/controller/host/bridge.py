@@ -67,7 +67,7 @@ def _secured(switch: vswitch.OpenvSwitch, bridge: vswitch.Bridge) -> Iterator[Op
     if bridge.fail_mode != SECURE:
         log.warning("Integration bridge fail-mode changed to 'secure'.")
         yield Update(vswitch.Bridge, by_uuid(bridge.uuid), {"fail_mode": SECURE})
-        # `cur_cfg` shows when the switch has done this.
+        # Raise `next_cfg`, so that `cur_cfg` shows when the switch has applied the change.
         yield Mutate(vswitch.OpenvSwitch, by_uuid(switch.uuid), [Mutation("next_cfg", "+=", 1)])
 
 

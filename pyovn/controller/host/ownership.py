@@ -161,7 +161,7 @@ class Ownership:
             if (best := min(rows.candidates.values())) < rows.candidates[self._key]:
                 self._lose(rows, best.partition(" ")[2])
         elif rows.private:
-            # The others' time to answer begins when they can see the key.
+            # Start the election timeout only when the other machines can see our key.
             self._ends = now + ELECTION_S
         if now < self._ends:
             return

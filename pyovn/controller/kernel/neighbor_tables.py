@@ -112,7 +112,7 @@ class NeighborTables:
     def _read(self, family: Family, device: int) -> Iterator[Entry]:
         """The entries of a device, without those that have a VLAN, which are duplicates."""
         question = _NEIGHBOR.pack(_FAMILIES[family], 0, 0, 0, 0, 0) + attribute(_DEVICE, _NUMBER.pack(device))
-        # The device may have gone since.
+        # The device may have been deleted meanwhile.
         with suppress(OSError):
             for _, body in self._netlink.request(_GET, question, DUMP):
                 kind, _, index, state, flags, _ = _NEIGHBOR.unpack_from(body)

@@ -75,7 +75,7 @@ def set_members(db: Engine, name: str) -> tuple[tuple[str, str], ...]:
 def member_rule(pattern: RulePattern, text: str) -> tuple[Rule, ...]:
     """The flow of a pattern for one member."""
     (rule, gap), member = pattern, parse_member(text)
-    # While a set changes its address family, old members meet new patterns.
+    # While a set changes its address family, old members may have the wrong width for the new flows.
     if member is None or member.format.value != gap.symbol.bits:
         return ()
     return (Rule(rule.table, rule.priority, fill(rule.match, gap, member), rule.actions, rule.cookie),)

@@ -385,7 +385,7 @@ class Switch:
         while portion := list(islice(left, FLOWS_A_TURN)):
             self._send_portion(portion, list(filter(is_needed, portion)), bundled, survey)
             if len(portion) == FLOWS_A_TURN:
-                # `mark` has promised this update, even if nothing turns out to differ.
+                # `mark` has returned a number for this update, so it must be confirmed even if no flow differs.
                 is_owed = True
                 yield
         groups, meters = self._take_unused(self._groups, 0), self._take_unused(self._meters, 1)

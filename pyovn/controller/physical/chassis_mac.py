@@ -71,7 +71,7 @@ def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
     own = dict(parse_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or "")).get(PortOptions.network_name(row.options))
     for router in ROUTER_PORTS(db, row.datapath):
         yield from _restored(db, row, spot, plug, router)
-        # The physical network must know the MAC address of a gateway.
+        # Keep the source MAC address of a gateway, because the physical network must learn it.
         if own is not None and not router.is_gateway:
             yield _replaced(row, spot, plug, router, own)
 

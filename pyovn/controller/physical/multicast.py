@@ -50,7 +50,7 @@ def member_of(db: Engine, ref: str) -> Member:
     if row.type == LOCALPORT:
         return Member(local=to)
     if row.type == REDIRECT and row.chassis == chassis_ref(db):
-        # For a gateway port, the distributed router port counts.
+        # For a chassisredirect port, use its distributed router port.
         distributed = port_ref(db, PortOptions.distributed_port(row.options))
         other = db.get(sb.PortBinding, distributed) if distributed else None
         return Member(here=zoned(db, ref, (put(OUTPORT, other.tunnel_key), resubmit(OFTable.CHECK_LOOPBACK))) if other else ())

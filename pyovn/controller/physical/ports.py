@@ -216,7 +216,7 @@ def _plugged(db: Engine, ref: str, spot: PortKeys, plug: Plug) -> Iterator[Rule]
     out = (*plug.tagging, Output(plug.ofport), *plug.untagging)
     yield Rule(OFTable.LOGICAL_TO_PHYSICAL, 100, spot.match(OUTPORT), out, spot.cookie)
     if row.type == LOCALPORT:
-        # Packets from it stay on this host.
+        # Packets from this port stay on this host.
         yield Rule(OFTable.REMOTE_OUTPUT, 150, spot.match(INPORT), (resubmit(OFTable.LOCAL_OUTPUT),), spot.cookie)
     if row.type == LOCALNET:
         # Packets that are limited to this host do not leave by the physical network either.
@@ -242,7 +242,7 @@ def _arrivals(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug) -> It
         return
     yield Rule(table, 100, Match.of(wire), actions, spot.cookie)
     if SwitchConfig.vlan_passthru(row.options):
-        # The VMs' own tags, which the switch passes through.
+        # Frames with the VMs' own VLAN tags, which the switch passes through.
         yield Rule(table, 100, Match.of({"in_port": plug.ofport}), actions, spot.cookie)
         return
     # A priority tag (VLAN 0) counts as no tag.
@@ -293,7 +293,7 @@ def _remote(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
         by_wire = (put(OUTPORT, through.tunnel_key), resubmit(OFTable.LOCAL_OUTPUT))
         yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), by_wire, spot.cookie)
         return
-    # Packets from behind a gateway may be answered there.
+    # The reply to a packet from behind a gateway may return through the same tunnel.
     yield from _tunnelled(db, spot, away, before=(put("in_port", ports.NONE),) if row.type == VTEP else (), returns=is_function(row))
 
 

@@ -58,7 +58,7 @@ def _request(db: Engine, claim: VportClaim) -> PacketOut | None:
     port, parent = port_by_key(db, claim.datapath, claim.port), port_by_key(db, claim.datapath, claim.parent)
     if port is None or parent is None or not is_here(db, parent.uuid):
         return None
-    # ACLs let this MAC address pass.
+    # ACLs always allow the service monitor's MAC address.
     mac = parse_mac(network_option(db, GlobalOptions.svc_monitor_mac) or "")
     address = ip_number(SwitchPortOptions.virtual_ip(port.options))
     if mac is None or address is None or (port.chassis, port.virtual_parent) == (parent.chassis, parent.logical_port):

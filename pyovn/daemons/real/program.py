@@ -288,7 +288,7 @@ def _daemonize(program: Program, options: Options, paths: Paths, log: vlog.Log) 
     daemon = daemon_of(program.name, options, paths)
     daemon.capabilities = program.capabilities
     if daemon.user and os.path.isfile(log.file) and not os.path.islink(log.file):
-        # The daemon opens it again after a rotation.
+        # Give the log file to the user, because the daemon opens it again after a rotation.
         with suppress(OSError):
             os.lchown(log.file, *ids_of(daemon.user))
     daemons.start(daemon)

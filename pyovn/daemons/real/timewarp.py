@@ -28,7 +28,7 @@ class Timewarp:
     def stop(self, words: list[str]) -> str:
         """`time/stop`: stop the clock."""
         if self._stopped_at is None:
-            # Whole seconds can be added to this without rounding; otherwise an age of 200 s may come out as 199.99….
+            # Round to a multiple of 1/1024, to which whole seconds add exactly. Otherwise an age of 200 s may come out as 199.99….
             self._stopped_at = ceil(self._real() * 1024) / 1024
         return ""
 

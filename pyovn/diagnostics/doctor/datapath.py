@@ -52,7 +52,7 @@ def connection_table(node: Node, datapath: str) -> Table:
         count, limit = (int(node.system.ask("ovs-vswitchd", f"dpctl/ct-get-{word}", datapath)) for word in ("nconns", "maxconns"))
         return Table(count, limit, "ovs-appctl dpctl/ct-set-maxconns ")
     except CannotCheck:
-        # Only a switch that still answers has refused the commands.
+        # Raise `CannotCheck` if the switch does not answer at all, rather than only refusing these commands.
         node.system.ask("ovs-vswitchd", "version")
         count, limit = (int(node.system.read(_NETFILTER + word)) for word in ("count", "max"))
         return Table(count, limit, "sysctl -w net.netfilter.nf_conntrack_max=")

@@ -148,7 +148,7 @@ def _blocks(forest: Trees, sizes: dict[str, Point]) -> dict[str, _Block]:
     for ref in reversed(forest.places):
         inner = [(other, blocks[other]) for other in forest.below.get(ref, ())]
         corners, width, height = _pack(inner, _room([block for _, block in inner]))
-        # Wires to lower rows need a place at the left.
+        # Wires to lower rows need space at the left.
         shift = GAP if corners and corners[-1][2] else 0
         top, whole = sizes[ref][1] + GAP, max(width + shift, sizes[ref][0])
         moved = tuple((other, x + shift + (whole - width - shift) // 2, y + top) for other, x, y in corners)
@@ -178,6 +178,6 @@ def _wires(forest: Trees, boxes: dict[str, Box]) -> Iterator[Wire]:
         yield Wire(link, (*way, (below.middle, below.y - GAP // 2), (below.middle, below.y)))
     for link in forest.others:
         one, other = sorted((boxes[end] for end in link.ends), key=lambda box: box.y)
-        # Beside the middle, where the wires of the trees are.
+        # Stay beside the middle, which the wires of the trees use.
         side = GAP if other.middle >= one.middle else -GAP
         yield Wire(link, ((one.middle + side, one.y + one.height), (other.middle - side, other.y)), is_curve=True)

@@ -235,7 +235,7 @@ class Attack:
         port = self.network.port_at(outport) if isinstance(outport, int) else None
         if port is None or port.kind != "localnet":
             return
-        # Another round with a lower TTL adds nothing.
+        # Stop if the same packets have entered this segment before: another round with a lower TTL finds nothing new.
         key = self.network.segment(port), *packets.fields[: slot.NW_TTL], *packets.fields[slot.NW_TTL + 1 : slot.REG0], packets.doubt
         boxes = subtract(packets.boxes, self._returned.setdefault(key, []))
         self._returned[key] += boxes

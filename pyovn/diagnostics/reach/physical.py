@@ -176,7 +176,7 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
         if network.segment(port) == network.segment(localnet):
             boxes = subtract(divide(outside, context.receiver.dimension, machines)[0], entering.get(port, ()))
             entering[port] = entering.get(port, []) + boxes
-    # Without hosts, the switch has already given the frame to all of its own ports.
+    # If hosts are ignored, the switch has already delivered the frame to all of its own ports.
     own = localnet.datapath if packets.fields[HOST] == NO_HOST else ""
     return Distribution([(port, boxes) for port, boxes in entering.items() if boxes and port.datapath != own], outside)
 

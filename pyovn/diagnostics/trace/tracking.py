@@ -86,7 +86,7 @@ def ct_clear(step: Step, action: conntrack.CtClear) -> None:
 def ct_nat(step: Step, action: conntrack.CtNat) -> None:
     """`ct_dnat;`, `ct_snat(IP);` and the like."""
     is_snat = "snat" in action.keyword
-    # Scripts look for these words.
+    # Keep upstream's spelling, because scripts search for it.
     keyword = action.keyword.replace("nat_in", "natin")
     state = step.flow[slot.CT_STATE]
     if not action.address:

@@ -99,7 +99,7 @@ class Comparison:
             elif isinstance(row, sb.PortGroup):
                 self._touched |= {each.uuid for each in self._networks[1].switches() if row.name.startswith(f"{each.key}_")}
             elif isinstance(row, sb.LogicalFlow) and TRANSLATED in row.tags:
-                # The same text may match other packets.
+                # An unchanged match can select other packets after this change.
                 self._is_anywhere = True
         self._is_anywhere |= change.table in (sb.AddressSet, sb.ChassisTemplateVar, sb.FDB)
         old, new = (set(row.addresses if isinstance(row, sb.AddressSet) else ()) for row in (change.old, change.new))

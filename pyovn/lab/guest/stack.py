@@ -275,7 +275,7 @@ class Stack:
     def _receive_udp(self, packet: Packet, own: bool, now: float) -> None:
         message = udp.parse(packet.payload)
         datagram = Datagram(packet.src, message.src, message.payload, now)
-        # A client has no address yet.
+        # A DHCP client has no address yet, so its replies are handled before the address check.
         for answer in self.leases.receive(message.dst, datagram, now):
             self.send(answer, now)
         socket = self.udp.bound.get(message.dst)

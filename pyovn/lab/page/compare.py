@@ -127,7 +127,7 @@ def _explained(missing: tuple[str, ...], added: tuple[str, ...], *, shares_lines
     """A difference with the reason or the guesses that cover all of it."""
     shown, printed = (_columns(lines) for lines in (missing, added))
     if {"_uuid", "name"} & (shown ^ printed) or not shares_lines:
-        # Whole rows differ, not their columns.
+        # Whole rows differ, so do not report differences between columns.
         shown = printed = set()
     old, new = _without_columns(missing, shown - printed), _without_columns(added, printed - shown)
     if added and not missing and not new:

@@ -138,7 +138,7 @@ def read_check_pkt_larger(reader: Reader, target: FieldRef) -> CheckPktLarger:
     reader.cursor.expect("(")
     length = reader.plain_number()
     if length is None:
-        # OVN's message asks for the end of the action here.
+        # Use OVN's error message, which asks for the end of the action.
         raise reader.cursor.error("expecting `;'")
     reader.cursor.expect(")")
     return CheckPktLarger(target, length)

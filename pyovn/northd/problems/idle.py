@@ -83,7 +83,7 @@ def balancer(db: Engine, ref: str) -> Iterator[Problem]:
 def members(db: Engine, ref: str) -> Iterator[Problem]:
     """A port group that has ACLs and no ports."""
     row = db.get(PortGroup, ref)
-    # Neutron keeps this group from its start, and does not mark it.
+    # Neutron creates this group at its start, and gives it no external ids.
     if row and row.acls and not row.ports and row.name != "neutron_pg_drop":
         yield Problem("Port_Group", row.name, "has ACLs but no ports, so the ACLs have no effect", nbctl("pg-set-ports", row.name, "PORT"))
 

@@ -94,7 +94,7 @@ def _verdict(row: ACL) -> str:
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
     """A shadowed ACL. If the others have its verdict, it is no mistake."""
     row, groups = db.get(ACL, ref), db.referrers(PortGroup, "acls", ref)
-    # Neutron does not mark the ACLs of this group.
+    # Neutron gives the ACLs of this group no external ids.
     if row is None or set(groups).intersection(db.find(PortGroup, "name", "neutron_pg_drop")):
         return
     rivals: dict[str, ACL] = {}

@@ -45,7 +45,7 @@ def routing(db: Engine, traits: Routing) -> Iterator[Flow]:
     yield Flow(Stage.LR_IN_IP_ROUTING_PRE, 0, ALWAYS, f"{ROUTE_TABLE} = 0; {NEXT}")
     # Router solicitations and advertisements are never routed.
     yield Flow(ROUTING, 10550, "nd_rs || nd_ra", DROP)
-    # Without an ECMP group the next hop is known; without a policy the route stands.
+    # Without an ECMP group, the next hop is already known. Without a policy, the route's next hop is kept.
     yield Flow(Stage.LR_IN_IP_ROUTING_ECMP, 150, f"{ECMP_GROUP} == 0", NEXT)
     yield Flow(Stage.LR_IN_POLICY, 0, ALWAYS, f"{ECMP_GROUP} = 0; {NEXT}")
     yield Flow(Stage.LR_IN_POLICY_ECMP, 150, f"{ECMP_GROUP} == 0", NEXT)

@@ -82,7 +82,7 @@ def session_row(db: Engine, ref: str) -> Iterator[Wanted]:
     allotted = db.get(SessionPort, owner(session)) if session else None
     if row is None or session is None or allotted is None:
         return
-    # The chassis reports the state, unless the session is off, or was off until now.
+    # Keep the state that the chassis has reported, unless the session is or was administratively down.
     nb_state = northbound_state(db, session)
     state = {"status": nb_state} if nb_state == "admin_down" or bfd.state(db, session) == "admin_down" else {}
     first = {"disc": discriminator(session), "src_port": FIRST_PORT - 1 + allotted.key}

@@ -108,7 +108,7 @@ def _datapaths(versions: Versions, subject: Subject, row: Values) -> set[str]:
         case sb.ChassisTemplateVar:
             return versions.naming(r"\^")
         case sb.DatapathBinding if "tunnel_key" in subject.columns:
-            # The names of its port groups begin with the key.
+            # The names of the datapath's port groups begin with its tunnel key.
             return {subject.uuid}
     return set()
 

@@ -114,6 +114,6 @@ def progress(db: Engine) -> Iterator[Update]:
     for ref in db.every(nb.NBGlobal):
         row = db.get(nb.NBGlobal, ref)
         if row is not None and row.nb_cfg != southbound_cfg(db):
-            # By uuid, so that it misses together with the other updates if the database is restored meanwhile.
+            # Select by uuid, so that this update fails together with the others if the database is restored meanwhile.
             where = next(map(by_uuid, db.every(sb.SBGlobal)), EVERY)
             yield Update(sb.SBGlobal, where, {"nb_cfg": row.nb_cfg})

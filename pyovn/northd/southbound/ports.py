@@ -56,7 +56,7 @@ def _container(db: Engine, ref: str) -> Iterator[KeyRequest]:
     if row is None or not row.parent_name or row.tag_request is None or topology.switch_port(db, ref) is None:
         return
     if row.tag_request:
-        # The tag is its own owner: it is reserved once, however many ports request it.
+        # Use the tag itself as the owner, so that it is reserved once, however many ports request it.
         yield KeyRequest(row.parent_name, f"{row.parent_name} {row.tag_request}", row.tag_request)
     else:
         yield KeyRequest(row.parent_name, ref, 0, held=row.tag or 0)

@@ -146,7 +146,7 @@ class Reconciler:
         uuid = self._made.get(key)
         if uuid is None:
             uuid = made_uuid(key.table.__table__, key.key)
-            # A row may have another key than the one that its uuid was derived from.
+            # The derived uuid may belong to a row whose natural key has changed since.
             while self.has(uuid):
                 uuid = made_uuid(key.table.__table__, uuid)
             self._made[key] = uuid
@@ -209,7 +209,7 @@ class Reconciler:
                 self._forget(uuid)
             elif not (self._inserted(new) if old is None else self._modified(old, new)):
                 return False
-        # A duplicate may have to take the place of a row that is gone.
+        # A spare duplicate may have to replace a deleted row.
         return not any(type(row) in thinned for row in self.spare.values())
 
     def _inserted(self, row: Table) -> bool:

@@ -191,7 +191,7 @@ def encode_match(match: Match, version: int = OF15) -> bytes:
     terms = match.terms
     if not terms or terms[0][0] != slot.METADATA or terms[0][2] != _METADATA.full:
         return _framed(encode_fields(match, version))
-    # OVN has the same match on many datapaths.
+    # Cache the encoding without `metadata`, because OVN uses the same match on many datapaths.
     key = terms[1:], version
     known = _but_metadata.get(key)
     if known is not None:

@@ -314,7 +314,7 @@ class Replica:
         # Request the lock before monitoring, so that a client that sees rows already knows whether it holds the lock.
         self._sync_lock()
         self._ask_monitor()
-        # Not earlier: a conversion between the schema and the monitor must end the connection, or the schema would be out of date.
+        # Become change-aware only now. Until here, a conversion must end the connection, or our schema would be out of date.
         if self.reconnect.connected:
             self._ask("set_db_change_aware", [True], lambda reply: None)
 
@@ -492,7 +492,7 @@ class Replica:
     def _on_conditions(self, reply: Reply) -> None:
         if reply.error is None:
             if self._former_monitor is not None:
-                # No update says since which transaction the new conditions hold, so the last id cannot be resumed from.
+                # No update has named a transaction under the new conditions, so the client cannot resume from the last id.
                 self._last_transaction, self._former_monitor = NO_TRANSACTION, None
             self._conditions_in_flight = False
         else:

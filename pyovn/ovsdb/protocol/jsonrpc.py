@@ -78,7 +78,7 @@ def _braces(text: bytes, in_string: bool) -> tuple[bytes, bool]:
     """The braces outside strings, and whether the text ends within a string; it never ends within an escape."""
     if b"\\" in text:
         text = text.replace(b"\\\\", b"").replace(b'\\"', b"")
-    # Two quotes with nothing relevant between them are a whole string, or the end of one and the beginning of the next.
+    # Two adjacent quotes are either an empty string or the gap between two strings. Both can be removed.
     marks = text.translate(None, _NO_MARKS)
     parts = (b'"' + marks if in_string else marks).replace(b'""', b"").split(b'"')
     return b"".join(parts[::2]), len(parts) % 2 == 0

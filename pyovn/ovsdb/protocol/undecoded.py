@@ -55,7 +55,7 @@ _decode_long = msgspec.json.Decoder(_Long).decode
 
 def decode_long(frame: bytes) -> Message:
     """Like `jsonrpc.decode`, but the parameters of transactions and updates, and results that are arrays are `Undecoded`."""
-    # Undecoded parts are checked for everything but their characters' encoding.
+    # Lazily decoded parts are validated, except for their UTF-8 encoding.
     if not frame.isascii() or may_have_zero(frame):
         return decode(frame)
     try:

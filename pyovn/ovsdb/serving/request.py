@@ -85,7 +85,7 @@ def run_transaction(server: ServerState, session: Session, asked: Parked) -> Any
     outcome = _run(server, session, served, asked.operations, elapsed_ms)
     if outcome is None and is_restricted(served, session):
         failure = _failure_of_trial(server, session, served, asked.operations)
-        # Another error may be gone when the wait is over.
+        # Report only permission errors now. Any other error may be gone when the wait ends.
         if failure is not None and failure.error is not None and failure.error.tag in DENIALS:
             outcome = failure
     if outcome is not None:
@@ -120,7 +120,7 @@ def _failure_of_trial(server: ServerState, session: Session, served: Served, ope
 def _next_timeout(asked: Parked, elapsed_ms: float) -> float:
     timeouts = (op.get("timeout") for op in asked.operations if isinstance(op, dict) and op.get("op") == "wait")
     pending = [timeout for timeout in timeouts if isinstance(timeout, int) and timeout > elapsed_ms]
-    # Rather a little late than early: the clock may round down.
+    # Add a millisecond, because the clock may round down.
     return asked.since + min(pending) / 1000 + 0.001 if pending else NEVER
 
 

@@ -94,7 +94,7 @@ def reach(target: Target, until: float = NEVER) -> CtlClient:
                 return first_contact(target, remote, secure, alone=len(remotes) == 1)
             except ConnectError as error:
                 errors.append(error)
-        # A cluster that answers has a leader again soon.
+        # A member has answered that it is not the leader, so retry: the cluster will soon have one.
         if not target.retry and NOT_THE_LEADER not in map(str, errors):
             raise Unreachable(target.remotes, str(errors[-1]), errors[-1].log)
         time.sleep(RETRY_S)

@@ -31,7 +31,7 @@ if TYPE_CHECKING:
 def serve(session: Session, words: list[str]) -> int:
     """Become the daemon that these words ask for; its exit status."""
     target = target_of(session)
-    # A command waits for a database that is away.
+    # In daemon mode, a command waits until the database is reachable.
     target.retry = True
     known = {option.name for option in (*COMMON, *DAEMON, *LOGGING, *TLS)}
     arguments: dict[bool | None, Any] = {True: "required", False: "no", None: "optional"}

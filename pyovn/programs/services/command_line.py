@@ -66,7 +66,7 @@ def _check_options(daemon: Daemon, settings: Settings) -> None:
         elif word.startswith("--remote=punix:"):
             need_folder(word.partition(":")[2])
     if settings.extra or any(name.endswith(("-options", "-log")) for name in settings.given):
-        # The daemon parses its options before it prints its version.
+        # Run it with --version as a check: a daemon parses all options before it prints its version.
         commands.run(*daemon.command, "--version")
 
 

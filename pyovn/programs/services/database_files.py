@@ -75,7 +75,7 @@ def check_backup(file: File, backup: str) -> None:
     wanted, name = run("ovsdb-tool", "schema-name", file.schema).strip(), run("ovsdb-tool", "db-name", backup).strip()
     if name != wanted or _is_clustered(backup):
         raise ServiceError(f"{backup} is no standalone backup of {wanted}")
-    # A server would drop a record that is cut off, which in a backup holds all rows.
+    # Count the records. A server would drop a truncated last record, and in a backup that record holds all rows.
     records = 0
     with open(backup, "rb") as stream:
         for header in iter(stream.readline, b""):

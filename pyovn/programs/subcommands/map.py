@@ -86,7 +86,7 @@ class Questions:
         if self._waiting >= MAX_QUESTIONS:
             return False
         self._waiting += 1
-        # The loop goes on changing a server's copy.
+        # Copy the rows, because the loop keeps changing a replica.
         store = self._view.northbound
         rows = [Change(table, row.uuid, None, row) for table in tables_of(nb).values() for row in store.rows(table).values()]
         self._threads.submit(self._work, [source, destination, traffic], rows, then)

@@ -51,7 +51,7 @@ class DeviceUsers:
         link = links.parse(reply.body)
         if reply.kind in (_DELETE_QDISC, _NEW_FILTER, _DELETE_FILTER):
             return [link.ifindex]
-        # A Linux bridge reports its ports with an address family of its own.
+        # Skip the messages of a Linux bridge about its ports, which have their own address family.
         if reply.kind not in (links.RTM_NEWLINK, links.RTM_DELLINK) or link.family:
             return []
         old, new = self._vlans.pop(link.ifindex, None), _vlan_in(link) if reply.kind == links.RTM_NEWLINK else None

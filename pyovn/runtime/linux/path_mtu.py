@@ -52,7 +52,7 @@ def _too_long_for(sock: socket.socket) -> Iterator[bytes]:
             _, control, _, address = sock.recvmsg(0, 256, socket.MSG_ERRQUEUE)
             if any(_ERRNO.unpack_from(data) == (errno.EMSGSIZE,) for _, _, data in control):
                 yield socket.inet_pton(sock.family, address[0].partition("%")[0])
-    # An error that found no room in the queue would keep the descriptor ready.
+    # Clear an error that did not fit into the error queue. It would keep the descriptor readable.
     sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
 
 

@@ -121,7 +121,7 @@ def _fork_monitored(daemon: Daemon) -> None:
         crashes += 1
         _log_trace(trace, number)
         log.error("%d crashes: %s, restarting", crashes, died)
-        # A program that always crashes must not use up the machine.
+        # Wait before the restart, so that a program that always crashes does not use up the CPU.
         time.sleep(max(0.0, started + MIN_LIFE_S - time.monotonic()))
         started = time.monotonic()
 

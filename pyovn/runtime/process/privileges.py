@@ -54,7 +54,7 @@ def become(user: str, capabilities: Iterable[int] = ()) -> None:
             call("capset", header, struct.pack("=6I", kept, kept, 0, 0, 0, 0))
     except OSError as error:
         raise DaemonError(f"user {user}: {error.strerror}, aborting.") from None
-    # Modules are imported when they are first needed.
+    # Modules are imported lazily, so the new user must be able to read them.
     for file in (os.__file__, __file__):
         if not os.access(file, os.R_OK):
             raise DaemonError(f"user {user} cannot read {os.path.dirname(file)}; install pyovn and Python where it can, such as in /opt")

@@ -171,7 +171,7 @@ def _read_ports(
         if name in state.ports and not _is_same(state.ports[name].wanted, wanted_ports.get(name))
     ]
     if any(name not in wanted_ports and state.ports[name].wanted.row.uuid in store.rows(db.Interface) for name in gone):
-        # Another port of the bridge may have the interface, too.
+        # Another port of the bridge may list the same interface.
         applied.outdated_ports, applied.is_outdated = applied.outdated_ports | members, True
     yield from _close_all(applied, state, gone)
 

@@ -343,7 +343,7 @@ def _leave(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None
     log.info("bridge %s: deleted interface %s on port %d", state.bridge.name, port.name, port.number)
     if applied.ofproto.underlay is not None:
         forget_device(applied.ofproto.underlay, port.name)
-    # Its VMs may have moved to another host, so the other bridges forget them, too.
+    # The port's VMs may have moved to another host, so the other bridges forget their addresses too.
     for key, bridge in product(mac_learning.forget_port(state.bridge.macs, port.number), applied.ofproto.bridges.values()):
         if key in bridge.macs.learned and not bridge.macs.learned[key].is_static:
             mac_learning.forget(bridge.macs, key)

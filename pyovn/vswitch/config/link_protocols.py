@@ -37,7 +37,7 @@ def tick(applied: AppliedConfig, now: float) -> None:
         machines = (*state.aggregators.values(), *([state.tree] if state.tree else ()))
         applied.links_at = min([applied.links_at, *(machine.due() for machine in machines)])
     if to_send and any(state.tree for state in applied.bridges.values()):
-        # A BPDU may tell a neighbor that our ports have stopped forwarding.
+        # Revalidate before sending: a BPDU may promise a neighbor that our ports have stopped forwarding.
         revalidate(ofproto)
     for port, frame in to_send:
         send_own(ofproto, now, port, frame, False)

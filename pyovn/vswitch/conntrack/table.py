@@ -146,8 +146,8 @@ def _set_ct_state(packet: Packet, key: Key, connection: CtEntry, how: Ct, state:
     if how.commit:
         write_marks(connection, how)
     _describe(packet.flow, TRACKED | state, connection.original, connection.mark, connection.label)
-    # As in Linux, only a commit translates a new packet.
-    # Load balancers with affinity drop the first one, and need its repetition as it was.
+    # As in Linux, only a commit translates a new packet. Load balancers with affinity drop the first packet, and need its retransmission
+    # untranslated.
     if connection.translated and how.nat is not None and (how.commit or state != NEW):
         _translate(packet, key, connection)
 
@@ -159,7 +159,7 @@ def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, v
     A connection is translated once, when it is committed; later requests have no effect.
     """
     flow = packet.flow
-    # The packet looks like a reversed packet of the other direction. So the packet in an ICMP error looks like one of its own direction.
+    # A packet that this zone has translated has the inverted tuple of the other direction.
     key = key_of(flow, packet.frame, packet.layers, how.zone)
     inner = quoted(flow, packet.frame, packet.layers, how.zone) if key is None else None
     wanted = reversed_key(key) if key is not None else inner.key if inner is not None else None

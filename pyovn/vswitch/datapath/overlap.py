@@ -29,7 +29,7 @@ _PORT_BITS = 15
 
 def may_affect(flows: FlowChanges, megaflow: Megaflow) -> bool:
     """False if a translation would find the same flows as before."""
-    # The tuple belongs to the route, which the cache must keep alive.
+    # Key by the tuple's id. The cache keeps the route alive, so the id is not reused.
     known = flows.by_route.get(id(megaflow.partitions))
     if known is None:
         known = flows.by_route[id(megaflow.partitions)] = _candidates(_on_route(flows, megaflow)), megaflow.partitions

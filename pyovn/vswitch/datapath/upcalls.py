@@ -153,7 +153,7 @@ def execute_with_help(
             case Meter() | CtClear():
                 pass
             case Ct() if execute(packet, actions[at:]):
-                # The following actions need the packet as NAT leaves it.
+                # Stop here, because the following actions need the packet after NAT.
                 return
             case _:
                 execute(packet, (action,))

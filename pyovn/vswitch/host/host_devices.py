@@ -58,7 +58,7 @@ class HostDevices:
 
     def remove(self, name: str, *, delete: bool) -> None:
         device = self.open.pop(name, None)
-        # A renamed device would take the barrier along, and the next one with its name could not get any.
+        # Remove the ingress filter. It would stay on a renamed device, and the next device with this name could not get one.
         if delete or (device is not None and isinstance(device.io, PacketPort) and not device.io.is_bound):
             self.barrier.open_at(name if device is None else device.io.name)
         if device is not None:

@@ -243,7 +243,7 @@ def _invalidate_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None
     if port.kind is Kind.PATCH:
         invalidate(ofproto.changes, PATCHES)
     if port.tunnel is not None:
-        # It may take packets that another tunnel port has received so far.
+        # The new port may take over packets that another tunnel port has received so far.
         remote = port.tunnel.remote
         for other in tunnels_from(ofproto, remote) if remote else (ingress for some in ofproto.tunnels.values() for ingress in some):
             invalidate(ofproto.changes, received_by(other.port), removes=True)

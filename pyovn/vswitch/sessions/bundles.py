@@ -72,7 +72,7 @@ def _complete(call: Call, message: Any) -> None:
     elif isinstance(message, of.PacketOut):
         send_packet(call, message)
     elif isinstance(message, of.PortMod):
-        # Its device may have gone during a long commit.
+        # The port's device may have been deleted during a long commit.
         if message.number in call.bridge.ports:
             _configure_port(call, call.bridge.ports[message.number], message)
     else:

@@ -101,7 +101,7 @@ def _port_desc(call: Call, message: of.PortDescRequest) -> Message:
 
 def _queues(bridge: Bridge, message: of.QueueStatsRequest | of.QueueConfigRequest) -> list[tuple[int, int]]:
     """The queues that a request names, with their ports."""
-    # OpenFlow 1.0 says ALL for ANY.
+    # OpenFlow 1.0 uses ALL where later versions use ANY.
     number = ports.NONE if message.port == ports.ALL else message.port
     if number != ports.NONE and number not in bridge.ports:
         raise OpenFlowError(Fault.OFPQOFC_BAD_PORT, f"port {message.port} does not exist")

@@ -161,7 +161,7 @@ def select(
     """The flows of one table or of all, visible or not. With a priority, only those with exactly this match, and otherwise all that are at
     least as specific. Yields None for each other flow that it examines, so that the caller can pause."""
     if priority is None and _ETHERNET in match.terms:
-        # A flow that matches on a header implies this packet type.
+        # A match on any header implies the Ethernet packet type.
         for rule in select(bridge, Match(tuple(term for term in match.terms if term != _ETHERNET)), table, cookie=cookie):
             yield rule if rule and any(term == _ETHERNET or is_header(term[0]) for term in rule.match.terms) else None
         return

@@ -118,7 +118,7 @@ def test_bad_arguments_get_one_line(system, word):
     assert status == 2 and text.startswith("pyovn doctor: ") and text.count("\n") == 1
 
 
-def test_host_checks_the_whole_network_with_its_own_southbound_remote(system):
+def test_nb_option_enables_the_central_checks_without_the_sb_option(system):
     status, text = run(system, "--nb=tcp:192.168.0.1:6641")
     assert status == 0 and "central daemons" in text
 

@@ -144,7 +144,7 @@ def _ct(action: dp.Ct) -> conntrack.Ct:
         ct.mark, ct.mark_mask = action.mark or (0, 0)
         ct.label, ct.label_mask = (Label.from_buffer_copy(each.to_bytes(16)) for each in action.label or (0, 0))
     if (wanted := action.nat) is not None:
-        # A range ends where its low 32 bits do.
+        # Clamp the range so that only the low 32 bits of its addresses vary.
         addresses = min(max(wanted.first, wanted.last), wanted.first | 0xFFFFFFFF) - wanted.first + 1 if wanted.first else 0
         ports = wanted.first_port, max(wanted.first_port, wanted.last_port)
         ct.nat = nat.Nat(address(wanted.first), min(addresses, 0xFFFFFFFF), *ports, _NAT_KINDS[wanted.kind], wanted.random)

@@ -32,7 +32,7 @@ class Underlay:
         self._has_encrypted = False
         for descriptor in (*self._routes.filenos(), *self._policies.filenos()):
             loop.watch_read(descriptor, self._follow_host)
-        # The host may have changed since a previous process entered its ends.
+        # The host's routes may have changed since a previous process stored its tunnel endpoints.
         self._check()
 
     def enter_path(self, ends: Tuple) -> None:

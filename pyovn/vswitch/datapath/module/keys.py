@@ -117,7 +117,7 @@ def _tunnel_mask(found: Mapping[int, bytes], bits: Mapping[int, int]) -> bytes:
     """In a mask, a flag's attribute means that the flag is matched."""
     whole = {Tunnel.ID: 8, Tunnel.OAM: 0, Tunnel.TOS: 1}
     whole |= dict.fromkeys((Tunnel.IPV6_SRC, Tunnel.IPV6_DST), 16) if Tunnel.IPV6_DST in found else {Tunnel.IPV4_SRC: 4, Tunnel.IPV4_DST: 4}
-    # Also where there are none: a mask without them would take packets with any options.
+    # Match the options even if there are none. Otherwise the flow would match packets with any options.
     whole[Tunnel.GENEVE_OPTS] = len(found.get(Tunnel.GENEVE_OPTS, b""))
     ttl = attribute(Tunnel.TTL, bytes((bits.get(slot.TUN_TTL, 0) & 0xFF,)))
     return b"".join(attribute(kind, b"\xff" * size) for kind, size in whole.items()) + ttl

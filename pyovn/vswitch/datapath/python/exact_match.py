@@ -366,7 +366,7 @@ def _moved(how: Rewriting, offload: Offload) -> Offload:
 def _analysed(passes: tuple[tuple[Megaflow, int], ...]) -> Chain:
     actions = [action for megaflow, _ in passes for action in flattened(megaflow.actions)]
     exits = [action for action in actions if isinstance(action, Output | TunnelOutput)]
-    # A frame does not show that a field was set to the value that it had.
+    # Take the written fields from the actions, because a field that was set to its old value shows no change in the frame.
     written = {at for action in actions if isinstance(action, SetFields) for at, _, _ in action.slots}
     read = {at for megaflow, _ in passes for at, _ in megaflow.mask}
     is_fixed = all(at in FIXED or not is_header(at) for at in read | written) and slot.TUN_TTL not in read
@@ -379,7 +379,7 @@ def _analysed(passes: tuple[tuple[Megaflow, int], ...]) -> Chain:
     for at, mask in (term for megaflow, _ in passes for term in megaflow.mask if term[0] in bits):
         bits[at] |= mask
     if any(each.nat and each.nat.first_port and each.nat.kind == "dst" for each in tracks):
-        # Such NAT keeps only that port.
+        # NAT with a port keeps the packet's port only if the two are equal, so the pattern must match it.
         bits[slot.TP_DST] = 0xFFFF
     return Chain(passes, way, longest, allows_patterns, all(has_one_choice(each.nat) for each in tracks), tuple(bits.values()))
 

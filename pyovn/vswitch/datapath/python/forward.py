@@ -121,7 +121,8 @@ def receive_datagram(dp: DatapathState, datagram: Datagram, now: float) -> None:
             _receive_inner(dp, datagram, arrival, frame, left_open(frame), now=now)
         return
     if arrival is not None and is_one_packet(frame):
-        # `size` is that of the VM's own UDP segments. If they look like tunnel headers, too, either reading could cross networks.
+        # `size` describes the VM's own UDP segments. If they also look like tunnel headers, a wrong interpretation could leak data between
+        # networks.
         offload, second = left_open(frame, size), datagram._replace(payload=payload[size : 2 * size])
         if offload is None or is_cut_fine(frame, offload) or arrival_of(dp.tunnels_from, {}, second) is not None:
             arrival.port.rx_errors += 1

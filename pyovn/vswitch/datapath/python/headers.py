@@ -39,7 +39,7 @@ class Headers(NamedTuple):
 FIXED = frozenset(
     (slot.ETH_SRC, slot.ETH_DST, slot.ETH_TYPE, slot.VLAN_TCI, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.NW_PROTO,
      slot.NW_TOS, slot.NW_TTL, slot.NW_FRAG, slot.TP_SRC, slot.TP_DST, slot.VLAN_TCI1,
-     # These are 0 in such packets. A look-up can read them before it sees that the protocol is another.
+     # These fields are 0 in such packets. A lookup can read them before it finds that the protocol does not match.
      slot.MPLS_LSE, slot.MPLS_LSE1, slot.MPLS_LSE2, slot.ARP_SHA, slot.ARP_THA, slot.ND_TARGET, slot.ND_RESERVED, slot.ND_OPTIONS_TYPE)
 )  # fmt: skip
 """The flow slots that `Headers` determine. A megaflow that depends on another header slot does not apply to all packets with these

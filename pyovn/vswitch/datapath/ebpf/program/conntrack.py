@@ -204,7 +204,7 @@ def _find_room(packet: Packet, zone: int, client: int) -> int:
             slot = _evict(packet, zone, client)
         if slot != NOWHERE:
             return slot
-        # The search may have ended an expired connection.
+        # Check the quota again, because the search may have removed an expired connection.
         packet.has_share |= connections.has_share(zone, client)
         if not packet.has_share:
             break
@@ -223,7 +223,7 @@ def _evict(packet: Packet, zone: int, client: int) -> int:
 def _commit(packet: Packet, ct: Ct, slot: int, stage: int) -> int:
     connection = CONNECTIONS[slot]
     connection.tuples[ORIGINAL] = packet.wanted
-    # If two processors begin the same connection, this decides. The loser will find the winner's.
+    # If two processors begin the same connection, only one claim succeeds. The other then finds the winner's connection.
     outcome = connections.claim(packet.wanted, 2 * slot, packet.now)
     if outcome != connections.CLAIMED:
         connection.state.change(BUSY, FREE)
@@ -252,7 +252,7 @@ def _fill(packet: Packet, ct: Ct, slot: int, stage: int) -> None:
     if packet.wanted.protocol == TCP:
         clear(connection.tcp)
         outcome = tcp.begin(connection.tcp, packet.segment)
-    # A connection that has the only address and its own port needs no record: the next one makes the same choice.
+    # Record the mapping only if there was a choice. With one address and an unchanged port, the next connection chooses the same.
     if keeps_mappings(ct.nat) and (ct.nat.addresses > 1 or has_new_source_port(connection)):
         connections.list_source(slot)
     connections.add_to_count(connection, 1)

@@ -86,7 +86,7 @@ def _propose_mapping(connection: Connection, nat: Nat, now: int) -> bool:
     if slot == NOWHERE or _allows(nat, original.src, original.sport):
         return False
     other = CONNECTIONS[slot].tuples[REPLY]
-    # That slot may change meanwhile, so the copy is checked.
+    # The other connection's slot may change meanwhile, so check the copy afterwards.
     address = Address(other.dst.high, other.dst.middle, other.dst.low)
     port = _source_port(other)
     if not _allows(nat, address, port):

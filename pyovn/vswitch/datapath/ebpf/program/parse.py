@@ -123,7 +123,7 @@ def _ipv4(skb: Skb, packet: Packet) -> None:
     ip = Ipv4()
     skb.load_bytes(at, ip, sizeof(ip))
     size = (ip.version & 0xF) * 4
-    # BIG TCP leaves the length open.
+    # With BIG TCP, the length field is 0.
     length = ip.length if ip.length or not skb.gso_size else skb.length - at
     if size < sizeof(ip) or size > length or at + length > skb.length + packet.layers.rest:
         return

@@ -369,7 +369,7 @@ def _introduce(tcp: Conversation, segment: Segment, direction: int, highest: int
         receiver.end = highest
         receiver.limit = highest
     elif highest == receiver.end + 1 & NUMBERS:
-        # The connection was picked up at a keep-alive, whose number is one too low.
+        # The connection was picked up at a keep-alive, whose sequence number is one too low.
         receiver.end = highest
 
 

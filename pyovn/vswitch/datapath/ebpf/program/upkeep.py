@@ -104,7 +104,7 @@ def _meets_terms(request: Request, connection: Connection) -> bool:
 def _adopt(slot: int, now: int) -> None:
     connection = CONNECTIONS[slot]
     state = connection.state.value
-    # The old table was copied while packets used it.
+    # The old table was copied while packets used it, so the lock may have been held.
     connection.lock.value = 0
     connection.is_listed = False
     if connection.exists and now < state < BUSY and connections.claim(connection.tuples[ORIGINAL], 2 * slot, now) == CLAIMED:

@@ -112,7 +112,7 @@ def _has_right_checksum(skb: Skb, packet: Packet, checksum: int) -> bool:
         # A sender that leaves the checksum to a network card writes this sum in its place.
         if total == checksum:
             return True
-    # A card counts the checksum of a tunnel's header first.
+    # A network card's checksum level counts the tunnel's outer header first.
     if not packet.current.mru and skb.csum_level(QUERY_LEVEL) >= (packet.layers.l2 != 0):
         return True
     return _is_sum_right(skb, packet, total) or _is_unfinished(skb, l3_of(packet.layers) + packet.layers.l4 + checksum_at(ends.protocol))
