@@ -194,7 +194,7 @@ class Site:
             answers[probe] = bytes(stream.received).decode()
             guests[probe.source].close_tcp(stream)
         for probe, socket in sockets.items():
-            answers[probe] = " and ".join(datagram.payload.decode().partition(",")[0] for datagram in socket.heard)
+            answers[probe] = " and ".join(datagram.payload.decode().partition(",")[0] for datagram in socket.received)
             guests[probe.source].stack.udp.close(socket)
         return answers
 
