@@ -176,7 +176,7 @@ class Controller:
         if self._is_computing or self.desk.is_behind:
             return self._now
         desk = self.desk.due() if self.switch.connected else NEVER
-        others = (self.progress, self._claims, self.ownership, self.zones, self.sb, self.ovs)
+        others = (self.progress, self._claims, self.ownership, self.zones.grace, self.sb, self.ovs)
         return min(self.switch.due(), desk, *(other.due(self._now) for other in others))
 
     def take(self) -> list[object]:
@@ -336,7 +336,7 @@ class Controller:
             ref = integration_bridge(self.db)
             bridge = self.db.get(vswitch.Bridge, ref) if ref else None
             self.zones.restore(bridge.external_ids if bridge else {})
-        self.switch.empty(self.zones.follow(self._now))
+        self.switch.empty(self.zones.follow(self._now, self.interest.reconnections, is_loading=self.interest.is_loading))
         self._vteps.follow()
 
     def _program(self, now: float) -> None:
@@ -386,9 +386,10 @@ class Controller:
         self._collisions.resolve(self.switch.desired)
         adjusted = {meter.name for meter in chain(*self.db.take(METERS))}
         self.switch.adjust(self.allocators.meters.of[name] for name in adjusted & self.allocators.meters.of.keys())
-        if not self.zones.spared:
-            # Without the Chassis row, a gateway's load balancers and next hops may come back, so their connections are kept.
-            self.switch.end(self.db.take(LET_THROUGH).lost + self.db.take(BY_NEXT_HOP).lost)
+        self.switch.end(self.zones.grace.flushes(*self.db.take(LET_THROUGH)))
+        if not self.zones.grace.zones:
+            # The agent itself deletes the next hops of a gateway that it has lost, so they disappear later than its zones.
+            self.switch.end(self.db.take(BY_NEXT_HOP).lost)
         return True
 
     def _serve(self, now: float) -> None:

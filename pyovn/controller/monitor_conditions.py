@@ -70,6 +70,9 @@ class MonitorConditions:
         self._configurations: deque[tuple[int, int]] = deque()
         """The values of `nb_cfg` for which rows may be missing, each with the number of answers when it came."""
         self._nb_cfg: int | None = None
+        self.reconnections = 0
+        """The number of times that the copy has come back in step with a server."""
+        self._is_cut_off = False
 
     @property
     def asked(self) -> int:
@@ -87,6 +90,11 @@ class MonitorConditions:
         return self.is_complete and self._store.connected and not self._subscription.missing
 
     @property
+    def is_loading(self) -> bool:
+        """Whether awaited rows may bring ports or datapaths into use."""
+        return bool(self._loading or self._held.subjects) or any(reason == NOBODY for reason, _ in self._subscription.missing)
+
+    @property
     def nb_cfg(self) -> int | None:
         """The latest configuration whose rows the agent has; None without a connection."""
         return self._nb_cfg if self._store.connected else None
@@ -98,6 +106,8 @@ class MonitorConditions:
     def take_changes(self, host_changes: list[Change], now: float) -> list[AnyChange]:
         """Given the changes of the host's database, ask for what is missing. Returns the changes of rows and facts for the agent."""
         changes, is_answered = self._store.take_changes(), self._subscription.take_answer()
+        self.reconnections += self._is_cut_off and self._store.connected
+        self._is_cut_off = self._store.synced and not self._store.connected
         self._db.feed(host_changes)
         self._db.feed(change for change in changes if _may_lead_on(change))
         if open_vswitch(self._db) is None:

@@ -1,9 +1,7 @@
 """Assigns conntrack zones: one for each port bound here, and two for each datapath. They are stored in the bridge to survive restarts.
 
-A zone is flushed before a new user gets it, and stored only after that.
-
-While the Chassis row is missing, and until ovn-northd has put the new one into the gateway groups, the host is not a gateway. That state is
-transient, so the zones that it would release are kept for a while.
+A zone is flushed before a new user gets it, and stored only after that. No zone is released while the Chassis row is missing, and
+`grace.py` keeps those whose users may return.
 """
 
 from __future__ import annotations
@@ -17,11 +15,11 @@ from pyovn.controller.binding.local_datapaths import datapath_name, is_local
 from pyovn.controller.binding.ports import is_seed
 from pyovn.controller.facts import CtZone, Fact, zone_number
 from pyovn.controller.host.chassis import chassis_ref
+from pyovn.controller.host.grace import Grace
 from pyovn.controller.host.interfaces import interface_of
 from pyovn.controller.host.settings import datapath_row, setting
 from pyovn.controller.lflow.variables import expanded
 from pyovn.controller.physical.hairpin import PROTOCOLS, is_balanced_here, parse_address
-from pyovn.core.machine import NEVER
 from pyovn.core.number import whole_number
 from pyovn.logical.symbols import CT_LABEL_BITS
 from pyovn.openflow.message import CtFlush, CtTuple
@@ -42,8 +40,6 @@ FIRST, LAST = 1, 65535
 ZONED = ("", "external", "l2gateway", "l3gateway")
 """The types of ports with a conntrack zone of their own on the host they are bound to. A localnet port has one wherever its switch is in
 use, a localport where it is plugged in."""
-GRACE_S = 10.0
-"""How long unused zones are kept after the Chassis row is back."""
 
 
 class User(NamedTuple):
@@ -137,10 +133,9 @@ class CtZones:
         self._stored: dict[str, str] = {}
         """The bridge's `external_ids` when they last had exactly these zones; empty if that is unknown."""
         self._span: tuple[int, int] | None = None
-        self.spared: dict[str, int] = {}
-        """The zones whose users have been gone since the Chassis row was missing."""
-        self._spared_until = NEVER
+        self.grace = Grace(db)
         self._chassis: str | None = None
+        self._reconnections = 0
         self._uses_shared = self._has_warned = False
 
     def restore(self, external_ids: Mapping[str, str]) -> None:
@@ -158,32 +153,31 @@ class CtZones:
         log.debug("ct zone %d replace uuid name '%s' with '%s'", number, name, new)
         return new
 
-    def due(self, now: float) -> float:
-        """When the spared zones are released."""
-        return self._spared_until if self.spared and self._spared_until > now else NEVER
-
-    def follow(self, now: float) -> set[int]:
-        """Assign and release zones as datapaths and ports change; returns the zones to flush."""
+    def follow(self, now: float, reconnections: int = 0, *, is_loading: bool = False) -> set[int]:
+        """Assign and release zones as datapaths and ports change; returns the zones to flush. The arguments describe the copy of the
+        southbound database."""
         chassis = chassis_ref(self._db)
         if chassis is None:
             return set()
-        if chassis != self._chassis:
-            self._chassis, self.spared, self._spared_until, self._span = chassis, self.of, now + GRACE_S, None
-        if self.spared and now >= self._spared_until:
-            self.spared, self._span = {}, None
-        changed, span = self._db.take(USERS), zone_range(self._db)
-        if span == self._span and not any(changed):
+        if (chassis, reconnections) != (self._chassis, self._reconnections):
+            self._chassis, self._reconnections = chassis, reconnections
+            self.grace.suspect(self.of, now)
+        span, spared = zone_range(self._db), self.grace.zones
+        is_changed = any(self._db.take(USERS)) or span != self._span
+        self.grace.spare(self._unused() if is_changed else spared, now, is_loading=is_loading)
+        if not is_changed and spared == self.grace.zones:
             return set()
-        before, self._span, users = self.of, span, self._db.items(USERS)
-        if self.spared:
-            present = {user.name for user in users}
-            self.spared = {name: number for name, number in self.spared.items() if name not in present}
-        self.of = arrange(before, (*users, *starmap(User, self.spared.items())), span)
+        before, self._span = self.of, span
+        self.of = arrange(before, (*self._db.items(USERS), *starmap(User, self.grace.zones.items())), span)
         self._stored, self._uses_shared = {}, SHARED in self.of.values()
         for name in sorted({name for name, _ in before.items() ^ self.of.items()}):
             old, new = (CtZone(name, zones[name]) if name in zones else None for zones in (before, self.of))
             self._db.feed([Fact(CtZone, name, old, new)])
         return to_empty(before, self.of)
+
+    def _unused(self) -> dict[str, int]:
+        present = {user.name for user in self._db.items(USERS)}
+        return {name: number for name, number in self.of.items() if name not in present}
 
     def operations(self, bridge: vswitch.Bridge, stale: Collection[int]) -> list[Operation]:
         """The operations that store the zones in the bridge, except those that are not flushed yet."""

@@ -1,0 +1,90 @@
+"""Spares the connections of ports and datapaths whose absence may be transient, because a flush cannot be undone.
+
+A conntrack zone outlives its user in two cases:
+
+- The user disappears while the host waits for rows, which may bring it back. For example, a restore of the northbound database replaces
+  every datapath. The zone is released when the wait ends, or after `GRACE_S`.
+- The user is missing after the Chassis row was replaced, or after a new connection, whose database may be empty or an old backup.
+  ovn-northd has yet to correct the rows, so the zone is kept for `GRACE_S`. That time does not run while ovn-northd is evidently away.
+
+The connections of load balancers and ACLs that disappear at the same time are spared too. Other flushes do not wait.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+
+from pyovn.controller.host.settings import chassis_name
+from pyovn.controller.network import network_option
+from pyovn.core.machine import NEVER
+from pyovn.openflow.message import CtFlush
+from pyovn.query import Engine, query
+from pyovn.schemas import sb
+from pyovn.schemas.sb_settings import GlobalOptions, HAChassisIds
+
+GRACE_S = 20.0
+"""Enough for ovn-northd's longest pause between connection attempts, and for a compilation."""
+
+
+@query
+def _awaits_northd(db: Engine) -> bool:
+    """Whether ovn-northd has not filled the database, or has not put this host's new Chassis row into its gateway groups."""
+    vacant = (db.get(sb.HAChassis, ref) for ref in db.find(sb.HAChassis, "chassis", None))
+    is_ours = any(row and HAChassisIds.chassis_name(row.external_ids) == chassis_name(db) for row in vacant)
+    return is_ours or network_option(db, GlobalOptions.northd_internal_version) is None
+
+
+class Grace:
+    """The zones and flushes that are spared."""
+
+    def __init__(self, db: Engine) -> None:
+        self.zones: dict[str, int] = {}
+        """The zones without a user, by their last user's name."""
+        self._db = db
+        self._until: dict[str, float] = {}
+        """For each of them, the end of the wait for rows."""
+        self._suspects: set[str] = set()
+        """The users from before the last `suspect` that may be missing because of it."""
+        self._suspects_until = NEVER
+        self._awaited_northd = False
+        self._flushes: dict[CtFlush, None] = {}
+        self._has_new_zones = False
+
+    def suspect(self, users: Iterable[str], now: float) -> None:
+        """The Chassis row or the connection is new, so the rows of these users may be missing."""
+        self._suspects, self._suspects_until = set(users), now + GRACE_S
+
+    def spare(self, unused: Mapping[str, int], now: float, *, is_loading: bool) -> None:
+        """Choose `zones` among the unused ones."""
+        awaits_northd = bool(self._suspects) and _awaits_northd(self._db)
+        if awaits_northd or self._awaited_northd:
+            self._suspects_until = now + GRACE_S
+        self._awaited_northd = awaits_northd
+        if now >= self._suspects_until:
+            self._suspects = set()
+        elif not is_loading:
+            self._suspects &= unused.keys()
+        until = {name: self._until.get(name, now + GRACE_S) for name in unused}
+        zones = {name: number for name, number in unused.items() if name in self._suspects or (is_loading and now < until[name])}
+        self._has_new_zones |= not zones.keys() <= self.zones.keys()
+        self.zones, self._until = zones, {name: until[name] for name in zones}
+
+    def flushes(self, gained: Collection[CtFlush], lost: Collection[CtFlush]) -> list[CtFlush]:
+        """Given the changes of the allowed connections, return those to flush now."""
+        for flush in gained:
+            self._flushes.pop(flush, None)
+        due = []
+        if self._has_new_zones:
+            self._flushes |= dict.fromkeys(lost)
+        else:
+            due += lost
+        self._has_new_zones = False
+        if not self.zones:
+            due += self._flushes
+            self._flushes = {}
+        return due
+
+    def due(self, now: float) -> float:
+        """When a zone may be released."""
+        times = (self._suspects_until, *self._until.values()) if self.zones else ()
+        return min((at for at in times if at > now), default=NEVER)

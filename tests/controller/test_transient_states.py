@@ -1,0 +1,179 @@
+"""A moment without the Chassis row, or without the rows of a datapath, does nothing irreversible."""
+
+import pytest
+
+from pyovn.controller.facts import Fact
+from pyovn.controller.host.grace import GRACE_S
+from pyovn.controller.routing import SPEAKERS
+from pyovn.openflow.message import CtFlush, CtFlushZone
+from pyovn.ovsdb.operation import EVERY, Delete, Insert, Named, Update, by_uuid
+from pyovn.schemas import sb
+from tests.controller import rows
+from tests.controller.host import Host
+from tests.controller.test_monitor_conditions import Far, binding_of, commit, stall, unanswered
+
+
+def flushes(host):
+    return [message for message in host.switch.heard if isinstance(message, CtFlush | CtFlushZone)]
+
+
+def lose_chassis(host, *, restarts):
+    host.switch.heard.clear()
+    host.network(Delete(sb.Chassis, EVERY))
+    if restarts:
+        host.start()
+    host.run(1)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("name", ["hv1", "host.example"])
+def test_a_port_with_a_requested_chassis_keeps_its_connections(name, restarts):
+    host = Host()
+    port = {"logical_port": "vm", "datapath": Named("d"), "tunnel_key": 1, "options": {"requested-chassis": name}}
+    host.network(Insert(sb.DatapathBinding, {"tunnel_key": 1}, uuid_name="d"), Insert(sb.PortBinding, port))
+    host.run()
+    host.plug("tap", "vm", 1)
+    host.run()
+    zones = dict(host.agent.zones.of)
+    lose_chassis(host, restarts=restarts)
+    host.run(2 * GRACE_S)
+    assert "vm" in zones and (host.agent.zones.of, flushes(host)) == (zones, [])
+
+
+COMPILED = Insert(sb.SBGlobal, {"options": {"northd_internal_version": "any"}})
+
+
+@pytest.fixture
+def gateway():
+    host = Host()
+    host.run()
+    port = {"logical_port": "cr", "type": "chassisredirect", "datapath": Named("d"), "tunnel_key": 1, "ha_chassis_group": Named("g")}
+    balancer = {"vips": {"10.0.0.1:80": "10.0.0.2:80"}, "options": {"ct_flush": "true"}, "datapaths": (Named("d"),)}
+    host.network(
+        COMPILED,
+        Insert(sb.DatapathBinding, {"tunnel_key": 1}, uuid_name="d"),
+        Insert(sb.HAChassis, {"chassis": next(iter(host.sb.rows(sb.Chassis)))}, uuid_name="m"),
+        Insert(sb.HAChassisGroup, {"name": "g", "ha_chassis": (Named("m"),)}, uuid_name="g"),
+        Insert(sb.PortBinding, port),
+        Insert(sb.LoadBalancer, balancer),
+    )
+    host.run()
+    return host
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_gateway_keeps_its_connections_until_it_is_in_its_group_again(gateway, restarts):
+    zones = dict(gateway.agent.zones.of)
+    lose_chassis(gateway, restarts=restarts)
+    gateway.network(Update(sb.HAChassis, EVERY, {"chassis": next(iter(gateway.sb.rows(sb.Chassis)))}))
+    gateway.run(2 * GRACE_S)
+    assert zones and (gateway.agent.zones.of, flushes(gateway)) == (zones, [])
+
+
+@pytest.mark.parametrize(
+    "evidence", [Update(sb.HAChassis, EVERY, {"external_ids": {"chassis-name": "hv1"}}), Delete(sb.SBGlobal, EVERY)], ids=["member", "empty"]
+)
+def test_a_gateway_keeps_its_connections_while_ovn_northd_is_away(gateway, evidence):
+    gateway.network(evidence)
+    lose_chassis(gateway, restarts=False)
+    gateway.run(5 * GRACE_S)
+    assert gateway.agent.zones.of and not flushes(gateway)
+    gateway.network(Update(sb.HAChassis, EVERY, {"external_ids": {}}), Delete(sb.SBGlobal, EVERY), COMPILED)
+    gateway.run(GRACE_S)
+    assert not gateway.agent.zones.of
+
+
+def test_a_former_gateway_releases_its_connections_in_the_end(gateway):
+    lose_chassis(gateway, restarts=False)
+    gateway.run(GRACE_S)
+    assert not gateway.agent.zones.of and {type(message) for message in flushes(gateway)} == {CtFlush, CtFlushZone}
+
+
+def switch(key):
+    """The operations that create a switch, with a load balancer whose connections end with it."""
+    balancer = {"vips": {"10.0.0.1:80": "10.0.0.2:80"}, "options": {"ct_flush": "true"}, "datapaths": (Named("d"),)}
+    return Insert(sb.DatapathBinding, {"tunnel_key": key, "external_ids": {"name": "s"}}, uuid_name="d"), Insert(sb.LoadBalancer, balancer)
+
+
+PORT = Insert(sb.PortBinding, {"logical_port": "vm", "datapath": Named("d"), "tunnel_key": 1})
+
+
+@pytest.fixture
+def far():
+    far = Far()
+    far.run()
+    commit(far, Delete(sb.SBGlobal, EVERY), COMPILED, *switch(3), PORT)
+    far.near.plug("tap", "vm", 1)
+    far.run()
+    far.switch.heard.clear()
+    return far
+
+
+def removal(far):
+    port = binding_of(far, "vm")
+    return Delete(sb.LoadBalancer, EVERY), Delete(sb.PortBinding, by_uuid(port.uuid)), Delete(sb.DatapathBinding, by_uuid(port.datapath))
+
+
+def test_connections_survive_the_replacement_of_their_datapath(far):
+    """A restore of the northbound database gives all datapaths new uuids."""
+    zones = dict(far.agent.zones.of)
+    commit(far, *removal(far), *switch(4), PORT)
+    far.run()
+    assert binding_of(far, "vm").up and (far.agent.zones.of, flushes(far)) == (zones, [])
+
+
+@pytest.mark.parametrize("returns", [False, True])
+def test_rows_that_are_gone_after_a_reconnection_may_return(far, returns):
+    """The server has a backup of the southbound database, which ovn-northd has yet to correct."""
+    far.wire.cut()
+    commit(far, *removal(far))
+    far.run(50)
+    assert "vm" in far.agent.zones.of and not flushes(far)
+    if returns:
+        commit(far, *switch(4), PORT)
+    far.run()
+    far.wire.run(GRACE_S)
+    far.run()
+    assert {type(message) for message in flushes(far)} == (set() if returns else {CtFlush, CtFlushZone})
+
+
+def test_rows_that_are_deleted_after_a_reconnection_end_their_connections_at_once(far):
+    far.wire.cut()
+    far.run(50)
+    commit(far, *removal(far))
+    far.run(5)
+    assert {type(message) for message in flushes(far)} == {CtFlush, CtFlushZone}
+
+
+def test_a_zone_is_kept_only_for_a_limited_time_while_datapaths_load(far):
+    with unanswered():
+        far.near.plug("tap2", "vm-a", 2)
+        stall(far, *removal(far))
+        assert "vm" in far.agent.zones.of
+        far.wire.run(GRACE_S)
+        far.run(3)
+        assert not far.agent.zones.of
+
+
+def test_a_spared_zone_does_not_delay_other_flushes(far):
+    far.near.plug("tap2", "vm-a", 2)
+    far.run()
+    far.wire.cut()
+    commit(far, Delete(sb.PortBinding, by_uuid(binding_of(far, "vm-a").uuid)))
+    far.run(50)
+    far.switch.heard.clear()
+    commit(far, Delete(sb.LoadBalancer, EVERY))
+    far.run(5)
+    assert "vm-a" in far.agent.zones.of and [type(message) for message in flushes(far)] == [CtFlush]
+
+
+@pytest.mark.parametrize(("chassis", "speaks"), [("hv1", True), ("hv2", False)])
+def test_without_its_chassis_a_host_exchanges_routes_for_its_own_unbound_gateways_only(chassis, speaks):
+    db = rows.host()
+    for number, (name, peer) in enumerate((("r-s", "s-r"), ("s-r", "r-s"))):
+        options = {"peer": peer, "l3gateway-chassis": chassis, "dynamic-routing": "true"}
+        rows.feed(db, sb.PortBinding, name, logical_port=name, type="l3gateway", datapath=rows.uuid(number), options=options)
+    rows.feed(db, sb.PortBinding, "local", type="l2gateway", datapath=rows.uuid(0), options={"l2gateway-chassis": "hv1"})
+    assert bool(SPEAKERS(db, rows.uuid(0))) is speaks
+    db.feed([Fact(sb.Chassis, rows.OURS, db.get(sb.Chassis, rows.OURS), None)])
+    assert bool(SPEAKERS(db, rows.uuid(0))) is speaks
