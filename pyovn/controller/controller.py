@@ -388,7 +388,7 @@ class Controller:
         self.switch.adjust(self.allocators.meters.of[name] for name in adjusted & self.allocators.meters.of.keys())
         self.switch.end(self.zones.grace.flushes(*self.db.take(LET_THROUGH)))
         if not self.zones.grace.zones:
-            # The agent itself deletes the next hops of a gateway that it has lost, so they disappear later than its zones.
+            # The next hops of a lost gateway leave the copy a round trip after its zones are spared.
             self.switch.end(self.db.take(BY_NEXT_HOP).lost)
         return True
 

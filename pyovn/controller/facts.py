@@ -85,7 +85,7 @@ ALLOCATORS = "allocators"
 
 
 class Ready(NamedTuple):
-    """The switch has the flows of a local interface; the reference is the interface's."""
+    """The switch has the flows of a local interface or a nested port; the reference is the interface's or the Port_Binding's."""
 
     since_ms: int
     port: tuple[str, int]

@@ -1,14 +1,16 @@
 """Holds back the southbound changes of datapaths that wait for rows, so that each keeps its last complete state.
 
 Datapaths share rows: one transaction may replace a flow of one switch by a flow that it shares with a waiting one. So a change is also held
-if it has a subject in common with a held change. Subjects are the uuids of datapaths and their groups, and the names of ports and sets.
+if it has a subject in common with a held change. Subjects are the uuids of datapaths and groups, the keys of datapaths, and the names of
+ports and sets.
 
 A packet crosses linked datapaths, and a transaction may move a filter from one to another. So linked datapaths wait together. Provider
 networks link all tenants, so less is held across them: only the changes that came in the same update as a held one. The server never
 splits a transaction, so each takes effect as a whole.
 
 The state of hosts has no subjects and is never held: chassis, gateway groups, BFD, MAC bindings, health checks, and the claims of
-existing ports. But a VM's port that arrives on a waiting datapath is postponed, because its ACLs may be among the held changes.
+existing ports. There are two exceptions. A deleted gateway group stays as long as a port that has it. And a VM's port that arrives on a
+waiting datapath is postponed, because its ACLs may be among the held changes.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ from pyovn.controller.host.interfaces import INTERFACES
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
 from pyovn.controller.lflow.variables import expanded
-from pyovn.controller.needs import BALANCER_GROUPS, SET_USERS, Clause, names_sets
+from pyovn.controller.needs import BALANCER_GROUPS, NESTED, SET_USERS, Clause, names_sets
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.history import NetChanges, add_to
 from pyovn.query import Engine, each, index, query, some
@@ -45,17 +47,22 @@ def _settings(row: sb.PortBinding) -> tuple[object, ...]:
         row.parent_port,
         row.tag,
         PortOptions.peer(row.options),
+        PortOptions.chassis_redirect_port(row.options),
     )
+
+
+def _if_here(db: Engine, ref: str) -> Iterator[str]:
+    if (row := db.get(sb.PortBinding, ref)) and row.type == VIF and is_here(db, ref):
+        yield ref
 
 
 def _plugged(db: Engine, name: str) -> Iterator[str]:
     for ref in db.find(sb.PortBinding, "logical_port", name):
-        if (row := db.get(sb.PortBinding, ref)) and row.type == VIF and is_here(db, ref):
-            yield ref
+        yield from _if_here(db, ref)
 
 
-PLUGGED = each((INTERFACES, _plugged))
-"""The ports of this host's VMs."""
+PLUGGED = each((INTERFACES, _plugged), (NESTED, _if_here))
+"""The ports of this host's VMs, and those nested in them."""
 
 
 def _localnet(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -168,10 +175,13 @@ def _subjects(db: Engine, change: Change) -> Iterable[str]:
         # After a datapath leaves a group, the index no longer links it to the sets of the group's flows.
         flows = (db.get(sb.LogicalFlow, ref) for ref in db.find(sb.LogicalFlow, "logical_dp_group", uuid)) if before - after else ()
         return (uuid, *sorted(before ^ after), *(name for flow in flows if flow for name in _names(expanded(db, flow.match))))
+    if new is None and isinstance(old, (sb.HAChassisGroup, sb.HAChassis)):
+        return (uuid, *old.ha_chassis) if isinstance(old, sb.HAChassisGroup) else (uuid,)
     if table in (sb.ACLID, sb.Meter, sb.MeterBand):
         # The flows of any datapath may still use a deleted row.
         return sorted(local_datapaths(db)) if new is None else ()
-    return [subject for row in (old, new) for subject in _subjects_of(db, row)]
+    subjects = [subject for row in (old, new) for subject in _subjects_of(db, row)]
+    return [*subjects, old.ha_chassis_group] if isinstance(old, sb.PortBinding) and old.ha_chassis_group else subjects
 
 
 def _subjects_of(db: Engine, row: object) -> Iterator[str]:
@@ -184,13 +194,14 @@ def _subjects_of(db: Engine, row: object) -> Iterator[str]:
         case sb.MulticastGroup():
             yield row.datapath
         case sb.DatapathBinding():
-            yield row.uuid
+            yield from (row.uuid, f"key {row.tunnel_key}")
         case sb.AddressSet():
             yield from (row.name, *SET_USERS(db, Clause(sb.AddressSet, "name", "==", row.name)))
         case sb.PortGroup():
             # Flows refer to a port group by its name without the datapath's key.
             key, _, name = row.name.partition("_")
-            yield from (name if key.isdecimal() else row.name, *SET_USERS(db, Clause(sb.PortGroup, "name", "==", row.name)))
+            yield from (name, f"key {key}") if key.isdecimal() else (row.name,)
+            yield from SET_USERS(db, Clause(sb.PortGroup, "name", "==", row.name))
         case sb.LoadBalancer():
             yield from row.datapaths
             yield from (subject for column in BALANCER_GROUPS for subject in _group(db, getattr(row, column)))

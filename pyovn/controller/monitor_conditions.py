@@ -9,8 +9,9 @@ agent's other queries get the rows with these invariants:
   have arrived (`held_changes.py`). Linked datapaths and the ports that arrive on them wait too. Other claims, failover, BFD, MAC bindings
   and health checks continue.
 - Every wait ends after a bounded number of round trips, however fast the database changes. If each answer only leads to further needs, the
-  host temporarily requests all rows of that kind, such as all address sets, so that none can be missing. A new datapath waits only briefly
-  for the new datapaths behind it. The start and `nb_cfg` wait only as long as it can take to get the rows that existed at the time.
+  host temporarily requests all rows of that kind, such as all address sets or all links, so that none can be missing. A new datapath
+  waits only briefly for the new datapaths behind it. The start and `nb_cfg` wait only as long as it can take to get the rows that existed
+  at the time.
 
 Without a connection no wait ends, and the datapaths keep their flows.
 """
@@ -23,7 +24,7 @@ from pyovn.controller.binding.local_datapaths import LOCAL, local_levels, neighb
 from pyovn.controller.facts import CONDITIONAL, PROCESS, Conditional, Copied, Fact, Process
 from pyovn.controller.held_changes import HeldChanges
 from pyovn.controller.host.settings import is_on, open_vswitch
-from pyovn.controller.needs import HOST, NEEDS, NOBODY, PARTICULAR, READ, Clause, all_rows, names_sets, wider
+from pyovn.controller.needs import HOST, NEEDS, NOBODY, PARTICULAR, READ, RESTLESS, Clause, Restless, all_rows, names_sets, wider
 from pyovn.controller.subscription import Subscription
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.store import Store
@@ -67,6 +68,8 @@ class MonitorConditions:
         """The datapaths that are needed and not in use yet, each with the answer that completed its own rows."""
         self._waiting_since: dict[str, int] = {}
         """The datapaths that are held, or lack rows of a kind that can be asked for as a whole; each with the number of answers then."""
+        self._exploring_since: dict[str, int] = {}
+        """The datapaths that lack the other ends of their links; each with the number of answers then."""
         self._configurations: deque[tuple[int, int]] = deque()
         """The values of `nb_cfg` for which rows may be missing, each with the number of answers when it came."""
         self._nb_cfg: int | None = None
@@ -114,6 +117,8 @@ class MonitorConditions:
             self._held.hold(changes)
             return []
         is_news = self._follow_needs()
+        if self._follow_links(now):
+            is_news |= self._follow_needs()
         self._follow_waits(now)
         # A database in this process answers at once.
         if self._subscription.ask() and self._subscription.take_answer():
@@ -121,6 +126,18 @@ class MonitorConditions:
         released = self._release(changes) if changes or is_answered or is_news else []
         facts, self._facts = self._facts, []
         return [*released, *facts, *self._held.postpone_ports()]
+
+    def _follow_links(self, now: float) -> bool:
+        """Need all links for a while if a datapath has lacked some for longer than one link takes. Returns whether that has changed."""
+        answers = self._subscription.answers
+        exploring = {reason.datapath for reason, _ in self._subscription.missing if reason.datapath and not reason.is_essential}
+        self._exploring_since = {datapath: self._exploring_since.get(datapath, answers) for datapath in exploring}
+        old = self._db.get(Restless, RESTLESS)
+        is_late = any(answers > since + ANSWERS_A_LINK for since in self._exploring_since.values())
+        new = old if old and now < old.until else Restless(now + WIDE_S) if is_late else None
+        if new != old:
+            self._db.feed([Fact(Restless, RESTLESS, old, new)])
+        return (new is None) != (old is None)
 
     def _follow_needs(self) -> bool:
         """Update the needs and the needed datapaths; returns whether any have changed."""

@@ -125,6 +125,9 @@ def _of_interface(_: Engine, name: str) -> Iterator[Need]:
     yield _equal(NOBODY, sb.PortBinding, "parent_port", name)
 
 
+NESTED = some(sb.PortBinding, lambda row: bool(row.parent_port))
+
+
 def _of_nested(db: Engine, ref: str) -> Iterator[Need]:
     row = db.get(sb.PortBinding, ref)
     if row and row.type == VIF and is_here(db, ref):
@@ -146,10 +149,19 @@ CROWDED = index((LOCAL, _crowded))
 """Under the key "", whether a datapath in use here has many links. The host then copies the links of all datapaths."""
 
 
+class Restless(NamedTuple):
+    """A fact: new links keep appearing before the rows of the last ones have come. The host then copies all links, too."""
+
+    until: float
+
+
+RESTLESS = "restless"
+
+
 def _of_links(db: Engine, datapath: str) -> Iterator[Need]:
     """The other ends of a datapath's links. Of a peer elsewhere, only its datapath's row and its gateway matter."""
     reason = Reason(datapath, False)
-    if CROWDED(db, ""):
+    if CROWDED(db, "") or db.get(Restless, RESTLESS) is not None:
         yield from (_equal(reason, sb.PortBinding, "type", kind) for kind in LINK_TYPES)
         yield reason, all_rows(sb.DatapathBinding)
         return
@@ -239,7 +251,7 @@ def _of_route(db: Engine, ref: str) -> Iterator[Need]:
 NEEDS = each(
     (Process, _of_host),
     (INTERFACES, _of_interface),
-    (some(sb.PortBinding, lambda row: bool(row.parent_port)), _of_nested),
+    (NESTED, _of_nested),
     (Process, _of_host_gateways),
     (LOCAL, _of_links),
     (LOCAL, _of_datapath),

@@ -288,6 +288,16 @@ def test_an_agent_starts_and_acknowledges_while_changes_go_on(far, change):
     assert has_flow(far, 1) and binding_of(far, "vm-a").up and far.acknowledged == 8
 
 
+def test_routers_of_other_tenants_delay_a_start_only_briefly(far):
+    far.near.plug("tap1", "vm-a", 5)
+    far.start()
+    list(busy_turns(far, foreign_router, 16))
+    assert binding_of(far, "vm-a").up
+    far.wire.run(WIDE_S)
+    far.run()
+    assert not list(far.replica.find(sb.DatapathBinding, "tunnel_key", 2))
+
+
 def test_a_start_amid_changes_waits_for_the_end_of_a_long_chain(far):
     last = binding_of(far, "vm-a").datapath
     for key in range(1000, 1014):
@@ -369,6 +379,67 @@ def test_an_arriving_port_gets_no_flows_before_the_set_of_its_acl(both, arrival)
         both.near.plug("tap3", "new", 7)
     seen = {(guarded(both), any(place[0] == 0 for place in set(both.switch.rules) - before)) for _ in both.turns()}
     assert seen == {(0, False), (1, True)}
+
+
+def test_an_arriving_subport_gets_no_flows_before_the_set_of_its_acl(both):
+    a, b = (binding_of(both, name).datapath for name in ("vm-a", "vm-b"))
+    commit(
+        both,
+        Insert(sb.PortBinding, {"logical_port": "trunk", "datapath": b, "tunnel_key": 9, "options": {"requested-chassis": "other"}}),
+        Insert(sb.PortBinding, {"logical_port": "sub", "datapath": a, "tunnel_key": 9, "parent_port": "trunk", "tag": 7}),
+    )
+    both.near.plug("tap3", "trunk", 7)
+    both.run()
+    stall(both, *new_set(both, 1), Update(sb.PortBinding, by_uuid(binding_of(both, "trunk").uuid), {"options": {}}))
+    seen = {(guarded(both), any(place[:2] == (0, 150) for place in both.switch.rules)) for _ in both.turns()}
+    assert seen == {(0, False), (1, True)}
+
+
+def test_a_subport_is_up_only_when_the_switch_has_its_flows(both):
+    port = {"logical_port": "sub", "datapath": binding_of(both, "vm-a").datapath, "tunnel_key": 9, "parent_port": "vm-a", "tag": 7}
+    commit(both, Insert(sb.PortBinding, port))
+    with mock.patch.object(both.switch, "run"):
+        both.run()
+    assert binding_of(both, "sub").chassis and not binding_of(both, "sub").up
+    both.run()
+    assert binding_of(both, "sub").up
+
+
+def test_a_port_group_stays_while_its_switch_gets_another_key(both):
+    datapath = binding_of(both, "vm-a").datapath
+    commit(both, Insert(sb.PortGroup, {"name": "1_g", "ports": ("vm-a",)}), flow(datapath, 88, "inport == @g"))
+    both.run()
+    commit(both, Update(sb.DatapathBinding, by_uuid(datapath), {"tunnel_key": 5}), Update(sb.PortGroup, [], {"name": "5_g"}))
+    assert {has_flow(both, 88) for _ in both.turns()} == {True}
+
+
+def gateway_port(far, name, datapath):
+    """The operations that create a gateway port, with a group of its own that has this host."""
+    (chassis,) = far.sb.rows(sb.Chassis)
+    port = {"logical_port": name, "type": "chassisredirect", "datapath": datapath, "tunnel_key": 7, "ha_chassis_group": Named("g")}
+    return (
+        Insert(sb.HAChassis, {"chassis": chassis}, uuid_name="m"),
+        Insert(sb.HAChassisGroup, {"name": name, "ha_chassis": (Named("m"),)}, uuid_name="g"),
+        Insert(sb.PortBinding, port),
+    )
+
+
+def test_a_gateway_keeps_its_flows_while_its_port_and_group_are_replaced(far):
+    datapath = binding_of(far, "vm-a").datapath
+    commit(far, *gateway_port(far, "old", datapath))
+    far.run()
+    removal = (Delete(sb.PortBinding, by_uuid(binding_of(far, "old").uuid)), Delete(sb.HAChassisGroup, []))
+    commit(far, *removal, *gateway_port(far, "new", datapath), *new_set(far, 1))
+    assert {has_flow(far, 1) for _ in far.turns()} == {True} and binding_of(far, "new").chassis
+
+
+def test_a_router_keeps_its_flows_while_its_port_gets_a_gateway(both):
+    commit(both, *new_router(both, 9))
+    both.run()
+    port = binding_of(both, "r9")
+    redirected = Update(sb.PortBinding, by_uuid(port.uuid), {"options": {**port.options, "chassis-redirect-port": "cr"}})
+    commit(both, redirected, *gateway_port(both, "cr", port.datapath), *new_set(both, 1))
+    assert {has_flow(both, 5) for _ in both.turns()} == {True}
 
 
 def unanswered():

@@ -71,7 +71,9 @@ def test_a_gateway_keeps_its_connections_until_it_is_in_its_group_again(gateway,
 
 
 @pytest.mark.parametrize(
-    "evidence", [Update(sb.HAChassis, EVERY, {"external_ids": {"chassis-name": "hv1"}}), Delete(sb.SBGlobal, EVERY)], ids=["member", "empty"]
+    "evidence",
+    [Update(sb.HAChassis, EVERY, {"external_ids": {"chassis-name": "hv1"}}), Delete(sb.SBGlobal, EVERY)],
+    ids=["member", "empty"],
 )
 def test_a_gateway_keeps_its_connections_while_ovn_northd_is_away(gateway, evidence):
     gateway.network(evidence)

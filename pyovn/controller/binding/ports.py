@@ -84,12 +84,12 @@ def is_here(db: Engine, ref: str) -> bool:
     own = db.get(sb.PortBinding, ref)
     outermost = outermost_of(db, ref) if own and is_copied(db, own.datapath) else None
     row = db.get(sb.PortBinding, outermost) if outermost else None
-    if row is None or outermost is None:
+    if row is None or outermost is None or db.get(Postponed, ref) is not None:
         return False
     if outermost != ref:
         return is_here(db, outermost)
     if row.type == VIF:
-        return interface_of(db, row.logical_port) is not None and place_here(db, ref) is not None and not db.get(Postponed, ref)
+        return interface_of(db, row.logical_port) is not None and place_here(db, ref) is not None
     if row.type in PINNED:
         return bool(chassis_name(db)) and row.options.get(PINNED[row.type]) == chassis_name(db)
     if row.type in GATEWAY_TYPES:
@@ -169,13 +169,13 @@ def _is_awaited(row: sb.PortBinding) -> bool:
 
 @query
 def ready(db: Engine, ref: str) -> bool:
-    """Whether the switch has the port's flows. Nested ports depend on their parent; some types need no flows of their own."""
+    """Whether the switch has the port's flows. Nested ports also depend on their parent; some types need no flows of their own."""
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return False
     parent = parent_of(db, ref)
     if parent is not None:
-        return ready(db, parent)
+        return ready(db, parent) and (row.type != VIF or _ready_as(db, ref, row) is not None)
     interface = interface_of(db, row.logical_port)
     return interface is not None and _ready_as(db, interface, row) is not None if row.type == VIF else True
 
@@ -240,13 +240,16 @@ class Claim(NamedTuple):
     """The interface of a port that is bound here, with the port's datapath and tunnel key."""
 
     interface: str
+    """For a nested port, which has no interface of its own, the Port_Binding."""
     port: tuple[str, int]
 
 
 def _claimed(db: Engine, ref: str) -> Iterator[Claim]:
     row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
-    interface = interface_of(db, row.logical_port) if row and ours and has_port(row, ours) else None
-    if row and interface and is_here(db, ref):
+    if row is None or ours is None or not has_port(row, ours):
+        return
+    interface = ref if row.type == VIF and row.parent_port else interface_of(db, row.logical_port)
+    if interface and is_here(db, ref):
         yield Claim(interface, (row.datapath, row.tunnel_key))
 
 

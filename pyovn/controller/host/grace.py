@@ -73,7 +73,7 @@ class Grace:
         """Given the changes of the allowed connections, return those to flush now."""
         for flush in gained:
             self._flushes.pop(flush, None)
-        due = []
+        due: list[CtFlush] = []
         if self._has_new_zones:
             self._flushes |= dict.fromkeys(lost)
         else:
