@@ -8,10 +8,10 @@ from __future__ import annotations
 import logging
 from collections import OrderedDict
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from copy import copy
 from dataclasses import dataclass, field
 from functools import cache
 from itertools import chain, islice
+from operator import attrgetter
 from typing import Any
 
 from pyovn.core.coverage import counter
@@ -65,11 +65,18 @@ PLAIN = None, Nat(""), Nat("src")
 """The kinds of NAT that change nothing about a new connection, unless they must. OVN's ACLs commit with the last."""
 
 _Conversation, _Side = as_dataclass(Conversation), as_dataclass(Side)
+_read_side = attrgetter(*(name for name, *_ in Side._fields_))
+_read_conversation = attrgetter(*(name for name, *_ in Conversation._fields_ if name != "sides"))
 
 
 def new_conversation() -> Conversation:
     """The TCP state of a connection that has had no segment yet."""
     return _Conversation([_Side(), _Side()])
+
+
+def copy_conversation(source: Conversation) -> Conversation:
+    """A copy for this table. The source may be in a slot of the eBPF datapath."""
+    return _Conversation([_Side(*_read_side(side)) for side in source.sides], *_read_conversation(source))
 
 
 class CommitError(Exception):
@@ -214,10 +221,9 @@ def join(first: CtEntry, second: CtEntry) -> None:
 
 
 def _separate(connection: CtEntry, twin: CtEntry) -> None:
+    assert twin.tcp is not None
     connection.twin = twin.twin = None
-    own = connection.tcp = copy(twin.tcp)
-    assert own is not None
-    own.sides = [copy(side) for side in own.sides]
+    connection.tcp = copy_conversation(twin.tcp)
 
 
 def _evict(tracker: Conntrack, key: Key, now: float) -> bool:

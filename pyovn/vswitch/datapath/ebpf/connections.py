@@ -12,7 +12,7 @@ from pyovn.openflow.message import CtFlush
 from pyovn.packet.flow import ICMP, ICMPV6, TCP
 from pyovn.runtime.linux import bpf
 from pyovn.runtime.linux.bpf_loader import SharedArray, fence
-from pyovn.vswitch.conntrack.entry import CtEntry
+from pyovn.vswitch.conntrack.entry import CtEntry, copy_conversation
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.conntrack.selection import matches
 from pyovn.vswitch.datapath.ebpf.actions import address
@@ -177,8 +177,10 @@ def _is_exact(wanted: CtFlush) -> bool:
 
 
 def unpack(slots: bytes, now: float) -> Iterator[CtEntry]:
-    """The live connections in a copy of a table."""
-    return filter(None, (_entry(slots, slot, now) for slot in compress(count(), slots[_EXISTS_AT::SLOT_SIZE])))
+    """The live connections in a copy of a table, for the Python datapath."""
+    for entry in filter(None, (_entry(slots, slot, now) for slot in compress(count(), slots[_EXISTS_AT::SLOT_SIZE]))):
+        entry.tcp = entry.tcp and copy_conversation(entry.tcp)
+        yield entry
 
 
 def _entry(slots: bytes | mmap, slot: int, now: float) -> CtEntry | None:

@@ -4,8 +4,10 @@ from random import Random
 
 import pytest
 
-from pyovn.vswitch.conntrack.entry import connections
+from pyovn.vswitch.conntrack.entry import add, connections, flush
+from pyovn.vswitch.datapath.ebpf.connections import pack, unpack
 from pyovn.vswitch.datapath.python import exact_match, forward
+from pyovn.vswitch.datapath.revalidator import purge
 from pyovn.vswitch.datapath.rounds import refresh
 from tests.conntrack_oracle.packets import packets_of
 from tests.conntrack_oracle.scripts import Step, script_of
@@ -110,6 +112,29 @@ def test_cache_gives_the_same_result_in_faulty_conversations():
             twins |= {each for each in connections(pair[0].switch.userspace.conntrack) if each.twin and each.assured}
         assert tracked(pair[0]) == tracked(pair[1]), f"seed {seed}"
     assert len(twins) > 20
+
+
+def test_connections_from_the_ebpf_datapath_continue_in_the_cache():
+    pair = make_pair()
+
+    def send(sender, flags):
+        frame = tcp(HOSTS[sender], HOSTS[3 - sender], *((1000, 443) if sender == 1 else (443, 1000)), flags)
+        assert [len(board.send(f"p{sender}", frame)) for board in pair] == [1, 1]
+
+    for board in pair:
+        board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
+    for segment in ((1, SYN), (2, SYN_ACK), (1, ACK)):
+        send(*segment)
+    for board in pair:
+        tracker = board.switch.userspace.conntrack
+        slots = pack(connections(tracker))
+        flush(tracker, lambda connection: True)
+        for connection in unpack(slots, board.now):
+            add(tracker, connection, board.now)
+        purge(board.switch.ofproto)
+    for segment in ((1, ACK), (1, ACK), (2, ACK), (2, FIN_ACK)):
+        send(*segment)
+    assert tracked(pair[0]) == tracked(pair[1])
 
 
 def test_only_the_handshake_passes_the_megaflows(monkeypatch):
