@@ -7,6 +7,7 @@ import fcntl
 import os
 import socket
 import struct
+import time
 from array import array
 from contextlib import closing, suppress
 from dataclasses import dataclass
@@ -25,6 +26,7 @@ _ETHTOOL_GFLAGS, _ETHTOOL_SFLAGS, _ETH_FLAG_LRO = 0x25, 0x26, 1 << 15
 ARPHRD_ETHER, ARPHRD_NONE = 1, 0xFFFE
 _TX_DROPPED = struct.Struct("=56xQ")
 _SO_MEMINFO, _SOCKET_DROPS = 55, struct.Struct("=32xI")
+_SIOCGSTAMP, _TIMEVAL = 0x8906, struct.Struct("@ll")
 
 
 class NetdevError(Exception):
@@ -110,6 +112,16 @@ def tx_dropped(name: str) -> int:
 def socket_drops(sock: socket.socket) -> int:
     """How many packets the kernel has dropped instead of queueing them for a socket."""
     return int(_SOCKET_DROPS.unpack(sock.getsockopt(socket.SOL_SOCKET, _SO_MEMINFO, _SOCKET_DROPS.size))[0])
+
+
+def packet_age(descriptor: int) -> float:
+    """Seconds since the arrival of the packet that was last read from a socket; 0 if that is unknown, as for a TAP device. The first call
+    makes the kernel note the arrival times."""
+    try:
+        seconds, microseconds = _TIMEVAL.unpack(fcntl.ioctl(descriptor, _SIOCGSTAMP, bytes(_TIMEVAL.size)))
+    except OSError:
+        return 0.0
+    return float(time.time() - seconds - microseconds / 1e6)
 
 
 def set_up(name: str, up: bool = True) -> None:

@@ -5,6 +5,8 @@
 3. Ports share the packets' time by fair queueing: of those with waiting packets, the one that has had the least time is served next. So a
    scan or a flood gets all the time that nobody else wants, and no more than any other port that does.
 4. The upcalls of one port take turns by destination, which separates the guests behind an uplink or a tunnel.
+5. A socket of the Python datapath has room for a burst of bulk TCP, and so for thousands of short frames. If those are expensive, the
+   switch would be many seconds behind, also long after a flood. So it drops a backlog that has waited too long.
 """
 
 from __future__ import annotations
@@ -21,7 +23,7 @@ from pyovn.core.coverage import counter
 from pyovn.core.fair_queue import RoundRobin
 from pyovn.core.machine import NEVER
 from pyovn.runtime.io.loop import Loop
-from pyovn.runtime.linux.netdev import NetdevError
+from pyovn.runtime.linux.netdev import NetdevError, packet_age
 from pyovn.vswitch.effects import Datagram, OffloadedFrame
 from pyovn.vswitch.model.ofproto import count_lost
 from pyovn.vswitch.switch import Switch
@@ -40,6 +42,8 @@ COUNT_S = 1.0
 HOLD_S = 0.25
 """How long an upcall still counts against its budget if the switch had to drop its packet. The kernel then drops the next ones, which is
 cheaper."""
+LATE_S, MAX_LATE = 0.5, 512
+"""A packet that has waited this long in its socket is late. This many in a row are still served, so a pause of the daemon loses little."""
 URGENT = -1
 """In place of a port's number: the queue of BFD, LACP and the spanning trees."""
 
@@ -76,6 +80,9 @@ class Queue:
     served_s: float = 0.0
     """The processing time that the queue has received."""
     is_urgent: bool = False
+    drops_late: bool = False
+    late: int = 0
+    """The number of late packets in a row."""
 
 
 _SERVED = attrgetter("served_s")
@@ -116,6 +123,9 @@ class Intake:
     ) -> None:
         """Read the device of a port, or a socket."""
         queue = Queue(name, serve, SLICE_S if is_urgent else BULK_SLICE_S, lose, source.dropped(), is_urgent=is_urgent)
+        if serve is None and not is_urgent:
+            queue.drops_late = True
+            packet_age(source.fileno())
         self._queues[source] = queue
         self.watch(source.fileno(), partial(self._read_source, source, queue))
 
@@ -226,7 +236,7 @@ class Intake:
         if queue.packets:
             return
         try:
-            queue.packets = deque(source.read())
+            queue.packets = deque(self._read_timely(source, queue) if queue.drops_late else source.read())
         except NetdevError as error:
             if queue.lose is not None:
                 queue.lose(str(error))
@@ -234,6 +244,20 @@ class Intake:
         BATCHES.count += bool(queue.packets)
         self._read_since_count.add(source)
         self._waiting.add(queue)
+
+    def _read_timely(self, source: Source, queue: Queue) -> Sequence[bytes | OffloadedFrame | Datagram]:
+        """Some packets of a source. After `MAX_LATE` late ones, further late ones are dropped, for at most one slice at a time."""
+        packets, began = source.read(), None
+        while len(packets) >= MANY and packet_age(source.fileno()) > LATE_S:
+            queue.late += len(packets)
+            now = self._loop.now()
+            began = now if began is None else began
+            if queue.late <= MAX_LATE or now >= began + queue.slice_s:
+                return packets
+            count_lost(self._switch.ofproto, queue.name, len(packets))
+            packets = source.read()
+        queue.late = 0
+        return packets
 
     def _serve_round(self, *, only_urgent: bool) -> float:
         """Serve the urgent queues, and for about one slice those that are less than a slice ahead of the last one; returns the time."""

@@ -3,14 +3,20 @@
 from __future__ import annotations
 
 import os
+import select
+import socket
+import time
 from contextlib import ExitStack, closing
 
 import pytest
 
 from pyovn.runtime.io.loop import Loop
+from pyovn.runtime.linux.netdev import packet_age
+from pyovn.vswitch.host import rx
 from pyovn.vswitch.host.devices import BATCH
-from pyovn.vswitch.host.rx import HOLD_S, URGENT, Intake
+from pyovn.vswitch.host.rx import HOLD_S, MAX_LATE, URGENT, Intake
 from tests.vswitch.board import make_board, parse_rule, tcp
+from tests.waiting import eventually
 
 FRAME_S = {"scanner": 0.002, "stream": 0.00001, "other": 0.0001}
 """The time that a frame of each port takes."""
@@ -63,6 +69,61 @@ def test_ports_that_compete_get_equal_time_and_one_alone_gets_all():
         intake.remove(senders["stream"])
         intake.remove(senders["other"])
         assert shares() == pytest.approx([1, 0, 0], abs=0.03)
+
+
+class Backlog(Sender):
+    """A socket with a number of frames that have all arrived at one time."""
+
+    def __init__(self, count):
+        super().__init__()
+        self.left = count
+
+    def read(self):
+        count = min(self.left, BATCH)
+        self.left -= count
+        if count and not self.left:
+            os.eventfd_read(self._descriptor)
+        return self._frames[:count]
+
+
+@pytest.mark.parametrize(
+    ("count", "age_s", "frame_s", "forwarded"),
+    [(20_000, 0.0, 0.001, 500 + MAX_LATE), (2000, 0.0, 0.00001, 2000), (MAX_LATE, 3.0, 0.001, MAX_LATE)],
+    ids=["flood of expensive frames", "burst of cheap frames", "pause of the daemon"],
+)
+def test_only_a_long_backlog_of_late_frames_is_dropped(monkeypatch, count, age_s, frame_s, forwarded):
+    board = make_board("p1", "p2")
+    board.ask(parse_rule("actions=output:2"))
+    port = board.switch.ofproto.ingress_ports["p1"].port
+    with closing(Loop()) as loop, closing(Intake(loop, board.switch, board.switch.take)) as intake, closing(Backlog(count)) as source:
+        loop.clock = lambda: board.now + port.rx_packets * frame_s
+        arrived = loop.now() - age_s
+        monkeypatch.setattr(rx, "packet_age", lambda descriptor: loop.now() - arrived)
+        intake.add(source, "p1")
+        while port.rx_packets + port.rx_dropped < count and loop.now() < arrived + 5:
+            board.now += 0.0001
+            loop.run(lambda: True)
+            intake.turn(loop.now())
+            board.switch.tick(loop.now())
+    assert port.rx_packets == pytest.approx(forwarded, abs=BATCH)
+    assert port.rx_dropped == board.switch.ofproto.lost == count - port.rx_packets
+
+
+def test_a_socket_reports_the_age_of_its_last_packet():
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
+        sock.bind(("127.0.0.1", 0))
+        assert packet_age(sock.fileno()) == 0
+
+        def is_stamped_on_arrival():
+            """The kernel begins to note the times a moment after the first call."""
+            began = time.time()
+            sock.sendto(b"", sock.getsockname())
+            select.select([sock], [], [], 30)
+            time.sleep(0.01)
+            sock.recv(1)
+            return 0.01 <= packet_age(sock.fileno()) <= time.time() - began + 0.001
+
+        assert eventually(is_stamped_on_arrival)
 
 
 class Host:
