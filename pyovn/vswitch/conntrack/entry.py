@@ -104,7 +104,8 @@ class CtEntry:
     is_spared: bool = False
     twin: CtEntry | None = None
     """The same TCP connection in another zone, while both have had the same segments. They then have one `tcp`, which saves half of the
-    work. The first segment that passes only one of them, or passes the megaflows, separates them."""
+    work. The first segment that passes only one of them, or passes the megaflows, separates them. A cached segment that the first
+    zone rejects leaves the same traces in both, although it does not reach the second."""
     translated: bool = field(init=False)
 
     def __post_init__(self) -> None:
