@@ -75,9 +75,12 @@ def test_a_gateway_keeps_its_connections_until_it_is_in_its_group_again(gateway,
     [Update(sb.HAChassis, EVERY, {"external_ids": {"chassis-name": "hv1"}}), Delete(sb.SBGlobal, EVERY)],
     ids=["member", "empty"],
 )
-def test_a_gateway_keeps_its_connections_while_ovn_northd_is_away(gateway, evidence):
+@pytest.mark.parametrize("restarts", [False, True])
+def test_a_gateway_keeps_its_connections_while_ovn_northd_is_away(gateway, evidence, restarts):
     gateway.network(evidence)
     lose_chassis(gateway, restarts=False)
+    if restarts:
+        gateway.start()
     gateway.run(5 * GRACE_S)
     assert gateway.agent.zones.of and not flushes(gateway)
     gateway.network(Update(sb.HAChassis, EVERY, {"external_ids": {}}), Delete(sb.SBGlobal, EVERY), COMPILED)

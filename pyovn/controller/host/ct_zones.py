@@ -15,7 +15,7 @@ from pyovn.controller.binding.local_datapaths import datapath_name, is_local
 from pyovn.controller.binding.ports import is_seed
 from pyovn.controller.facts import CtZone, Fact, zone_number
 from pyovn.controller.host.chassis import chassis_ref
-from pyovn.controller.host.grace import Grace
+from pyovn.controller.host.grace import Grace, is_uncompiled
 from pyovn.controller.host.interfaces import interface_of
 from pyovn.controller.host.settings import datapath_row, setting
 from pyovn.controller.lflow.variables import expanded
@@ -141,7 +141,8 @@ class CtZones:
     def restore(self, external_ids: Mapping[str, str]) -> None:
         """Restore the zones that the bridge stored."""
         self.of = {self._renamed(name, number): number for name, number in restore(external_ids).items()}
-        self.restored, self._chassis = True, chassis_ref(self._db)
+        # The Chassis row counts as new until ovn-northd has seen it.
+        self.restored, self._chassis = True, None if is_uncompiled(self._db) else chassis_ref(self._db)
         self._db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in self.of.items())
 
     def _renamed(self, name: str, number: int) -> str:

@@ -27,7 +27,7 @@ GRACE_S = 20.0
 
 
 @query
-def _awaits_northd(db: Engine) -> bool:
+def is_uncompiled(db: Engine) -> bool:
     """Whether ovn-northd has not filled the database, or has not put this host's new Chassis row into its gateway groups."""
     vacant = (db.get(sb.HAChassis, ref) for ref in db.find(sb.HAChassis, "chassis", None))
     is_ours = any(row and HAChassisIds.chassis_name(row.external_ids) == chassis_name(db) for row in vacant)
@@ -56,7 +56,7 @@ class Grace:
 
     def spare(self, unused: Mapping[str, int], now: float, *, is_loading: bool) -> None:
         """Choose `zones` among the unused ones."""
-        awaits_northd = bool(self._suspects) and _awaits_northd(self._db)
+        awaits_northd = bool(self._suspects) and is_uncompiled(self._db)
         if awaits_northd or self._awaited_northd:
             self._suspects_until = now + GRACE_S
         self._awaited_northd = awaits_northd
