@@ -61,6 +61,9 @@ def test_a_removed_host_is_cut_off_and_others_stay_connected(central, tmp_path):
     assert "4f1c: revoked\n" in central.must("list-certificates")
     assert central.accepts(redeem(central.invite("4f1c"), tmp_path / "again")) and not central.accepts(leaving)
 
+    central.sbctl("chassis-add", "two words", "geneve", "192.0.2.3", "--", "set", "Chassis", "two words", "hostname=odd")
+    assert "chassis-del" in central.refusal("remove-host", "odd")
+
     stopped = signed_without_record(central, tmp_path, "stopped")
     assert "--force" in central.refusal("remove-host", "stopped") and central.accepts(stopped)
     central.must("remove-host", "--force", "stopped")

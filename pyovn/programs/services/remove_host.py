@@ -5,6 +5,7 @@ from __future__ import annotations
 from pyovn.cli.services.settings import Folders, Settings
 from pyovn.programs.services.authorities import Authorities
 from pyovn.programs.services.commands import ServiceError, say, warn
+from pyovn.programs.services.invitation import HOST_NAME
 from pyovn.programs.services.invite import named_host
 from pyovn.programs.services.open_invitations import Invitations
 from pyovn.programs.services.southbound import Southbound, plain_text_warnings
@@ -24,6 +25,8 @@ def remove_host(settings: Settings, folders: Folders) -> None:
     if not chassis:
         authorities.need_keys()
     name = "".join(chassis) or host
+    if not HOST_NAME.match(name):
+        raise ServiceError(f"no invitation can have the chassis name {name!r}; use `ovn-sbctl chassis-del`")
     gap = southbound.revocation_gap(authorities) if authorities.can_sign else f"{authorities.folder} has no CAs, so nothing is revoked"
     if authorities.can_sign:
         with authorities.locked():
