@@ -7,6 +7,7 @@ it. The file outlasts the server, so that ovn-ctl can start that again with the 
 from __future__ import annotations
 
 import fcntl
+import glob
 import logging
 import os
 import select
@@ -17,7 +18,7 @@ import threading
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import BinaryIO, NamedTuple
+from typing import NamedTuple
 
 from pyovn.cli.services.settings import Folders
 from pyovn.core.number import whole_number
@@ -37,11 +38,12 @@ log = logging.getLogger("invitations")
 
 
 class Record(NamedTuple):
-    """The content of a server's file: the central node's key and certificate, and the process."""
+    """The content of a server's file: the central node's key and certificate."""
 
     key: str
     certificate: str
     pid: int = 0
+    """Not used, but part of the stored format."""
 
 
 def listen(address: str, port: int, *, may_be_absent: bool = False) -> socket.socket:
@@ -70,34 +72,45 @@ def _record(invitations: Invitations, file: Path) -> Record:
     return decode(file.read_bytes(), Record) or Record(f"{usual}-privkey.pem", f"{usual}-cert.pem")
 
 
-def _is_served(file: BinaryIO) -> bool:
-    """Whether a server holds the lock of its file. Otherwise this process gets it."""
+def _is_served(file: Path) -> bool:
+    """Whether a server holds the lock of its file."""
     try:
-        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return True
+        with file.open("rb") as opened:
+            fcntl.flock(opened, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except (BlockingIOError, FileNotFoundError) as error:
+        return isinstance(error, BlockingIOError)
     return False
+
+
+def _end_server(file: Path) -> None:
+    """Kill the process that holds the lock. It changes no file meanwhile, because the caller has the lock of the CAs."""
+    name = str(file.resolve())
+    for link in glob.glob("/proc/[0-9]*/fd/*"):
+        with suppress(OSError):
+            if os.readlink(link) == name and "FLOCK" in Path(link.replace("/fd/", "/fdinfo/")).read_text():
+                os.kill(pid := int(link.split("/")[2]), signal.SIGKILL)
+                service.has_ended(pid, service.KILL_S)
 
 
 def start(invitations: Invitations, end: tuple[str, int], record: Record, logs: str, *, is_resumed: bool = False) -> None:
     """Start a server at an address and port, unless ours is there. The caller has the lock of the CAs."""
     invitations.folder.mkdir(mode=0o700, exist_ok=True)
     file = invitations.folder / f"server-{end[0]}-{end[1]}"
-    if file.exists():
-        with file.open("rb") as existing:
-            if _is_served(existing):
-                return
+    if _is_served(file):
+        if file.stat().st_size:
+            return
+        # The server of an earlier release neither records nor revokes certificates.
+        _end_server(file)
     _context(invitations, record)
     with listen(*end, may_be_absent=is_resumed) as listener, file.open("wb", buffering=0) as running:
-        fcntl.flock(running, fcntl.LOCK_EX)
+        fcntl.flock(running, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        running.write(encode(record))
         if child := os.fork():
             os.waitpid(child, 0)
             return
         try:
             os.setsid()
-            if server := os.fork():
-                running.write(encode(record._replace(pid=server)))
-            else:
+            if not os.fork():
                 _detach(f"{logs}/ovn-invitations.log", kept=(listener.fileno(), running.fileno()))
                 _serve(invitations, listener, record, running.fileno())
         except Exception:
@@ -129,10 +142,9 @@ def stop(folders: Folders) -> None:
     """End the servers; the invitations stay."""
     invitations = Invitations(Authorities.of(folders))
     for file in known_ends(invitations).values():
-        with suppress(OSError), invitations.authorities.locked(), file.open("rb") as running:
-            if _is_served(running) and (pid := _record(invitations, file).pid):
-                os.kill(pid, signal.SIGKILL)
-                service.has_ended(pid, service.KILL_S)
+        with suppress(OSError), invitations.authorities.locked():
+            if _is_served(file):
+                _end_server(file)
 
 
 def _detach(log_file: str, kept: tuple[int, int]) -> None:
