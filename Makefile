@@ -14,7 +14,7 @@ LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo test coverage lock test-long test-reference test-kernels test-migration test-uplinks test-clients deb deb-tools check check-compiled compiled pure lint tidy system bench simulate clean
+.PHONY: demo test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools check check-compiled compiled pure lint tidy system bench simulate clean
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
@@ -49,6 +49,12 @@ test-kernels: $(VENV)/.developing system
 # From Debian's Open vSwitch to ours and back, under traffic.
 test-migration:
 	tests/kernels/run.sh $(firstword $(KERNELS)) bash tests/kernels/migration.sh
+
+# The Debian package's scripts on the kernel module. They change /etc, so they always run in QEMU.
+test-purge: $(VENV)/.developing
+	@sh tests/integration/system.sh qemu-system-x86 cpio kmod xz-utils
+	PYTHON=$(CURDIR)/$(BIN)/python tests/kernels/guest.sh -c -r $$($(BIN)/python -c 'import sys; print(sys.base_prefix)') -r $(CURDIR) \
+	    $(firstword $(KERNELS)) bash tests/kernels/purge.sh
 
 # LACP and STP against Linux's own, and IPsec with strongSwan. Its daemon is only unpacked, because its package would start a service.
 test-uplinks: $(VENV)/.developing system

@@ -70,7 +70,7 @@ def upgrade(machine, installation):
 
 
 def uninstall(machine, installation):
-    follow(machine, UNINSTALL, "Release the network devices", installation, "Delete the data")
+    follow(machine, UNINSTALL, installation, "Delete the data")
     left = "pgrep -l '^ov[ns]'; type -p ovn-ctl; ls -A /sys/class/net | grep -E '^(br-|ovs)'; find /etc/systemd -name 'ov[ns]*'"
     assert machine.run(f"set +e; {left}").stdout == ""
 
