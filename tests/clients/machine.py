@@ -19,7 +19,7 @@ HARMLESS = ("setpriv", "--bounding-set=-sys_module,-sys_time,-sys_rawio")
 WITH_THIS_PROCESS = ("--pdeathsig=KILL", "unshare", *NAMESPACES, "--kill-child")
 """What follows `HARMLESS` for namespaces that end if the tests are killed."""
 INIT = """
-echo host1 >/etc/hostname; echo 127.0.0.1 localhost host1 >/etc/hosts; : >/etc/resolv.conf
+echo $0 >/etc/hostname; echo 127.0.0.1 localhost $0 >/etc/hosts; : >/etc/resolv.conf
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
 exec env container=pyovn /lib/systemd/systemd
 """
@@ -65,9 +65,9 @@ def blocks(heading, language="sh"):
 class Machine:
     """`lower` is its root, as `roots.root` gives it; what it changes there is in `folder`."""
 
-    def __init__(self, lower, folder, package):
-        self._lower, self._folder, self._package = lower, folder, package
-        self._cgroup = own_cgroup() / f"pyovn-client-{os.getpid()}"
+    def __init__(self, lower, folder, package, name="host1"):
+        self._lower, self._folder, self._package, self.name = lower, folder, package, name
+        self._cgroup = own_cgroup() / f"pyovn-client-{os.getpid()}-{name}"
         self._unshare = self._init = None
 
     def _within(self, cgroup, *command):
@@ -76,7 +76,7 @@ class Machine:
 
     def boot(self):
         """Return when systemd has started all units."""
-        command = (*WITH_THIS_PROCESS, "sh", ENTER, self._lower, self._folder, "sh", "-ec", INIT)
+        command = (*WITH_THIS_PROCESS, "sh", ENTER, self._lower, self._folder, "sh", "-ec", INIT, self.name)
         self._unshare = subprocess.Popen(self._within(self._cgroup, *command), env=ENV, stdin=subprocess.DEVNULL, start_new_session=True)
         eventually(lambda: self._unshare.poll() is not None or list(self._cgroup.glob("init.scope")))
         assert self._unshare.poll() is None, "systemd has not started"
@@ -89,6 +89,11 @@ class Machine:
         self._unshare.wait(MAX_S)
         self.cut_power()
         self.boot()
+
+    @property
+    def pid(self):
+        """Its first process, which names its namespaces."""
+        return self._init
 
     def cut_power(self):
         """Kill all of its processes at once. Unlike a real power cut, this loses no written data."""

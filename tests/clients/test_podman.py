@@ -41,8 +41,12 @@ def follow(machine, heading):
 
 def set_up(machine):
     """Give a host that is the central node the network `net0`, and podman the image `busybox`."""
-    machine.sh(f"{WITHIN_A_CONTAINER}{BUSYBOX}")
     follow(machine, "Create a network")
+    set_up_podman(machine)
+
+
+def set_up_podman(machine):
+    machine.sh(f"{WITHIN_A_CONTAINER}{BUSYBOX}")
     follow(machine, "Select podman's CNI back end")
     machine.sh("tar -C rootfs -c . | podman import --change ENV=PATH=/bin - busybox")
 
