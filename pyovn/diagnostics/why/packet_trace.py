@@ -103,9 +103,10 @@ def _best(sendings: Iterator[Sending]) -> Sending:
 
 
 def _ends(sending: Sending) -> list[PacketSet]:
-    """For each backend or route, the copy of the packet that arrived or got furthest."""
+    """For each backend or route, the copy of the packet that arrived by the shortest path, or else got furthest."""
     others = [*sending.walk.lost, *sending.walk.delivered] if sending.walk else []
-    found = {each.choices: each for each in (*sorted(others, key=lambda each: len(_steps(each))), *sending.arrivals)}
+    arrivals = sorted(sending.arrivals, key=lambda each: -len(_steps(each)))
+    found = {each.choices: each for each in (*sorted(others, key=lambda each: len(_steps(each))), *arrivals)}
     begun = {choices[:length] for choices in found for length in range(len(choices))}
     return [found[choices] for choices in sorted(found.keys() - begun)[:MAX_CHOICES]] or [sending.packets]
 

@@ -106,6 +106,9 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True):
         for part in survey(network, grouped(ends), grouped(targets), SurveyTerms(TRAFFIC)):
             questions += [(part, start, goal, kind) for start in part.senders for goal in part.targets if start != goal for kind in KINDS]
     questions = [each for each in questions if is_wanted(each[0].senders[each[1]].key, each[0].targets[each[2]].key, each[3])]
+    if any("external_port_range" in command for command in cloud.commands):
+        # Such SNAT changes the id of a ping, which the replies of `Wires` do not copy.
+        questions = [each for each in questions if each[3].number != ICMP]
     # Half of the questions are about traffic that is said to pass, because most traffic between tenants does not.
     random.shuffle(questions)
     passing = [each for each in questions if holds(each[0].answered, _point(*each[1:]))][: count // 2]
