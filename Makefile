@@ -14,7 +14,7 @@ LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools check check-compiled compiled pure lint tidy system bench simulate clean
+.PHONY: demo quick record-quick test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools check check-compiled compiled pure lint tidy system bench simulate clean
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
@@ -24,6 +24,13 @@ demo:
 	    PYTHONPATH=build/demo $(PYTHON) -m pyovn.programs.pyovn demo; status=$$?; wait $$! && exit $$status; \
 	else $(MAKE) -s $(VENV)/.installed && $(BIN)/pyovn demo; fi
 	@echo 'The programs are in $(BIN); `. $(BIN)/activate` puts them on your PATH.'
+
+# Most of the tests, without those that tests/not_quick.txt lists. `make record-quick` writes that file, on an idle machine.
+quick: $(VENV)/.developing
+	$(PYTEST) $(TESTS) -m quick
+
+record-quick: $(VENV)/.developing system
+	$(PYTEST) tests -m 'not long' --record-quick
 
 test: $(VENV)/.developing system
 	$(PYTEST) $(TESTS) -m 'not long'

@@ -29,7 +29,12 @@ if not EXPLORES:
     providers._get_local_constants = lambda: providers._local_constants
 
 
+def pytest_addoption(parser):
+    parser.addoption("--record-quick", action="store_true", help="write tests/not_quick.txt from the durations of this run")
+
+
 def pytest_configure(config):
+    config.addinivalue_line("markers", "quick: belongs to `make quick`; see tests/schedule.py")
     config.addinivalue_line("markers", "long: belongs to `make test-long`; see tests/schedule.py")
     config.addinivalue_line("markers", "reference: needs upstream's programs, and runs only if PYOVN_REFERENCE names their directory")
     # Otherwise pytest-xdist begins with the files that have the most tests, which are the quickest.
@@ -42,8 +47,12 @@ def pytest_collection_modifyitems(config, items):
         config.hook.pytest_deselected(items=[item for item in items if item.get_closest_marker("reference")])
         items[:] = [item for item in items if not item.get_closest_marker("reference")]
     items.sort(key=schedule.rank)
-    for item in filter(schedule.is_long, items):
-        item.add_marker(pytest.mark.long)
+    not_quick = set(schedule.NOT_QUICK.read_text().split())
+    for item in items:
+        if schedule.is_long(item):
+            item.add_marker(pytest.mark.long)
+        elif schedule.function_of(item.nodeid) not in not_quick and not item.get_closest_marker("long"):
+            item.add_marker(pytest.mark.quick)
 
 
 def pytest_collection_finish():
@@ -129,8 +138,10 @@ def reserved_port():
         yield holder.getsockname()[1]
 
 
-def pytest_terminal_summary(terminalreporter):
-    """Why tests were skipped, the commonest reason first."""
+def pytest_terminal_summary(terminalreporter, config):
+    """Print why tests were skipped, the commonest reason first."""
+    if config.getoption("--record-quick"):
+        schedule.record_not_quick([*terminalreporter.stats.get("", ()), *terminalreporter.stats.get("passed", ())])
     reasons = Counter(str(report.longrepr[2]).removeprefix("Skipped: ") for report in terminalreporter.stats.get("skipped", ()))
     if reasons:
         named = "; ".join(f"{reason} ({count})" for reason, count in reasons.most_common(4))

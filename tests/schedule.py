@@ -1,28 +1,69 @@
-"""Which tests `make test` leaves to `make test-long`, and the order in which the workers take files."""
+"""Which tests belong to `make quick`, `make test` and `make test-long`, and the order in which the workers take files."""
+
+from collections import defaultdict
+from pathlib import Path
+from statistics import fmean
 
 LONG = (
-    "tests/diagnostics/why/test_preview.py::test_frames_change_only",
-    "tests/cli/test_wrong.py",
+    "tests/cli/containers/test_concurrency.py",
     "tests/cli/containers/test_plugin.py::test_gc_cleans_up_after",
+    "tests/cli/test_ovsdb_server_models.py",
+    "tests/cli/test_wrong.py",
+    "tests/controller/test_hostile.py",
+    "tests/controller/test_nonsense.py",
+    "tests/diagnostics/observe/test_observe.py",
+    "tests/diagnostics/reach/test_lab.py",
+    "tests/diagnostics/why/test_across_hosts.py",
+    "tests/diagnostics/why/test_forging.py",
+    "tests/diagnostics/why/test_mistakes.py",
+    "tests/diagnostics/why/test_preview.py::test_frames_change_only",
+    "tests/diagnostics/why/test_processes.py",
+    "tests/histories/test_cloud.py",
     "tests/integration/test_ctl_commands.py",
+    "tests/integration/test_ovn_ctl.py",
+    "tests/integration/test_safe_restarts.py",
+    "tests/integration/test_saved_flows.py",
+    "tests/lab/test_agreement.py",
+    "tests/lab/test_like_bash.py",
+    "tests/programs/test_invitations.py",
+    "tests/programs/test_revocation_and_renewal.py",
+    "tests/vswitch/datapath/python/test_exact_match.py",
+    "tests/vswitch/datapath/python/test_firewalls.py",
+    "tests/vswitch/datapath/python/test_ovn_features.py",
     "tests/vswitch/test_forwarding.py::test_forwarding_equals",
+    "tests/vswitch/test_megaflow_histories.py",
     "tests/vswitch/test_mirrors.py::test_mirroring_equals",
+    "tests/vswitch/test_spanning_trees.py",
 )
-"""Beginnings of tests' names. Tests that are marked both `integration` and `slow` are long, too, except these:"""
+"""Prefixes of the ids of long tests. Tests that are marked both `integration` and `slow` are long, too, except these:"""
 WHOLE_NETWORKS = (
     "tests/integration/test_getting_started.py",
     "tests/integration/test_two_hosts.py::test_network_works_with_only",
 )
 FIRST_SEEDS = {
-    "tests/histories/test_cloud.py": 1,
-    "tests/histories/test_compiler.py": 16,
-    "tests/histories/test_databases.py": 50,
+    "tests/histories/test_compiler.py": 4,
+    "tests/histories/test_databases.py": 10,
     "tests/diagnostics/reach/test_clouds.py": 1,
 }
 """Histories of later seeds are long."""
 
 HEAVY = ("tests/integration/", "tests/histories/", "tests/diagnostics/", "tests/cli/", "tests/api/", "tests/northd/", "tests/lab/")
-"""Folders with files that take long. They come first, so that both workers end together on short files."""
+"""Directories with files that take long. They come first, so that both workers end together on short files."""
+
+NOT_QUICK = Path(__file__).with_name("not_quick.txt")
+"""The test functions of `make test` whose cases take more than `QUICK_S` on average. `make record-quick` writes it."""
+QUICK_S = 0.05
+
+
+def function_of(test_id):
+    return test_id.partition("[")[0]
+
+
+def record_not_quick(reports):
+    seconds = defaultdict(lambda: defaultdict(float))
+    for report in reports:
+        seconds[function_of(report.nodeid)][report.nodeid] += report.duration
+    NOT_QUICK.write_text("".join(f"{name}\n" for name, cases in sorted(seconds.items()) if fmean(cases.values()) > QUICK_S))
 
 
 def is_long(item):

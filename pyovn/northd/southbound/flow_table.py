@@ -421,7 +421,8 @@ class DatapathSets:
         """`external_ids` of a new row; one object for all equal ones."""
         ids = self._external_ids.get((stage, hint, source))
         if ids is None:
-            ids = {"source": source, "stage-hint": hint, "stage-name": stage} if hint else {"source": source, "stage-name": stage}
+            pairs = (FlowIds.source, source), (FlowIds.stage_hint, hint), (FlowIds.stage_name, stage)
+            ids = {str(key): value for key, value in pairs if hint or key != FlowIds.stage_hint}
             self._external_ids[stage, hint, source] = ids
         return ids
 
