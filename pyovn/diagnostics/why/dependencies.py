@@ -6,7 +6,7 @@ is not listed is never mistaken for harmless.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from pyovn.core.value import Value
@@ -33,7 +33,7 @@ FOLLOWED = {
     ROUTE: "route_table ip_prefix policy nexthop output_port selection_fields",
     ROUTER_PORT: "enabled peer options:route_table",
 }
-"""The columns and keys whose effects the comparison covers, or that have none. `name` and `external_ids` never have any."""
+"""The columns and keys whose effects the comparison covers, or that have none. `external_ids` never has any."""
 
 _LEASE = "its VMs get different DHCP replies, or none, when their leases expire"
 _GATEWAY = "the new gateway host must be up and connected to the physical network"
@@ -42,6 +42,7 @@ NEEDS = {
     (PORT, "dynamic_addresses"): "its VM must use {new} instead of {old}",
     (PORT, "dhcpv4_options"): "its VM gets a different DHCP reply, or none, when its lease expires",
     (PORT, "dhcpv6_options"): "its VM gets a different DHCPv6 reply, or none, when its lease expires",
+    (PORT, "name"): "its VM's interface must have the iface-id {new} instead of {old}",
     (PORT, "options:network_name"): "hosts need a bridge to the physical network {new}, which must reach the same neighbors as {old}",
     (PORT, "options:requested-chassis"): "its VM must run on {new}",
     (PORT, "parent_name"): "its VM must run in {new}",
@@ -93,6 +94,10 @@ def _of_columns(after: Store, change: Change) -> Iterator[Dependency]:
     table, row = change.table.__table__, change.new or change.old
     if table in FOLLOWED and change.new is None:
         return
+    if change.new and isinstance(row, nb.StaticMACBinding):
+        sentence = f"the neighbor behind {row.logical_port} must have the MAC address {row.mac}"
+        yield Dependency(table, row.ip, "mac", sentence, (row.logical_port,))
+        return
     if table not in FOLLOWED and not (change.old and change.new):
         # Skip rows of non-root tables, because the row that refers to them has changed too.
         if table_schema(change.table).is_root and table not in ("DHCP_Options", "HA_Chassis_Group"):
@@ -100,10 +105,11 @@ def _of_columns(after: Store, change: Change) -> Iterator[Dependency]:
         return
     for key, old, new in _changed(change):
         column, need = key.partition(":")[0], NEEDS.get((table, key)) or NEEDS.get((table, ""))
-        if not {key, column}.isdisjoint(("name", "external_ids", *FOLLOWED.get(table, "").split())) or _is_harmless(change, key, old, new):
+        if not {key, column}.isdisjoint(("external_ids", *FOLLOWED.get(table, "").split())) or _is_harmless(change, key, old, new):
             continue
         sentence = need.format(old=_shown(old), new=_shown(new)) if need else f"the effect of {key} is not examined"
-        yield Dependency(table, _name(row), key, sentence, tuple(sorted(_ports(after, row))) if need or table == PORT else ())
+        is_critical = (need or table == PORT) and not _adds_standbys(after, key, old, new)
+        yield Dependency(table, _name(row), key, sentence, tuple(sorted(_ports(after, row))) if is_critical else ())
 
 
 def _changed(change: Change) -> Iterator[tuple[str, Any, Any]]:
@@ -119,11 +125,21 @@ def _changed(change: Change) -> Iterator[tuple[str, Any, Any]]:
 def _is_harmless(change: Change, key: str, old: Any, new: Any) -> bool:
     """Whether no running VM or device can have relied on the old value."""
     row = change.new
+    if key == "name":
+        return not (change.old and isinstance(row, nb.LogicalSwitchPort) and row.type == "")
     if change.old is None and isinstance(row, nb.LogicalSwitchPort):
         return row.type in (*MACHINES, "router") or key in ("type", "addresses")
     if key in OWN_ADDRESSES:
         return _words(old) - {"unknown", "router", "dynamic"} <= _words(new)
     return change.old is None and key == "mac"
+
+
+def _adds_standbys(after: Store, key: str, old: Any, new: Any) -> bool:
+    """Whether a list of gateways only gains members that rank below all of the others, and so cannot take over from a working one."""
+    if key not in ("gateway_chassis", "ha_chassis") or not old or not set(old) < set(new):
+        return False
+    rows: Mapping[Any, Any] = after.rows(nb.GatewayChassis) if key == "gateway_chassis" else after.rows(nb.HAChassis)
+    return all(rows[added].priority < rows[kept].priority for added in set(new) - set(old) for kept in old)
 
 
 def _words(value: Any) -> set[str]:

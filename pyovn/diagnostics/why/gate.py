@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from typing import Any
 
+from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.network import ReadNetwork
+from pyovn.diagnostics.reach.outside import physical_ports, subnets
 from pyovn.diagnostics.reach.ranges import Undecidable
 from pyovn.diagnostics.reach.rows import Fetch
 from pyovn.diagnostics.reach.space import is_to_itself, subtract
@@ -26,6 +28,7 @@ class Gate:
     def __init__(self, preview: Preview, needs: Sequence[Dependency], *, well_behaved: bool = False) -> None:
         self._before, self._after = preview.networks()
         self._well_behaved = well_behaved
+        self._routed = [each for each in needs if each.column == "external_ip" and not _is_on_link(self._after, each.row)]
         self._doubtful = [(each, self._without(preview, each.ports)) for each in needs if each.ports]
 
     def _without(self, preview: Preview, names: Collection[str]) -> ReadNetwork:
@@ -60,12 +63,39 @@ class Gate:
 
     def _doubts(self, expected: Expectation) -> Iterator[str]:
         """The new assumptions that a `must` line needs after the change."""
-        new, old = ({hop for part in _parts(network, expected) for hop in part.assumed()} for network in (self._after, self._before))
-        yield from (f"it would need a machine with the address {address} behind {port}" for address, port in sorted(new - old))
+        after, before = _parts(self._after, expected), _parts(self._before, expected)
+        hops = _assumed(after)
+        yield from (f"it would need a machine with the address {ip} behind {port}" for ip, port in sorted(hops - _assumed(before)))
+        new, old = ({address for part in parts for address in part.external_addresses()} for parts in (after, before))
+        yield from (_depending(need) for need in self._routed if str(parse_address(need.row)) in new - old)
         named = {end.port.name for ends in _ends(self._after, expected) for end in ends if end.port}
         for need, network in self._doubtful:
-            if named.intersection(need.ports) or check(network, expected, False).result != OK:
-                yield f"it would depend on {need.table} {need.row}: {need.sentence}"
+            # Without a localnet port, a VM with `unknown` addresses is assumed to be the next hop. That is no alternative path.
+            if named.intersection(need.ports) or check(network, expected, False).result != OK or _assumed(_parts(network, expected)) - hops:
+                yield _depending(need)
+        yield from (f"it would pass only by IPv{6 if ipv6 else 4}" for ipv6 in (False, True) if _is_left_with(after, before, ipv6=ipv6))
+
+
+def _depending(need: Dependency) -> str:
+    return f"it would depend on {need.table} {need.row}: {need.sentence}"
+
+
+def _assumed(parts: list[Reachability]) -> set[tuple[str, str]]:
+    return {hop for part in parts for hop in part.assumed()}
+
+
+def _is_left_with(after: list[Reachability], before: list[Reachability], *, ipv6: bool) -> bool:
+    """Whether some traffic passes only in this address family after the change, and passed in the other one before it."""
+    single = [box for part in after for box in part.only_by(ipv6=ipv6)]
+    earlier = [box for part in before for each in part.passages if each.context.sender.ipv6 != ipv6 for box in each.answered]
+    return not all(map(is_to_itself, subtract(single, subtract(single, earlier))))
+
+
+def _is_on_link(network: ReadNetwork, text: str) -> bool:
+    """Whether an address is in the subnet of a physical network, where external routers find it without a route."""
+    address = parse_address(text)
+    own = [each for switch in physical_ports(network) for _, each in network.routers(switch)]
+    return address is not None and subnets(own, ipv6=address.ipv6).has(address.ip)
 
 
 def _ends(network: ReadNetwork, expected: Expectation) -> list[EndSet]:

@@ -8,7 +8,8 @@ from typing import NamedTuple
 
 from pyovn.diagnostics.reach.addresses import text_of
 from pyovn.diagnostics.reach.memory import remembered
-from pyovn.diagnostics.reach.network import OUTWARD, ReadNetwork
+from pyovn.diagnostics.reach.network import MACHINES, OUTWARD, ReadNetwork
+from pyovn.diagnostics.reach.output import owned
 from pyovn.diagnostics.reach.parties import Party, PartyMember
 from pyovn.diagnostics.reach.passage import Passage
 from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, divide, is_to_itself, subtract, tidy
@@ -90,9 +91,21 @@ class Reachability:
         return _real(subtract(subtract(boxes, subtract(boxes, tried)), (box for each in others for box in each.answered)))
 
     def assumed(self) -> set[tuple[str, str]]:
-        """The next hops that are assumed to exist, each with the port that leads there."""
+        """The next hops, and the targets behind VMs with `unknown` addresses, that are assumed to exist. Each comes with its port."""
         found = ((hop, each.ipv6) for passage in self.passages for each in passage.arrivals for hop in each.assumed)
-        return {(text_of(address, ipv6=ipv6), port) for (address, port), ipv6 in found if isinstance(address, int)}
+        hops = {(text_of(address, ipv6=ipv6), port) for (address, port), ipv6 in found if isinstance(address, int)}
+        return hops | {each for passage in self.passages for each in _behind_vms(passage)}
+
+    def external_addresses(self) -> set[str]:
+        """The addresses to which machines outside send this traffic or its replies. Includes all that are the result of NAT."""
+        found: set[str] = set()
+        for passage in self.passages:
+            sender, receiver = passage.context.sender, passage.context.receiver
+            if any(self.senders[number].port is None for number in sender.members):
+                found |= {str(member.address) for member in receiver.members.values()}
+            leaving = (each for each in passage.arrivals if divide(each.boxes, TARGET, receiver.portless)[0])
+            found |= {text_of(each.source, ipv6=each.ipv6) for each in leaving if isinstance(each.source, int)}
+        return found
 
     def landings(self) -> Iterator[tuple[Landing, list[Box]]]:
         """The receivers of the traffic for addresses without a port. Traffic that leaves OVN untranslated is omitted."""
@@ -124,6 +137,17 @@ class Reachability:
         """Two endpoints with only the addresses that they use in a passage."""
         source, destination = passage.context.sender.members[sender].address, passage.context.receiver.members[target].address
         return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(addresses=(str(destination),))
+
+
+def _behind_vms(passage: Passage) -> Iterator[tuple[str, str]]:
+    """The addresses whose traffic ends at a VM only because its port accepts unknown addresses, each with that port."""
+    network, receiver = passage.context.network, passage.context.receiver
+    for each in passage.arrivals:
+        outport = each.fields[OUTPORT]
+        port = network.port_at(outport) if isinstance(outport, int) else None
+        if port and port.kind in MACHINES and "unknown" in port.addresses and not each.is_echo_reply:
+            strangers = owned(passage.context, port, each.copy(divide(each.boxes, TARGET, receiver.portless)[0]))[1]
+            yield from ((text_of(address, ipv6=each.ipv6), port.name) for address, _ in cases(each.destination, strangers))
 
 
 def _real(boxes: list[Box]) -> list[Box]:

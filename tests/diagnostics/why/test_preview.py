@@ -191,6 +191,42 @@ def test_check_commits_only_changes_that_break_no_expectation(net, commands, sai
     assert said in outcome.err and outcome.err.endswith("1 line of expected would newly fail; nothing was committed\n") == bool(said)
 
 
+NAMED = "set Logical_Switch_Port vm1 'external_ids:\"neutron:port_name\"=shop'"
+ANY_ADDRESS = "lsp-del vm1\nlsp-add outside vm1 -- lsp-set-addresses vm1 '02:00:00:00:01:02 172.16.0.9' unknown"
+DUAL = "lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2' -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.1.3 fd00::3'"
+FLOATING = "--id=@n create NAT type=dnat_and_snat external_ip=172.16.0.7 logical_ip=10.0.1.2 -- set Logical_Router r1 nat=@n"
+GROUP = (
+    "clear Logical_Router_Port r1-outside gateway_chassis -- --id=@c create HA_Chassis chassis_name=node1 priority=5 -- "
+    "--id=@g create HA_Chassis_Group name=g ha_chassis=@c -- set Logical_Router_Port r1-outside ha_chassis_group=@g"
+)
+
+
+@pytest.mark.parametrize(
+    ("setup", "line", "commands", "said"),
+    [
+        ("", "vm1 internet", "static-mac-binding-add r1-outside 172.16.0.254 02:00:00:00:be:ef", "MAC address 02:00:00:00:be:ef"),
+        ("", "vm1 vm2", "static-mac-binding-add r1-outside 172.16.0.254 02:00:00:00:be:ef", ""),
+        (NAMED, "shop vm2", "set Logical_Switch_Port vm1 name=other", "the iface-id other instead of vm1"),
+        ("", "vm1 vm2", "set Logical_Switch_Port web-r1 name=other", ""),
+        (ANY_ADDRESS, "vm3 internet", "set Logical_Switch_Port outside-physical tag_request=7", "VLAN tag 7"),
+        ("", "vm1 internet", "lr-nat-add r1 snat 8.0.0.1 10.0.1.0/24", "must route 8.0.0.1"),
+        ("", "vm2 internet", "lr-nat-add r1 snat 8.0.0.1 10.0.1.0/24", ""),
+        ("", "vm1 internet", "lr-nat-add r1 snat 172.16.0.7 10.0.1.0/24", ""),
+        (FLOATING, "internet vm1", "set NAT $(ovn-nbctl get Logical_Router r1 nat | tr -d '[]') external_ip=8.0.0.1", "must route 8.0.0.1"),
+        (DUAL, "vm1 vm3", "acl-add web to-lport 9 ip4 drop", "only by IPv6"),
+        ("", "vm1 vm3", f"{DUAL} -- acl-add web to-lport 9 ip6 drop", ""),
+        ("lrp-set-gateway-chassis r1-outside node1 5", "vm1 internet", "lrp-set-gateway-chassis r1-outside node2 4", ""),
+        ("lrp-set-gateway-chassis r1-outside node1 5", "vm1 internet", "lrp-set-gateway-chassis r1-outside node2 5", "new gateway host"),
+        (GROUP, "vm1 internet", "ha-chassis-group-add-chassis g node2 4", ""),
+    ],
+)
+def test_check_refuses_only_new_requirements_on_the_path_of_a_must_line(net, setup, line, commands, said):
+    type_in(net, setup)
+    net.must("node1", f"echo must {line} > expected; pyovn check --no-hosts expected")
+    outcome = net.sh("node1", f"ovn-nbctl --check=expected {commands}")
+    assert outcome.status == bool(said) and said in outcome.err, outcome.err
+
+
 @pytest.mark.parametrize(("meanwhile", "status"), [("acl-add db to-lport 1 tcp drop", 1), ("ls-add other", 0)])
 def test_check_is_repeated_after_a_concurrent_commit(net, monkeypatch, meanwhile, status):
     type_in(net, "pg-add g vm2 -- acl-add g to-lport 2 tcp allow")
