@@ -68,6 +68,9 @@ class Gate:
         yield from (f"it would need a machine with the address {ip} behind {port}" for ip, port in sorted(hops - _assumed(before)))
         new, old = ({address for part in parts for address in part.external_addresses()} for parts in (after, before))
         yield from (_depending(need) for need in self._routed if str(parse_address(need.row)) in new - old)
+        served, used = ({each for part in parts for each, _ in part.landings() if each.port} for parts in (after, before))
+        ports = {each.port for each in used}
+        yield from (f"it would need {name} to listen on port {port}" for name, _, port in sorted(served) if ports and port not in ports)
         named = {end.port.name for ends in _ends(self._after, expected) for end in ends if end.port}
         for need, network in self._doubtful:
             # Without a localnet port, a VM with `unknown` addresses is assumed to be the next hop. That is no alternative path.

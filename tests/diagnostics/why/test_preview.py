@@ -195,6 +195,7 @@ NAMED = "set Logical_Switch_Port vm1 'external_ids:\"neutron:port_name\"=shop'"
 ANY_ADDRESS = "lsp-del vm1\nlsp-add outside vm1 -- lsp-set-addresses vm1 '02:00:00:00:01:02 172.16.0.9' unknown"
 DUAL = "lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2' -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.1.3 fd00::3'"
 FLOATING = "--id=@n create NAT type=dnat_and_snat external_ip=172.16.0.7 logical_ip=10.0.1.2 -- set Logical_Router r1 nat=@n"
+BALANCED = "lb-add lb 10.0.9.9:443 10.0.2.2:80 -- ls-lb-add web lb"
 GROUP = (
     "clear Logical_Router_Port r1-outside gateway_chassis -- --id=@c create HA_Chassis chassis_name=node1 priority=5 -- "
     "--id=@g create HA_Chassis_Group name=g ha_chassis=@c -- set Logical_Router_Port r1-outside ha_chassis_group=@g"
@@ -213,6 +214,8 @@ GROUP = (
         ("", "vm2 internet", "lr-nat-add r1 snat 8.0.0.1 10.0.1.0/24", ""),
         ("", "vm1 internet", "lr-nat-add r1 snat 172.16.0.7 10.0.1.0/24", ""),
         (FLOATING, "internet vm1", "set NAT $(ovn-nbctl get Logical_Router r1 nat | tr -d '[]') external_ip=8.0.0.1", "must route 8.0.0.1"),
+        (BALANCED, "vm1 10.0.9.9 tcp/443", "--may-exist lb-add lb 10.0.9.9:443 10.0.2.2:81", "vm2 to listen on port 81"),
+        (BALANCED, "vm1 10.0.9.9 tcp/443", "--may-exist lb-add lb 10.0.9.9:443 10.0.2.2:80,10.0.1.3:80", ""),
         (DUAL, "vm1 vm3", "acl-add web to-lport 9 ip4 drop", "only by IPv6"),
         ("", "vm1 vm3", f"{DUAL} -- acl-add web to-lport 9 ip6 drop", ""),
         ("lrp-set-gateway-chassis r1-outside node1 5", "vm1 internet", "lrp-set-gateway-chassis r1-outside node2 4", ""),
