@@ -10,11 +10,13 @@ TESTS ?= tests
 COMPILED_TESTS := tests/ovsdb tests/query tests/northd tests/runtime
 WORKERS ?= 2
 KERNELS ?= 6.1 6.12
+IMAGE ?= localhost/pyovn
+BUILDER ?= $(if $(shell command -v podman),podman,buildah)
 LOCK := requirements-dev.txt
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo quick record-quick test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools check check-compiled compiled pure lint tidy system bench simulate clean
+.PHONY: demo quick record-quick test coverage lock test-long test-reference test-kernels test-migration test-purge test-uplinks test-clients deb deb-tools image check check-compiled compiled pure lint tidy system bench simulate clean
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
 demo:
@@ -86,6 +88,15 @@ deb:
 # The Debian package that has only the command `pyovn`.
 deb-tools:
 	sh debian/build.sh dist pyovn-tools
+
+# An OCI image with the Debian package. BASE= names another base image, and PACKAGE= a package that is already built.
+image:
+	@command -v $(firstword $(BUILDER)) >/dev/null || { echo "make: the image needs podman or buildah" >&2; exit 1; }
+	$(if $(PACKAGE),,$(MAKE) deb)
+	mkdir -p build/image
+	cp image/Containerfile image/entrypoint.sh build/image
+	cp $(or $(PACKAGE),dist/pyovn_*.deb) build/image/pyovn.deb
+	$(BUILDER) build $(BASE:%=--build-arg BASE=%) --tag $(IMAGE) build/image
 
 check: lint test
 

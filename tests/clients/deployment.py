@@ -94,7 +94,7 @@ class Deployment:
         """Type blocks of the manual `on` a machine, or on the one that each names. Returns the output."""
         printed = ""
         for block in blocks(page, *headings):
-            block = block.replace("ovn-ctl join TOKEN", f"ovn-ctl --enable join {self.token}")
+            block = block.replace("ovn-ctl join TOKEN", "ovn-ctl --enable join TOKEN").replace("TOKEN", self.token)
             printed += self[on or re.match(r"# on (\w+)", block)[1]].sh(block)
             self.token = [self.token, *re.findall(r"^ovn1\.\S+", printed, re.M)][-1]
         return printed
