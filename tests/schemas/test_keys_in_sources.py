@@ -16,6 +16,8 @@ DHCP = ROOT / "northd/switch/dhcp.py"
 """Its keys are DHCP options, which `northd/southbound/constants.py` declares with their codes."""
 DUMMY = ROOT / "vswitch/host/dummy/devices.py"
 """Its keys are options of devices for tests, which the manual does not list."""
+TASK = ROOT / "vswitch/host/task.py"
+"""Its `options` are those of the command line."""
 MAPS = {"options", "other_config", "external_ids", "ipv6_ra_configs", "ids", "config"}
 
 
@@ -61,7 +63,7 @@ def spelled_keys(tree):
 
 @pytest.mark.parametrize("package", DAEMONS)
 def test_sources_use_declared_settings_instead_of_key_strings(package):
-    files = sorted(set((ROOT / package).rglob("*.py")) - {DHCP, DUMMY})
+    files = sorted(set((ROOT / package).rglob("*.py")) - {DHCP, DUMMY, TASK})
     assert files
     found = [f"{file.relative_to(ROOT)}:{key.lineno} {key.value}" for file in files for key in spelled_keys(ast.parse(file.read_text()))]
     assert not found, "declare these in pyovn/schemas/*_settings.py, and use the declarations"
