@@ -40,6 +40,7 @@ def test_gateway_works_with_only_our_programs(tmp_path: Path) -> None:
     check_balanced(printed)
 
 
+@pytest.mark.reference
 def test_gateway_works_with_our_controller(tmp_path: Path) -> None:
     need("curl")
     programs = mixed(tmp_path, ("ovn-controller",))
