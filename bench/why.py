@@ -127,7 +127,7 @@ def questions(node: Central, shape: Shape) -> None:
 
 
 def watching(node: Central, shape: Shape) -> None:
-    """From a northbound commit until `pyovn check --watch` has printed what it breaks or mends, with a line for each of 100 pods."""
+    """From a northbound commit until `pyovn check --watch` has printed the changed results, with a line for each of 100 pods."""
     nodes = [(each % shape.nodes, (each * 7 + 1) % shape.nodes) for each in range(100)]
     lines = [f"must pod-{one}-1 pod-{other}-2 tcp/{open_port(shape, other, 2)}\n" for one, other in nodes]
     (node.work / "expected").write_text("".join(lines))

@@ -1,4 +1,4 @@
-"""Seeded histories of bridges that speak STP or RSTP, whose cables fail and are mended, in simulated time.
+"""Seeded histories of bridges that speak STP or RSTP, whose cables fail and are repaired, in simulated time.
 
 `python -m tests.vswitch.topologies FIRST:LAST` runs more seeds than the tests do."""
 

@@ -46,7 +46,7 @@ def read_chassis(database: Database) -> Chassis:
 
 
 def check_joined(chassis: Chassis) -> None:
-    """Refuse a host whose agent has never run."""
+    """Refuse a host whose ovn-controller has never run."""
     if not (chassis.name and chassis.has_bridge):
         lacking = f"bridge {chassis.bridge}" if chassis.name else "external_ids:system-id"
         raise CniError(TRY_AGAIN_LATER, f"this host has no {lacking}; `ovn-ctl join` makes it a host of the network")

@@ -1,7 +1,7 @@
 """Containers' logical ports in the northbound database.
 
-A port is made in two steps, because port security needs the addresses that the compiler assigns. Only the second gives it the
-`iface-id-ver` of its interface. So no agent binds it before, and an interface that is `ovn-installed` has port security.
+A port is made in two steps, because port security needs the addresses that ovn-northd assigns. Only the second gives it the
+`iface-id-ver` of its interface. So ovn-controller cannot bind it earlier, and an interface that is `ovn-installed` has port security.
 
 The second step also claims the addresses: it records them in the port's external ids, in a transaction that fails if another port of the
 switch has recorded one of them. So two containers never get one address, however their ADDs interleave, and on whichever hosts.
@@ -143,7 +143,7 @@ def taken(database: Database, switch: Switch, but: str = "") -> set[str]:
 
 
 def is_full(database: Database, switch: Switch) -> bool:
-    """Whether ports have all IPv4 addresses that the compiler could assign. It keeps the first for a router."""
+    """Whether ports have all IPv4 addresses that ovn-northd could assign. It keeps the first for a router."""
     subnet = switch.subnets[0]
     return subnet.version == 4 and {str(subnet[1])}.union(taken(database, switch)).issuperset(map(str, subnet.hosts()))
 
@@ -162,7 +162,7 @@ def check_wishes(database: Database, switch: Switch, wishes: AddParameters, port
 
 
 def add_port(database: Database, attachment: Attachment, chassis: str, wishes: AddParameters) -> None:
-    """The first step: a port that asks for addresses. The compiler takes either an Ethernet address or IP addresses as given."""
+    """The first step: a port that asks for addresses. ovn-northd takes either an Ethernet address or IP addresses as given."""
     addresses = f"{wishes.mac} dynamic" if wishes.mac and not wishes.addresses else " ".join(("dynamic", *map(str, wishes.addresses)))
     ids = {
         **ids_of(attachment),
@@ -175,7 +175,7 @@ def add_port(database: Database, attachment: Attachment, chassis: str, wishes: A
 
 
 def await_lease(database: Database, port: str, switch: Switch, wishes: AddParameters, timeout_s: int) -> tuple[list[str], Lease]:
-    """The port's uuid, and the requested addresses together with those that the compiler assigns."""
+    """The port's uuid, and the requested addresses together with those that ovn-northd assigns."""
     _, (row,) = database.transact(
         wait_for_row(PORTS, port, ["dynamic_addresses", "!=", ["set", []]], timeout_s),
         select(PORTS, "_uuid dynamic_addresses", named(port)),

@@ -68,7 +68,7 @@ class Wiring:
         # In the host's namespace, udev would replace a random Ethernet address.
         self._host.namespace().add_veth(attachment.device, name, namespace, mtu, wishes.mac)
         northbound.add_port(self._northbound, attachment, self.chassis.name, wishes)
-        # The switch opens the device while the compiler assigns addresses.
+        # The switch opens the device while ovn-northd assigns addresses.
         bridge.add_port(self._local, attachment, self.chassis)
         lease = self._lease(attachment, switch, wishes)
         # The plugin sets the addresses and routes, and the container's solicitations would be flooded to all other containers.

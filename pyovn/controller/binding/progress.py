@@ -78,5 +78,5 @@ class Progress:
 
     def due(self, now: float) -> float:
         """When a delayed `nb_cfg` may be reported, or the switch counts as disconnected."""
-        ripe = self._since + self.delay_s if self.applied_cfg != self._nb_cfg else NEVER
-        return min((at for at in (ripe, self._gone_since + PATIENCE_S) if at > now), default=NEVER)
+        report_at = self._since + self.delay_s if self.applied_cfg != self._nb_cfg else NEVER
+        return min((at for at in (report_at, self._gone_since + PATIENCE_S) if at > now), default=NEVER)

@@ -58,8 +58,8 @@ def try_packet(wires: Wires, part: Reachability, point: tuple[int, ...]) -> tupl
     return wires.exchange(wires.machines[start.key], packet, wires.machines.get(goal.key), hop)
 
 
-def mend(wires: Wires, start: End, goal: End, kind: PacketKind) -> None:
-    """Type the remedies: each is accepted and changes the answer, and a yes at the end is true."""
+def apply_fixes(wires: Wires, start: End, goal: End, kind: PacketKind) -> None:
+    """Run the suggested fixes. Each must succeed and change the answer, and a real packet must confirm a final yes."""
     lab, typed = wires.network, []
     while True:
         network = read(lab)
@@ -94,7 +94,7 @@ def compare(plan: Plan, addresses: list[str], families: tuple[str, ...]) -> None
             remedied |= {alone.row: (start, goal, PacketKind(*point[PROTOCOL:]))} if alone.remedy else {}
     assert tried
     for asked in list(remedied.values())[:BOXES]:
-        mend(wires, *asked)
+        apply_fixes(wires, *asked)
 
 
 @pytest.mark.parametrize("seed", range(NETWORKS))

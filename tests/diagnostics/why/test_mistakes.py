@@ -1,4 +1,4 @@
-"""Each mistake is real, is named with its remedy, and is gone once that has been typed."""
+"""Each mistake breaks traffic, `pyovn why` names it, and the suggested fix restores the traffic."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ import pytest
 from pyovn.lab import Network
 from tests.diagnostics.why.mistakes import Mistake
 from tests.diagnostics.why.small_network import type_in
-from tests.diagnostics.why.trial import ALL_MISTAKES, diagnose, mend
+from tests.diagnostics.why.trial import ALL_MISTAKES, apply_fixes, diagnose
 from tests.integration import needs
 
 SAMPLE = ("misspelt iface-id", "no snat", "port group that denies", "reply past the load balancer", "hosts with other tunnels")
@@ -40,7 +40,7 @@ def test_mistake_is_named_and_its_fix_works(net, mistake):
         assert not mistake.is_in_flows or not holds(net, mistake)
         if mistake.works:
             assert not works(net, mistake.works), "there is no mistake"
-            mend(net, mistake, found)
+            apply_fixes(net, mistake, found)
             assert works(net, mistake.works) and holds(net, mistake)
     finally:
         type_in(net, mistake.undo)

@@ -1,4 +1,4 @@
-"""Makes a mistake, asks, and types the remedies. As a program: with real daemons, for the named mistakes."""
+"""Misconfigures a network, runs `pyovn why`, and applies its fixes. As a program, it tests the named mistakes with real daemons."""
 
 from __future__ import annotations
 
@@ -48,8 +48,8 @@ def diagnose(net: Cloud, mistake: Mistake) -> dict:
     return found
 
 
-def mend(net: Cloud, mistake: Mistake, found: dict) -> None:
-    """Type one remedy after the other, each on the host that it names, until the answer is yes."""
+def apply_fixes(net: Cloud, mistake: Mistake, found: dict) -> None:
+    """Run each suggested fix on the host that it names, until the answer is yes."""
     for _ in range(MAX_REMEDIES):
         command, _, host = found["remedy"][0].partition("  # on ")
         type_in(net, f"{host or 'node1'}# {command}")
@@ -70,7 +70,7 @@ def main(names: list[str]) -> int:
             type_in(net, mistake.commands)
             found = diagnose(net, mistake)
             if mistake.works:
-                mend(net, mistake, found)
+                apply_fixes(net, mistake, found)
             print(f"ok: {mistake.name}", flush=True)
         except AssertionError as error:
             failures += 1

@@ -96,7 +96,7 @@ class Underlay:
                 self._peers.remove(ends)
 
     def forget_peers(self) -> None:
-        """Remove all peers, so that the next datagram from each host passes the daemon's sockets."""
+        """Clear the map of tunnel peers, so that the next tunnel packet from each host goes to the UDP socket of ovs-vswitchd."""
         self._considered.clear()
         for ends, _ in list(self._peers.items()):
             self._peers.remove(ends)
