@@ -1,4 +1,4 @@
-"""Copies of a server's databases in this process, and a compiler on them: for commands that work beside any ovn-northd."""
+"""In-process copies of a server's databases, compiled by an in-process ovn-northd, so that commands work beside upstream's ovn-northd."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ def copy_of(module: ModuleType, store: Store) -> Local:
 
 
 def compiler_beside(northbound: Client, southbound: Client) -> Northd:
-    """A paused compiler that computes the same flows as these servers' ovn-northd. Most logical flows are not copied."""
+    """A paused in-process ovn-northd that computes the same flows as these servers' own. Most logical flows are not copied."""
     some = [selection for selection in whole_tables(southbound, sb) if selection[0] != "Logical_Flow"]
     some += [("Logical_Flow", [["external_ids", "includes", ["map", [["stage-name", stage.stage_name]]]]]) for stage in NUMBERED]
     compiler = Northd(scratch(nb, selected(northbound, nb, whole_tables(northbound, nb))), scratch(sb, selected(southbound, sb, some)))

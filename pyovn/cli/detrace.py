@@ -133,7 +133,7 @@ class Explainer:
             self._behind = RowsBehind(northbound.client, southbound.client)
 
     def cookie(self, cookie: str) -> Iterator[str]:
-        """Lines about a cookie."""
+        """The output lines that describe the rows behind an OpenFlow cookie."""
         if self.southbound is None:
             return
         for table, form in SOUTHBOUND.items():
@@ -205,7 +205,7 @@ def explained(lines: Iterable[str], explainer: Explainer) -> Iterator[str]:
 
 
 def run(argv: list[str], env: Mapping[str, str], lines: Iterable[str], *, out: Writer, err: Writer, connect: Connect) -> int:
-    """The whole program; returns the exit status."""
+    """Run the command line; returns the exit status."""
     try:
         options = parse(argv)
     except CommandError as error:

@@ -54,7 +54,7 @@ class UsageError(Exception):
 
 
 class _NotKnownYet(Exception):
-    """The file of a server that has not joined its cluster lacks what was asked for."""
+    """The requested value is not in the file yet, because the server has not joined its cluster."""
 
 
 @dataclass(frozen=True, slots=True)

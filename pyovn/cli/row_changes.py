@@ -28,7 +28,7 @@ def change_title(change: Change) -> str:
 
 
 def change_lines(changes: Sequence[Change]) -> Iterator[str]:
-    """A line for each row, with its columns."""
+    """Format a line for each row, with its columns."""
     for change in sorted(changes, key=change_title):
         yield f"{change_title(change)}  {printable(' '.join(_columns(change)))}".rstrip()
 

@@ -53,13 +53,14 @@ class RoundRobin(Generic[Item]):
         return queue.popleft()
 
     def clear(self) -> None:
-        """Remove all items."""
         self._queues.clear()
         self._length = 0
 
 
 class FairQueue(Generic[Item]):
-    """At most `limit` items. Ports take turns, and so do the destinations of each port. A port gains nothing by many destinations."""
+    """A queue of at most `limit` items, served round-robin by port and then by destination, so that more destinations give a port no larger
+    share.
+    """
 
     def __init__(self, limit: int) -> None:
         self._limit, self._length = limit, 0
@@ -92,6 +93,5 @@ class FairQueue(Generic[Item]):
         return item
 
     def clear(self) -> None:
-        """Remove all items."""
         self._ports.clear()
         self._length = 0

@@ -23,7 +23,7 @@ class TaskLoop(Protocol):
         """The time in seconds, monotonic."""
 
     def add(self, task: Task) -> None:
-        """Add a task."""
+        """Give `task` a turn in every iteration from now on."""
 
     def remove(self, task: Task) -> None:
         """Remove a task, if it was added."""

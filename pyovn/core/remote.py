@@ -29,7 +29,7 @@ class Remote:
 
     @property
     def passive(self) -> bool:
-        """Whether it listens."""
+        """Whether the remote listens for connections (`punix:`, `ptcp:`, `pssl:`)."""
         return self.scheme.startswith("p")
 
 

@@ -21,7 +21,7 @@ class Stopwatch:
     def __init__(self, name: str) -> None:
         self.name = name
         self.clock: Callable[[], float] | None = None
-        """In seconds."""
+        """Returns the time in seconds; None disables measuring."""
         self._began = 0.0
         self.reset()
 

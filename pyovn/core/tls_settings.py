@@ -42,7 +42,7 @@ class TlsSettings:
 
     @property
     def files(self) -> tuple[str, ...]:
-        """All files."""
+        """The paths of the key and certificate files."""
         named = (self.private_key, self.certificate, self.authority, self.peer_ca_cert)
         return tuple(name for name in named if name and name != "none")
 

@@ -5,4 +5,6 @@ uuids and the time. `real/program.py` provides that on the operating system, wit
 provides it in simulated time. So what is written here, such as a management command, works in both.
 
 `link.py` runs a machine on a stream. Begin with `ovn_northd.py`.
+
+A `setup` that cannot start its daemon raises `ProgramError`, whose text is the message for the user.
 """

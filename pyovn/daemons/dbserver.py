@@ -49,7 +49,7 @@ class Offer:
         return self.source is not None and self.source.replica.connected
 
     def leave_source(self) -> None:
-        """Stop copying."""
+        """Stop replicating from the source server."""
         if self.source is not None and self.link is not None:
             self.source.close()
             self.link.close()
@@ -283,7 +283,7 @@ class DatabaseServer:
             if file.log.end > COMPACT_SIZE and file.log.end > 2 * file.compacted_size:
                 self.compact(name, _warn)
 
-    # The task
+    # The `Task` interface
 
     def turn(self, now: float) -> bool:
         for offer in self.offers.values():
@@ -309,7 +309,6 @@ class DatabaseServer:
 
 
 def exists(world: World, path: str) -> bool:
-    """Whether there is such a file."""
     try:
         world.storage.open(path).close()
     except OSError as error:

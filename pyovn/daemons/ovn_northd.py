@@ -1,4 +1,4 @@
-"""The setup of `ovn-northd`: the compiler as a daemon between two databases (ovn-northd(8))."""
+"""The setup of `ovn-northd`, which compiles the northbound database into the southbound database (ovn-northd(8))."""
 
 from __future__ import annotations
 
@@ -40,8 +40,9 @@ log = logging.getLogger("ovn_northd")
 
 
 class NorthdTask:
-    """Runs the compiler after each wait, logs status changes, and applies the settings of `replicas`: both, or none. `trim` is called
-    after work that has left much free memory."""
+    """Runs ovn-northd after each wait, logs status changes, and applies the settings of `replicas`: both, or none. `trim` is called after
+    work that has left much free memory.
+    """
 
     def __init__(self, machine: Northd, replicas: Sequence[Replica], trim: Callable[[], None] = lambda: None) -> None:
         self._machine = machine
@@ -53,7 +54,7 @@ class NorthdTask:
         """Whether the problems of the last round have been logged."""
 
     def turn(self, now: float) -> bool:
-        """Run the compiler. Problems are computed while the servers work, and are known before the next round reports its progress."""
+        """Run ovn-northd. Problems are computed while the servers work, and are known before the next round reports its progress."""
         machine = self._machine
         asks = bool(self._replicas) and follow_lock(machine, LOCK, self._replicas[1], [machine.nb])
         has_more = machine.is_waiting and not machine.work_ahead()
@@ -79,7 +80,7 @@ class NorthdTask:
         words = ("acquired", "active") if self._was_active else ("lost", "on standby")
         log.info("ovn-northd lock %s. This ovn-northd instance is now %s.", *words)
         if self._was_active:
-            # Keep the previous instance's count until this one has counted.
+            # Keep the previous instance's number of problems until this instance has checked the database.
             machine.count_problems(reported_mistakes(machine.nb.rows(nb.NBGlobal).values()))
 
     def _tidy_up(self) -> None:
@@ -146,7 +147,7 @@ def offer_previews(process: DaemonProcess, machine: Northd, southbound: str) -> 
 
 
 def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: Callable[[str | None], None]) -> Northd:
-    """Run a compiler whenever something changed; `want_lock` as for `register`."""
+    """Run ovn-northd whenever something changed; `want_lock` as for `register`."""
     machine = Northd(nb_store, sb_store, process.world.now_ms() / 1000 - process.loop.now())
     machine.paused = "dry-run" in process.options
     replicas = [store for store in (nb_store, sb_store) if isinstance(store, Replica)]

@@ -24,7 +24,7 @@ LOCK = "ovs_vswitchd"
 """The database lock of the host's active switch."""
 
 PATIENCE_S = 30.0
-"""How long `--detach` waits for the bridges. The reference waits without a limit if the database is not reachable."""
+"""How long `--detach` waits for the bridges. Open vSwitch waits without a limit if the database is not reachable."""
 
 PARTS_A_TURN = 3
 """The number of parts of a long command's output that are produced in one turn."""

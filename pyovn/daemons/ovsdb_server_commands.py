@@ -121,7 +121,6 @@ class ServerCommands:
     # Databases and remotes
 
     def add_remote(self, words: list[str]) -> str:
-        """Add a remote."""
         try:
             self.databases.add_remote(words[0])
         except RemoteSpecError as error:
@@ -129,7 +128,6 @@ class ServerCommands:
         return self._done()
 
     def remove_remote(self, words: list[str]) -> str:
-        """Remove a remote."""
         if not self.databases.remove_remote(words[0]):
             raise CommandError("no such remote")
         return self._done()

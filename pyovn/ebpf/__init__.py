@@ -12,4 +12,6 @@ takes all that is not a number or memory as a constant: modules, enumerations, m
 
 Begin with `language.py`, then `compile_program`. `pyovn.runtime.linux.bpf_loader` loads the result and shares its maps;
 `pyovn.vswitch.datapath.ebpf.program` is written in the subset.
+
+Source outside the subset raises `CompileError`, which names the file and line.
 """

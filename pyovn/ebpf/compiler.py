@@ -33,7 +33,7 @@ _COMPARISONS: dict[type, tuple[int, int, Callable[[int, int], bool]]] = {
     ast.Lt: (o.JSLT, o.JSGE, operator.lt), ast.GtE: (o.JSGE, o.JSLT, operator.ge),
     ast.Gt: (o.JSGT, o.JSLE, operator.gt), ast.LtE: (o.JSLE, o.JSGT, operator.le),
 }  # fmt: skip
-"""The jump if it holds, and if it does not."""
+"""For each comparison operator: the jump opcodes for true and for false, and the Python function."""
 _BIG_ENDIAN = ctypes.c_uint16.__ctype_be__, ctypes.c_uint32.__ctype_be__
 _ATOMICS: dict[object, int] = {Atomic.add: o.ATOMIC_ADD, Atomic.fetch_add: o.FETCH_ADD, Atomic.compare_exchange: o.COMPARE_EXCHANGE}
 
@@ -113,7 +113,7 @@ _signature = cache(inspect.signature)
 
 
 class _Translator:
-    """Makes one `Function`."""
+    """Translates a Python function into the operations of one `Function`."""
 
     def __init__(self, source: Any, on_failure: int) -> None:
         self.function = Function(source.__name__)
@@ -123,7 +123,7 @@ class _Translator:
         self.changing: set[Var] = set()
         """The variables of names that get another value later."""
         self.limits: dict[Var, int] = {}
-        """The counters of loops stay below these."""
+        """The exclusive upper bound of each loop counter."""
         arguments = [self.parameter(each.annotation) for each in inspect.signature(source, eval_str=True).parameters.values()]
         result = self.expand(source, arguments, {})
         self.emit("return", 0 if result is None else self.number(result))
@@ -303,7 +303,7 @@ class _Translator:
         raise self.error(f"this expression cannot run in the kernel: {ast.unparse(node)}")
 
     def is_truth(self, node: ast.expr) -> bool:
-        """Whether CPython makes True or False of it, which it does not of `a or b` with numbers."""
+        """Whether the expression evaluates to a `bool` in CPython; `a or b` on numbers does not."""
         match node:
             case ast.BoolOp(_, values):
                 return all(map(self.is_truth, values))
@@ -383,7 +383,7 @@ class _Translator:
         return Ref(kind, FRAME, -self.stack)
 
     def on_stack(self, value: Any) -> Any:
-        """Linux 6.1 does not take a separate function's argument as a map's key or value."""
+        """Put a value on the stack, because Linux 6.1 rejects a separate function's argument as a map's key or value."""
         if not isinstance(value, Ref) or value.base is FRAME:
             return value
         self.store(copy := self.reserve(value.kind), value)

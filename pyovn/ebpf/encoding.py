@@ -101,7 +101,7 @@ class _Encoder:
                 self.fetch(register, each)
 
     def shuffle(self, sources: dict[int, int]) -> None:
-        """Copy as if all at once. Register 0 breaks circles."""
+        """Emit a parallel register move. Register 0 is the temporary that breaks cycles."""
         while sources := {target: source for target, source in sources.items() if target != source}:
             if free := sources.keys() - sources.values():
                 self.copy(min(free), sources.pop(min(free)))

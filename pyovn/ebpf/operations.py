@@ -44,7 +44,7 @@ class Op:
     place: str
     """The source file and line of the operation."""
     loops: int
-    """The number of loops around it."""
+    """The loop nesting depth of the operation."""
 
 
 @dataclass(eq=False)
@@ -56,7 +56,7 @@ class Function(Label):
     ops: list[Op] = field(default_factory=list)
     maps: list[Map[Any]] = field(default_factory=list)
     stack: int = 0
-    """The bytes that its Structs take."""
+    """The stack space of the function's Structs, in bytes."""
 
 
 def _successors(ops: list[Op]) -> list[list[int]]:
@@ -103,7 +103,9 @@ def _live_after(ops: list[Op], bits: dict[Var, int]) -> list[int]:
 
 
 def allocate(function: Function) -> dict[Var, int]:
-    """Each variable's home: a register, or if negative a place on the stack. The most used choose first. Sets of variables are bits."""
+    """Assign each variable a register, or a stack slot (a negative number). The most used variables get registers first. Sets of variables
+    are bit masks.
+    """
     uses = dict.fromkeys(function.parameters, 1)
     for op in function.ops:
         for variable in (op.out, *op.ins):

@@ -62,12 +62,12 @@ def split_list(text: str) -> list[str]:
 
 
 def encode_match10(match: Match) -> bytes:
-    """The structure of 40 bytes."""
+    """Encode OpenFlow 1.0's 40-byte `ofp_match`."""
     return encode_fixed(match, OF10)
 
 
 def decode_match10(data: bytes, at: int = 0) -> Match:
-    """Read the structure; fields without their prerequisites are ignored."""
+    """Decode OpenFlow 1.0's `ofp_match`; fields without their prerequisites are ignored."""
     if len(data) < at + STRUCTURES[OF10].size:
         raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"match of {len(data) - at} bytes")
     return normalized(decode_fixed(data, at, OF10)[0])
@@ -103,7 +103,7 @@ def encode_counters(
 
 
 def decode_counters(data: bytes) -> dict[int, tuple[int, ...]]:
-    """The counters of such a structure, by number."""
+    """Decode OpenFlow 1.5's `ofp_stats` into counters by field number."""
     size, at, values = int.from_bytes(data[2:4]), 4, {}
     if not at <= size <= len(data):
         raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"counters of {size} bytes in {len(data)}")
@@ -116,7 +116,7 @@ def decode_counters(data: bytes) -> dict[int, tuple[int, ...]]:
 
 
 def counters_size(data: bytes, at: int) -> int:
-    """The size of such a structure, with its padding."""
+    """The size of an `ofp_stats` structure, with its padding."""
     size = int.from_bytes(data[at + 2 : at + 4])
     return size + -size % 8
 

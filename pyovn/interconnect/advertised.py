@@ -154,7 +154,7 @@ THERE = index((ic_sb.Route, _there))
 
 
 def route(db: Engine, offer: Offer) -> Iterator[Edit]:
-    """An advertised route has a row."""
+    """Yields the edits that give an advertised route its row in the IC southbound Route table."""
     zone, key = my_zone(db), offer.key
     if zone is None or BY_KEY(db, key)[:1] != (offer,):
         return
@@ -193,4 +193,4 @@ def suppressed(db: Engine, offer: Offer) -> Iterator[str]:
 
 
 SUPPRESSED = each((OFFERS, suppressed))
-"""Reasons that are not used."""
+"""Log messages about duplicate advertisements of a route."""

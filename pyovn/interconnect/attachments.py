@@ -48,7 +48,7 @@ def has_router(db: Engine, ref: str) -> bool:
 
 
 ATTACHMENTS = each((ic_sb.PortBinding, _attachment))
-"""Every attachment."""
+"""All attachments of this zone's routers to transit switches."""
 
 
 def _by_router(db: Engine, attachment: Attachment) -> Iterator[tuple[str, Attachment]]:
@@ -118,7 +118,7 @@ class RouteFilter(NamedTuple):
     """Filters of prefixes: a denied one never passes."""
 
     allowed: tuple[Prefix, ...] | None
-    """None: all."""
+    """The allowed prefixes; None allows all."""
     denied: tuple[Prefix, ...]
 
     def passes(self, prefix: Prefix) -> bool:

@@ -42,7 +42,7 @@ EDITS = each(
     (ic_sb.ServiceMonitor, monitors.asked_for),
     (sb.ServiceMonitor, monitors.leftover),
 )
-"""Every edit that is missing."""
+"""All edits that the four databases still need."""
 
 PROGRESS = each((ic_nb.ICNBGlobal, zone.progress))
 """The updates of sequence numbers, written once no other edit is pending."""

@@ -31,7 +31,7 @@ class Transit(Generic[L]):
         return found[0] if found else None
 
     def logical(self, db: Engine, name: str) -> L | None:
-        """This zone's logical switch or router for it."""
+        """This zone's logical switch or router for the transit datapath `name`."""
         found = db.find(self.own, self.column, (self.mark, name))
         return db.get(self.own, found[0]) if found else None
 
@@ -134,7 +134,7 @@ def own_router(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def shared_router(db: Engine, ref: str) -> Iterator[Edit]:
-    """Makes the shared binding."""
+    """Creates the transit router's Datapath_Binding in the IC southbound database."""
     key = datapath_key(db, ref)
     if key is not None and my_zone(db) is not None and binding_of(db, ref) is None:
         yield new(ic_sb.DatapathBinding, ("tunnel_key", "nb_ic_uuid"), tunnel_key=key, type="transit-router", nb_ic_uuid=ref)

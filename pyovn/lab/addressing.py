@@ -45,7 +45,7 @@ class LabSwitch:
         return tuple(subnet[number] for subnet in self.subnets)
 
     def covers(self, text: str) -> bool:
-        """Whether a text is an address in one of its subnets."""
+        """Whether `text` is an address in one of the switch's subnets."""
         try:
             return any(ip_address(text) in subnet for subnet in self.subnets)
         except ValueError:

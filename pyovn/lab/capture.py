@@ -46,7 +46,6 @@ class Capture:
         return iter(self.seen)
 
     def stop(self) -> None:
-        """Stop recording."""
         if self.running:
             self.running = False
             for taps in self.taps:

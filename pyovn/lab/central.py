@@ -1,5 +1,6 @@
-"""The central services of a simulated network: northbound and southbound databases, the compiler, and optionally the interconnection
-databases."""
+"""The central services of a simulated network: northbound and southbound databases, ovn-northd, and optionally the interconnection
+databases.
+"""
 
 from __future__ import annotations
 

@@ -72,7 +72,7 @@ class Cloud(LabSite):
             raise Mistake(f"{name} exists already; choose another name")
 
     def check_host(self, name: str) -> None:
-        """`Mistake` unless there is such a node."""
+        """Raise `Mistake` unless the node exists."""
         if name not in self.addresses:
             raise Mistake(f"there is no host {name}; the hosts are {', '.join(self.hosts())}")
 
@@ -96,7 +96,7 @@ class Cloud(LabSite):
         return self.nbctl("create", "DHCP_Options", f"cidr={subnet}", *(f'options:{key}="{value}"' for key, value in options.items()))
 
     def find_switch(self, switch: LabSwitch | str) -> LabSwitch:
-        """A switch, or the one with this name."""
+        """Look up a switch by name; a `LabSwitch` is accepted too."""
         name = switch if isinstance(switch, str) else switch.name
         if name not in self.switches:
             raise Mistake(f"there is no switch {name}; the switches are {', '.join(self.switches) or 'none yet'}")
@@ -152,7 +152,7 @@ class Cloud(LabSite):
             self.must(host, line)
 
     def new_device(self, name: str, port: str) -> Sequence[str]:
-        """The command lines that create that device."""
+        """The command lines that create a VM's device and bind it to a logical port."""
         added = f"ovs-vsctl add-port br-int {name} -- set interface {name} type=internal external_ids:iface-id={port}"
         return added, f"ip link set dev {name} netns {name}"
 

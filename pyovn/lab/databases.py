@@ -83,7 +83,7 @@ class Databases(LabDaemon[DatabaseServer]):
 
     @property
     def listeners(self) -> dict[str | int, LabListener]:
-        """Its sockets by name or port."""
+        """The server's listening sockets, keyed by file name or TCP port."""
         return self.process.loop.listeners if self.running else {}
 
     def database_at(self, port: int) -> str | None:
@@ -113,7 +113,6 @@ class Session:
 
     @property
     def is_open(self) -> bool:
-        """Whether neither end has closed it."""
         return bool(self.streams)
 
     def post(self, call: Callable[[], None]) -> None:
@@ -125,7 +124,6 @@ class Session:
         self.stream.flush()
 
     def close(self) -> None:
-        """End the session."""
         self.stream.close()
 
     def opened(self, stream: ByteStream) -> None: ...

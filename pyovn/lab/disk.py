@@ -26,7 +26,6 @@ class DiskFile:
         self.synced = len(self.data)
 
     def truncate(self, length: int) -> None:
-        """Cut the file."""
         del self.data[length:]
         self.synced = min(self.synced, length)
 

@@ -61,7 +61,7 @@ class Files:
         return self.read(name).encode(errors="surrogateescape")
 
     def write_bytes(self, name: str, data: bytes, *, append: bool = False) -> None:
-        """Write such a file."""
+        """Write a binary file."""
         self.write(name, data.decode(errors="surrogateescape"), append=append)
 
     def check(self, name: str) -> None:

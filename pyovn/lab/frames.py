@@ -72,7 +72,7 @@ class CapturedFrame:
         return format_mac(value) if symbol.bits == 48 else str(IPv6Address(value)) if symbol.bits == 128 else value
 
     def matches(self, match: str) -> bool:
-        """Whether it fits a match such as `tcp.dst == 80`."""
+        """Whether the frame satisfies an OVN match such as `tcp.dst == 80`."""
         return matcher(match)(self.data)
 
     @property

@@ -28,7 +28,7 @@ class Link:
     loss: float = 0.0
     """The share of frames that are lost, from 0 to 1."""
     delay: float = 0.0
-    """Seconds."""
+    """The one-way delay in seconds."""
     jitter: float = 0.0
     """The maximum additional delay, in seconds; frames may be reordered."""
     rate: float = 0.0
@@ -59,7 +59,7 @@ class Link:
         self.world.at(begin + self.delay + (self.jitter and self.jitter * self._draw()), arrive)
 
     def _draw(self) -> float:
-        """A number from 0 to 1 that looks random."""
+        """A reproducible pseudo-random number from 0 to 1."""
         self._drawn += 1
         digest = blake2b(f"{self.world.seed} {self.name} {self._drawn}".encode(), digest_size=7).digest()
         return int.from_bytes(digest, "big") / (1 << 56)

@@ -25,7 +25,7 @@ class Machine:
         self.shell.programs |= {**net_tools(Names(self.devices, self.shell, self.tcp_ports)), "ip": self.namespaces.program}
 
     def tcp_ports(self) -> list[int]:
-        """Where databases listen."""
+        """The TCP ports on which database servers listen."""
         return []
 
     def plug(self, device: str, lan: Lan) -> Guest:

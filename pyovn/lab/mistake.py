@@ -2,7 +2,7 @@
 
 
 class Mistake(ValueError):
-    """Something that cannot be built, with a remedy."""
+    """An invalid request to the lab, such as a duplicate name. The message says how to correct it."""
 
 
 class Failed(RuntimeError):

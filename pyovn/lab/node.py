@@ -1,4 +1,4 @@
-"""A simulated host: Open_vSwitch database, switch, agent, guests and a shell. The host and its daemons can be stopped."""
+"""A simulated host: Open_vSwitch database, switch, ovn-controller, guests and a shell. The host and its daemons can be stopped."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ from pyovn.vswitch.switch import Switch
 
 IPV4 = 4
 SYSTEM_ID = 5
-"""Which uuid of a host's name is its system id. Pages show tunnel ports that are named after it."""
+"""The index of the system id among the uuids derived from the host's name. Tutorials show tunnel ports named after that id."""
 REFUSED, MISSING, NO_ROUTE = "Connection refused", "No such file or directory", "No route to host"
 
 
@@ -93,11 +93,11 @@ class Node(Machine):
 
     @property
     def sb(self) -> Store:
-        """The agent's view of the southbound database."""
+        """ovn-controller's view of the southbound database."""
         return self.agent.sb.store
 
     def agent_bell(self) -> None:
-        """Wake the agent after a change from outside."""
+        """Wake ovn-controller after a change from outside."""
         self.ovn_controller.ring()
 
     def switch_bell(self) -> None:
@@ -153,7 +153,7 @@ class Node(Machine):
         return stream
 
     def switch_session(self, process: LabLoop) -> BridgeSession:
-        """An agent's session with a bridge."""
+        """ovn-controller's session with a bridge."""
         return BridgeSession(process, self.vswitchd)
 
     def announce_listener(self) -> None:
@@ -162,7 +162,7 @@ class Node(Machine):
             node.connect_southbound()
 
     def connect_southbound(self) -> None:
-        """Let the agent, and the other daemons, retry their connections now."""
+        """Let ovn-controller, and the other daemons, retry their connections now."""
         for daemon in self.daemons.values():
             if daemon.running:
                 daemon.process.retry()
@@ -225,7 +225,7 @@ class Node(Machine):
         return next((each for each in self.servers if self.running and port in each.listeners), None)
 
     def tcp_ports(self) -> list[int]:
-        """Where databases listen."""
+        """The TCP ports on which database servers listen."""
         return [port for each in self.servers for port in each.listeners if isinstance(port, int)]
 
     def inject(self, device: str, frame: bytes) -> None:

@@ -61,7 +61,6 @@ class Prompt:
         return f"{show(self, []).out}\nTry:  {'    '.join([*ideas, f'{self.cloud.hosts()[-1]} ovs-vsctl show', 'graph', 'help'])}\n"
 
     def run(self, line: str) -> Outcome:
-        """Run a line."""
         first, rest = [*line.split(None, 1), "", ""][:2]
         if not first or first.startswith("#"):
             return Outcome()
@@ -72,7 +71,7 @@ class Prompt:
         return outcome + Outcome("".join(self._captured()), status=outcome.status)
 
     def complete(self, line: str) -> list[str]:
-        """The words that may stand at the end of a line."""
+        """The Tab completions for the last word of a line."""
         return completions(self.cloud, [*COMMANDS, "exit"], line)
 
     def _dispatch(self, first: str, rest: str) -> Outcome:

@@ -47,7 +47,7 @@ def with_addresses(cloud: Cloud, command: str) -> str:
 
 
 def completions(cloud: Cloud, commands: Iterable[str], line: str) -> list[str]:
-    """The words that may stand at the end of a line."""
+    """The Tab completions for the last word of a line."""
     *before, begun = re.split(r"\s+", line.lstrip())
     names = [*cloud.vms, *cloud.shells()]
     match before:

@@ -18,7 +18,7 @@ SYNC_S = 10
 
 
 class LabSite(ABC):
-    """A set of nodes, which run a switch and an agent, and of machines, which run neither."""
+    """A set of nodes, which run a switch and ovn-controller, and of machines, which run neither."""
 
     def __init__(self) -> None:
         self.addresses: dict[str, str] = {}
@@ -30,7 +30,7 @@ class LabSite(ABC):
 
     @abstractmethod
     def node(self, name: str, address: str, *, central: bool = False, uplink: str = UPLINK) -> object:
-        """Add a node, whose device `uplink` has the address. A central one has the databases and the compiler."""
+        """Add a node, whose device `uplink` has the address. A central one has the databases and ovn-northd."""
 
     @abstractmethod
     def machine(self, name: str) -> object:

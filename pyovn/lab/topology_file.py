@@ -23,7 +23,7 @@ SUFFIXES = (".toml", ".yaml", ".yml")
 IMAGE = re.compile(r"(?:\w[\w./:@-]*)?", re.ASCII)
 MAX_HOSTS = 250
 MAX_PARTS = 1000
-"""Of switches, of routers, and of VMs."""
+"""The maximum number of switches, of routers, and of VMs in a topology."""
 SMALL = """\
 hosts = 2
 

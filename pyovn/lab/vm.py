@@ -46,7 +46,7 @@ class Pinged:
     sent: int
     received: int
     why: str
-    """Why nothing came back; else empty."""
+    """Why no reply arrived; empty if one did."""
     text: str = field(repr=False)
     """The output of ping."""
 

@@ -89,7 +89,7 @@ def _both(one: Box, other: Box) -> Box | None:
 
 
 def has_gap(boxes: list[Box], others: Iterable[Box]) -> bool:
-    """Whether the highest packet of one of the boxes is in none of the others. That settles most questions, and divides nothing."""
+    """A cheap test for incomplete coverage: whether the highest packet of one of `boxes` is in none of `others`."""
     for other in others:
         boxes = [box for box in boxes if not _has_highest(other, box)]
     return bool(boxes)

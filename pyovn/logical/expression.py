@@ -33,7 +33,7 @@ class Or(Value, frozen=True):
 
 
 class Truth(Value, frozen=True):
-    """1 or 0."""
+    """The constant match `1` (true) or `0` (false)."""
 
     value: bool
 

@@ -169,7 +169,7 @@ def _kind_of(match: str, filled: Sequence[FilledPart], needs: Expression | None)
 
 
 _kinds: dict[tuple[object, ...], tuple[_Kind | None, Expression | None]] = {}
-"""By the match's form and the actions' prerequisites."""
+"""The cache of compiled matches, keyed by the match's form and the actions' prerequisites."""
 
 
 def compile_alike(match: str, needs: Expression | None, lookups: Lookups, besides: tuple[Term, ...] = ()) -> Compiled | None:

@@ -1,5 +1,6 @@
-"""Port security (`port_security` in ovn-nb(5)): which packets a port may send and receive, as conditions in three tables. The agent
-compiles them to OpenFlow and the trace evaluates them, so both agree on every packet."""
+"""Port security (`port_security` in ovn-nb(5)): which packets a port may send and receive, as conditions in three tables. ovn-controller
+compiles them to OpenFlow and the trace evaluates them, so both agree on every packet.
+"""
 
 from __future__ import annotations
 

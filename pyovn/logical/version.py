@@ -1,4 +1,4 @@
-"""The version of the interface between compiler and agents; hosts with `ovn-match-northd-version` compare it."""
+"""The version of the interface between ovn-northd and ovn-controller; hosts with `ovn-match-northd-version` compare it."""
 
 from __future__ import annotations
 

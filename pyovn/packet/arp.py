@@ -24,7 +24,7 @@ class Arp(NamedTuple):
 def parse(data: bytes) -> Arp:
     """Parse a message; padding is ignored. `Malformed` if it is truncated or for other protocols."""
     if len(data) < _HEADER.size:
-        raise Malformed("arp", f"{len(data)} bytes are no message")
+        raise Malformed("arp", f"{len(data)} bytes are too short for a message")
     hardware, protocol, hardware_len, protocol_len, op, sha, spa, tha, tpa = _HEADER.unpack_from(data)
     if (hardware, protocol, hardware_len, protocol_len) != (1, 0x0800, 6, 4):
         raise Malformed("arp", "not for IPv4 over Ethernet")
@@ -32,6 +32,5 @@ def parse(data: bytes) -> Arp:
 
 
 def build(message: Arp) -> bytes:
-    """The bytes of a message."""
     op, sha, spa, tha, tpa = message
     return _HEADER.pack(1, 0x0800, 6, 4, op, sha.to_bytes(6, "big"), spa.to_bytes(4, "big"), tha.to_bytes(6, "big"), tpa.to_bytes(4, "big"))

@@ -46,7 +46,7 @@ class Terms(NamedTuple):
 
 
 UNHEARD = Bfd(DOWN, 0, 0, 0, 0, 1)
-"""The parameters assumed for a peer that has not been heard."""
+"""The parameters assumed for the peer until its first packet arrives."""
 
 DEFAULT_TERMS = Terms()
 
@@ -165,6 +165,6 @@ class Session:
         self.next_at = now + self.interval_s * self._jitter()
 
     def _jitter(self) -> float:
-        """From 0.75 to 1, and to 0.9 with a detection multiplier of 1 (6.8.7)."""
+        """The random factor for the transmit interval: 0.75 to 1, or to 0.9 with a detection multiplier of 1 (6.8.7)."""
         spread = (self.discriminator * 2654435761 + self._sent * 40503 >> 4) % 1000 / 1000
         return 0.75 + spread * (0.15 if self.terms.multiplier == 1 else 0.25)

@@ -52,7 +52,7 @@ class Dhcp4:
 def parse(data: bytes) -> Dhcp4:
     """Parse a message; `Malformed` if it is truncated or an option exceeds it."""
     if len(data) < _HEADER.size:
-        raise Malformed("dhcp", f"{len(data)} bytes are no message")
+        raise Malformed("dhcp", f"{len(data)} bytes are too short for a message")
     op, _, _, hops, xid, secs, flags, ciaddr, yiaddr, siaddr, giaddr, chaddr, sname, file, cookie = _HEADER.unpack_from(data)
     if cookie != COOKIE:
         raise Malformed("dhcp", "the magic cookie is missing")

@@ -43,7 +43,7 @@ class Dns(NamedTuple):
 def parse(data: bytes) -> Dns:
     """Parse a query; `Malformed` unless it has exactly one question of class IN and no answers."""
     if len(data) < _HEADER.size:
-        raise Malformed("dns", f"{len(data)} bytes are no header")
+        raise Malformed("dns", f"{len(data)} bytes are too short for a header")
     ident, flags, questions, answers, authorities, additional = _HEADER.unpack_from(data)
     if flags & RESPONSE or questions != 1 or answers or authorities:
         raise Malformed("dns", f"flags {flags:#x}, {questions} questions, {answers} answers")
@@ -100,7 +100,7 @@ class Reply(NamedTuple):
 def parse_reply(data: bytes) -> Reply:
     """Parse a response; `Malformed` if it is none or cut off."""
     if len(data) < _HEADER.size:
-        raise Malformed("dns", f"{len(data)} bytes are no header")
+        raise Malformed("dns", f"{len(data)} bytes are too short for a header")
     ident, flags, questions, answers, authorities, _ = _HEADER.unpack_from(data)
     if not flags & RESPONSE or questions != 1:
         raise Malformed("dns", f"flags {flags:#x}, {questions} questions")

@@ -51,7 +51,7 @@ def _payload_at(part: Packet) -> int:
 
 
 def _naming(head: bytes | bytearray, skipped: Sequence[int]) -> tuple[int, int]:
-    """Where an IPv6 packet names the header that follows the `skipped` kinds, and where that begins."""
+    """The offset of the IPv6 Next Header field that names the first header not in `skipped`, and the offset of that header."""
     named_at, at = 6, 40
     while at < len(head) and head[named_at] in skipped:
         named_at, at = at, at + (head[at + 1] + 1) * 8

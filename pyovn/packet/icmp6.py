@@ -13,7 +13,7 @@ PROTOCOL = 58
 UNREACHABLE, TOO_BIG, TIME_EXCEEDED, PARAMETER_PROBLEM, ECHO_REQUEST, ECHO_REPLY = 1, 2, 3, 4, 128, 129
 ROUTER_SOLICIT, ROUTER_ADVERT, NEIGHBOR_SOLICIT, NEIGHBOR_ADVERT, REDIRECT = 133, 134, 135, 136, 137
 SOURCE_LINK, TARGET_LINK, PREFIX, REDIRECTED, MTU, RDNSS, DNSSL = 1, 2, 3, 4, 5, 25, 31
-"""Options."""
+"""The types of neighbor discovery options."""
 ROUTER, SOLICITED, OVERRIDE = 1 << 31, 1 << 30, 1 << 29
 """Flags of an advertisement."""
 _HEADER = Struct("!BBHI")
@@ -38,7 +38,7 @@ class Neighbor(NamedTuple):
 def parse(data: bytes) -> Icmp6:
     """Parse a message; `Malformed` if it is truncated. `verify` checks the checksum."""
     if len(data) < _HEADER.size:
-        raise Malformed("icmp6", f"{len(data)} bytes are no message")
+        raise Malformed("icmp6", f"{len(data)} bytes are too short for a message")
     kind, code, _, rest = _HEADER.unpack_from(data)
     return Icmp6(kind, code, rest, data[_HEADER.size :])
 

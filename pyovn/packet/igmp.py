@@ -37,7 +37,7 @@ class Igmp(NamedTuple):
 def parse(data: bytes) -> Igmp:
     """Parse a message; `Malformed` if it is truncated or its checksum is wrong."""
     if len(data) < _HEADER.size:
-        raise Malformed("igmp", f"{len(data)} bytes are no message")
+        raise Malformed("igmp", f"{len(data)} bytes are too short for a message")
     if checksum(data):
         raise Malformed("igmp", "the checksum is wrong")
     kind, time, _, group = _HEADER.unpack_from(data)
@@ -61,7 +61,6 @@ def _records(data: bytes, count: int) -> Iterator[Record]:
 
 
 def build(message: Igmp) -> bytes:
-    """The bytes of a message."""
     kind, time, group, records, rest = message
     if kind == REPORT_V3:
         group = len(records)

@@ -29,7 +29,7 @@ class Ipv4(NamedTuple):
 def parse(data: bytes) -> Ipv4:
     """Parse a packet; bytes after its total length are padding. `Malformed` for a wrong length or checksum."""
     if len(data) < _HEADER.size:
-        raise Malformed("ipv4", f"{len(data)} bytes are no header")
+        raise Malformed("ipv4", f"{len(data)} bytes are too short for a header")
     first, tos, total, ident, fragment, ttl, proto, _, src, dst = _HEADER.unpack_from(data)
     header = (first & 15) * 4
     if first >> 4 != 4 or header < _HEADER.size or not header <= total <= len(data):
@@ -40,7 +40,6 @@ def parse(data: bytes) -> Ipv4:
 
 
 def build(packet: Ipv4) -> bytes:
-    """The bytes of a packet."""
     src, dst, proto, payload, ttl, tos, ident, fragment, options = packet
     header_length = _HEADER.size + len(options)
     fields = (0x40 | header_length // 4, tos, header_length + len(payload), ident, fragment, ttl, proto)

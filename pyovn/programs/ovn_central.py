@@ -43,7 +43,7 @@ REMOTES = (
 
 @dataclass(frozen=True, slots=True)
 class _Writable:
-    """A task that disconnects the compiler from a database while that is a backup of another server's."""
+    """A task that disconnects ovn-northd from a database while that is a backup of another server's."""
 
     server: Server
     stores: Sequence[Local]
@@ -106,7 +106,6 @@ PROGRAM = Program("ovn-central", "the northbound and southbound databases and ov
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run the daemon; its exit status."""
     return run_program(PROGRAM, argv)
 
 

@@ -1,4 +1,4 @@
-"""`ovn-controller`: the host's agent as a daemon between two databases and a switch (ovn-controller(8))."""
+"""The entry point of `ovn-controller`, which programs a host's switch from the southbound database (ovn-controller(8))."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from pyovn.runtime.process.privileges import CAP_NET_ADMIN
 from pyovn.schemas import sb
 
 KEPT = (CAP_NET_ADMIN,)
-"""With `--user`, the agent still writes the kernel's routes and neighbors."""
+"""With `--user`, ovn-controller still writes the kernel's routes and neighbors."""
 
 
 def setup(process: Process) -> None:
@@ -40,7 +40,6 @@ PROGRAM = Program(
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run the daemon; its exit status."""
     return run_program(PROGRAM, argv)
 
 

@@ -11,7 +11,6 @@ PROGRAM = Program("ovn-controller-vtep", "connects a hardware VTEP to the networ
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run the daemon; its exit status."""
     return run_program(PROGRAM, argv)
 
 

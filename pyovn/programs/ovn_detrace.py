@@ -1,4 +1,4 @@
-"""`ovn-detrace`."""
+"""The entry point of `ovn-detrace`."""
 
 from __future__ import annotations
 

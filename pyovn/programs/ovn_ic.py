@@ -12,7 +12,6 @@ PROGRAM = Program("ovn-ic", "joins availability zones by switches, routers and r
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run the daemon; its exit status."""
     return run_program(PROGRAM, argv)
 
 

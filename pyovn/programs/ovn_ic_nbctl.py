@@ -1,4 +1,4 @@
-"""`ovn-ic-nbctl`."""
+"""The entry point of `ovn-ic-nbctl`."""
 
 from __future__ import annotations
 

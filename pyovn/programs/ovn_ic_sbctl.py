@@ -1,4 +1,4 @@
-"""`ovn-ic-sbctl`."""
+"""The entry point of `ovn-ic-sbctl`."""
 
 from __future__ import annotations
 

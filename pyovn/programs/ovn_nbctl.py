@@ -1,4 +1,4 @@
-"""`ovn-nbctl`."""
+"""The entry point of `ovn-nbctl`."""
 
 from __future__ import annotations
 

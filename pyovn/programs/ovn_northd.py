@@ -1,4 +1,4 @@
-"""`ovn-northd`: the compiler as a daemon between two databases (ovn-northd(8))."""
+"""The entry point of `ovn-northd`, which compiles the northbound database into the southbound database (ovn-northd(8))."""
 
 from __future__ import annotations
 
@@ -19,7 +19,6 @@ PROGRAM = Program("ovn-northd", "compiles the northbound database into the south
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run the daemon; its exit status."""
     return run_program(PROGRAM, argv)
 
 

@@ -1,4 +1,4 @@
-"""`ovn-sbctl`."""
+"""The entry point of `ovn-sbctl`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`ovn-trace`."""
+"""The entry point of `ovn-trace`."""
 
 from __future__ import annotations
 

@@ -34,12 +34,11 @@ Other options:
 
 
 def main() -> NoReturn:
-    """`ovs-appctl`."""
     end(run("ovs-appctl", sys.argv[1:], os.environ))
 
 
 def run(name: str, arguments: Sequence[str], env: Mapping[str, str]) -> int:
-    """The whole program; its exit status."""
+    """Run the command line; returns the exit status."""
     try:
         return _run(name, arguments, env)
     except AppctlError as error:

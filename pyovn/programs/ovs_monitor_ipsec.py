@@ -89,7 +89,7 @@ class Monitor:
             raise ValueError(f"{path}: {getattr(error, 'strerror', error)}") from None
 
     def _apply(self, wanted: Configuration) -> None:
-        """An IKE daemon that has been restarted may have lost the connections."""
+        """Configure strongSwan. Connections are also reloaded if a restarted IKE daemon has lost them."""
         before, self._applied = self._applied, None
         if wanted != before or not self._strongswan.loaded().issuperset(wanted.connections.values()):
             self._strongswan.write(wanted.files)
@@ -98,7 +98,6 @@ class Monitor:
         self._applied = wanted
 
     def refresh(self) -> str:
-        """The command `refresh`."""
         self._applied = None
         if not (self._store.synced and self._follow()):
             raise CommandError("; ".join(sorted(self._problems)) or "there is no connection to the database")
@@ -116,7 +115,6 @@ class Monitor:
         return ""
 
     def show(self) -> str:
-        """The command `tunnels/show`."""
         if not self._tunnels:
             return "No tunnels configured with IPsec"
         policies, states, active = self._strongswan.selectors("policy"), self._strongswan.selectors("state"), self._strongswan.active()
@@ -183,7 +181,6 @@ PROGRAM = Program("ovs-monitor-ipsec", "configures strongSwan to encrypt tunnels
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run the daemon; its exit status."""
     return run_program(PROGRAM, argv)
 
 

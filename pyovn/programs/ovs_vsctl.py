@@ -1,4 +1,4 @@
-"""`ovs-vsctl`."""
+"""The entry point of `ovs-vsctl`."""
 
 from __future__ import annotations
 

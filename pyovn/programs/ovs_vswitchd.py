@@ -12,7 +12,6 @@ if TYPE_CHECKING:
 
 
 def main(argv: Sequence[str] | None = None) -> int:
-    """Run the daemon; its exit status."""
     from pyovn.daemons.real.program import run_program
 
     return run_program(program(), argv)

@@ -49,7 +49,7 @@ def main() -> NoReturn:
 
 
 def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
-    """The whole program; its exit status."""
+    """Run the command line; returns the exit status."""
     daemon = Daemon()
     try:
         _run(arguments, env, daemon)

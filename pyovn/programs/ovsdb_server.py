@@ -23,7 +23,6 @@ log = logging.getLogger("ovsdb_server")
 
 
 def main() -> None:
-    """Entry point."""
     # Changes made at run time are kept in memory shared with the monitor process, so they survive a crash.
     memory = Memory()
     sys.exit(run_program(with_fields(PROGRAM, setup=lambda process: setup(process, memory))))

@@ -1,4 +1,4 @@
-"""`vtep-ctl`."""
+"""The entry point of `vtep-ctl`."""
 
 from __future__ import annotations
 

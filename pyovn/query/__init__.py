@@ -9,6 +9,9 @@ one item is a *unit*. Units are counted by what they yield (`live.py`), so a wri
 collection of pairs in which other queries look keys up, and a reader depends on its key alone.
 
 Begin with the example in `engine.py`.
+
+Queries must read only through the engine, and change nothing. If a unit raises, the exception is logged, and the unit yields nothing
+until one of its inputs changes.
 """
 
 from pyovn.query.declared import Cross, Difference, Each, Index

@@ -79,7 +79,7 @@ class Query(Generic[P, R]):
         self.function = function
 
     def __call__(self, db: Engine, *args: P.args, **kwargs: P.kwargs) -> R:
-        """The answer, from memory if nothing it read has changed."""
+        """The query's result, from the cache if none of its inputs has changed."""
         assert not kwargs, "a query's arguments are its key: positional"
         reading, cell = db.reading, db.cells.get((self.function, *args))
         if reading is None or cell is None or cell.state != CLEAN:
@@ -439,7 +439,7 @@ class Engine:
         return [(source, item, unit.value) for (source, _), units in parts for item, unit in units.items() if unit.value]
 
     def settle_with(self, declared: Declared) -> None:
-        """Brings a collection up to date; later ones, which it cannot read, wait until somebody asks for them."""
+        """Brings a collection up to date. Collections declared later cannot be its inputs, and are updated when they are read."""
         assert self.reading is None, "a query reads collections by key, not whole"
         if declared not in self._live_of:
             self._live(declared)
@@ -499,7 +499,6 @@ class Engine:
         return live
 
     def _items_of(self, source: Any) -> Iterable[Any]:
-        """The items of a source."""
         if isinstance(source, Each):
             return self._live(source).items()
         if isinstance(source, Index):

@@ -19,7 +19,7 @@ class StrongSwanError(Exception):
 
 
 class StrongSwan:
-    """Its files and connections whose names begin with `prefix`; the operator's own stay as they are."""
+    """Manages strongSwan's files and connections whose names begin with `prefix`, and leaves the operator's own unchanged."""
 
     def __init__(self, root: str, prefix: str, timeout_s: float) -> None:
         self._folder = Path(f"{root}/etc/swanctl")

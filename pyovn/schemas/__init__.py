@@ -69,7 +69,7 @@ FILES = {
     "vtep.ovsschema": "vtep",
     "local-config.ovsschema": "local_config",
 }
-"""The files that the reference installs, by the module that declares the same schema."""
+"""The names of upstream's schema files, with the modules that declare the same schemas."""
 
 
 def schema_of_file(path: str) -> DatabaseSchema | None:

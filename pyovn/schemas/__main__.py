@@ -1,4 +1,4 @@
-"""`python -m pyovn.schemas DIR` writes the schema files that `ovsdb-tool create` takes, named as the reference names them."""
+"""`python -m pyovn.schemas DIR` writes the schema files that `ovsdb-tool create` takes, under upstream's file names."""
 
 from __future__ import annotations
 

@@ -31,7 +31,7 @@ class ICNBGlobal(Table, table="IC_NB_Global", root=True, max_rows=1):
     """The TLS configuration of the database server."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
 
 class TransitSwitch(Table, table="Transit_Switch", indexes=(("name",),), root=True):
@@ -41,7 +41,7 @@ class TransitSwitch(Table, table="Transit_Switch", indexes=(("name",),), root=Tr
     """The name of the logical switch in each availability zone."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -54,10 +54,10 @@ class TransitRouter(Table, table="Transit_Router", indexes=(("name",),), root=Tr
     """The name of the logical router in each availability zone."""
 
     ports: tuple[Ref[TransitRouterPort], ...]
-    """The ports."""
+    """The ports of the transit router."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -70,7 +70,7 @@ class TransitRouterPort(Table, table="Transit_Router_Port", indexes=(("name",),)
     """The name in each availability zone."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     mac: str
     """The Ethernet address."""
@@ -98,7 +98,7 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Idle time after which an inactivity probe is sent, in milliseconds; 0 disables probes."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""

@@ -28,7 +28,7 @@ class ICSBGlobal(Table, table="IC_SB_Global", root=True, max_rows=1):
     """The TLS configuration of the database server."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
 
 class AvailabilityZone(Table, table="Availability_Zone", indexes=(("name",),), root=True):
@@ -80,7 +80,7 @@ class DatapathBinding(Table, table="Datapath_Binding", indexes=(("nb_ic_uuid", "
     """The tunnel key of a transit switch or router."""
 
     transit_switch: str
-    """The name."""
+    """The name of the transit switch or router."""
 
     type: Annotated[str, OneOf("transit-router", "transit-switch")] | None
     """Whether it is a switch or a router."""
@@ -175,7 +175,7 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Idle time after which an inactivity probe is sent, in milliseconds; 0 disables probes."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""

@@ -38,7 +38,7 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """The role (RBAC_Role) of this connection's clients; empty for no restriction."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""

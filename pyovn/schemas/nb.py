@@ -59,7 +59,7 @@ class SampleCollector(Table, table="Sample_Collector", indexes=(("id",),), root=
     """The collector id, which samples refer to."""
 
     name: str
-    """The name."""
+    """The name of the sample collector."""
 
     probability: Annotated[int, Range(0, 65535)]
     """The sampling probability, as a number of packets in 65535."""
@@ -85,7 +85,7 @@ class Copp(Table, table="Copp", indexes=(("name",),), root=True):
     """A control plane protection policy: meters for packets that are sent to ovn-controller."""
 
     name: str
-    """The name."""
+    """The name of the control plane protection policy."""
 
     meters: dict[str, str]
     """The meter for each protocol, such as `arp` or `dhcpv4-opts`."""
@@ -101,13 +101,13 @@ class LogicalSwitch(Table, table="Logical_Switch", root=True):
     """The name, which need not be unique."""
 
     ports: tuple[Ref[LogicalSwitchPort], ...]
-    """The ports."""
+    """The ports of the logical switch."""
 
     acls: tuple[Ref[ACL], ...]
     """The ACLs for the switch's ports."""
 
     qos_rules: tuple[Ref[QoS], ...]
-    """The QoS rules."""
+    """The QoS rules of the logical switch."""
 
     load_balancer: tuple[Annotated[Ref[LoadBalancer], WEAK], ...]
     """The load balancers for traffic from the switch's ports."""
@@ -128,7 +128,7 @@ class LogicalSwitch(Table, table="Logical_Switch", root=True):
     """Key-value pairs for the cloud management system."""
 
     forwarding_groups: tuple[Ref[ForwardingGroup], ...]
-    """The forwarding groups."""
+    """The forwarding groups of the logical switch."""
 
 
 class LogicalSwitchPort(Table, table="Logical_Switch_Port", indexes=(("name",),)):
@@ -194,7 +194,7 @@ class NetworkFunctionHealthCheck(Table, table="Network_Function_Health_Check", i
     """A health check for network functions."""
 
     name: str
-    """The name."""
+    """The name of the network function health check."""
 
     options: dict[str, str]
     """Interval, time-out and thresholds of the check."""
@@ -215,7 +215,7 @@ class NetworkFunction(
     """A network function: a VM through which packets are sent, in at one port and out at another."""
 
     name: str
-    """The name."""
+    """The name of the network function."""
 
     outport: Ref[LogicalSwitchPort]
     """The port by which packets leave the network function."""
@@ -224,7 +224,7 @@ class NetworkFunction(
     """The port by which packets enter the network function."""
 
     health_check: Ref[NetworkFunctionHealthCheck] | None
-    """The health check."""
+    """The health check of the network function."""
 
     id: Annotated[int, Range(1, 255)]
     """The id, which logical flows use."""
@@ -245,13 +245,13 @@ class NetworkFunctionGroup(
     """A group of network functions, one of which is active."""
 
     name: str
-    """The name."""
+    """The name of the network function group."""
 
     fallback: Annotated[str, OneOf("fail-close", "fail-open")] | None
     """What happens to packets if no member is healthy: `fail-open` forwards them, `fail-close` drops them."""
 
     network_function: tuple[Ref[NetworkFunction], ...]
-    """The members."""
+    """The members of the network function group."""
 
     network_function_active: Ref[NetworkFunction] | None
     """The active member, chosen by ovn-northd."""
@@ -292,7 +292,7 @@ class ForwardingGroup(Table, table="Forwarding_Group"):
     """A virtual address whose traffic is distributed to several ports of a switch."""
 
     name: str
-    """The name."""
+    """The name of the forwarding group."""
 
     vip: str
     """The virtual IPv4 address."""
@@ -330,7 +330,7 @@ class PortGroup(Table, table="Port_Group", indexes=(("name",),), root=True):
     """The name in matches."""
 
     ports: tuple[Annotated[Ref[LogicalSwitchPort], WEAK], ...]
-    """The members."""
+    """The members of the port group."""
 
     acls: tuple[Ref[ACL], ...]
     """The ACLs, which apply on all switches that have a member."""
@@ -343,7 +343,7 @@ class LoadBalancer(Table, table="Load_Balancer", root=True):
     """A load balancer: virtual IP addresses with their backends."""
 
     name: str
-    """The name."""
+    """The name of the load balancer."""
 
     vips: dict[str, str]
     """For each VIP `IP[:PORT]`, its backends separated by commas."""
@@ -386,10 +386,10 @@ class LoadBalancerGroup(Table, table="Load_Balancer_Group", indexes=(("name",),)
     """A group of load balancers."""
 
     name: str
-    """The name."""
+    """The name of the load balancer group."""
 
     load_balancer: tuple[Annotated[Ref[LoadBalancer], WEAK], ...]
-    """The members."""
+    """The members of the load balancer group."""
 
 
 class LoadBalancerHealthCheck(Table, table="Load_Balancer_Health_Check"):
@@ -448,7 +448,7 @@ class ACL(Table, table="ACL"):
     """The sampling configuration for established connections."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -480,7 +480,7 @@ class Mirror(Table, table="Mirror", indexes=(("name",),), root=True):
     """A mirror: a destination for copies of packets."""
 
     name: str
-    """The name."""
+    """The name of the mirror."""
 
     filter: Annotated[str, OneOf("both", "from-lport", "to-lport")]
     """Which packets are mirrored: those from the port, to the port, or both."""
@@ -524,7 +524,7 @@ class Meter(Table, table="Meter", indexes=(("name",),), root=True):
     """The unit of the bands: `kbps` or `pktps`."""
 
     bands: Annotated[tuple[Ref[MeterBand], ...], Size(1, None)]
-    """The bands."""
+    """The bands of the meter."""
 
     fair: bool | None
     """Whether each row that refers to the meter has the whole rate for itself."""
@@ -556,22 +556,22 @@ class LogicalRouter(Table, table="Logical_Router", root=True):
     """The name, which need not be unique."""
 
     ports: tuple[Ref[LogicalRouterPort], ...]
-    """The ports."""
+    """The ports of the logical router."""
 
     static_routes: tuple[Ref[LogicalRouterStaticRoute], ...]
-    """The static routes."""
+    """The static routes of the logical router."""
 
     policies: tuple[Ref[LogicalRouterPolicy], ...]
-    """The routing policies."""
+    """The routing policies of the logical router."""
 
     enabled: bool | None
     """Whether the router is enabled; true if absent."""
 
     nat: tuple[Ref[NAT], ...]
-    """The NAT rules."""
+    """The NAT rules of the logical router."""
 
     load_balancer: tuple[Annotated[Ref[LoadBalancer], WEAK], ...]
-    """The load balancers."""
+    """The load balancers of the logical router."""
 
     load_balancer_group: tuple[Ref[LoadBalancerGroup], ...]
     """The load balancer groups, whose members are applied like `load_balancer`."""
@@ -599,7 +599,7 @@ class LogicalRouterPort(Table, table="Logical_Router_Port", indexes=(("name",),)
     """The chassis that can be the port's gateway."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     networks: tuple[str, ...]
     """The IP addresses with prefix lengths, such as `192.168.0.1/24`."""
@@ -670,7 +670,7 @@ class LogicalRouterStaticRoute(Table, table="Logical_Router_Static_Route"):
     """For ECMP routes, the header fields that are hashed to choose one."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -707,7 +707,7 @@ class LogicalRouterPolicy(Table, table="Logical_Router_Policy"):
     """The BFD sessions; next hops are used only while theirs is up."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -750,7 +750,7 @@ class NAT(Table, table="NAT"):
     """A further condition: an expression as in ovn-sb(5), Logical_Flow."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -773,13 +773,13 @@ class DHCPRelay(Table, table="DHCP_Relay", root=True):
     """A DHCP relay configuration."""
 
     name: str
-    """The name."""
+    """The name of the DHCP relay."""
 
     servers: str | None
     """The DHCP server's address."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -798,7 +798,7 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Idle time after which an inactivity probe is sent, in milliseconds; 0 disables probes."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -817,7 +817,7 @@ class DNS(Table, table="DNS", root=True):
     """For each name, its addresses separated by spaces."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -858,7 +858,7 @@ class GatewayChassis(Table, table="Gateway_Chassis", indexes=(("name",),)):
     """The name; `ovn-nbctl` uses port and chassis name."""
 
     chassis_name: str
-    """The chassis."""
+    """The name of the southbound Chassis that can act as the gateway."""
 
     priority: Annotated[int, Range(0, 32767)]
     """The priority; the live chassis with the highest one is active."""
@@ -867,14 +867,14 @@ class GatewayChassis(Table, table="Gateway_Chassis", indexes=(("name",),)):
     """Key-value pairs for the cloud management system."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
 
 class HAChassis(Table, table="HA_Chassis"):
     """A chassis of an HA chassis group."""
 
     chassis_name: str
-    """The chassis."""
+    """The name of the southbound Chassis that is a member of the group."""
 
     priority: Annotated[int, Range(0, 32767)]
     """The priority; the live chassis with the highest one is active."""
@@ -887,10 +887,10 @@ class HAChassisGroup(Table, table="HA_Chassis_Group", indexes=(("name",),), root
     """A group of chassis, one of which is active."""
 
     name: str
-    """The name."""
+    """The name of the HA chassis group."""
 
     ha_chassis: tuple[Ref[HAChassis], ...]
-    """The members."""
+    """The members of the HA chassis group."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -921,14 +921,14 @@ class BFD(Table, table="BFD", indexes=(("logical_port", "dst_ip"),), root=True):
     """Key-value pairs for the cloud management system."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
 
 class StaticMACBinding(Table, table="Static_MAC_Binding", indexes=(("logical_port", "ip"),), root=True):
     """A static MAC binding of a router port."""
 
     logical_port: str
-    """The router port."""
+    """The name of the router port on which the binding applies."""
 
     ip: str
     """The neighbor's IP address."""
@@ -944,7 +944,7 @@ class ChassisTemplateVar(Table, table="Chassis_Template_Var", indexes=(("chassis
     """The values of template variables on one chassis."""
 
     chassis: str
-    """The chassis."""
+    """The name of the chassis on which the values apply."""
 
     variables: dict[str, str]
     """The value of each variable, which templates refer to as `^NAME`."""

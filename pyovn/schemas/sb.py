@@ -139,7 +139,7 @@ class LogicalFlow(Table, table="Logical_Flow", root=True):
     """The match: an expression as in ovn-sb(5), Logical_Flow."""
 
     actions: str
-    """The actions."""
+    """The actions that run on matching packets; ovn-logical-flows(7) lists them."""
 
     tags: dict[str, str]
     """Hints for ovn-controller, such as `in_out_port`."""
@@ -158,7 +158,7 @@ class LogicalDPGroup(Table, table="Logical_DP_Group"):
     """A group of datapaths with common logical flows."""
 
     datapaths: tuple[Annotated[Ref[DatapathBinding], WEAK], ...]
-    """The members."""
+    """The members of the datapath group."""
 
 
 class MulticastGroup(
@@ -173,7 +173,7 @@ class MulticastGroup(
     """A multicast group: packets to it are sent to all its ports."""
 
     datapath: Ref[DatapathBinding]
-    """The datapath."""
+    """The logical datapath that the group belongs to."""
 
     name: str
     """The name, to which logical flows set `outport`."""
@@ -182,14 +182,14 @@ class MulticastGroup(
     """The tunnel key."""
 
     ports: tuple[Annotated[Ref[PortBinding], WEAK], ...]
-    """The members."""
+    """The members of the multicast group."""
 
 
 class Mirror(Table, table="Mirror", indexes=(("name",),), root=True):
     """A mirror: a destination for copies of packets."""
 
     name: str
-    """The name."""
+    """The name of the mirror."""
 
     filter: Annotated[str, OneOf("both", "from-lport", "to-lport")]
     """Which packets are mirrored: those from the port, to the port, or both."""
@@ -211,13 +211,13 @@ class Meter(Table, table="Meter", indexes=(("name",),), root=True):
     """A meter, which limits a packet rate or bandwidth."""
 
     name: str
-    """The name."""
+    """The name of the meter."""
 
     unit: Annotated[str, OneOf("kbps", "pktps")]
     """The unit of the bands: `kbps` or `pktps`."""
 
     bands: Annotated[tuple[Ref[MeterBand], ...], Size(1, None)]
-    """The bands."""
+    """The bands of the meter."""
 
 
 class MeterBand(Table, table="Meter_Band"):
@@ -338,7 +338,7 @@ class MACBinding(Table, table="MAC_Binding", indexes=(("logical_port", "ip"),), 
     """A MAC binding that a router port learned by ARP or ND."""
 
     logical_port: str
-    """The router port."""
+    """The name of the router port that learned the binding."""
 
     ip: str
     """The neighbor's IP address."""
@@ -350,7 +350,7 @@ class MACBinding(Table, table="MAC_Binding", indexes=(("logical_port", "ip"),), 
     """The time at which it was last confirmed, in milliseconds since 1970."""
 
     datapath: Ref[DatapathBinding]
-    """The router."""
+    """The datapath of the router that learned the binding."""
 
 
 class DHCPOptions(Table, table="DHCP_Options", root=True):
@@ -398,7 +398,7 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """The role (RBAC_Role) of this connection's clients; empty for no restriction."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -448,7 +448,7 @@ class DNS(Table, table="DNS", root=True):
     """The switches with these records."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -458,7 +458,7 @@ class RBACRole(Table, table="RBAC_Role", root=True):
     """A role for access control."""
 
     name: str
-    """The name."""
+    """The name of the RBAC role."""
 
     permissions: dict[str, Annotated[Ref[RBACPermission], WEAK]]
     """The permissions by table."""
@@ -496,7 +496,7 @@ class GatewayChassis(Table, table="Gateway_Chassis", indexes=(("name",),)):
     """Key-value pairs for the cloud management system."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
 
 class HAChassis(Table, table="HA_Chassis"):
@@ -519,7 +519,7 @@ class HAChassisGroup(Table, table="HA_Chassis_Group", indexes=(("name",),), root
     """The name of the northbound row."""
 
     ha_chassis: tuple[Ref[HAChassis], ...]
-    """The members."""
+    """The members of the HA chassis group."""
 
     ref_chassis: tuple[Annotated[Ref[Chassis], WEAK], ...]
     """The chassis that send packets to the group and therefore run BFD with its members."""
@@ -538,7 +538,7 @@ class ControllerEvent(Table, table="Controller_Event", root=True):
     """The details: VIP, protocol and load balancer."""
 
     chassis: Annotated[Ref[Chassis], WEAK] | None
-    """The chassis."""
+    """The chassis that reported the event."""
 
     seq_num: int
     """The sequence number among the chassis's events."""
@@ -548,7 +548,7 @@ class IPMulticast(Table, table="IP_Multicast", indexes=(("datapath",),), root=Tr
     """The multicast snooping configuration of a switch."""
 
     datapath: Annotated[Ref[DatapathBinding], WEAK]
-    """The switch."""
+    """The datapath of the switch that the configuration applies to."""
 
     enabled: bool | None
     """Whether snooping is enabled."""
@@ -591,7 +591,7 @@ class IGMPGroup(Table, table="IGMP_Group", indexes=(("address", "datapath", "cha
     """The protocol version."""
 
     datapath: Annotated[Ref[DatapathBinding], WEAK] | None
-    """The switch."""
+    """The datapath of the switch on which the group was learned."""
 
     chassis: Annotated[Ref[Chassis], WEAK] | None
     """The chassis, while it exists."""
@@ -671,13 +671,13 @@ class LoadBalancer(Table, table="Load_Balancer", root=True):
     """The datapaths; the next two columns are the newer form."""
 
     ls_datapath_group: Ref[LogicalDPGroup] | None
-    """The switches."""
+    """The group of logical switches that use the load balancer."""
 
     lr_datapath_group: Ref[LogicalDPGroup] | None
-    """The routers."""
+    """The group of logical routers that use the load balancer."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -690,7 +690,7 @@ class BFD(Table, table="BFD", indexes=(("logical_port", "dst_ip", "src_port", "d
     """The UDP source port."""
 
     disc: int
-    """The discriminator."""
+    """The local discriminator, which identifies the session in BFD packets."""
 
     logical_port: str
     """The router port that runs the session."""
@@ -714,7 +714,7 @@ class BFD(Table, table="BFD", indexes=(("logical_port", "dst_ip", "src_port", "d
     """Key-value pairs for the cloud management system."""
 
     options: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     chassis_name: str
     """The chassis of the session."""
@@ -740,7 +740,7 @@ class StaticMACBinding(Table, table="Static_MAC_Binding", indexes=(("logical_por
     """A static MAC binding of a router port."""
 
     logical_port: str
-    """The router port."""
+    """The name of the router port on which the binding applies."""
 
     ip: str
     """The neighbor's IP address."""
@@ -752,7 +752,7 @@ class StaticMACBinding(Table, table="Static_MAC_Binding", indexes=(("logical_por
     """Whether this binding takes precedence over a learned one."""
 
     datapath: Ref[DatapathBinding]
-    """The router."""
+    """The datapath of the router that has `logical_port`."""
 
 
 class ECMPNexthop(Table, table="ECMP_Nexthop", indexes=(("nexthop", "port"),), root=True):
@@ -762,10 +762,10 @@ class ECMPNexthop(Table, table="ECMP_Nexthop", indexes=(("nexthop", "port"),), r
     """The next hop's address."""
 
     port: Ref[PortBinding]
-    """The router port."""
+    """The router port through which the next hop is reached."""
 
     datapath: Ref[DatapathBinding]
-    """The router."""
+    """The datapath of the router that has the route."""
 
     mac: str
     """The next hop's Ethernet address."""
@@ -781,17 +781,17 @@ class ChassisTemplateVar(Table, table="Chassis_Template_Var", indexes=(("chassis
     """The chassis name."""
 
     variables: dict[str, str]
-    """The variables."""
+    """The value of each variable, which templates refer to as `^NAME`."""
 
 
 class AdvertisedRoute(Table, table="Advertised_Route", indexes=(("datapath", "logical_port", "ip_prefix", "tracked_port"),), root=True):
     """A route that chassis advertise to external routers (dynamic routing)."""
 
     datapath: Ref[DatapathBinding]
-    """The router."""
+    """The datapath of the router that advertises the route."""
 
     logical_port: Ref[PortBinding]
-    """The router port."""
+    """The router port on which the route is advertised."""
 
     ip_prefix: str
     """The destination prefix."""
@@ -807,10 +807,10 @@ class LearnedRoute(Table, table="Learned_Route", indexes=(("datapath", "logical_
     """A route that a chassis learned from external routers (dynamic routing)."""
 
     datapath: Ref[DatapathBinding]
-    """The router."""
+    """The datapath of the router that learned the route."""
 
     logical_port: Ref[PortBinding]
-    """The router port."""
+    """The router port on which the route was learned."""
 
     ip_prefix: str
     """The destination prefix."""
@@ -826,14 +826,14 @@ class ACLID(Table, table="ACL_ID", root=True):
     """An id for a stateful ACL whose established connections must be found when it changes."""
 
     id: Annotated[int, Range(0, 32767)]
-    """The number."""
+    """The id that is stored in the conntrack label of the ACL's connections."""
 
 
 class AdvertisedMACBinding(Table, table="Advertised_MAC_Binding", indexes=(("datapath", "logical_port", "ip", "mac"),), root=True):
     """An address that chassis advertise to an EVPN."""
 
     datapath: Ref[DatapathBinding]
-    """The switch."""
+    """The datapath of the switch that advertises the address."""
 
     logical_port: Ref[PortBinding]
     """The port with the address."""

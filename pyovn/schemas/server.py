@@ -16,7 +16,7 @@ class Database(Table, table="Database", root=True):
     """A database that the server knows."""
 
     name: str
-    """The name."""
+    """The name of the database."""
 
     model: Annotated[str, OneOf("clustered", "relay", "standalone")]
     """The service model: `standalone`, `clustered` or `relay`."""

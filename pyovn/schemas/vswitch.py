@@ -92,10 +92,10 @@ class Bridge(Table, table="Bridge", indexes=(("name",),)):
     """Whether multicast snooping is enabled."""
 
     ports: tuple[Ref[Port], ...]
-    """The ports."""
+    """The ports of the bridge."""
 
     mirrors: tuple[Ref[Mirror], ...]
-    """The mirrors."""
+    """The mirrors of the bridge."""
 
     netflow: Ref[NetFlow] | None
     """The NetFlow configuration."""
@@ -123,7 +123,7 @@ class Bridge(Table, table="Bridge", indexes=(("name",),)):
     """Rapid spanning tree state."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -202,7 +202,7 @@ class Port(Table, table="Port", indexes=(("name",),)):
     """Whether the port is protected: protected ports do not forward to each other."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -284,7 +284,7 @@ class Interface(Table, table="Interface", indexes=(("name",),)):
     """Settings of LLDP."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     statistics: Annotated[dict[str, int], EPHEMERAL]
     """Counters of packets, bytes, errors and drops."""
@@ -372,7 +372,7 @@ class Mirror(Table, table="Mirror"):
     """A mirror of a bridge."""
 
     name: str
-    """The name."""
+    """The name of the mirror."""
 
     select_all: bool
     """Whether all packets are mirrored."""
@@ -443,7 +443,7 @@ class sFlow(Table, table="sFlow"):  # noqa: N801 (the table's own name)
     """The number of bytes sent from each sampled packet."""
 
     agent: str | None
-    """The agent interface or address."""
+    """The interface or IP address that is reported as the sFlow agent address."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -477,7 +477,7 @@ class IPFIX(Table, table="IPFIX"):
     """The interval between templates, in seconds."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -542,7 +542,7 @@ class Controller(Table, table="Controller"):
     """The burst size for `controller_rate_limit`."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -573,7 +573,7 @@ class Manager(Table, table="Manager", indexes=(("target",),)):
     """The connection mode: `in-band` (through a bridge) or `out-of-band`."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""

@@ -119,13 +119,13 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     """No effect, like the other settings of the logical flow cache."""
 
     ovn_memlimit_lflow_cache_kb = Number("ovn-memlimit-lflow-cache-kb", 0, _UINT32, readers=())
-    """No effect."""
+    """No effect: the logical flow cache cannot be configured."""
 
     ovn_trim_limit_lflow_cache = Number("ovn-trim-limit-lflow-cache", 0, _UINT32, 10000, readers=())
-    """No effect."""
+    """No effect: the logical flow cache cannot be configured."""
 
     ovn_trim_wmark_perc_lflow_cache = Number("ovn-trim-wmark-perc-lflow-cache", 0, 100, 50, readers=())
-    """No effect."""
+    """No effect: the logical flow cache cannot be configured."""
 
     ovn_trim_timeout_ms = Number("ovn-trim-timeout-ms", 0, _UINT32, 30000, readers=())
     """No effect: memory is returned to the system when it is freed."""
@@ -303,10 +303,10 @@ class PortConfig(Settings, of="Port.other_config"):
     """RSTP: the cost of the link; by default it follows from the speed."""
 
     rstp_port_admin_edge = Flag("rstp-port-admin-edge", readers=(SWITCH,))
-    """RSTP: no bridge is behind the port, so it forwards at once, until it hears one."""
+    """RSTP: treat the port as an edge port, which forwards at once, until it receives a BPDU."""
 
     rstp_port_auto_edge = Flag("rstp-port-auto-edge", True, readers=(SWITCH,))
-    """RSTP: a port that hears no bridge for three seconds forwards."""
+    """RSTP: a port that receives no BPDU for three seconds becomes an edge port, and forwards."""
 
     rstp_port_mcheck = Flag("rstp-port-mcheck", readers=(SWITCH,))
     """RSTP: when this becomes true, a port that has fallen back to STP tries RSTP again."""

@@ -22,20 +22,20 @@ class Global(Table, table="Global", root=True, max_rows=1):
     """The physical switches."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
 
 class PhysicalSwitch(Table, table="Physical_Switch", indexes=(("name",),)):
     """A physical switch with tunnel endpoints."""
 
     ports: tuple[Ref[PhysicalPort], ...]
-    """The ports."""
+    """The ports of the physical switch."""
 
     name: str
-    """The name."""
+    """The name of the physical switch."""
 
     description: str
-    """A description."""
+    """A free-form description of the physical switch."""
 
     management_ips: tuple[str, ...]
     """The management IP addresses."""
@@ -44,13 +44,13 @@ class PhysicalSwitch(Table, table="Physical_Switch", indexes=(("name",),)):
     """The tunnel IP addresses."""
 
     tunnels: tuple[Ref[Tunnel], ...]
-    """The tunnels."""
+    """The tunnels of the physical switch."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     switch_fault_status: Annotated[tuple[str, ...], EPHEMERAL]
-    """Faults."""
+    """The faults that the VTEP reports for the physical switch."""
 
 
 class PhysicalPort(Table, table="Physical_Port"):
@@ -60,7 +60,7 @@ class PhysicalPort(Table, table="Physical_Port"):
     """The name, unique within the switch."""
 
     description: str
-    """A description."""
+    """A free-form description of the physical port."""
 
     vlan_bindings: dict[Annotated[int, Range(0, 4095)], Ref[LogicalSwitch]]
     """The logical switch for each VLAN."""
@@ -72,10 +72,10 @@ class PhysicalPort(Table, table="Physical_Port"):
     """The counters for each VLAN."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     port_fault_status: Annotated[tuple[str, ...], EPHEMERAL]
-    """Faults."""
+    """The faults that the VTEP reports for the physical port."""
 
 
 class Tunnel(Table, table="Tunnel"):
@@ -120,10 +120,10 @@ class LogicalSwitch(Table, table="Logical_Switch", indexes=(("name",),), root=Tr
     """A logical switch."""
 
     name: str
-    """The name."""
+    """The name of the logical switch."""
 
     description: str
-    """A description."""
+    """A free-form description of the logical switch."""
 
     tunnel_key: int | None
     """The VNI in VXLAN tunnels."""
@@ -132,7 +132,7 @@ class LogicalSwitch(Table, table="Logical_Switch", indexes=(("name",),), root=Tr
     """The node that replicates BUM traffic: a service node or the source."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
 
 class UcastMacsLocal(Table, table="Ucast_Macs_Local", root=True):
@@ -145,7 +145,7 @@ class UcastMacsLocal(Table, table="Ucast_Macs_Local", root=True):
     """The logical switch."""
 
     locator: Ref[PhysicalLocator]
-    """The locator."""
+    """The tunnel endpoint through which the address is reached."""
 
     ipaddr: str
     """The IP address."""
@@ -161,7 +161,7 @@ class UcastMacsRemote(Table, table="Ucast_Macs_Remote", root=True):
     """The logical switch."""
 
     locator: Ref[PhysicalLocator]
-    """The locator."""
+    """The tunnel endpoint through which the address is reached."""
 
     ipaddr: str
     """The IP address."""
@@ -177,7 +177,7 @@ class McastMacsLocal(Table, table="Mcast_Macs_Local", root=True):
     """The logical switch."""
 
     locator_set: Ref[PhysicalLocatorSet]
-    """The locators."""
+    """The tunnel endpoints that receive packets for the address."""
 
     ipaddr: str
     """The IP address."""
@@ -193,7 +193,7 @@ class McastMacsRemote(Table, table="Mcast_Macs_Remote", root=True):
     """The logical switch."""
 
     locator_set: Ref[PhysicalLocatorSet]
-    """The locators."""
+    """The tunnel endpoints that receive packets for the address."""
 
     ipaddr: str
     """The IP address."""
@@ -203,10 +203,10 @@ class LogicalRouter(Table, table="Logical_Router", indexes=(("name",),), root=Tr
     """A logical router."""
 
     name: str
-    """The name."""
+    """The name of the logical router."""
 
     description: str
-    """A description."""
+    """A free-form description of the logical router."""
 
     switch_binding: dict[str, Ref[LogicalSwitch]]
     """The logical switch for each address of the router."""
@@ -218,10 +218,10 @@ class LogicalRouter(Table, table="Logical_Router", indexes=(("name",),), root=Tr
     """The ACL for each address of the router."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     LR_fault_status: Annotated[tuple[str, ...], EPHEMERAL]
-    """Faults."""
+    """The faults that the VTEP reports for the logical router."""
 
 
 class ArpSourcesLocal(Table, table="Arp_Sources_Local", root=True):
@@ -283,13 +283,13 @@ class ACLentry(Table, table="ACL_entry", root=True):
     """The source IP address."""
 
     source_mask: str | None
-    """The mask for the address."""
+    """The mask for `source_ip`."""
 
     dest_ip: str | None
     """The destination IP address."""
 
     dest_mask: str | None
-    """The mask for the address."""
+    """The mask for `dest_ip`."""
 
     protocol: int | None
     """The IP protocol."""
@@ -325,20 +325,20 @@ class ACLentry(Table, table="ACL_entry", root=True):
     """The action: `permit` or `deny`."""
 
     acle_fault_status: Annotated[tuple[str, ...], EPHEMERAL]
-    """Faults."""
+    """The faults that the VTEP reports for the ACL entry."""
 
 
 class ACL(Table, table="ACL", indexes=(("acl_name",),), root=True):
     """An ACL: rules for packets, evaluated in order."""
 
     acl_entries: Annotated[tuple[Ref[ACLentry], ...], Size(1, None)]
-    """The rules."""
+    """The rules of the ACL."""
 
     acl_name: str
-    """The name."""
+    """The name of the ACL."""
 
     acl_fault_status: Annotated[tuple[str, ...], EPHEMERAL]
-    """Faults."""
+    """The faults that the VTEP reports for the ACL."""
 
 
 class Manager(Table, table="Manager", indexes=(("target",),)):
@@ -354,7 +354,7 @@ class Manager(Table, table="Manager", indexes=(("target",),)):
     """Idle time after which an inactivity probe is sent, in milliseconds; 0 disables probes."""
 
     other_config: dict[str, str]
-    """Settings by key."""
+    """Additional settings, as key-value pairs."""
 
     is_connected: Annotated[bool, EPHEMERAL]
     """Whether there is a connection."""

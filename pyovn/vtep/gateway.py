@@ -27,7 +27,7 @@ EDITS = each(
 )  # fmt: skip
 
 CONFLICTS = each((VTEP_PORTS, bindings.conflict), (remotes.HOSTED, remotes.duplicate))
-"""Ports without effect, in words."""
+"""Log messages about ports that are ignored because they conflict with other ports."""
 
 TABLES: dict[str, tuple[type, ...]] = {
     sb.__name__: (sb.SBGlobal, sb.Chassis, sb.Encap, sb.DatapathBinding, sb.PortBinding),

@@ -47,12 +47,12 @@ def test_every_promised_name_takes_its_parameters():
         (lambda a, *, b=1, c=2: 0, "too many"), (lambda a, b=1, *, c=2, d: 0, "missing"), (5, "cannot be called"),
     ],
 )  # fmt: skip
-def test_additions_pass_and_changes_fail(function, fault):
+def test_api_check_accepts_additions_and_rejects_changes(function, fault):
     found = changed("(a, b=..., *, c=...)", function)
     assert fault in found and bool(found) == bool(fault)
 
 
-def test_a_name_that_is_gone_fails():
+def test_api_check_rejects_a_removed_name():
     assert {broken(line) for line in ("pyovn.packet.nothing:f()", "pyovn.schemas:nothing", "pyovn.lab:Network.nothing")} == {"is gone"}
 
 

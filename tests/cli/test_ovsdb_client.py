@@ -107,7 +107,7 @@ def test_commands_print_the_expected_output(place: Place, words: list[str], text
 
 
 @pytest.mark.parametrize("words", THE_SAME, ids=lambda words: " ".join(words)[:50])
-def test_output_equals_that_of_the_reference(place: Place, words: list[str]) -> None:
+def test_output_matches_upstream(place: Place, words: list[str]) -> None:
     theirs = program("ovsdb-client")
     words = [word.replace("SERVER", f"unix:{place.folder}/db.sock") for word in words]
     ours = place.run("ovsdb-client", *words)

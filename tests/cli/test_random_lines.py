@@ -13,6 +13,6 @@ from tests.cli.random_lines import differences
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2, 3])
 @pytest.mark.reference
-def test_random_lines_get_the_answers_of_the_reference(seed: int) -> None:
+def test_random_command_lines_match_upstream_output(seed: int) -> None:
     folder = os.environ["PYOVN_REFERENCE"]
     assert list(differences(Path(folder), seed, 240)) == []

@@ -131,7 +131,7 @@ def test_a_compaction_ends_the_history(central):
     central.undo("last", status=1)
 
 
-def test_names_stay_text(central):
+def test_control_characters_in_names_are_escaped(central):
     central.commit("ls-add a\x1b[2Jb")
     assert "\x1b" not in central.undo() + central.undo("last")
 

@@ -101,7 +101,7 @@ def test_daemon_logs_ignored_options_and_does_not_echo_their_values(tmp_path):
     assert "|--n-threads has no effect: ovn-northd" in log and "|parallel-build/set-n-threads has no effect: ovn-northd" in log
 
 
-def test_the_manual_prints_the_table():
+def test_manual_lists_the_options_without_effect():
     entries = [part for part in compatibility.page().parts if hasattr(part, "note")]
     for row in without_effect.TABLE:
         assert any(row.usages[0] in entry.name and row.reason in entry.text and row.programs[0] in entry.note for entry in entries)

@@ -29,7 +29,7 @@ def test_differently_worded_errors_have_one_line() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("name", COMPARED)
 @pytest.mark.reference
-def test_recording_equals_the_answers_of_the_reference(name: str) -> None:
+def test_recording_matches_upstream_output(name: str) -> None:
     folder = os.environ["PYOVN_REFERENCE"]
     recorded = read(LISTS / f"{name}.recorded")
     assert answers([line for line, _ in recorded], reference_argv(Path(folder))) == recorded

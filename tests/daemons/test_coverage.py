@@ -72,7 +72,7 @@ def test_rates_are_averaged_over_each_period(rises: list[Rise], end: float, show
         coverage.read("nope")
 
 
-def test_a_server_counts_what_it_does(tmp_path: Path) -> None:
+def test_database_server_increments_its_coverage_counters(tmp_path: Path) -> None:
     place = Place(tmp_path)
     assert place.start("ovsdb-server", "--no-dbs", "--remote=punix:db.sock").returncode == 0
     try:
@@ -85,7 +85,7 @@ def test_a_server_counts_what_it_does(tmp_path: Path) -> None:
         place.end()
 
 
-def test_output_format_equals_that_of_the_reference(tmp_path: Path) -> None:
+def test_output_format_matches_upstream(tmp_path: Path) -> None:
     place = Place(tmp_path)
     server = program("ovsdb-server")
     words = ["--detach", "--no-chdir", "--pidfile", "--no-db", "-vconsole:off", "--remote=punix:db.sock"]

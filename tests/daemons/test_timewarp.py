@@ -6,7 +6,7 @@ from pyovn.daemons.real.timewarp import Timewarp
 from pyovn.runtime.io.loop import Loop
 
 
-def test_a_warp_across_a_power_of_two_loses_nothing() -> None:
+def test_time_warp_across_a_power_of_two_has_no_rounding_error() -> None:
     """There the clock's floats lose a bit: for a quarter of these uptimes, 200 s were 199.99… s."""
     loop = Loop()
     for step in range(40):

@@ -63,7 +63,7 @@ def test_missing_console_is_listed_as_off() -> None:
     assert vlog.list_levels(log).splitlines()[2].split()[1:] == ["OFF", "INFO", "INFO"]
 
 
-def test_a_facility_is_in_the_priority(tmp_path: Path) -> None:
+def test_syslog_priority_includes_the_facility(tmp_path: Path) -> None:
     log = vlog.Log("prog")
     commands = offered(log)
     commands.call("vlog/set", ["PATTERN:file:<%B>%m"])

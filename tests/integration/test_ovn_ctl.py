@@ -210,7 +210,7 @@ def test_probes_and_exporters_find_a_daemon_by_its_name_and_its_schema_version(p
     place.run("ovs-ctl", "stop")
 
 
-def test_exporters_find_the_compilers_transactions_counted(place):
+def test_northd_counts_its_transactions_for_exporters(place):
     place.run("ovn-ctl", "start_northd")
     assert place.run("ovn-nbctl", "--wait=sb", "ls-add", "net0").returncode == 0
     done, failed = (int(place.appctl("coverage/read-counter", name, target="ovn-northd")) for name in ("txn_success", "txn_error"))
@@ -218,7 +218,7 @@ def test_exporters_find_the_compilers_transactions_counted(place):
     assert done > 0 and failed == 0
 
 
-def test_the_agent_names_its_versions_of_openflow_and_the_schema(place):
+def test_controller_reports_its_openflow_and_schema_versions(place):
     assert place.run("ovn-controller", "--version").stdout.splitlines()[2:] == ["OpenFlow versions 0x6:0x6", f"SB DB Schema {sb.VERSION}"]
 
 

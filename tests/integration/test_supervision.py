@@ -101,7 +101,7 @@ def test_a_unit_restarts_a_daemon_that_was_started_by_hand(manager, unit, pidfil
     assert manager.run(unit, "ExecStop") == 0
 
 
-def test_the_units_of_databases_are_skipped_where_the_compiler_runs_alone(manager):
+def test_database_units_are_skipped_where_northd_runs_alone(manager):
     assert manager.run("ovn-ovsdb-server-nb", "ExecCondition", "--ovn-manage-ovsdb=no") == 1
     assert manager.run("ovn-northd", "ExecCondition", "--ovn-manage-ovsdb=no") == 0
 

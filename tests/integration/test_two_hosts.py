@@ -82,7 +82,7 @@ SWAPPED = [("ovn-northd",), ("ovn-controller",), ("ovs-vswitchd",), ("ovsdb-serv
 
 @pytest.mark.parametrize("ours", SWAPPED, ids=lambda names: names[0])
 @pytest.mark.reference
-def test_each_of_our_programs_works_among_the_references(tmp_path: Path, ours: tuple[str, ...]) -> None:
+def test_each_of_our_programs_works_among_upstream_programs(tmp_path: Path, ours: tuple[str, ...]) -> None:
     """Swappable: everything is the reference's but one program."""
     need()
     check(run_script(tmp_path, mixed(tmp_path, ours), DATAPATH="netdev"))

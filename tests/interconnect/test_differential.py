@@ -18,6 +18,6 @@ LINES = 12
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1000, 1000 + SEEDS))
 @pytest.mark.reference
-def test_random_commands_agree_with_the_reference(seed: int) -> None:
+def test_random_commands_agree_with_upstream(seed: int) -> None:
     random = Random(seed)
     assert list(differences([*START, *(random_line(random) for _ in range(LINES))])) == []

@@ -119,7 +119,7 @@ def test_packets_behave_as_ovn_trace_predicts(seed: int) -> None:
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_a_compiler_that_starts_anew_writes_nothing(seed: int) -> None:
+def test_restarted_northd_writes_nothing(seed: int) -> None:
     """What was reached change by change, after removals too, is what a new compiler wants."""
     plan = plan_network(Random(100 + seed))
     network = bring_up(plan)

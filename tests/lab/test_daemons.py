@@ -19,7 +19,7 @@ def net():
 
 
 @pytest.mark.parametrize(("cleanup", "left"), [("true", ["node1"]), ("false", ["node1", "node2"])])
-def test_an_agent_that_exits_cleans_up_as_its_setting_says(net, cleanup, left):
+def test_controller_cleanup_on_exit_follows_its_setting(net, cleanup, left):
     net.must("node2", f"ovs-vsctl set open . external_ids:ovn-cleanup-on-exit={cleanup} && ovn-appctl exit")
     assert sorted(row.name for row in net.rows(sb.Chassis)) == left
     assert net.sh("node2", "ovn-ctl status_controller").status == 1
@@ -33,12 +33,12 @@ def test_a_setting_for_one_chassis_names_the_southbound_database(net):
     assert net.must("node2", "ovn-appctl connection-status") == "connected\n"
 
 
-def test_an_agent_copies_only_the_flows_of_its_datapaths(net):
+def test_controller_replicates_only_the_flows_of_its_datapaths(net):
     net.must("node1", "ovn-nbctl --wait=hv lr-add elsewhere -- lrp-add elsewhere p 02:00:00:00:00:01 10.9.0.1/24")
     assert 0 < len(net.nodes["node2"].sb.rows(sb.LogicalFlow)) < len(net.rows(sb.LogicalFlow))
 
 
-def test_a_standby_compiler_on_another_host_takes_over(net):
+def test_standby_northd_on_another_host_takes_over(net):
     net.must("node1", "ovn-nbctl set-connection ptcp:6641")
     net.must("node2", "ovn-northd --ovnnb-db=tcp:node1:6641 --ovnsb-db=tcp:node1:6642")
     assert net.must("node2", "ovn-appctl -t ovn-northd status") == "Status: standby\n"
@@ -48,7 +48,7 @@ def test_a_standby_compiler_on_another_host_takes_over(net):
     assert net.sync()
 
 
-def test_a_compiler_that_loses_its_northbound_database_gives_up_the_lock(net):
+def test_northd_releases_the_lock_when_it_loses_the_northbound_database(net):
     net.must("node1", "ovn-nbctl set-connection ptcp:6641")
     net.must("node2", "ovn-northd --ovnnb-db=tcp:node1:6641 --ovnsb-db=tcp:node1:6642")
     net.must("node1", "ovn-ctl restart_northd")
@@ -59,7 +59,7 @@ def test_a_compiler_that_loses_its_northbound_database_gives_up_the_lock(net):
 
 
 @pytest.mark.parametrize("deletion", ["{}", "{}; ovn-ctl restart_northd", "ovn-ctl stop_northd; {}; ovn-ctl start_northd"])
-def test_a_host_whose_agent_is_down_does_not_reach_the_switch_that_is_created_next(net, deletion):
+def test_host_with_a_stopped_controller_cannot_reach_a_newly_created_switch(net, deletion):
     sender = net.vms["vm2"]
     assert sender.ping(net.vms["vm1"])
     net.stop(sender.host, "ovn-controller")
@@ -71,7 +71,7 @@ def test_a_host_whose_agent_is_down_does_not_reach_the_switch_that_is_created_ne
     assert [row.tunnel_key for row in net.rows(sb.DatapathBinding)] == [2]
 
 
-def test_agents_spread_over_the_servers_of_a_list():
+def test_controllers_spread_over_the_listed_servers():
     net = load("hosts = 12")
     net.must("node1", "ovn-sbctl set-connection ptcp:7001 ptcp:7002 ptcp:7003")
     for host in net.hosts():
@@ -90,7 +90,7 @@ def test_a_server_compacts_its_file_and_starts_from_it(net):
     assert net.vms["vm1"].ping(net.vms["vm2"])
 
 
-def test_a_power_cut_can_lose_what_was_not_synced(net):
+def test_power_cut_can_lose_unsynced_commits(net):
     durable = '["OVN_Northbound", {"op": "commit", "durable": true}]'
     net.must("node1", f"ovn-nbctl ls-add kept; ovsdb-client transact unix:ovnnb_db.sock '{durable}'; ovn-nbctl ls-add lost")
     net.stop("node1")
@@ -106,7 +106,7 @@ def test_a_full_disk_refuses_a_change(net):
     net.nbctl("ls-add", "more")
 
 
-def test_a_frozen_agent_is_dropped_and_catches_up(net):
+def test_frozen_controller_is_disconnected_and_catches_up(net):
     agent = net.nodes["node2"].ovn_controller
     agent.freeze()
     assert not net.sync()
@@ -116,7 +116,7 @@ def test_a_frozen_agent_is_dropped_and_catches_up(net):
     assert net.sync()
 
 
-def test_memory_is_level_over_cycles_of_creating_and_deleting(net):
+def test_memory_does_not_grow_over_create_and_delete_cycles(net):
     def objects_after(cycles):
         for number in cycles:
             net.must("node1", f"ovn-nbctl ls-add s{number} -- lsp-add s{number} p{number} -- pg-add g{number} p{number}")

@@ -77,7 +77,7 @@ def test_guests_keep_their_settings_when_daemons_restart(ends: Ends) -> None:
     assert before == (client.addresses, client.mac, client.stack.routing.added)
 
 
-def test_agent_connects_after_ovs_ctl_has_restored_the_flows(ends: Ends) -> None:
+def test_controller_connects_after_ovs_ctl_has_restored_the_flows(ends: Ends) -> None:
     net, client, _ = ends
     net.stop("node1", "ovs-vswitchd")
     net.must("node1", "ovs-vsctl --no-wait set Open_vSwitch . external_ids:ovs-ctl-restores-flows=true")
@@ -89,7 +89,7 @@ def test_agent_connects_after_ovs_ctl_has_restored_the_flows(ends: Ends) -> None
     assert client.ping(THERE).received == 1
 
 
-def test_an_agent_without_its_database_goes_on_and_catches_up(ends: Ends) -> None:
+def test_traffic_survives_a_database_outage_and_the_controller_catches_up(ends: Ends) -> None:
     net, client, server = ends
     uplink = net.nodes["node2"].uplink
     uplink.link.up = False
@@ -105,7 +105,7 @@ def test_an_agent_without_its_database_goes_on_and_catches_up(ends: Ends) -> Non
     assert client.ping(THERE, timeout=1).received == 0
 
 
-def test_a_compiler_that_comes_back_compiles_what_it_has_missed(ends: Ends) -> None:
+def test_restarted_northd_compiles_missed_changes(ends: Ends) -> None:
     net, client, _ = ends
     net.nodes["node1"].stop("ovn-northd")
     net.must("node1", "ovn-nbctl acl-add net1 from-lport 1000 icmp4 drop")
@@ -115,7 +115,7 @@ def test_a_compiler_that_comes_back_compiles_what_it_has_missed(ends: Ends) -> N
     assert client.ping(THERE, timeout=1).received == 0
 
 
-def test_another_gateway_takes_over_when_a_host_fails_and_gives_back() -> None:
+def test_gateway_fails_over_and_fails_back() -> None:
     net = provider_network()
     # A host that hears nobody takes itself for the faulty one; so there is a third.
     net.node("node3", "192.168.0.3")

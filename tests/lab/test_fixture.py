@@ -36,7 +36,7 @@ def test_pytest_does_not_compile_the_package_again(tmp_path):
     subprocess.run([sys.executable, "-m", "pytest", "-p", "pyovn.pytest_plugin"], cwd=tmp_path, env=env, check=True, timeout=PATIENCE_S)
 
 
-def test_drivers_connect_to_its_sockets(ovn, ovn_sockets, monkeypatch, request):
+def test_ovsdb_clients_connect_to_the_lab_sockets(ovn, ovn_sockets, monkeypatch, request):
     # ovsdbapp keeps the first connection of a process in the class.
     monkeypatch.setattr(OvnNbApiIdlImpl, "_ovsdb_connection", None)
     idl = connection.OvsdbIdl.from_server(ovn_sockets.northbound, "OVN_Northbound")
@@ -50,7 +50,7 @@ def test_drivers_connect_to_its_sockets(ovn, ovn_sockets, monkeypatch, request):
     eventually(lambda: {port.name for port in api.lsp_list("web").execute(check_error=True)} == {"p1", "p2"})
 
 
-def test_a_ping_goes_on_while_time_passes(ovn):
+def test_background_ping_runs_as_simulated_time_passes(ovn):
     web = ovn.switch("web", "10.0.0.0/24")
     vm1, _ = ovn.vm("vm1", web), ovn.vm("vm2", web)
     ovn.sync()

@@ -31,7 +31,7 @@ def test_ping_reaches_guests_and_routers(ends: Ends, there: str, router: str) ->
 
 @FAMILIES
 @pytest.mark.parametrize("size", [1473, 9000])
-def test_what_exceeds_the_mtu_arrives_in_fragments(ends: Ends, there: str, router: str, size: int) -> None:
+def test_packet_larger_than_the_mtu_arrives_in_fragments(ends: Ends, there: str, router: str, size: int) -> None:
     heard = ends[1].capture()
     assert ends[0].ping(there, size=size).received == 1
     heard.stop()

@@ -33,7 +33,7 @@ def test_connections_are_balanced(ovn):
     assert [len(ovn.rows(table)) for table in (nb.LoadBalancer, sb.Chassis)] == [1, 2]
 
 
-def test_frames_are_sent_and_looked_at(ovn):
+def test_vms_send_and_capture_frames(ovn):
     a, b, _ = ovn.vms.values()
     with b.capture("tcp") as frames, ovn.capture("node2", "udp.dst == 6081") as tunneled:
         a.send("ip6 && tcp.dst == 22 && tcp.flags == 2", to=b)
@@ -48,7 +48,7 @@ def test_frames_are_sent_and_looked_at(ovn):
         b.capture("port 22")
 
 
-def test_a_whole_line_runs_in_the_vm(ovn):
+def test_whole_shell_command_line_runs_in_the_vm(ovn):
     assert "ens3" not in ovn.vms["a"].sh("true; ip link").out
 
     ovn.vms["a"].sh("bash")

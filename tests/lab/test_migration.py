@@ -75,7 +75,7 @@ def speak(net: Network, node: str, device: str, kind: str = "rarp") -> None:
 
 @pytest.mark.parametrize("physical", [False, True], ids=["overlay", "provider"])
 @pytest.mark.parametrize("strategy", ["rarp", "garp"])
-def test_a_machine_moves_and_no_packet_is_lost(strategy: str, physical: bool) -> None:
+def test_vm_migration_loses_no_packet(strategy: str, physical: bool) -> None:
     net, old = network(physical=physical)
     net.must("node1", "ovn-nbctl lsp-set-options p1 requested-chassis=node1")
     net.must("node1", "ovn-nbctl --wait=hv sync")

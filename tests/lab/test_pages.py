@@ -49,7 +49,7 @@ def test_commands_are_found_by_their_prompts(line: str, host: str) -> None:
     assert commands(f"<html><body><p>Text</p><pre><code>{block}</code></pre><p>More</p></body></html>") == expected
 
 
-def test_lines_that_belong_together_are_one_command() -> None:
+def test_continuation_lines_form_one_command() -> None:
     text = """```
 $ for i in 1 2; do
 >   echo $i

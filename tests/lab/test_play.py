@@ -116,7 +116,7 @@ def test_only_verified_output_passes(name, tmp_path, capsys):
         ("```\nsome output\n```\n", 0, ["all as written", "from the block at line 6"]),
     ],
 )
-def test_nothing_is_left_out_silently(rest, status, texts, *, tmp_path, capsys):
+def test_skipped_parts_of_a_page_are_reported(rest, status, texts, *, tmp_path, capsys):
     found, printed = main(["-q", write(tmp_path, f"```\novn-nbctl ls-add s\n```\n\n{rest}".encode())]), capsys.readouterr().out
     assert found == status and all(text in printed for text in texts), printed
 
@@ -142,7 +142,7 @@ FORMS = {
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_a_page_is_the_same_however_it_is_saved(form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_page_is_read_alike_in_every_file_format(form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     main(["-q", write(tmp_path, FORMS[form], "PAGE.MD")])
     assert "PAGE.MD: 10 commands on 2 hosts: 8 as written, 1 refused, 1 unsupported." in capsys.readouterr().out
 

@@ -81,7 +81,7 @@ def test_connection_ends_when_an_acl_of_any_tier_blocks_it(tier: int) -> None:
     assert ping.received == before
 
 
-def test_an_answer_of_ovn_s_dns_passes_acls():
+def test_ovn_dns_reply_passes_acls():
     net, _, _ = routed()
     net.must("node1", "ovn-nbctl --id=@d create DNS records:db.example=10.0.9.9 -- add Logical_Switch net1 dns_records @d")
     net.must("node1", "ovn-nbctl --wait=hv acl-add net1 to-lport 1000 udp drop")

@@ -65,7 +65,7 @@ def test_tools_print_the_expected_line(net: Network, line: str, status: int, exp
     assert got == status and re.search(f"^{pattern} *$", printed, re.MULTILINE), printed
 
 
-def test_names_are_found_where_resolv_conf_says(net: Network) -> None:
+def test_names_resolve_through_the_server_in_resolv_conf(net: Network) -> None:
     net.must("node1", "mkdir -p /etc && echo nameserver 10.0.1.254 > /etc/resolv.conf")
     assert "PING vm2 (10.0.2.1)" in run(net, 1, "ping -c1 vm2")[1]
     assert "PING vm2(fd00:2::1)" in run(net, 1, "ping -6 -c1 vm2")[1]
@@ -90,7 +90,7 @@ def test_a_capture_file_is_read_again(net: Network) -> None:
 
 
 @pytest.mark.parametrize("flags", ["", "-u "])
-def test_nc_carries_the_input(net: Network, flags: str) -> None:
+def test_nc_sends_its_standard_input(net: Network, flags: str) -> None:
     run(net, 2, f"nc {flags}-l 7000")
     outcome = net.nodes["node1"].shell.call(["ip", "netns", "exec", "vm1", "nc", *flags.split(), "fd00:2::1", "7000"], stdin="hello\n")
     assert outcome.status == 0
@@ -108,7 +108,7 @@ def test_iperf3_measures_the_bottleneck(net: Network) -> None:
     run(net, 2, "fg")
 
 
-def test_ip_prints_what_iproute2_prints(net: Network) -> None:
+def test_ip_output_matches_iproute2(net: Network) -> None:
     lo = "1: lo: <LOOPBACK,UP,LOWER_UP> mtu 65536 qdisc noqueue state UNKNOWN group default qlen 1000\n"
     lo += "    link/loopback 00:00:00:00:00:00 brd 00:00:00:00:00:00\n"
     index = net.nodes["node1"].guests["vm1"].index
@@ -148,7 +148,7 @@ def test_ip_refuses_with_one_line(net: Network, line: str, status: int, expected
     assert run(net, 1, f"ip {line}") == (status, expected + "\n")
 
 
-def test_a_pair_of_devices_connects_a_namespace_to_the_bridge(net: Network) -> None:
+def test_veth_pair_connects_a_namespace_to_the_bridge(net: Network) -> None:
     for line in (
         "ip netns add pod", "ip link add pod0 type veth peer name pod1", "ip link set pod1 netns pod", "ip link set pod0 up",
         "ovs-vsctl add-port br-int pod0 -- set interface pod0 external_ids:iface-id=pod",

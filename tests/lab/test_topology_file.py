@@ -86,7 +86,7 @@ def test_error_names_its_line(text):
     assert str(caught.value).startswith(MISTAKES[text])
 
 
-def test_named_addresses_are_not_given_to_others():
+def test_static_addresses_are_not_assigned_to_other_vms():
     a, b = simulated(read(WEB + "vm:\n  b:\n    address: 10.0.0.2\n    mac: 52:54:00:12:34:56")).vms.values()
     assert (a.address, b.address, b.mac) == ("10.0.0.3", "10.0.0.2", "52:54:00:12:34:56")
 
@@ -114,6 +114,6 @@ vm:
 
 
 @pytest.mark.parametrize(("table", "words"), [("{<<: 5}", "line 2: << needs tables"), ("&a {<<: *a}", "nested too deeply")])
-def test_a_bad_merge_is_named(table, words):
+def test_invalid_yaml_merge_is_reported(table, words):
     with pytest.raises(TopologyFileError, match=words):
         parse(f"vm:\n  a: {table}\n")

@@ -110,5 +110,5 @@ def test_link_local_address_follows_from_the_mac() -> None:
 
 
 @given(st.text())
-def test_no_text_raises(text: str) -> None:
+def test_entry_parser_raises_no_exception_for_any_text(text: str) -> None:
     parse_entry(text)

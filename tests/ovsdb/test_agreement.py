@@ -92,7 +92,7 @@ SELECT_ALL = [{"op": "select", "table": table, "where": [], "columns": ["_uuid",
 
 
 @pytest.mark.parametrize("number", ROUNDS)
-def test_random_transactions_agree_with_the_reference(number: int, tmp_path: Path) -> None:
+def test_random_transactions_agree_with_upstream(number: int, tmp_path: Path) -> None:
     tool = program("ovsdb-tool")
     ours = new_file(tmp_path)
     (tmp_path / "schema").write_text(json.dumps(sample_schema().to_json()))
@@ -148,7 +148,7 @@ MILL = {"op": "insert", "table": "House", "row": {"name": "mill"}, "uuid": uuid_
         [{"op": "abort"}, {"op": "comment", "comment": "x"}],
     ],
 )
-def test_errors_are_worded_alike(operations: list[Any], tmp_path: Path) -> None:
+def test_error_messages_match_upstream(operations: list[Any], tmp_path: Path) -> None:
     tool = program("ovsdb-tool")
     ours = new_file(tmp_path)
     expected = json.loads(output(tool, "query", ours.path, json.dumps(["sample", *operations])))

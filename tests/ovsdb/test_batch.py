@@ -85,7 +85,7 @@ def test_batched_rows_load_from_a_file():
     assert contents(database_of_records(records, "file", uuids(), lambda _: tables_of(sb)).tables) == contents(database.tables)
 
 
-def test_a_relay_gets_the_rows_and_later_only_what_differs():
+def test_relay_gets_all_rows_and_then_only_differences():
     source, copy = empty_database(sb), empty_database(sb)
     source.transact(list(insertions()))
     followed, commits = Followed(sb.SCHEMA, lambda schema: copy), []

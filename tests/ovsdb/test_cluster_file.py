@@ -95,7 +95,7 @@ def test_cluster_log_converts_to_a_standalone_file(more: list[bytes], expected: 
     assert decode(data, "x").records[0]["version"] == (CHANGED if expected == ["c"] else SCHEMA)["version"]
 
 
-def test_damage_is_refused() -> None:
+def test_damaged_cluster_file_is_refused() -> None:
     made, storage = world()
     data = first(storage, made, switch("a"))
     with pytest.raises(OvsdbError, match="SHA-1"):

@@ -94,11 +94,11 @@ REFUSED: list[tuple[Any, list[str]]] = [
 
 
 @pytest.mark.parametrize(("given", "lines"), REFUSED)
-def test_errors_have_the_wording_of_the_reference(given: Any, lines: list[str]) -> None:
+def test_error_messages_match_upstream(given: Any, lines: list[str]) -> None:
     assert parse(given) == (None, lines)
 
 
-def test_options_that_do_not_fit_are_left_out() -> None:
+def test_invalid_options_are_ignored() -> None:
     given = database(service_model="relay", source={"unix:x": {"role": "r", "max-backoff": 5}})
     found, lines = parse(given)
     assert found is not None and found.databases["db"].source_options.max_backoff_ms == 5

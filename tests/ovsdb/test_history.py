@@ -24,7 +24,7 @@ def test_positions_count_commits_and_old_ones_are_forgotten() -> None:
     assert [each.transaction_id for each in history.since(history.end - 1)] == [str(MAX_COMMITS + 4)]
 
 
-def test_a_huge_commit_pushes_out_the_rest_but_stays() -> None:
+def test_huge_commit_evicts_older_commits_and_is_kept() -> None:
     history = History()
     history.append(commit("small", (None, A)))
     history.append(commit("huge", *[(A, B)] * (MAX_CHANGES + 1)))

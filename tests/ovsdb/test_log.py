@@ -58,13 +58,13 @@ def test_a_tail_of_stale_blocks_is_dropped_wherever_they_begin(stale):
         assert contents.records == RECORDS[: 2 + (cut == len(DATA))] and contents.warning, cut
 
 
-def test_stale_blocks_do_not_excuse_damage_before_them():
+def test_damage_before_stale_blocks_is_refused():
     for position in range(LAST, len(DATA)):
         with pytest.raises(OvsdbError):
             decode(DATA[:position] + b"?" + DATA[position + 1 :] + b"x" * 300, "f")
 
 
-def test_zeros_do_not_excuse_damage_before_them():
+def test_damage_before_trailing_zeros_is_refused():
     with pytest.raises(OvsdbError, match="SHA-1"):
         decode(DATA.replace(b'"y"', b'"z"') + bytes(300), "f")
 

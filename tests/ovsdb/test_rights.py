@@ -110,7 +110,7 @@ def test_a_role_needs_its_rights_when_the_source_runs_the_transaction(permission
         assert (waited, deleted, left) == ({}, {"count": 1}, {"bob", "carol"})
 
 
-def test_a_relay_is_not_converted():
+def test_relay_refuses_schema_conversion():
     relay = Relayed(**OWN)
     relay.server.convert = lambda database, schema: pytest.fail("converted")
     assert Client(relay.server, 1).call("convert", "colours", {})["error"] == "not allowed"

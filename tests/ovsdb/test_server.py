@@ -73,7 +73,7 @@ def test_requests_get_the_expected_replies(method: str, params: list[Any], answe
     assert client().call(method, *params) == answer
 
 
-def test_a_monitor_id_is_used_once() -> None:
+def test_duplicate_monitor_id_is_refused() -> None:
     session = client()
     session.call("monitor", NB, ["a", 1], {})
     assert session.call("monitor_cond", NB, ["a", 1], {}) == refusal("syntax error", "duplicate monitor ID", '["a",1]')
@@ -213,7 +213,7 @@ def test_a_wait_is_answered_when_it_holds_or_its_time_is_over() -> None:
     assert session.heard[-1] == Reply(2, [{}])
 
 
-def test_a_parked_transaction_can_be_canceled() -> None:
+def test_waiting_transaction_can_be_canceled() -> None:
     session = client()
     wait = {"op": "wait", "table": "ACL", "where": [], "columns": ["name"], "until": "!=", "rows": []}
     session.send(Request("transact", [NB, wait], 5))
@@ -263,7 +263,7 @@ def test_idle_clients_are_probed_and_disconnected(peer: str) -> None:
     assert (session.closed is not None) == peer.startswith("tcp")
 
 
-def test_an_answer_to_a_probe_is_a_sign_of_life() -> None:
+def test_probe_reply_keeps_the_session_open() -> None:
     session = client(peer="tcp:127.0.0.1:9")
     for now in range(1, 40):
         session.server.tick(now)
@@ -423,7 +423,7 @@ def test_update_is_serialized_once_for_equal_monitors() -> None:
     assert len(view.updates) == 1
 
 
-def test_commits_of_a_copy_with_the_same_id_are_told_apart():
+def test_replicated_commits_with_the_same_id_get_separate_updates():
     database = empty_database()
     session = Client(new_server(database, remembers=True), 1)
     session.call("transact", NB, INSERT)

@@ -18,7 +18,7 @@ CASES: list[tuple[Message, str]] = [
 
 
 @pytest.mark.parametrize(("message", "shown"), CASES)
-def test_messages_are_shown(message: Message, shown: str, caplog: pytest.LogCaptureFixture) -> None:
+def test_messages_are_formatted_for_the_log(message: Message, shown: str, caplog: pytest.LogCaptureFixture) -> None:
     with caplog.at_level(logging.DEBUG, "jsonrpc"):
         sent("unix:x", message)
         received("unix:x", message)

@@ -57,7 +57,7 @@ def test_headers_round_trip(module: Any, data: bytes, value: Any, build: Callabl
 
 
 @pytest.mark.parametrize(("module", "data", "value", "build"), CASES)
-def test_a_cut_message_is_malformed_or_shorter(module: Any, data: bytes, value: Any, build: Callable[[Any], bytes]) -> None:
+def test_truncated_message_is_malformed_or_parses_shorter(module: Any, data: bytes, value: Any, build: Callable[[Any], bytes]) -> None:
     for length in range(len(data)):
         try:
             complete = module is dhcp4 and length == len(data) - 1  # only the END of the options is missing

@@ -97,7 +97,7 @@ def test_tags_are_pushed_set_and_popped() -> None:
     assert packet.frame[12:14] == b"\x08\0"
 
 
-def test_arp_becomes_its_reply() -> None:
+def test_arp_request_can_be_rewritten_into_a_reply() -> None:
     packet = Packet(ethernet(0x0806, ARP))
     packet.flow[slot.NW_PROTO] = 2
     packet.flow[slot.ARP_SHA], packet.flow[slot.ARP_THA] = 0xAABBCCDDEEFF, packet.flow[slot.ARP_SHA]
@@ -146,6 +146,6 @@ def test_checksums_have_known_values(data: bytes, total: int, complement: int) -
 
 
 @given(st.binary(min_size=4, max_size=20).filter(lambda data: len(data) % 2 == 0 and any(data[2:])), st.integers(0, 0xFFFF))
-def test_a_changed_word_adjusts_the_sum(data: bytes, word: int) -> None:
+def test_checksum_is_updated_incrementally(data: bytes, word: int) -> None:
     changed = word.to_bytes(2, "big") + data[2:]
     assert adjust(checksum(data), int.from_bytes(data[:2], "big"), word) == checksum(changed)

@@ -52,5 +52,5 @@ UNANSWERED = {
 
 
 @pytest.mark.parametrize(("frame", "longest"), UNANSWERED.values(), ids=UNANSWERED)
-def test_some_packets_get_no_error(frame, longest):
+def test_exempt_packets_get_no_icmp_error(frame, longest):
     assert too_big(frame, longest) is None

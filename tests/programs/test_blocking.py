@@ -53,7 +53,7 @@ def test_reply_split_at_object_boundaries_is_reassembled(then):
 
 
 @pytest.mark.parametrize("sending", [None, BrokenPipeError(32, "Broken pipe")])
-def test_a_tls_alert_is_the_reason(sending):
+def test_tls_alert_is_reported_as_the_failure_reason(sending):
     alert = ssl.SSLError(1, "")
     alert.reason = "SSLV3_ALERT_CERTIFICATE_EXPIRED"
     with pytest.raises(ConnectError, match="Protocol error: sslv3 alert certificate expired"):

@@ -40,7 +40,7 @@ def test_groff_prints_no_warnings(name):
 ODD = Page("odd", 7, "a page", (Heading("<b>"), Entry(".dot 'x'", "`a\\b` <i> & c", "-1"), Example(".TH <x>\n'y")))
 
 
-def test_odd_characters_stay_text():
+def test_markup_characters_are_escaped():
     seen = []
     parser = HTMLParser()
     parser.handle_starttag = lambda tag, attributes: seen.append(tag)
@@ -49,7 +49,7 @@ def test_odd_characters_stay_text():
     assert not re.search(r"^[.'](?!TH|SH|SS|PP|TP|RS|RE|nf|fi|nh|ad)", groff.write(ODD), re.MULTILINE)
 
 
-def test_other_pages_are_links():
+def test_references_to_other_man_pages_become_links():
     text = html.write(Page("a", 1, "", (Paragraph("See ovn-nb(5) and ovn-xy(9)."),)), {"ovn-nb.5"})
     assert '<a href="ovn-nb.5.html">ovn-nb(5)</a> and ovn-xy(9)' in text
 

@@ -72,7 +72,7 @@ B = Port("b", "B", {})
 S = Switch("s", "S", ("a",))
 
 
-def test_differences_come_out_once() -> None:
+def test_each_difference_is_reported_once() -> None:
     db = Engine()
     db.feed(appeared(A, B, S))
     assert db.take(FACTS) == (("A looks at B", "S has A"), ())
@@ -195,7 +195,7 @@ def test_index_yields_an_item_for_each_key() -> None:
     assert db.take(LOOKED_AT) == ((), ("B: 2",))
 
 
-def test_a_bag_gains_an_answer_as_often_as_it_is_given() -> None:
+def test_bag_reports_duplicate_results() -> None:
     db = Engine()
     twin = Switch("t", "S", ("a",))
     db.feed(appeared(A, S, twin))
@@ -204,7 +204,7 @@ def test_a_bag_gains_an_answer_as_often_as_it_is_given() -> None:
     assert (db.take(BAG), list(db.items(BAG))) == (((), ("S has A",)), ["S has A"])
 
 
-def test_after_a_rewind_everything_is_gained_once_more() -> None:
+def test_rewind_reports_all_results_again() -> None:
     db, names = Engine(), bag((Port, peer_facts))
     db.feed(appeared(Port("a", "a", {"peer": "b"}), Port("b", "b", {"peer": "a"})))
     for collection in (FACTS, names):

@@ -66,7 +66,7 @@ def test_nothing_runs_when_nothing_changed() -> None:
     check(lambda db: title(db, "s"), [], [], "port-a+port-b")
 
 
-def test_only_readers_run() -> None:
+def test_only_queries_that_read_a_changed_row_run_again() -> None:
     renamed = changed(A, replace(A, name="x"))
     check(lambda db: title(db, "s"), renamed, ["port_name", "port_names", "title"], "x+port-b")
     check(lambda db: port_name(db, "b"), renamed, [], "port-b")
@@ -76,12 +76,12 @@ def test_unchanged_result_stops_propagation() -> None:
     check(lambda db: title(db, "s"), changed(A, replace(A, noise=1)), ["port_name"], "port-a+port-b")
 
 
-def test_a_missing_row_is_read_too() -> None:
+def test_reading_a_missing_row_records_a_dependency() -> None:
     check(lambda db: port_name(db, "c"), appeared(Port("c", "late", {})), ["port_name"], "late")
     check(lambda db: port_name(db, "a"), gone(A), ["port_name"], "")
 
 
-def test_index_buckets_are_read_one_by_one() -> None:
+def test_each_index_bucket_is_a_separate_dependency() -> None:
     moved = changed(S, replace(S, ports=("b",)))
     check(lambda db: holders(db, "a"), moved, ["holders"], ())
     check(lambda db: holders(db, "b"), moved, [], ("s",))

@@ -24,7 +24,7 @@ def ports():
     made.close()
 
 
-def test_a_pair_stays_until_it_is_removed(ports):
+def test_veth_pair_persists_until_it_is_removed(ports):
     link = read_link(NAME)
     assert ports.state(NAME) == link and not link.up
     set_up(NAME)

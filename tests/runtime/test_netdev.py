@@ -26,7 +26,7 @@ def tap() -> Iterator[Tap]:
     made.close()
 
 
-def test_a_tap_lives_as_long_as_it_is_held() -> None:
+def test_tap_device_exists_until_it_is_closed() -> None:
     tap = open_tap(NAME)
     assert read_link(NAME) is not None
     with pytest.raises(NetdevError, match="Device or resource busy"):
@@ -66,7 +66,7 @@ def test_frames_cross_from_the_kernel_to_us_and_back(tap: Tap) -> None:
     port.close()
 
 
-def test_long_frames_cross_whole(tap: Tap) -> None:
+def test_long_frames_are_not_truncated(tap: Tap) -> None:
     set_up(NAME)
     port = open_packet(NAME)
     loop = Loop()

@@ -69,7 +69,7 @@ def test_sources_use_declared_settings_instead_of_key_strings(package):
     assert not found, "declare these in pyovn/schemas/*_settings.py, and use the declarations"
 
 
-def test_spelled_keys_are_found():
+def test_literal_setting_keys_are_detected():
     code = 'KEY = "a"\nrow.options.get(KEY)\n"b" in row.external_ids\nnew(other_config={"c": "1"})\nrow.options[Declared.key]'
     assert {key.value for key in spelled_keys(ast.parse(code))} == {"a", "b", "c"}
 

@@ -35,7 +35,7 @@ NOT_HERE = {
 
 
 @pytest.mark.parametrize("column", REFERENCE)
-def test_none_of_the_references_settings_is_missing(column):
+def test_every_upstream_setting_is_declared(column):
     declared = DECLARED[column].every if column in DECLARED else {}
     missing = set(REFERENCE[column]) - declared.keys()
     assert [key for key in missing if column in OURS or not re.search("|".join(NOT_HERE.values()), key)] == []

@@ -221,19 +221,16 @@ FLAGS: dict[str, tuple[str, object]] = {
 
 
 def set_timeout(options: Options, text: str) -> None:
-    """--timeout."""
     if not (text.isascii() and text.isdigit() and 0 < int(text) <= MAX_TIMEOUT_S):
         raise CommandError(f"value {text} on -t or --timeout is invalid")
     options.timeout_s = int(text)
 
 
 def no_wait(options: Options, _text: str) -> None:
-    """--no-wait."""
     options.wait = "none"
 
 
 def set_wait(options: Options, text: str) -> None:
-    """--wait."""
     if text not in ("none", *options.waits_for):
         last = ', or "hv"' if "hv" in options.waits_for else " "
         raise CommandError(f'argument to --wait must be "none", "sb"{last}')
@@ -248,34 +245,28 @@ def limit_by_environment(options: Options, env: Mapping[str, str]) -> None:
 
 
 def set_database(options: Options, text: str) -> None:
-    """--db."""
     options.database = text
 
 
 def set_column_width(options: Options, text: str) -> None:
-    """--max-column-width."""
     options.style.max_column_width = int(text) if text.isdigit() else 0
 
 
 def no_headings(options: Options, _text: str) -> None:
-    """--no-headings."""
     options.style.headings = False
 
 
 def set_pretty(options: Options, _text: str) -> None:
-    """--pretty."""
     options.style.pretty = True
 
 
 def set_preview(options: Options, text: str) -> None:
-    """--preview."""
     if text not in ("", "all"):
         raise CommandError('argument to --preview must be "all", or left out')
     options.preview = text or "some"
 
 
 def set_check(options: Options, text: str) -> None:
-    """--check."""
     if not text:
         raise CommandError("--check needs a file of expectations")
     options.check = text

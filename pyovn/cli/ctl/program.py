@@ -156,7 +156,7 @@ class Program:
         self.global_options = takes(global_options)
         """The program's own global options."""
         self.additions = additions
-        """Options that the reference lacks, and which must not make an abbreviation ambiguous that it accepts."""
+        """Options that upstream lacks. They must not make an abbreviation ambiguous that upstream accepts."""
         self.unsupported = unsupported
         """Options that are recognized but not allowed."""
         self.waits_for = waits_for

@@ -22,7 +22,7 @@ MAX_COUNTER = 2**63 - 1
 
 
 class Progress:
-    """The counter, and the columns that reach its value when the others are done."""
+    """A sequence number such as `nb_cfg`, and the columns to which daemons copy it once they have applied the change."""
 
     __slots__ = ("counter", "database", "done", "table")
 
@@ -45,7 +45,7 @@ class Progress:
         return ops.update(self.table, where, dict.fromkeys((self.counter, *self.done), 0))
 
     def follow(self, client: Client, goal: int) -> None:
-        """Wait until the others have reached the counter's value."""
+        """Wait until the daemons report the sequence number `goal`."""
         client.call("monitor", [self.database, "progress", {self.table: {"columns": list(self.done)}}])
         while True:
             rows = self._read(client, self.done)

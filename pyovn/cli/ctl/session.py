@@ -35,7 +35,7 @@ MAX_FORESEEN = 1000
 
 
 def no_file(name: str) -> str:
-    """For callers that offer no files."""
+    """The default file reader, which refuses every file."""
     raise CommandError(f"{name}: no files can be read here")
 
 

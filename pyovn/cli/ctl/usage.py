@@ -45,7 +45,7 @@ GLOBAL_HELP = {
 
 
 def text(program: Program, action: str, env: Mapping[str, str]) -> str:
-    """The text for one of these options."""
+    """The output of --help, --version, --commands or --options."""
     return {"help": help_text, "version": version_text, "commands": commands_text, "options": options_text}[action](program, env)
 
 
@@ -74,7 +74,6 @@ def command_lines(command: Command) -> str:
 
 
 def help_text(program: Program, env: Mapping[str, str]) -> str:
-    """The whole help text."""
     lines = [f"{program.name}: {program.title}\nusage: {program.name} [OPTIONS] COMMAND [ARG...]\n"]
     heading = ""
     for family in program.all_families():
@@ -165,7 +164,7 @@ def closes_within(text: str) -> bool:
 
 
 def completion_argument(text: str, missing: bool) -> str:
-    """One argument with its mark."""
+    """One argument with its prefix for tab completion (`!`, `?`, `*` or `+`)."""
     many = text.endswith("...")
     mark = ("*" if missing else "+") if many else ("?" if missing else "!")
     return mark + text.removesuffix("...").replace("[", "?").replace("]", "")

@@ -33,7 +33,7 @@ def by(rows: list[Row], column: str) -> list[Row]:
 
 
 def zone_text(sb: Rows, zone: Row) -> str:
-    """An availability zone and its gateways."""
+    """Format an availability zone and its gateways."""
     gateways = sb.find("Gateway", "availability_zone", zone.uuid, "name", "hostname", "encaps")
     ports = sb.find("Port_Binding", "availability_zone", zone.uuid, "logical_port", "gateway", "transit_switch", "address")
     lines = [f"availability-zone {zone['name']}\n"]
@@ -45,7 +45,7 @@ def zone_text(sb: Rows, zone: Row) -> str:
 
 
 def gateway_lines(sb: Rows, gateway: Row) -> list[str]:
-    """A gateway and its tunnel endpoints."""
+    """Format a gateway and its tunnel endpoints."""
     lines = [f"    gateway {gateway['name']}\n"]
     if gateway["hostname"]:
         lines.append(f"        hostname: {gateway['hostname']}\n")
@@ -55,7 +55,6 @@ def gateway_lines(sb: Rows, gateway: Row) -> list[str]:
 
 
 def port_lines(port: Row) -> list[str]:
-    """A port."""
     return [
         f"        port {port['logical_port']}\n",
         f"            transit switch: {port['transit_switch']}\n",

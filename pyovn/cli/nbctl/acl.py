@@ -32,7 +32,6 @@ def direction_of(text: str) -> str:
 
 
 def priority_of(text: str) -> int:
-    """A priority."""
     number = leading_integer(text)
     if number is None or not 0 <= number <= 32767:
         raise CommandError(f"{text}: priority must in range 0...32767")
@@ -87,7 +86,6 @@ def acls_text(nb: Rows, owner: Row, suffix: str) -> str:
 
 
 def acl_line(nb: Rows, acl: Row) -> str:
-    """One ACL."""
     line = f"{acl['direction']:>10} {acl['priority']:5} ({acl['match']}) {acl['action']}"
     group = nb.one("Network_Function_Group", acl["network_function_group"], "name")
     if group is not None:
@@ -118,7 +116,6 @@ def label_of(text: str, action: str) -> int:
 
 
 def tier_of(text: str) -> int:
-    """A tier."""
     if not is_integer(text):
         raise CommandError(f"Invalid tier {text}")
     return int(text)

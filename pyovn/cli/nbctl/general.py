@@ -55,7 +55,7 @@ def heading(kind: str, row: Row, alias: str) -> str:
 
 
 def switch_text(nb: Rows, switch: Row) -> str:
-    """A switch and its ports."""
+    """Format a switch and its ports."""
     lines = [heading("switch", switch, "neutron:network_name")]
     for port in nb.rows("Logical_Switch_Port", switch["ports"], *PORT_COLUMNS, "external_ids"):
         other = port["external_ids"].get("neutron:port_name")
@@ -80,7 +80,7 @@ def addresses_text(port: Row) -> str:
 
 
 def router_text(nb: Rows, router: Row) -> str:
-    """A router, its ports and its NAT rules."""
+    """Format a router, its ports and its NAT rules."""
     lines = [heading("router", router, "neutron:router_name")]
     for port in nb.rows("Logical_Router_Port", router["ports"], *ROUTER_PORT_COLUMNS):
         lines.append(f"    port {port['name']}\n")
@@ -101,7 +101,6 @@ def router_text(nb: Rows, router: Row) -> str:
 
 
 def nat_lines(nat: Row) -> list[str]:
-    """A NAT rule."""
     lines = [f"    nat {nat.uuid}\n", f'        external ip: "{nat["external_ip"]}"\n']
     if nat["external_port_range"]:
         lines.append(f'        external port(s): "{nat["external_port_range"]}"\n')

@@ -56,7 +56,7 @@ def ha_chassis_group_list(nb: Rows, group: str = "") -> str:
 
 
 def group_text(nb: Rows, group: Row) -> str:
-    """A group and its chassis."""
+    """Format a group and its chassis."""
     lines = [f"{group.uuid} ({group['name']})\n"]
     for row in nb.rows("HA_Chassis", group["ha_chassis"], "chassis_name", "priority"):
         lines.append(f"    {row.uuid} ({row['chassis_name']})\n    priority {row['priority']}\n\n")

@@ -43,7 +43,6 @@ def endpoint_text(found: tuple[str, int]) -> str:
 
 
 def vip_of(text: str) -> tuple[str, int]:
-    """The virtual address."""
     found = endpoint(text)
     if found is None:
         raise CommandError(f"{text}: should be an IP address (or an IP address and a port number with : as a separator).")

@@ -64,7 +64,7 @@ def meter_list(nb: Rows) -> str:
 
 
 def meter_text(nb: Rows, meter: Row) -> str:
-    """A meter and its bands."""
+    """Format a meter and its bands."""
     lines = [f"{meter['name']}:{' (fair)' if meter['fair'] else ''} bands:\n"]
     for band in nb.rows("Meter_Band", meter["bands"], "action", "rate", "burst_size"):
         size = {"kbps": "kb", "pktps": "packet"}.get(meter["unit"], "")

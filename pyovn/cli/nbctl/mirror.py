@@ -67,7 +67,7 @@ def mirror_list(nb: Rows) -> str:
 
 
 def mirror_text(nb: Rows, mirror: Row) -> str:
-    """A mirror and its rules."""
+    """Format a mirror and its rules."""
     lines = [f"{mirror['name']}:\n", f"  Type     :  {mirror['type']}\n", f"  Sink     :  {mirror['sink']}\n"]
     lines.append(f"  Filter   :  {mirror['filter']}\n")
     if mirror["type"] in ("gre", "erspan"):

@@ -34,7 +34,6 @@ def type_of(text: str) -> str:
 
 
 def external_of(text: str) -> str:
-    """The external address."""
     found = normal_address(text)
     if found is None:
         raise CommandError(f"{text}: Not a valid IPv4 or IPv6 address.")
@@ -53,7 +52,7 @@ def logical_of(kind: str, text: str, external: str) -> str:
 
 
 def check_range(text: str) -> str:
-    """PORT or LOW-HIGH."""
+    """Raise unless `text` is a port or a range LOW-HIGH."""
     parts = text.split("-")
     numbers = [int(part) for part in parts if part.isdigit()]
     if len(parts) > 2 or len(numbers) != len(parts) or not all(0 < number <= LAST_PORT for number in numbers):
@@ -112,7 +111,6 @@ def lr_nat_add(
 
 
 def priority_of(text: str) -> int:
-    """A priority."""
     if not is_integer(text) or not 0 <= int(text) <= 32767:
         raise CommandError(f"{text}: priority must in range 0...32767")
     return int(text)

@@ -138,7 +138,6 @@ def lr_policy_list(nb: Rows, router: str) -> str:
 
 
 def policy_line(nb: Rows, policy: Row) -> str:
-    """One policy."""
     line = f"{policy['priority']:10} {policy['match']:>50} {policy['action']:>15}"
     hops = policy["nexthops"] or ([policy["nexthop"]] if policy["nexthop"] else [])
     if policy["action"] == "reroute" and hops:

@@ -1,7 +1,7 @@
-"""The command `problems`: mistakes in the northbound database, as the compiler finds them, rows without effect, and the problems that hosts
+"""The command `problems`: mistakes in the northbound database, as ovn-northd finds them, rows without effect, and the problems that hosts
 report. OVN has no such command.
 
-The compiler runs here on a copy of the database, so this also works beside a running ovn-northd.
+The code of ovn-northd runs here on a copy of the database, so this also works beside a running ovn-northd.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ def problems(nb: Rows) -> str:
     rows = selected(nb.client, northbound, whole_tables(nb.client, northbound))
     copy = scratch(northbound, rows)
     root = next(iter(copy.rows(northbound.NBGlobal).values()), None)
-    # A compiler in this process has no chassis rows, and would remove the problems that hosts have reported.
+    # ovn-northd in this process has no chassis rows, and would remove the problems that hosts have reported.
     reported, left_out = (root.external_ids.get(key, "") if root else "" for key in ("ovn-problems", "ovn-left-out"))
     there = southbound_rows(nb, root.options.get("mac_prefix") if root else None, HOSTS)
     more = shown([*rows, *there])
@@ -84,7 +84,7 @@ def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -
         return []
     finally:
         client.close()
-    # The compiler writes the same generated `mac_prefix` to both databases, so it shows whether they belong together.
+    # ovn-northd writes the same generated `mac_prefix` to both databases, so it shows whether they belong together.
     if any(isinstance(row.new, sb.SBGlobal) and row.new.options.get("mac_prefix") != mac_prefix for row in by_table):
         return []
     return [row for row in by_table if row.table.__table__ in tables]

@@ -204,7 +204,6 @@ def tables_text(routes: list[Row]) -> str:
 
 
 def route_line(route: Row, is_ecmp: bool) -> str:
-    """One route."""
     hop = normal_address(route["nexthop"]) or route["nexthop"]
     words = [route["policy"] or "dst-ip"]
     if route["output_port"]:

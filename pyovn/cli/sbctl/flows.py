@@ -76,7 +76,6 @@ def chosen(sb: Rows, arguments: tuple[str, ...]) -> tuple[Row | None, list[str]]
 
 
 def flow_line(flow: Row, with_uuid: bool) -> str:
-    """One flow."""
     ident = f"uuid=0x{flow.uuid[:8]}, " if with_uuid else ""
     stage = flow["external_ids"].get("stage-name", "")
     return (

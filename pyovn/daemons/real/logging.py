@@ -117,7 +117,7 @@ class _LogFile(logging.handlers.RotatingFileHandler):
         super().__init__(file, "a", *log.rotation, encoding="utf-8")
 
     def handleError(self, record: logging.LogRecord) -> None:  # noqa: N802
-        """A line that a full disk does not take is lost."""
+        """Silently drop a log line that cannot be written, as on a full disk."""
         if not isinstance(sys.exception(), OSError):
             super().handleError(record)
 

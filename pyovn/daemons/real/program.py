@@ -72,7 +72,7 @@ class Program:
     """One sentence for `--help`."""
     setup: Callable[[Process], object]
     options: tuple[Option, ...] = ()
-    """In addition to those of every daemon."""
+    """The daemon's own options, in addition to the common ones."""
     operands: str = ""
     """As shown by `--help`, for example `[DATABASE...]`."""
     max_operands: int = 0
@@ -114,7 +114,7 @@ class Process(DaemonProcess):
         self.loop.add(TimedTask(task, whole))
 
     def switch_session(self) -> SwitchSession:
-        """See `DaemonProcess`. Few daemons need OpenFlow's modules."""
+        """OpenFlow's modules are imported on first use, because few daemons need them."""
         from pyovn.openflow.connection import READ_SIZE, Connection
 
         session = Connection(Reconnect((), probe_interval_s=0.0, max_backoff_s=SWITCH_BACKOFF_S), (OF15,))

@@ -12,7 +12,7 @@ from pyovn.core.stopwatch import Stopwatch
 
 
 def offer_stopwatches(commands: Commands, stopwatches: Sequence[Stopwatch]) -> None:
-    """Give them a clock, and register the commands."""
+    """Give the stopwatches a clock, and register `stopwatch/show` and `stopwatch/reset`."""
 
     def chosen(words: Sequence[str]) -> list[Stopwatch]:
         if not (found := [watch for watch in stopwatches if not words or watch.name == words[0]]):

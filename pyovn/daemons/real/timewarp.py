@@ -65,7 +65,7 @@ class Timewarp:
 
 
 def offer_time(commands: Commands, loop: Loop) -> None:
-    """Register the commands."""
+    """Register `time/stop` and `time/warp`."""
     warp = Timewarp(loop)
     commands.register("time/stop", warp.stop)
     commands.register("time/warp", warp.warp, usage="[large_msecs] msecs", min_args=1, max_args=2)

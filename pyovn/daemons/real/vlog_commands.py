@@ -11,7 +11,7 @@ from pyovn.daemons.real.log_rate import LIMITED_MODULES
 
 
 def offer_log_commands(commands: Commands, log: vlog.Log) -> None:
-    """Register the commands."""
+    """Register the `vlog/…` management commands."""
     register = commands.register
     register("vlog/set", lambda words: _set_levels(log, words), min_args=1, max_args=MANY, usage="{spec | PATTERN:destination:pattern}")
     register("vlog/list", lambda _: vlog.list_levels(log))

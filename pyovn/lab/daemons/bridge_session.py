@@ -1,4 +1,4 @@
-"""The OpenFlow session of a simulated agent with its switch, which passes messages without encoding them."""
+"""The OpenFlow session of a simulated ovn-controller with its switch, which passes messages without encoding them."""
 
 from __future__ import annotations
 

@@ -46,10 +46,10 @@ class Vswitchd(LabDaemon[Switch]):
         self.taps: list[Callable[[str, bytes], None]] = []
         """Functions that see every frame the switch sends to a device."""
         self.snoopers: dict[object, tuple[str, Callable[[bytes], None]]] = {}
-        """The receivers of `ovs-ofctl snoop`, each with its bridge; they get copies of the agent's session with that bridge."""
+        """The receivers of `ovs-ofctl snoop`, each with its bridge; they get copies of ovn-controller's session with that bridge."""
         self._wake_agent = wake_agent
         self._agents: dict[str, tuple[LocalChannel, Session]] = {}
-        """The latest session of an agent with each bridge."""
+        """The latest session of ovn-controller with each bridge."""
         self._opened: dict[str, Guest] = {}
         self._made: dict[str, Guest] = {}
         """The internal devices by interface, wherever they were moved and however they were renamed."""
@@ -78,7 +78,7 @@ class Vswitchd(LabDaemon[Switch]):
         return self.running and name in self.switch.applied.bridges and self.switch.applied.bridges[name].is_offered
 
     def attach_agent(self, bridge: str, end: LocalChannel, channel: Channel) -> None:
-        """Serve the agent's session, in place of an earlier one; `channel` sends by `end`."""
+        """Serve ovn-controller's session, in place of an earlier one; `channel` sends by `end`."""
         self._end_session(bridge)
         self._agents[bridge] = end, self.switch.attach(bridge, channel)
         self.ring()

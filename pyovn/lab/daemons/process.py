@@ -1,4 +1,4 @@
-"""Processes on a simulated host: the lab's side of `DaemonProcess`, and a daemon that can be started again and again."""
+"""Simulated processes: the lab's implementation of `DaemonProcess`, and restartable daemons."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ class LabLoop:
         for stream in tuple(self.streams):
             stream.abort() if abruptly else stream.close()
 
-    # The machine
+    # The `Machine` interface
 
     def receive(self, port: object, data: object, now: float) -> None:
         """Unused: events are posted."""
@@ -190,7 +190,7 @@ class LabProcess(DaemonProcess):
         self.kill()
 
     def kill(self, *, abruptly: bool = False) -> None:
-        """End it as SIGKILL does, or `abruptly` as a power cut does."""
+        """End the process as SIGKILL does, or `abruptly` as a power cut does."""
         self.is_alive = False
         self.loop.end(abruptly=abruptly)
 
@@ -201,23 +201,22 @@ class LabDaemon(Generic[M]):
     process: LabProcess
 
     def __init__(self, host: Host, name: str, setup: Callable[[LabProcess], M], known: Sequence[Option] = (), *words: str) -> None:
-        """`words` are its command line, with the options that are `known`."""
+        """`words` are the daemon's arguments; `known` declares the options that it accepts."""
         self.host, self.name, self.words = host, name, list(words)
         self._setup, self._known = setup, known
 
     @property
     def running(self) -> bool:
-        """Whether it has a process."""
         return hasattr(self, "process") and self.process.is_alive
 
     def start(self) -> None:
-        """Start it, unless it runs."""
+        """Start the daemon, unless it is running."""
         if not self.running:
             self.process = LabProcess(self.host, self.name, parse_options(self.words, self._known))
             self.machine: M = self._setup(self.process)
 
     def stop(self, *, abruptly: bool = False) -> None:
-        """Kill it, if it runs."""
+        """Kill the daemon, if it is running."""
         if self.running:
             self.process.kill(abruptly=abruptly)
 
@@ -227,6 +226,6 @@ class LabDaemon(Generic[M]):
         self.ring()
 
     def ring(self) -> None:
-        """Give its tasks a turn, after a change from outside."""
+        """Schedule a loop iteration, after the daemon's state was changed from outside."""
         if self.running:
             self.process.loop.ring()

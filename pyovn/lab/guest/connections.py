@@ -17,7 +17,7 @@ HEADERS = 20
 _WRAP = 1 << 32
 
 Server = Callable[[TcpSocket, float], None]
-"""Called whenever something has arrived on one of its connections."""
+"""A TCP server: a callback that runs whenever one of its connections receives a segment."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -85,7 +85,7 @@ class Connections:
         return server.address if isinstance(server, BoundServer) else None
 
     def failed(self, failure: Failure, mtu: int, now: float) -> None:
-        """The network reports an error about a segment."""
+        """Pass an ICMP error to the connection whose segment caused it."""
         ports = int.from_bytes(failure.about.payload[:2], "big"), int.from_bytes(failure.about.payload[2:4], "big")
         connection = self.by_ends.get(Ends(failure.about.src, ports[0], failure.about.dst, ports[1]))
         if connection is None:
@@ -115,7 +115,7 @@ class Connections:
 
 
 def segment_size(remote: Address, mtu: int) -> int:
-    """The data that fits into a segment."""
+    """The TCP maximum segment size for an MTU."""
     return mtu - HEADER[remote.version] - HEADERS
 
 

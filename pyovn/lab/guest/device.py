@@ -72,7 +72,6 @@ class Device:
 
     @property
     def mtu(self) -> int:
-        """The device's MTU."""
         return self.stack.mtu
 
     @mtu.setter
@@ -82,7 +81,6 @@ class Device:
 
     @property
     def mac(self) -> str:
-        """The device's MAC address."""
         return format_mac(self.stack.mac)
 
     @mac.setter

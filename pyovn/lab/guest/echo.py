@@ -64,7 +64,7 @@ class Ping:
 
     @property
     def why(self) -> str:
-        """Why nothing came back: the last error, or that there was no answer; empty if something did."""
+        """Why no reply arrived: the last ICMP error, or a time-out. Empty if a reply arrived."""
         if self.received:
             return ""
         errors = [answer for answer in self.answers if answer.error]

@@ -119,7 +119,7 @@ def is_error(packet: Packet) -> bool:
 
 
 def answer(packet: Packet, data: bytes, kind: dict[int, tuple[int, int]], mtu: int = 0) -> Packet:
-    """The error about a packet that was received as `data`."""
+    """The ICMP error for a packet that was received as `data`."""
     version = packet.src.version
     number, code = kind[version]
     quoted = data[: QUOTED[version]]

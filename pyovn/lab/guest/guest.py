@@ -42,7 +42,7 @@ class Hop(NamedTuple):
     mark: str = ""
     """The annotation that traceroute prints, such as `!H`."""
     reached: bool = False
-    """Whether the packet got as far as it can."""
+    """Whether the traceroute ends at this hop."""
     ttl: int = 0
     """The time to live of the answer."""
 
@@ -128,7 +128,7 @@ class Guest(ReleasedGuest):
         self.wake()
 
     def serve_udp(self, port: int, answer: Callable[[Datagram], bytes | None]) -> None:
-        """Answer datagrams; None is no answer."""
+        """Serve a UDP port. `answer` returns the reply to a datagram, or None to send no reply."""
         self.stack.udp.open(port, answer)
 
     # Addresses and names

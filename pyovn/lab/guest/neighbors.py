@@ -32,7 +32,7 @@ class Neighbor:
     mac: int | None = None
     confirmed: float = -NEVER
     due: float = NEVER
-    """When to ask next, or to give up."""
+    """The time of the next ARP or ND request, or of giving up."""
     requests: int = 0
     waiting: list[Packet] = field(default_factory=list)
     permanent: bool = False
@@ -91,7 +91,7 @@ class Neighbors:
         return waiting
 
     def tick(self, now: float) -> list[Packet]:
-        """Ask again where no answer came; returns the packets to neighbors that never answered."""
+        """Repeat unanswered ARP and ND requests; returns the queued packets of neighbors that never answered."""
         lost: list[Packet] = []
         for address, entry in self.known.items():
             if entry.due > now:
@@ -104,7 +104,7 @@ class Neighbors:
         return lost
 
     def due(self) -> float:
-        """When to ask or give up next."""
+        """The earliest retransmission or time-out of an ARP or ND request."""
         return min((entry.due for entry in self.known.values()), default=NEVER)
 
     def take(self) -> list[Question]:

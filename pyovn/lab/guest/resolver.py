@@ -47,7 +47,7 @@ class Lookup:
         return server, dns.build(dns.Dns(self.ident, dns.RECURSION_DESIRED, self.name, self.type))
 
     def receive(self, server: Address, payload: bytes) -> None:
-        """Take a reply; others are ignored."""
+        """Accept the reply to this query; unrelated datagrams are ignored."""
         try:
             reply = dns.parse_reply(payload)
         except Malformed:

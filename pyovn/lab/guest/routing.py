@@ -39,7 +39,7 @@ class Route(NamedTuple):
 
 
 class Way(NamedTuple):
-    """How to reach a destination."""
+    """The result of a route lookup."""
 
     hop: Address
     source: Address
@@ -71,7 +71,7 @@ class Routing:
         self.added = [route for route in self.added if route.via is None or self._on_link(route.via)]
 
     def clear(self) -> None:
-        """Remove everything."""
+        """Remove the device's addresses and routes."""
         self.addresses.clear()
         self.lifetimes.clear()
         self.added.clear()

@@ -81,7 +81,7 @@ class Stack:
             self.routing.withdraw(old)
             self.routing.assign(link_local(mac))
 
-    # The machine
+    # The `Machine` interface
 
     def receive(self, port: Any, data: bytes, now: float) -> None:
         """Receive a frame; malformed frames and those for others are ignored."""

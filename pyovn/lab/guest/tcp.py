@@ -63,7 +63,7 @@ class TcpSocket:
     state: State
     mss: int = 1460
     failure: str = ""
-    """Why it is `UNREACHABLE`."""
+    """The error message in the state `UNREACHABLE`."""
     segments: list[Tcp] = field(default_factory=list)
     """Segments to send."""
     due: float = NEVER
@@ -176,7 +176,6 @@ class TcpSocket:
         self.due = now + self._patience() * 2**self.tries
 
     def receive(self, segment: Tcp, now: float) -> None:
-        """Receive a segment."""
         if segment.flags & RST:
             ended = State.REFUSED if self.state is State.SYN_SENT else State.CLOSED if self.peer_done else State.RESET
             self.state, self.due = ended, NEVER
@@ -269,7 +268,7 @@ class TcpSocket:
             self._send(ACK | FIN, self.acked, b"")
 
     def _transmit(self, flags: int, at: int, payload: bytes, now: float) -> None:
-        """Send something new that must be acknowledged."""
+        """Send a segment that consumes sequence numbers, and so must be acknowledged."""
         self._send(flags, at, payload)
         self._next = at + len(payload) + bool(flags & (SYN | FIN))
         if self._next > self._sent:

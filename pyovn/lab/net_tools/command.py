@@ -18,7 +18,7 @@ from pyovn.packet import dns
 
 
 class Target(NamedTuple):
-    """Where packets are to go, and by which device."""
+    """A destination address and the output device for it."""
 
     guest: Guest
     address: Address
@@ -42,7 +42,7 @@ class Names(NamedTuple):
         return self.shell.jobs
 
     def target(self, name: str, namespace: str, version: int = 0) -> Target:
-        """The address that a word stands for, and the device that leads there."""
+        """Resolve a host name or address, and choose the output device."""
         found = self.address(name, namespace, version)
         guest = self.devices.towards(found, namespace)
         if guest is None:
@@ -50,7 +50,7 @@ class Names(NamedTuple):
         return Target(guest, found)
 
     def address(self, name: str, namespace: str, version: int = 0) -> Address:
-        """The address that a word stands for; `version` 0 is for either family."""
+        """Resolve a host name or address; `version` 0 allows both IPv4 and IPv6."""
         try:
             found = address(name)
         except ValueError:
@@ -107,11 +107,11 @@ class Call(NamedTuple):
         return self.names.shell.call(words, self.namespace, self.stdin)
 
     def target(self, name: str, options: ToolArguments) -> Target:
-        """The address that a word stands for, of the family that `-4` or `-6` asks for, and the device that leads there."""
+        """Resolve a host name or address in the family of `-4` or `-6`, and choose the output device."""
         return self.names.target(name, self.namespace, 4 if "4" in options else 6 if "6" in options else 0)
 
     def own(self, name: str, version: int = 0) -> Address:
-        """The address that a word stands for, to bind a socket to."""
+        """Resolve a name to a local address that a socket can bind to."""
         found = self.names.address(name, self.namespace, version)
         if not (found.is_unspecified or found.is_loopback or any(guest.stack.routing.is_own(found) for guest in self.devices)):
             raise ToolError(f"bind {name}: Cannot assign requested address", 2)

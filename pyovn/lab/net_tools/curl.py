@@ -20,7 +20,6 @@ LONG = {"max-time": "m", "connect-timeout": "connect-timeout=", "silent": "s", "
 
 
 def curl(call: Call) -> Outcome:
-    """Run curl."""
     options = parse(call.words, "sSfIiLvkgO46", "mowHAXd", LONG)
     if unknown_variable := re.search(r"%\{(?!http_code\}).*?\}", options.given.get("w", "")):
         raise unsupported(f"{unknown_variable[0]} in -w")

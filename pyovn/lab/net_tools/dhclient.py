@@ -11,7 +11,6 @@ from pyovn.lab.shell.arguments import parse
 
 
 def dhclient(call: Call) -> Outcome:
-    """Run dhclient."""
     # The client keeps no files, and no time passes for others while it runs.
     words = [word for before, word in pairwise(["", *call.words]) if not {before, word} & {"-pf", "-lf"} and word != "-nw"]
     options = parse(words, "146diINqrvx", "", {"no-pid": "no-pid"})

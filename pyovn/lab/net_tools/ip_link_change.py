@@ -14,7 +14,7 @@ MIN_MTU, MAX_MTU, MAX_VLAN = 68, 65535, 4094
 VALUES = ("address", "addr", "mtu", "netns", "name", "master", "type", "dev", "link", "id", "arp", "multicast", "allmulticast", "promisc")
 FLAGS = ("up", "down", "nomaster")
 ALWAYS_ON = ("arp", "multicast")
-"""A device also shows every frame to captures and bridges, whatever `promisc` and `allmulticast` are."""
+"""Flags that cannot be turned off. Captures and bridges also get every frame, regardless of `promisc` and `allmulticast`."""
 KINDS = ("veth", "vlan", "bridge", "dummy")
 EXISTS = "RTNETLINK answers: File exists"
 

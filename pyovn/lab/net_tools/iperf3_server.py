@@ -25,7 +25,7 @@ class Received:
     """The receive counters of one test."""
 
     size: int = 0
-    """Bytes."""
+    """The number of bytes received."""
     packets: int = 0
     seconds: float = 0.0
     jitter: float = 0.0
@@ -53,9 +53,9 @@ class Server:
 
     tests: list[Received] = field(default_factory=list)
     datagrams: dict[int, Received] = field(default_factory=dict)
-    """By the client's port."""
+    """The counters of UDP tests, keyed by the client's port."""
     streams: dict[int, Received] = field(default_factory=dict)
-    """By connection."""
+    """The counters of TCP tests, keyed by connection."""
 
     def hear(self, datagram: Datagram) -> None:
         """Count a datagram."""
@@ -64,7 +64,7 @@ class Server:
         self.datagrams[datagram.port].add(datagram.payload, datagram.at, timed=True)
 
     def serve(self, connection: TcpSocket, now: float) -> None:
-        """Something has arrived on a connection."""
+        """Handle the data received on a TCP connection."""
         request, words = bytes(connection.received), bytes(connection.received[:40]).split()
         if not connection.done and request.endswith(b"\n") and words[0] in (b"count", b"send"):
             number = int(words[1])

@@ -21,7 +21,6 @@ HINT = "nc: listens in the background; `fg` stops it and shows its output\n"
 
 
 def nc(call: Call) -> Outcome:
-    """Run nc."""
     options = parse(call.words, "46dklNnuvz", "pqsw")
     call = call._replace(stdin="") if "d" in options else call
     if "l" in options:

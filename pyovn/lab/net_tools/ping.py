@@ -20,7 +20,6 @@ FLAGS, VALUED = "46bfnq", "cIiMstwW"
 
 
 def ping(call: Call) -> Outcome:
-    """Run ping."""
     options = parse(call.words, FLAGS, VALUED)
     if len(options.operands) != 1:
         raise ToolError("usage error: Destination address required", 1)

@@ -16,7 +16,7 @@ SERVER_PID, BACKLOG = 900, 10
 
 
 class ListedSocket(NamedTuple):
-    """A line of the list."""
+    """One socket in the output of ss or netstat."""
 
     protocol: str
     local: str
@@ -25,7 +25,6 @@ class ListedSocket(NamedTuple):
 
 
 def ss(call: Call) -> Outcome:
-    """Run ss."""
     options = parse(call.words, "tulanpH46", "", LONG)
     lines = [] if "H" in options else [("Netid", "State", "Recv-Q", "Send-Q", "Local Address:Port", "Peer Address:Port", "Process")]
     for protocol, local, peer, program in _chosen(call, options):
@@ -37,7 +36,6 @@ def ss(call: Call) -> Outcome:
 
 
 def netstat(call: Call) -> Outcome:
-    """Run netstat."""
     options = parse(call.words, "tulanpr46", "", LONG)
     if "r" in options:
         options.refuse("6", "with -r")

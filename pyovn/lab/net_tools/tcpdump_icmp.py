@@ -44,7 +44,7 @@ def icmp4_text(data: bytes) -> str:
 
 
 def icmp6_text(data: bytes) -> str:
-    """An ICMPv6 message."""
+    """tcpdump's text for an ICMPv6 message."""
     kind, code, rest = data[0], data[1], int.from_bytes(data[4:8], "big")
     return f"ICMP6, {_message(kind, code, rest, data[8:])}, length {len(data)}"
 

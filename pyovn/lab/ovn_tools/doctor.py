@@ -64,5 +64,4 @@ class NodeSystem:
 
 
 def doctor(run: NodeRun) -> int:
-    """Run the command."""
     return command_line.run(run.words, run.env, lambda timeout_s: NodeSystem(run.node), run.out, run.err)

@@ -26,10 +26,10 @@ class NodeFile:
         self.files.write_bytes(self.path, self.files.read_bytes(self.path)[:length])
 
     def sync(self) -> None:
-        """There is no disk."""
+        """Does nothing, because the file is in memory."""
 
     def close(self) -> None:
-        """Nothing is held."""
+        """Does nothing, because no descriptor is open."""
 
 
 class NodeStorage:
@@ -66,7 +66,7 @@ class NodeStorage:
         self._files.write(path, self._files.texts.pop(self.real_path(by)))
 
     def sync_folder(self, path: str) -> None:
-        """There is no disk."""
+        """Does nothing, because the directory is in memory."""
 
     def remove(self, path: str) -> None:
         self._files.texts.pop(self.real_path(path), None)

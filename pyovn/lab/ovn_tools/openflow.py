@@ -26,7 +26,7 @@ HINT = "ovs-ofctl: goes on in the background; `fg` ends it and shows the message
 
 
 class BridgeSocket:
-    """A connection to a bridge's management socket, or to the one that copies the agent's session."""
+    """A connection to a bridge's management socket, or to the one that copies ovn-controller's session."""
 
     def __init__(self, node: Node, name: str, suffix: str = "mgmt") -> None:
         bridge, daemon = basename(name.removeprefix("unix:")).removesuffix(f".{suffix}"), node.vswitchd

@@ -24,7 +24,7 @@ from pyovn.schemas import vtep
 
 
 def _observe(run: NodeRun) -> int:
-    """Few labs need its modules."""
+    """Import `pyovn observe` on first use, because few labs need it."""
     from pyovn.lab.ovn_tools.observe import observe
 
     return observe(run)

@@ -22,12 +22,11 @@ class NodeAccess(HostAccess):
 
 
 def why(run: NodeRun) -> int:
-    """`pyovn why`."""
     return ask.run(run.words, run.env, out=run.out, err=run.err, connect=run.node.connect, host=NodeAccess(run))
 
 
 def check(run: NodeRun) -> int:
-    """`pyovn check`; few labs need its modules."""
+    """Import `pyovn check` on first use, because few labs need it."""
     from pyovn.cli.why.check import run as run_check
 
     return run_check(run.words, run.env, out=run.out, err=run.err, connect=run.node.connect, host=NodeAccess(run))

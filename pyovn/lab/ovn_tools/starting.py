@@ -28,7 +28,7 @@ REMOTES = {"ovn-northd-nb-db": "ovnnb-db", "ovn-northd-sb-db": "ovnsb-db", "ovn-
 SOUTHBOUND = "unix:/var/run/ovn/ovnsb_db.sock"
 JOINING_S = 2.0
 LEAVING_S = 10.0
-"""How long an agent may take to remove its host from the network."""
+"""How long ovn-controller may take to remove its host from the network."""
 OBEYED = re.compile(r"db-(?:ic-)?[ns]b-(?:create-insecure-remote|port)|system-id|restart|encap-(?:ip|type)|(?:ovn|ic-)[ns]b-db|vtep-db")
 """The options that have an effect."""
 NEEDLESS = re.compile(
@@ -130,7 +130,7 @@ def _print_status(run: NodeRun, name: str, *, running: bool) -> int:
 
 
 def _start(run: NodeRun, name: str) -> None:
-    """A compiler whose databases are both on other hosts runs alone; any other makes its host a central node."""
+    """Start a daemon. Starting ovn-northd makes the host a central node, unless both of its databases are on other hosts."""
     node, options = run.node, _options(run)
     is_remote = all(not options.get(option, "unix:").startswith("unix:") for option in ("ovnnb-db", "ovnsb-db"))
     if name == "ovn-northd" and (node.central or not is_remote):

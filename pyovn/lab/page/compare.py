@@ -47,9 +47,9 @@ class Difference:
     why: str = ""
     """A reason that is checked: the lab prints all that the page shows, and only more columns."""
     guess: str = ""
-    """A reason that would fit; it excuses nothing."""
+    """A possible but unverified cause; the difference still counts as a failure."""
     rest: tuple[tuple[str, ...], tuple[str, ...]] = ((), ())
-    """The lines of both sides that neither covers."""
+    """The missing and added lines that neither `why` nor `guess` explains."""
 
     def __bool__(self) -> bool:
         return bool(self.missing or self.added)

@@ -40,7 +40,6 @@ class _Reader(HTMLParser):
         self._pre = self._hidden = 0
 
     def handle_starttag(self, tag: str, attrs: list[tuple[str, str | None]]) -> None:
-        """Begin a block, a line, or something invisible."""
         self._hidden += tag in _HIDDEN
         if tag == "pre":
             self.end_line()
@@ -54,7 +53,6 @@ class _Reader(HTMLParser):
             self._text += " | "
 
     def handle_endtag(self, tag: str) -> None:
-        """End it."""
         self._hidden = max(self._hidden - (tag in _HIDDEN), 0)
         if tag == "pre" and self._pre:
             self.end_line()

@@ -28,7 +28,7 @@ _USAGE = re.compile(r"(?:^|\s)\[(?:-{1,2}\w[^\]\"']*|options|OPTIONS)\](?=\s|$)"
 
 
 class Verdict(StrEnum):
-    """How a command went."""
+    """The result of comparing a command's outcome with the page."""
 
     AS_WRITTEN = "as written"
     DIFFERS = "differs"
@@ -50,7 +50,7 @@ class Played:
     joined: tuple[str, ...] = ()
     """Hosts that the lab joined to the overlay before this command, because the page assumes that they have joined."""
     guess: str = ""
-    """A cause that would fit; it decides nothing."""
+    """A possible but unverified cause; it does not affect the verdict."""
 
     @property
     def fine(self) -> bool:
@@ -201,7 +201,7 @@ def _difference(step: Step, printed: str) -> Difference:
 
 
 def _has_succeeded(step: Step, outcome: Outcome) -> bool:
-    """Whether the exit status is good. `timeout` is there to end its command."""
+    """Whether the exit status means success. A command that `timeout` ends has not failed."""
     return outcome.status == 0 or (outcome.status == TIMED_OUT and "timeout " in step.command and outcome.answered is not False)
 
 

@@ -45,7 +45,6 @@ class Report:
         return {"shown": len(shown | run), "run": len(run), "answered": len(run - unanswered)}
 
     def summary(self) -> Iterator[str]:
-        """A summary in a few lines."""
         if not self.played and not self.stopped:
             yield f"{self.name}: no command was found. Commands have a prompt, such as `node1# ovn-nbctl show`, or are in blocks of code."
             yield from self._left_out()
@@ -89,7 +88,6 @@ class Report:
             yield f"  Nothing was run or compared from the block{'s' * (len(blocks) > 1)} at {_lines(blocks)}."
 
     def as_json(self) -> dict[str, Any]:
-        """The report as JSON."""
         counts = Counter(each.verdict.value for each in self.played)
         commands = [_json(each) for each in self.played]
         left_out = {"blocks": self.page.left_out.blocks, "commands": [step.line for step in self.page.left_out.commands]}

@@ -47,7 +47,7 @@ class Client(Session):
 
 @contextlib.contextmanager
 def serving(network: Network, folder: Path) -> Iterator[Sockets]:
-    """Serve the databases of a network at sockets in a folder, in a thread of their own, until the end of the block."""
+    """Serve the databases of a network at sockets in a directory, in a thread of their own, until the end of the block."""
     (central,) = (node.central for node in network.nodes.values() if node.central is not None)
     places = {"ovnnb_db.sock": central.databases, "ovnsb_db.sock": central.databases}
     places |= {f"{name}.sock": node.databases for name, node in network.nodes.items()}

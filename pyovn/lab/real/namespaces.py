@@ -52,7 +52,7 @@ class Launched:
             )
 
     def outcome(self) -> Outcome:
-        """Wait for its end."""
+        """Wait for the program to exit."""
         status = self.process.wait()
         return Outcome(_text(self._out), _text(self._err), status)
 
@@ -99,7 +99,7 @@ class Kept:
                 raise Failed(f"{failure}: {' '.join(_text(errors).splitlines()[-1:])}")
 
     def close(self) -> None:
-        """End it, and wait until everything in it is gone."""
+        """End the command, and wait until its processes have exited."""
         self.process.communicate()
 
 
@@ -112,7 +112,7 @@ class KernelHost(Kept):
         self.pid = self.process.pid
 
     def inside(self, *command: str) -> list[str]:
-        """The command line that runs a program there."""
+        """The command line that runs a program in the host's namespaces."""
         return ["nsenter", "-t", str(self.pid), "-m", "-n", "-u", "-i", "-w", f"--pid=/proc/{self.pid}/ns/pid_for_children", "--", *command]
 
 
@@ -126,5 +126,5 @@ class GuestContainer(Kept):
         self.pid = int(Launched([self._engine, "inspect", "--format={{.State.Pid}}", self._name]).outcome().out)
 
     def inside(self, *command: str, terminal: bool = False) -> list[str]:
-        """The command line that runs a program there."""
+        """The command line that runs a program in the container."""
         return [self._engine, "exec", *(["-it"] if terminal else []), self._name, *command]

@@ -123,7 +123,7 @@ class _Reader:
             raise ValueError("arithmetic: a number is missing")
         text = self._variables.get(word, "").strip() or "0"
         if not re.fullmatch(r"-?\d{1,19}", text):
-            raise ValueError(f"arithmetic: {word} is '{text}', which is no number")
+            raise ValueError(f"arithmetic: {word} is '{text}', which is not a number")
         return _wrap(int(text))
 
 

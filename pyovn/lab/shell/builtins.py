@@ -19,7 +19,6 @@ from pyovn.lab.shell.streams import Left, Streams
 
 
 def cd(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """cd(1)."""
     (name,) = leading(words, "LP").at_most(1) or ["/root"]
     path = shell.files.path(shell.variables.get("OLDPWD", ".") if name == "-" else name)
     if path not in shell.files.folders:
@@ -266,8 +265,8 @@ BUILTINS: dict[str, Builtin] = {
 
 
 class Shell(Interpreter):
-    """A host's shell, with all of these."""
+    """A host's shell: the interpreter with the builtins of this module."""
 
     def __init__(self, now: Callable[[], float] = float) -> None:
-        """`now` counts seconds."""
+        """`now` returns the current time in seconds."""
         super().__init__(BUILTINS, now)

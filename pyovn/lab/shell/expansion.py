@@ -271,7 +271,7 @@ class Expansion:
 
 
 def _limited(texts: list[str]) -> str:
-    """The texts as one, unless that is too long."""
+    """Concatenate the texts; raise if they exceed `MAX_CHARACTERS`."""
     if sum(map(len, texts)) > MAX_CHARACTERS:
         raise TooMuch(f"its words have more than {MAX_CHARACTERS} characters")
     return "".join(texts)

@@ -19,7 +19,7 @@ class Job:
     end: Callable[[], Outcome]
     """Stops the job, and returns its output since it went to the background."""
     finish: Callable[[], object] = lambda: None
-    """Lets time pass until it ends by itself, if it ever does."""
+    """Advances simulated time until the job exits, if it ever does."""
     is_done: Callable[[], bool] = lambda: False
     """Whether it has ended by itself."""
     number: int = 0
@@ -38,7 +38,7 @@ class Jobs:
         self.in_background = False
         """Whether `&` follows the command that is being started."""
         self.limit_s = 0.0
-        """The time that timeout(1) gives it; 0 for no limit."""
+        """The time limit that timeout(1) sets for the command being started; 0 for none."""
 
     def hint(self, text: str) -> Outcome:
         """The message of a program that goes to the background without `&`."""

@@ -24,7 +24,7 @@ class Outcome:
 
 
 def both(first: bool | None, second: bool | None) -> bool | None:
-    """Whether both hold, as far as they are known."""
+    """Logical AND, ignoring an operand that is None."""
     return second if first is None else first and second is not False
 
 

@@ -42,14 +42,12 @@ def cat(files: Files, options: ToolArguments, stdin: str) -> Outcome:
 
 
 def tee(files: Files, options: ToolArguments, stdin: str) -> Outcome:
-    """tee(1)."""
     for name in options.operands:
         files.write(name, stdin, append="a" in options)
     return Outcome(stdin)
 
 
 def mkdir(files: Files, options: ToolArguments, stdin: str) -> Outcome:
-    """mkdir(1)."""
     for name in options.operands:
         path = files.path(name)
         if "p" not in options and path in files.folders:
@@ -63,14 +61,12 @@ def mkdir(files: Files, options: ToolArguments, stdin: str) -> Outcome:
 
 
 def touch(files: Files, options: ToolArguments, stdin: str) -> Outcome:
-    """touch(1)."""
     for name in options.operands:
         files.write(name, "", append=True)
     return Outcome()
 
 
 def remove(files: Files, options: ToolArguments, stdin: str) -> Outcome:
-    """rm(1)."""
     for name in options.operands:
         path = files.path(name)
         if path in files.folders and ("r" in options or "R" in options):
@@ -84,7 +80,6 @@ def remove(files: Files, options: ToolArguments, stdin: str) -> Outcome:
 
 
 def rmdir(files: Files, options: ToolArguments, stdin: str) -> Outcome:
-    """rmdir(1)."""
     for name in options.operands:
         path = files.path(name)
         if path not in files.folders or files.inside(path):
@@ -94,7 +89,6 @@ def rmdir(files: Files, options: ToolArguments, stdin: str) -> Outcome:
 
 
 def copy(files: Files, options: ToolArguments, stdin: str) -> Outcome:
-    """cp(1)."""
     *names, to = options.operands if len(options.operands) > 1 else ("", "")
     if not names[0]:
         raise FileError("missing file operand")
@@ -105,7 +99,6 @@ def copy(files: Files, options: ToolArguments, stdin: str) -> Outcome:
 
 
 def move(files: Files, options: ToolArguments, stdin: str) -> Outcome:
-    """mv(1)."""
     copy(files, options, stdin)
     return remove(files, ToolArguments({}, options.operands[:-1]), stdin)
 

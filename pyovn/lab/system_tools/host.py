@@ -103,7 +103,7 @@ def ethtool(words: list[str], namespace: str, stdin: str) -> Outcome:
 
 
 def _accepted(words: list[str], namespace: str, stdin: str) -> Outcome:
-    """Nothing needs to change for this."""
+    """A program that succeeds without doing anything."""
     return Outcome()
 
 

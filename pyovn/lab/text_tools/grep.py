@@ -74,7 +74,7 @@ def _selected(lines: list[str], match: Search, chosen: dict[str, str]) -> list[s
 
 
 def _parts(line: str, match: Search) -> list[str]:
-    """All that matches within a line."""
+    """The matching parts of a line, for `-o`."""
     parts: list[str] = []
     at = 0
     while at <= len(line) and (found := match(line, at)):

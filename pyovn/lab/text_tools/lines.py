@@ -34,7 +34,6 @@ def _ends(words: list[str], given: Input, flags: str, part: Callable[[str, int],
 
 
 def head(words: list[str], given: Input) -> tuple[str, int]:
-    """head(1)."""
     return _ends(words, given, "q", lambda typed, number: slice(number))
 
 
@@ -82,7 +81,6 @@ def _sort_key(text: str, chosen: dict[str, str]) -> tuple[Callable[[str], Any], 
 
 
 def uniq(words: list[str], given: Input) -> tuple[str, int]:
-    """uniq(1)."""
     chosen = parse(words, "cdui", "", {"count": "c", "repeated": "d", "unique": "u"})
     groups = [list(same) for _, same in groupby(given.text(chosen.at_most(1)).splitlines(), str.lower if "i" in chosen else str)]
     groups = [same for same in groups if ("u" if same[1:] else "d") not in chosen]
@@ -90,7 +88,6 @@ def uniq(words: list[str], given: Input) -> tuple[str, int]:
 
 
 def wc(words: list[str], given: Input) -> tuple[str, int]:
-    """wc(1)."""
     chosen, names = options(words, "", "lwcm", {"lines": "l", "words": "w", "bytes": "c", "chars": "m"})
     wanted = [letter for letter in "lwmc" if letter in chosen] or ["l", "w", "c"]
     rows = []
@@ -102,7 +99,6 @@ def wc(words: list[str], given: Input) -> tuple[str, int]:
 
 
 def cut(words: list[str], given: Input) -> tuple[str, int]:
-    """cut(1)."""
     chosen, names = options(words, "dfcb", "s", {"delimiter": "d", "fields": "f", "characters": "c", "bytes": "b", "only-delimited": "s"})
     listed = next((chosen[letter] for letter in "fcb" if letter in chosen), None)
     if listed is None:
@@ -128,7 +124,6 @@ def _range(text: str) -> tuple[int, int]:
 
 
 def tr(words: list[str], given: Input) -> tuple[str, int]:
-    """tr(1)."""
     chosen, sets = options(words, "", "dscC", {"delete": "d", "squeeze-repeats": "s", "complement": "c"})
     if not sets:
         raise ValueError("missing operand")
@@ -168,7 +163,6 @@ def column(words: list[str], given: Input) -> tuple[str, int]:
 
 
 def seq(words: list[str], given: Input) -> tuple[str, int]:
-    """seq(1)."""
     chosen, numbers = options([f"+{word}" if re.fullmatch(r"-\d+", word) else word for word in words], "s", "w")
     match [whole(number.removeprefix("+"), "argument") for number in numbers]:
         case [last]:
@@ -187,7 +181,6 @@ def seq(words: list[str], given: Input) -> tuple[str, int]:
 
 
 def echo(words: list[str], given: Input) -> tuple[str, int]:
-    """echo(1)."""
     letters = ""
     while words and re.fullmatch(r"-[neE]+", words[0]):
         letters, words = letters + words[0], words[1:]
@@ -196,7 +189,6 @@ def echo(words: list[str], given: Input) -> tuple[str, int]:
 
 
 def printf(words: list[str], given: Input) -> tuple[str, int]:
-    """printf(1)."""
     if not words:
         raise ValueError("missing operand")
     words = parse(words, "", "", first=True).operands

@@ -28,11 +28,9 @@ class Match:
     spans: Saves
 
     def start(self) -> int:
-        """Where it begins."""
         return self.spans[0]
 
     def end(self) -> int:
-        """Where it ends."""
         return self.spans[1]
 
     def group(self, number: int) -> str:
@@ -178,7 +176,7 @@ class _Compiler:
 
 @dataclass(frozen=True, slots=True)
 class _Others:
-    """All characters but these."""
+    """A negated character class."""
 
     characters: frozenset[str]
 

@@ -164,7 +164,7 @@ def _read_backend(reader: Reader, distributed: bool) -> Backend:
 
 
 def _read_hash_fields(reader: Reader) -> str:
-    """`= "FIELD,FIELD"`, after `hash_fields`."""
+    """Parse `= "FIELD,FIELD"`, after `hash_fields`."""
     if not reader.cursor.match("=") or reader.cursor.kind != "string":
         raise reader.cursor.error("invalid hash_fields")
     return reader.cursor.take().name
@@ -211,7 +211,7 @@ def _read_weight(reader: Reader) -> int:
 
 
 def _read_choices(reader: Reader) -> tuple[tuple[int, int], ...]:
-    """`VALUE=WEIGHT, VALUE…)`."""
+    """Parse `VALUE=WEIGHT, VALUE…)`."""
     cursor = reader.cursor
     choices: list[tuple[int, int]] = []
     while not cursor.match(")"):
@@ -265,7 +265,6 @@ def _read_liveness(reader: Reader) -> bool:
 
 
 def read_fwd_group(reader: Reader) -> FwdGroup:
-    """`fwd_group(…)`."""
     cursor = reader.cursor
     cursor.at += 1
     cursor.expect("(")

@@ -98,7 +98,6 @@ class CheckPktLarger(Value, frozen=True):
         return f"{format_ref(self.target)} = check_pkt_larger({self.length});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`check_pkt_larger`."""
         return [openflow.CheckPktLarger(self.length, subfield_of(self.target))]
 
 
@@ -116,7 +115,7 @@ class DnsLookup(Value, frozen=True):
 
 
 def read_check(reader: Reader, target: FieldRef) -> Check:
-    """One of `QUESTIONS`."""
+    """Parse one of `QUESTIONS`."""
     keyword = reader.cursor.token.name
     reader.open_close(keyword)
     reader.result(target)
@@ -124,7 +123,7 @@ def read_check(reader: Reader, target: FieldRef) -> Check:
 
 
 def read_ct_original(reader: Reader, target: FieldRef) -> CtOriginal:
-    """One of `ORIGINALS`."""
+    """Parse one of `ORIGINALS`."""
     keyword = reader.cursor.token.name
     reader.open_close(keyword)
     reader.result(target, ORIGINALS[keyword].bits)
@@ -132,7 +131,7 @@ def read_ct_original(reader: Reader, target: FieldRef) -> CtOriginal:
 
 
 def read_check_pkt_larger(reader: Reader, target: FieldRef) -> CheckPktLarger:
-    """`check_pkt_larger(BYTES)`."""
+    """Parse `check_pkt_larger(BYTES)`."""
     reader.cursor.at += 1
     reader.result(target)
     reader.cursor.expect("(")
@@ -145,7 +144,6 @@ def read_check_pkt_larger(reader: Reader, target: FieldRef) -> CheckPktLarger:
 
 
 def read_dns_lookup(reader: Reader, target: FieldRef) -> DnsLookup:
-    """`dns_lookup()`."""
     reader.open_close("dns_lookup")
     reader.result(target)
     reader.need("udp")

@@ -38,7 +38,6 @@ class CtCommit(Value, frozen=True):
     actions: tuple[Action, ...] = ()
 
     def format(self) -> str:
-        """The word, or the block."""
         return f"ct_commit {{ {format_actions(self.actions)} }};" if self.actions else "ct_commit;"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
@@ -57,7 +56,6 @@ class CtCommitToZone(Value, frozen=True):
         return f"ct_commit_to_zone({self.zone});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`ct(commit,table)`."""
         return [openflow.Ct(commit=True, zone=environment.zone(_router_zone(self.zone)), table=environment.next_table)]
 
 
@@ -70,7 +68,6 @@ class CtCommitNat(Value, frozen=True):
         return f"ct_commit_nat({self.zone});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`ct(commit,nat,table)`."""
         zone = environment.zone(_router_zone(self.zone))
         return [openflow.Ct(commit=True, zone=zone, table=environment.next_table, actions=(openflow.Nat(),))]
 
@@ -117,12 +114,11 @@ class CtClear(Value, frozen=True):
         return "ct_clear;"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`ct_clear`."""
         return [openflow.CtClear()]
 
 
 def _read_zone(reader: Reader, keyword: str) -> str:
-    """`dnat)` or `snat)`."""
+    """Parse `dnat)` or `snat)`."""
     zone = next((word for word in ("dnat", "snat") if reader.cursor.match_id(word)), "")
     if not zone:
         raise LogicalError(f'"{keyword}" action accepts only "dnat" or "snat" parameter.')
@@ -147,7 +143,7 @@ def read_ct_commit_nat(reader: Reader) -> CtCommitNat:
 
 
 def read_ct_commit_to_zone(reader: Reader) -> CtCommitToZone:
-    """`ct_commit_to_zone(ZONE)`."""
+    """Parse `ct_commit_to_zone(ZONE)`."""
     reader.continues("ct_commit_to_zone")
     reader.cursor.at += 1
     reader.need("ip")
@@ -156,7 +152,7 @@ def read_ct_commit_to_zone(reader: Reader) -> CtCommitToZone:
 
 
 def _read_ports(reader: Reader) -> tuple[int, int]:
-    """`PORT` or `PORT-PORT`."""
+    """Parse `PORT` or `PORT-PORT`."""
     cursor = reader.cursor
     first = reader.plain_number()
     if first is None or first > MAX_PORT:
@@ -173,7 +169,7 @@ def _read_ports(reader: Reader) -> tuple[int, int]:
 
 
 def read_nat(reader: Reader) -> CtNat:
-    """One of `NAT_WORDS`, with or without an address."""
+    """Parse one of `NAT_WORDS`, with or without an address."""
     cursor = reader.cursor
     keyword = cursor.take().name
     reader.continues(keyword)
@@ -190,6 +186,5 @@ def read_nat(reader: Reader) -> CtNat:
 
 
 def read_ct_clear(reader: Reader) -> CtClear:
-    """`ct_clear`."""
     reader.cursor.at += 1
     return CtClear()

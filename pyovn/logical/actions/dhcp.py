@@ -196,7 +196,7 @@ def _check_kind(setting: Setting, constants: ConstantSet, noun: str) -> None:
 
 
 def read_settings(reader: Reader, options: Mapping[str, Option], noun: str) -> tuple[Setting, ...]:
-    """`NAME = VALUE, …)`, after the opening parenthesis."""
+    """Parse `NAME = VALUE, …)`, after the opening parenthesis."""
     cursor = reader.cursor
     settings: list[Setting] = []
     while not cursor.match(")"):
@@ -217,7 +217,6 @@ def read_settings(reader: Reader, options: Mapping[str, Option], noun: str) -> t
 
 
 def read_put_dhcp_options(reader: Reader, target: FieldRef) -> PutDhcpOptions:
-    """`put_dhcp_opts(…)`."""
     reader.cursor.at += 1
     reader.cursor.expect("(")
     reader.result(target)
@@ -228,7 +227,6 @@ def read_put_dhcp_options(reader: Reader, target: FieldRef) -> PutDhcpOptions:
 
 
 def read_put_dhcpv6_options(reader: Reader, target: FieldRef) -> PutDhcpv6Options:
-    """`put_dhcpv6_opts(…)`."""
     reader.cursor.at += 1
     reader.cursor.expect("(")
     reader.result(target)
@@ -236,7 +234,7 @@ def read_put_dhcpv6_options(reader: Reader, target: FieldRef) -> PutDhcpv6Option
 
 
 def read_relay_check(reader: Reader, target: FieldRef) -> DhcpRelayCheck:
-    """`dhcp_relay_req_chk(RELAY, SERVER)`."""
+    """Parse `dhcp_relay_req_chk(RELAY, SERVER)`."""
     reader.result(target)
     cursor = reader.cursor
     keyword = cursor.take().name

@@ -43,7 +43,6 @@ class Move(Value, frozen=True):
         return f"{format_ref(self.target)} = {format_ref(self.source)};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`move`."""
         return [openflow.Move(subfield_of(self.source), subfield_of(self.target))]
 
 
@@ -71,7 +70,6 @@ class Push(Value, frozen=True):
         return f"push({format_ref(self.source)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`push`."""
         return [openflow.Push(subfield_of(self.source))]
 
 
@@ -84,7 +82,6 @@ class Pop(Value, frozen=True):
         return f"pop({format_ref(self.target)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`pop`."""
         return [openflow.Pop(subfield_of(self.target))]
 
 
@@ -150,7 +147,7 @@ def _same_kind(reader: Reader, target: FieldRef, source: FieldRef, exchange: boo
 
 
 def read_move(reader: Reader, target: FieldRef) -> Move:
-    """`FIELD`, after `FIELD =`."""
+    """Parse `FIELD`, after `FIELD =`."""
     source = reader.field()
     reader.check_modifiable(target)
     check_readable(source)
@@ -161,7 +158,7 @@ def read_move(reader: Reader, target: FieldRef) -> Move:
 
 
 def read_exchange(reader: Reader, left: FieldRef) -> Exchange:
-    """`FIELD`, after `FIELD <->`."""
+    """Parse `FIELD`, after `FIELD <->`."""
     right = reader.field()
     reader.check_modifiable(left)
     reader.check_modifiable(right)
@@ -172,7 +169,7 @@ def read_exchange(reader: Reader, left: FieldRef) -> Exchange:
 
 
 def read_load(reader: Reader, target: FieldRef) -> Load | OvnFieldLoad:
-    """`CONSTANT`, after `FIELD =`."""
+    """Parse `CONSTANT`, after `FIELD =`."""
     if reader.cursor.kind == "{":
         raise reader.cursor.error("expecting constant")
     constants = parse_constants(reader.cursor, reader.place.scope)
@@ -187,7 +184,7 @@ def read_load(reader: Reader, target: FieldRef) -> Load | OvnFieldLoad:
 
 
 def read_push(reader: Reader) -> Push:
-    """`push(FIELD)`."""
+    """Parse `push(FIELD)`."""
     reader.cursor.at += 1
     reader.cursor.expect("(")
     ref = reader.field()
@@ -198,7 +195,7 @@ def read_push(reader: Reader) -> Push:
 
 
 def read_pop(reader: Reader) -> Pop:
-    """`pop(FIELD)`."""
+    """Parse `pop(FIELD)`."""
     reader.cursor.at += 1
     reader.cursor.expect("(")
     ref = reader.field()

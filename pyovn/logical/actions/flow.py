@@ -38,7 +38,6 @@ class Next(Value, frozen=True):
         return "next;" if self.table == self.own_table + 1 else f"next({self.table});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`resubmit`."""
         return [openflow.Resubmit(table=self.pipeline + self.table)]
 
 
@@ -51,7 +50,6 @@ class Clone(Value, frozen=True):
         return f"clone {{ {format_actions(self.actions)} }};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`clone`."""
         return [openflow.Clone(tuple(encode_all(self.actions, environment)))]
 
 
@@ -84,7 +82,6 @@ class Resubmission(Value, frozen=True):
         return f"{self.keyword};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`resubmit`."""
         return [openflow.Resubmit(table=self.table)]
 
 
@@ -93,17 +90,16 @@ RESUBMISSIONS = {
     "mac_cache_use": Table.MAC_CACHE_USE,
     "flood_remote": Table.FLOOD_REMOTE_CHASSIS,
 }
-"""These actions with their tables."""
+"""The actions that only resubmit to one OpenFlow table, with that table."""
 
 
 def read_resubmission(reader: Reader) -> Resubmission:
-    """One of those words."""
+    """Parse an action in `RESUBMISSIONS`."""
     keyword = reader.cursor.take().name
     return Resubmission(keyword, RESUBMISSIONS[keyword])
 
 
 def read_output(reader: Reader) -> Output:
-    """`output`."""
     reader.cursor.at += 1
     return Output()
 
@@ -149,7 +145,7 @@ def read_next(reader: Reader) -> Next:
 
 
 def read_mirror(reader: Reader) -> Mirror:
-    """`mirror("PORT")`."""
+    """Parse `mirror("PORT")`."""
     reader.cursor.at += 1
     reader.cursor.expect("(")
     port = reader.string("port name string")

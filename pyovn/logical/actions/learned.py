@@ -124,14 +124,14 @@ def _read_protocol(reader: Reader) -> str:
 
 
 def _read_key(reader: Reader, name: str) -> None:
-    """`NAME =`."""
+    """Parse `NAME =`."""
     if not reader.cursor.match_id(name):
         raise reader.cursor.error("invalid parameter")
     reader.cursor.expect("=")
 
 
 def read_commit_ecmp(reader: Reader) -> CommitEcmpNextHop:
-    """`commit_ecmp_nh(ipv6 = BOOL, proto = PROTO)`."""
+    """Parse `commit_ecmp_nh(ipv6 = BOOL, proto = PROTO)`."""
     cursor = reader.cursor
     cursor.at += 1
     cursor.expect("(")
@@ -175,7 +175,7 @@ def _read_endpoint(reader: Reader, name: str) -> Endpoint:
 
 
 def read_commit_lb_affinity(reader: Reader) -> CommitLbAffinity:
-    """`commit_lb_aff(vip = "…", backend = "…", proto = PROTO, timeout = SECONDS)`."""
+    """Parse `commit_lb_aff(vip = "…", backend = "…", proto = PROTO, timeout = SECONDS)`."""
     cursor = reader.cursor
     cursor.at += 1
     cursor.expect("(")

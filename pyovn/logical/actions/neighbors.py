@@ -42,7 +42,7 @@ def flag_bit(bit: int) -> Subfield:
 
 
 def clear_flag(bit: int) -> openflow.SetField:
-    """Set such a bit to 0."""
+    """The OpenFlow action that clears a result bit in the flags register."""
     return openflow.SetField(FLAGS, 0, 1 << bit)
 
 
@@ -211,26 +211,26 @@ def _arguments(reader: Reader, *widths: int) -> list[FieldRef]:
 
 
 def read_get_mac(reader: Reader) -> GetMac:
-    """`get_arp` or `get_nd`."""
+    """Parse `get_arp` or `get_nd`."""
     keyword = reader.cursor.take().name
     return GetMac(keyword, *_arguments(reader, 0, _binding(keyword).bits))
 
 
 def read_put_mac(reader: Reader) -> PutMac:
-    """`put_arp` or `put_nd`."""
+    """Parse `put_arp` or `put_nd`."""
     keyword = reader.cursor.take().name
     return PutMac(keyword, *_arguments(reader, 0, _binding(keyword).bits, 48))
 
 
 def read_lookup_mac(reader: Reader, target: FieldRef) -> LookupMac:
-    """`lookup_arp` or `lookup_nd`."""
+    """Parse `lookup_arp` or `lookup_nd`."""
     reader.result(target)
     keyword = reader.cursor.take().name
     return LookupMac(keyword, target, *_arguments(reader, 0, _binding(keyword).bits, 48))
 
 
 def read_lookup_mac_ip(reader: Reader, target: FieldRef) -> LookupMacIp:
-    """`lookup_arp_ip` or `lookup_nd_ip`."""
+    """Parse `lookup_arp_ip` or `lookup_nd_ip`."""
     reader.result(target)
     keyword = reader.cursor.take().name
     return LookupMacIp(keyword, target, *_arguments(reader, 0, _binding(keyword).bits))
@@ -244,13 +244,11 @@ def read_get_fdb(reader: Reader, target: FieldRef) -> GetFdb:
 
 
 def read_put_fdb(reader: Reader) -> PutFdb:
-    """`put_fdb`."""
     reader.cursor.at += 1
     return PutFdb(*_arguments(reader, 0, 48))
 
 
 def read_lookup_fdb(reader: Reader, target: FieldRef) -> LookupFdb:
-    """`lookup_fdb`."""
     reader.result(target)
     reader.cursor.at += 1
     return LookupFdb(target, *_arguments(reader, 0, 48))

@@ -31,7 +31,7 @@ REPLACEMENTS = {
     "sctp_abort": Replacement(Opcode.SCTP_ABORT, "sctp"),
     "reject": Replacement(Opcode.REJECT, ""),
 }
-"""By keyword."""
+"""The packet-generating actions, keyed by keyword."""
 
 NESTED_VERSION = 6
 """Nested actions are sent in `userdata` as OpenFlow 1.5 actions (wire version)."""

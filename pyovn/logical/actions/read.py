@@ -26,7 +26,7 @@ class Parsed(NamedTuple):
 
 
 def _read_block(reader: Reader) -> tuple[Action, ...]:
-    """`{ ACTION… }`."""
+    """Parse `{ ACTION… }`."""
     reader.cursor.expect("{")
     reader.depth += 1
     if reader.depth > MAX_DEPTH:
@@ -120,7 +120,7 @@ _RESULTS: Mapping[str, Callable[[Reader, FieldRef], Action]] = {
 
 
 def _read_assignment(reader: Reader) -> Action:
-    """`FIELD = …` or `FIELD <-> FIELD`."""
+    """Parse `FIELD = …` or `FIELD <-> FIELD`."""
     cursor = reader.cursor
     target = reader.field()
     if cursor.match("<->"):

@@ -156,7 +156,6 @@ class PutRaOptions(Value, frozen=True):
 
 
 def read_put_ra_options(reader: Reader, target: FieldRef) -> PutRaOptions:
-    """`put_nd_ra_opts(…)`."""
     reader.cursor.at += 1
     reader.cursor.expect("(")
     reader.result(target)

@@ -52,7 +52,6 @@ class Service(Value, frozen=True):
         return f"{self.keyword}();" if SERVICES[self.keyword][1] else f"{self.keyword};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in."""
         return [controller(SERVICES[self.keyword][0], environment)]
 
 
@@ -136,7 +135,6 @@ def _read_log_argument(reader: Reader, arguments: dict[str, str]) -> None:
 
 
 def read_log(reader: Reader) -> Log:
-    """`log(…)`."""
     cursor = reader.cursor
     cursor.at += 1
     arguments: dict[str, str] = {}
@@ -150,7 +148,7 @@ def read_log(reader: Reader) -> Log:
 
 
 def read_service(reader: Reader) -> Service:
-    """One of `SERVICES`."""
+    """Parse one of `SERVICES`."""
     keyword = reader.cursor.take().name
     if SERVICES[keyword][1]:
         reader.cursor.expect("(")
@@ -159,7 +157,7 @@ def read_service(reader: Reader) -> Service:
 
 
 def read_bind_vport(reader: Reader) -> BindVport:
-    """`bind_vport("VPORT", PARENT)`."""
+    """Parse `bind_vport("VPORT", PARENT)`."""
     cursor = reader.cursor
     cursor.at += 1
     cursor.expect("(")
@@ -171,7 +169,7 @@ def read_bind_vport(reader: Reader) -> BindVport:
 
 
 def read_handle_svc_check(reader: Reader) -> HandleSvcCheck:
-    """`handle_svc_check(PORT)`."""
+    """Parse `handle_svc_check(PORT)`."""
     reader.cursor.at += 1
     reader.cursor.expect("(")
     port = reader.sized_field(0)
@@ -195,7 +193,7 @@ def is_uuid(text: str) -> bool:
 
 
 def _read_event(reader: Reader) -> str:
-    """`event = "EVENT"`."""
+    """Parse `event = "EVENT"`."""
     cursor = reader.cursor
     if not cursor.match_id("event"):
         raise cursor.error("Expecting 'event' option")
@@ -208,7 +206,7 @@ def _read_event(reader: Reader) -> str:
 
 
 def read_trigger_event(reader: Reader) -> TriggerEvent:
-    """`trigger_event(event = "EVENT", …)`."""
+    """Parse `trigger_event(event = "EVENT", …)`."""
     cursor = reader.cursor
     cursor.at += 1
     cursor.expect("(")

@@ -23,7 +23,6 @@ class SetQueue(Value, frozen=True):
         return f"set_queue({self.queue});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`set_queue`."""
         return [openflow.SetQueue(self.queue)]
 
 
@@ -68,7 +67,7 @@ class Sample(Value, frozen=True):
 
 
 def read_set_queue(reader: Reader) -> SetQueue:
-    """`set_queue(QUEUE)`."""
+    """Parse `set_queue(QUEUE)`."""
     cursor = reader.cursor
     cursor.at += 1
     cursor.expect("(")
@@ -82,7 +81,7 @@ def read_set_queue(reader: Reader) -> SetQueue:
 
 
 def read_set_meter(reader: Reader) -> SetMeter:
-    """`set_meter(RATE)` or `set_meter(RATE, BURST)`."""
+    """Parse `set_meter(RATE)` or `set_meter(RATE, BURST)`."""
     cursor = reader.cursor
     cursor.at += 1
     cursor.expect("(")
@@ -127,7 +126,6 @@ def _read_sample_argument(reader: Reader, arguments: dict[str, int | str | Field
 
 
 def read_sample(reader: Reader) -> Sample:
-    """`sample(…)`."""
     cursor = reader.cursor
     cursor.at += 1
     cursor.expect("(")

@@ -22,7 +22,7 @@ from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.row import Table, default_of, table_schema
 
 MIN_ROWS = 8
-"""Fewer rows are quicker one by one."""
+"""Below this number of rows, converting them one by one is faster than a batch."""
 
 MAX_ROWS = 2000
 """The number of rows converted at a time, which bounds the memory for their intermediate forms."""
@@ -118,7 +118,7 @@ class ReadColumn:
 
 
 class _Known(dict[bytes, Any]):
-    """The values of a column, keyed by JSON, which mostly repeats that of other rows."""
+    """A cache of a column's decoded values, keyed by their JSON, because most rows repeat the values of others."""
 
     def __init__(self, column: ReadColumn) -> None:
         self._read, self._default = column.read, column.default

@@ -40,5 +40,5 @@ def check_members(given: Any, what: str, required: Members, optional: Members) -
 
 
 def refused(given: Any, what: str, details: str) -> OvsdbError:
-    """The error for an object."""
+    """The syntax error for a JSON object with invalid members."""
     return syntax_error(given, f"Parsing {what} failed: {details}")

@@ -111,7 +111,7 @@ def _column(name: str, given: Any) -> Column:
 
 @lru_cache(maxsize=256)
 def _type(text: bytes) -> Type:
-    """Most columns have the type of another."""
+    """Parse a <type>, with a cache, because many columns have the same type."""
     return type_from_json(json.loads(text))
 
 

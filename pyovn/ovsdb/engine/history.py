@@ -18,7 +18,7 @@ MAX_COMMITS = 1000
 MAX_CHANGES = 200_000
 
 NetChanges = dict[tuple[str, str], Change]
-"""The sum of some commits, by table and uuid."""
+"""The net changes of several commits, keyed by table and uuid."""
 
 
 @dataclass(slots=True, eq=False)
@@ -86,7 +86,7 @@ def merged(commits: Iterable[Committed]) -> list[Change]:
 
 
 def merge(net: NetChanges, commits: Iterable[Committed]) -> None:
-    """Add later commits to the sum of earlier ones; rows that have come and gone leave nothing."""
+    """Merge later commits into `net`. A row that was inserted and then deleted is dropped."""
     for committed in commits:
         add_to(net, committed.changes)
 

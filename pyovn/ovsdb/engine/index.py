@@ -23,18 +23,15 @@ class Index:
     shared: int = 0
 
     def add(self, row: Any) -> None:
-        """Add a row."""
         self._add(row.uuid, self.keys(row))
 
     def add_all(self, rows: Iterable[Any]) -> None:
-        """Add rows."""
         keys = self.keys
         for row in rows:
             if found := keys(row):
                 self._add(row.uuid, found)
 
     def remove(self, row: Any) -> None:
-        """Remove a row."""
         self._remove(row.uuid, self.keys(row))
 
     def replace(self, old: Any, new: Any) -> None:

@@ -317,7 +317,6 @@ def _classify(value: Any) -> Message:
 
 
 def encode(message: Message) -> bytes:
-    """Encode a message."""
     if isinstance(message, Request):
         return encode_json({"id": message.id, "method": message.method, "params": message.params})
     if isinstance(message, Notify):

@@ -1,4 +1,4 @@
-"""An extension that spares a client the echo of the rows that it inserts; a compiler's first transaction has hundreds of thousands.
+"""An extension that spares a client the echo of the rows that it inserts; ovn-northd's first transaction has hundreds of thousands.
 
 The request `omit_own_rows` names tables. In the update for the session's next transaction, new rows of these tables are `{"insert": true}`.
 A server that does not know the request answers with an error, and sends the rows.
@@ -16,11 +16,11 @@ from pyovn.ovsdb.row import Table, make, table_schema
 METHOD = "omit_own_rows"
 
 OMITTED = msgspec.Raw(b'{"insert":true}')
-"""The <row-update2> of such a row."""
+"""The <row-update2> sent in place of a row that the client inserted itself."""
 _AS_SENT = msgspec.Raw(b"true")
 
 MIN_ROWS = 2000
-"""Fewer rows are not worth a request."""
+"""The minimum number of inserted rows for which `omit_own_rows` is requested."""
 
 
 def predictable_tables(operations: Sequence[Operation]) -> list[str]:

@@ -117,7 +117,7 @@ class Reconnect:
         self._become(State.ACTIVE, now)
 
     def activity(self, now: float) -> None:
-        """Data arrived, or the peer took some."""
+        """Record that the peer is alive: it sent data, or read pending output."""
         self.heard = now
         if self.state is State.PROBED:
             self.state = State.ACTIVE

@@ -74,7 +74,7 @@ def _keys_of(data: TableData, condition: Condition, how: Any) -> Keys:
 
 
 def meets(clauses: Clauses, row: Table) -> bool:
-    """Whether a row is wanted."""
+    """Whether a row satisfies at least one of the monitor's clauses."""
     for probe, wanted in clauses.items():  # noqa: SIM110 - a generator takes twice as long
         if not wanted.isdisjoint(probe.keys(row)):
             return True

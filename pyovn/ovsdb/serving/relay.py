@@ -75,7 +75,6 @@ class Followed:
         return self._commit(puts, transaction_id)
 
     def apply(self, updates: Updates, *, form: str, transaction_id: str) -> list[Change]:
-        """Apply an update."""
         return self._commit(list(self._puts(updates, transaction_id)), transaction_id)
 
     def _commit(self, puts: list[Put], transaction_id: str) -> list[Change]:

@@ -97,7 +97,7 @@ def run_transaction(server: ServerState, session: Session, asked: Parked) -> Any
 def _run(
     server: ServerState, session: Session, served: Served, operations: Sequence[Any], elapsed_ms: float, *, is_trial: bool = False
 ) -> Outcome | None:
-    """Run operations with the session's rights. A trial passes over what would wait, and is rolled back by one more operation."""
+    """Run operations with the session's permissions. A trial run skips operations that would block, and is rolled back."""
     total, restricted = len(operations), is_restricted(served, session)
 
     def parse(transaction: Transaction, given: Any, position: int) -> Operation:

@@ -69,7 +69,7 @@ class ServerState:
         self._busy[session] = None
 
     def plan(self, session: Session) -> None:
-        """Note that the session may be due earlier."""
+        """Reschedule the session, whose next deadline may have moved earlier."""
         self._timers.plan(session.port, session.due())
 
     def now(self) -> float:

@@ -34,7 +34,7 @@ class Watch:
     missed: NetChanges = field(default_factory=dict)
     """The merged changes for this monitor from commits that the history has dropped while the client was slow."""
     shares: dict[int, list[list[Change]]] = field(default_factory=dict)
-    """The changes that concern it and that it has not been sent, keyed by commit's position."""
+    """The changes not yet sent to this monitor, keyed by the commit's position in the history."""
     omitted: dict[int, Sequence[str]] = field(default_factory=dict)
     """The tables whose new rows the client knows, by the position of its own commit."""
 
@@ -45,7 +45,7 @@ class Watch:
 
 
 def _each_once(share: list[list[Change]]) -> Iterable[Change]:
-    """The changes of a share, when they are needed."""
+    """Iterate lazily over overlapping lists of changes, without duplicates."""
     if len({changes[0].table for changes in share}) == len(share):
         yield from chain.from_iterable(share)
     else:

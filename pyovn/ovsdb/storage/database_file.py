@@ -324,7 +324,7 @@ def _replay(database: Database, rows: dict[str, dict[str, Table]], record: dict[
 
 
 def _new_rows(data: TableData, texts: dict[str, msgspec.Raw], version: str) -> dict[str, Table]:
-    """Many insertions at once; none if one is unusual."""
+    """Decode inserted rows as a batch. Returns no rows if any needs the row-by-row decoder."""
     with contextlib.suppress(*UNUSUAL):
         if all(map(UUID.match, texts)):
             values = checking_reader(data).read(list(texts.values()))

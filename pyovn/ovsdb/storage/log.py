@@ -41,7 +41,7 @@ class File(Protocol):
     """A file open for appending; every method may raise `OSError`."""
 
     def append(self, data: bytes) -> None:
-        """Write all of it at the end."""
+        """Append all of `data` to the file."""
 
     def sync(self) -> None:
         """Sync the file to disk."""

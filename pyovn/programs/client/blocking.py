@@ -110,7 +110,6 @@ class BlockingClient:
         return self._sock.fileno()
 
     def close(self) -> None:
-        """Close the connection."""
         self._sock.close()
 
     def _take_unasked(self, message: dict[str, object]) -> None:

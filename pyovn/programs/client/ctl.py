@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import codecs
 import gc
-import posix  # `os` would add a tenth to a short command.
+import posix  # Importing `os` would add a tenth to the run time of a short command.
 import sys
 
 from pyovn.cli.client import CommandError

@@ -46,7 +46,6 @@ class CtlClient:
         return taken
 
     def close(self) -> None:
-        """Close the connection."""
         self._connection.close()
 
 

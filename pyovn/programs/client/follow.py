@@ -31,7 +31,6 @@ def die_of(number: int) -> None:
 
 
 def pause(seconds: float) -> None:
-    """Do nothing for a while."""
     time.sleep(seconds)
 
 

@@ -10,7 +10,6 @@ from pyovn.programs.manual.page import Page
 
 
 def pages() -> list[Page]:
-    """All pages."""
     return [*programs.pages(), *databases.pages(), language.page(), compatibility.page()]
 
 

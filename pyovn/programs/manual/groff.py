@@ -9,7 +9,7 @@ _INDENT = 4
 
 
 def write(page: Page) -> str:
-    """The file's text."""
+    """Render a page as man(7) source."""
     lines = [f'.TH "{page.name.upper()}" {page.section} "" "pyovn {__version__}" "pyovn"', ".nh", ".ad l"]
     lines += [".SH NAME", f"{page.name} \\- {inline(page.summary)}"]
     depth = 0

@@ -46,7 +46,7 @@ class LabMap:
         return database_from(module, backup.encode(), name)
 
     def follow(self) -> None:
-        """Show the lab as it is. Raises `Failed`."""
+        """Update the map from the lab's databases. Raises `Failed` if they do not answer."""
         self._loop.post(partial(self._view.show, *self._copies()))
 
     def close(self) -> None:

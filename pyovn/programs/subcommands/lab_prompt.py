@@ -29,7 +29,7 @@ EXIT = ("exit", "quit")
 
 
 def open_prompt(file: str, options: Options) -> int:
-    """Without a file, on the small network. Returns the exit status."""
+    """Open the prompt on the topology in `file`, or on the default topology. Returns the exit status."""
     try:
         with limited(*LIMITS):
             topology = read(decode(load(file)) if file else SMALL)

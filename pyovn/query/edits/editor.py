@@ -61,7 +61,7 @@ class Editor:
         """Nothing is received: the stores change by themselves."""
 
     def due(self) -> float:
-        """Without a change only an edit that failed is tried again."""
+        """The next retry of a failed edit; all other work is triggered by database changes."""
         return min(writer.due(self._now) for writer in self._writers.values()) if self._may_write else NEVER
 
     def take(self) -> list[Any]:
@@ -69,7 +69,7 @@ class Editor:
         return []
 
     def tick(self, now: float) -> None:
-        """Reads changes and writes missing edits; harmless without any."""
+        """Read the databases' changes, and write the edits that are still needed."""
         self._now = now
         for _ in range(MAX_ROUNDS):
             self._read_changes()
@@ -99,7 +99,6 @@ class Editor:
         return self.is_active and not self.paused
 
     def _read_changes(self) -> None:
-        """Reads changes of all databases."""
         for module, store in self.stores.items():
             changes = store.take_changes() if store.synced else []
             self._has_changes = self._has_changes or bool(changes)

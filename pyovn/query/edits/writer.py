@@ -22,7 +22,7 @@ U = TypeVar("U")
 """A unit: operations that are written together or not at all."""
 
 Unit = Sequence[Operation]
-"""Operations that only make sense together."""
+"""Operations that must be committed in the same transaction."""
 
 
 class Key(NamedTuple):

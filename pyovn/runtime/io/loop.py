@@ -28,7 +28,7 @@ FATAL_SIGNALS = (signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGALRM)
 
 
 class Loop:
-    """Waits for descriptors, timers and signals and runs tasks; with a tape that is replayed, it does not wait."""
+    """Waits for descriptors, timers and signals, and runs tasks. It does not wait while replaying a recording."""
 
     def __init__(self, tape: Recorder | Player | None = None) -> None:
         self.recorder = tape if isinstance(tape, Recorder) else None
@@ -76,7 +76,6 @@ class Loop:
         return any(ready != fd for ready, _ in self._epoll.poll(0, 2))
 
     def add(self, task: Task) -> None:
-        """Add a task."""
         self._tasks.append(task)
 
     def remove(self, task: Task) -> None:

@@ -72,7 +72,6 @@ class Recorder:
         return self._streams
 
     def write(self, kind: str, *words: object, data: bytes = b"") -> None:
-        """Write an entry."""
         self._file.write(json.dumps([kind, len(data), *words]).encode() + b"\n" + data)
 
     @contextlib.contextmanager
@@ -92,7 +91,6 @@ class Recorder:
         return self._listeners - 1
 
     def close(self) -> None:
-        """Close the file."""
         self._file.close()
 
 
@@ -169,7 +167,6 @@ class Player:
             raise TapeError(f"{kind} of {number} was recorded, but the program does something else now")
 
     def close(self) -> None:
-        """Close the file."""
         self._file.close()
 
     def _take(self, kind: str) -> list[Any]:

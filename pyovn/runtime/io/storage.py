@@ -40,7 +40,6 @@ class DiskFile:
         self._descriptor = descriptor
 
     def append(self, data: bytes) -> None:
-        """Write all of it at the end."""
         written = os.write(self._descriptor, data)
         if written < len(data):
             left = memoryview(data)[written:]
@@ -48,15 +47,12 @@ class DiskFile:
                 left = left[os.write(self._descriptor, left) :]
 
     def sync(self) -> None:
-        """Sync the file to disk."""
         os.fsync(self._descriptor)
 
     def truncate(self, length: int) -> None:
-        """Truncate the file to `length` bytes."""
         os.ftruncate(self._descriptor, length)
 
     def close(self) -> None:
-        """Close the file."""
         os.close(self._descriptor)
 
 

@@ -41,7 +41,7 @@ _SIZE_AT, _BESIDE_SIZE_AT = _Message.size.offset, _Head.beside_size.offset
 
 
 class Batch:
-    """Buffers for messages."""
+    """Preallocated buffers for `recvmmsg`."""
 
     def __init__(self) -> None:
         self._receive = ctypes.CDLL(None).recvmmsg
@@ -78,7 +78,7 @@ def shared() -> Batch:
 
 
 class SendBatch:
-    """Headers for messages to send."""
+    """Preallocated message headers for `sendmmsg`."""
 
     def __init__(self) -> None:
         self._send = ctypes.CDLL(None).sendmmsg
@@ -98,5 +98,5 @@ class SendBatch:
 
 @cache
 def shared_sender() -> SendBatch:
-    """The headers of this process."""
+    """The `SendBatch` that all sockets of this process share."""
     return SendBatch()

@@ -60,7 +60,6 @@ class DeviceUsers:
         return [] if old == new else [each[0] for each in (old, new) if each is not None]
 
     def close(self) -> None:
-        """Close the socket."""
         self._watch.close()
 
 

@@ -123,7 +123,6 @@ class Channel:
                 yield [reply for reply in replies if needle in reply]
 
     def close(self) -> None:
-        """Close the socket."""
         self._sock.close()
 
 

@@ -27,7 +27,7 @@ _KIND, _OPTIONS, _DESCRIPTOR, _FLAGS, _ID, _DIRECT_ACTION = 1, 2, 6, 8, 11, 1
 
 
 def attach(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
-    """Attach a program before those of other tools, in the place of the switch's others. Nothing happens if it is there."""
+    """Attach a program ahead of other tools' programs, replacing the switch's earlier ones. Does nothing if it is already attached."""
     with _programs(ifindex, hook) as (former, _):
         if [*map(bpf.id_of, former)] == [bpf.id_of(program)]:
             return
@@ -96,7 +96,7 @@ def _programs(ifindex: int, hook: int = bpf.INGRESS) -> Iterator[tuple[list[int]
 
 
 def _filters(ifindex: int, hook: int) -> list[int]:
-    """The id of the program for the switch's filter, 0 for each other."""
+    """For each tc filter of a device: its program id if the filter is the switch's, otherwise 0."""
     ids = []
     with suppress(OSError), closing(Netlink()) as netlink:
         for reply in netlink.request(_GET_FILTER, _MESSAGE.pack(0, ifindex, 0, _PARENTS[hook], 0), DUMP):

@@ -82,11 +82,10 @@ class InternalPorts:
                 yield os.fsdecode(alias.removeprefix(_PURPOSE))
 
     def close(self) -> None:
-        """Close the socket."""
         self._netlink.close()
 
     def _ask(self, request: bytes) -> Link | None:
-        """None if the device does not exist."""
+        """Query a device over netlink; None if the device does not exist."""
         try:
             return links.get(self._netlink, request)
         except OSError:

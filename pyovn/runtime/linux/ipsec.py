@@ -39,7 +39,6 @@ class Selector(NamedTuple):
     mask: int = 0
 
     def matches(self, flow: Traffic) -> bool:
-        """Whether the flow is one of them."""
         number = int.from_bytes(flow.ends) << 16 | flow.port
         return flow.direction == self.direction and self.size in (0, len(flow.ends)) and not (number ^ self.value) & self.mask
 
@@ -79,7 +78,6 @@ class Policies:
         return any(self.cover(flow) != was for flow, was in before.items())
 
     def close(self) -> None:
-        """Close the socket."""
         if self._watch is not None:
             self._watch.close()
 

@@ -116,7 +116,6 @@ class Netlink:
                 replies.append(reply)
 
     def close(self) -> None:
-        """Close the socket."""
         self._sock.close()
 
 
@@ -150,5 +149,4 @@ class Watch:
                 is_complete = False
 
     def close(self) -> None:
-        """Close the socket."""
         self._sock.close()

@@ -41,7 +41,6 @@ class PathMtuWatch:
         return {host for sock in self._sockets for host in _too_long_for(sock)}
 
     def close(self) -> None:
-        """Close the sockets."""
         for sock in self._sockets:
             sock.close()
 

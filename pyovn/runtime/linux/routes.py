@@ -69,7 +69,6 @@ class Routes:
         return self._differ([key for key, route in self._known.items() if route is not None and route.is_narrow])
 
     def close(self) -> None:
-        """Close the sockets."""
         self._netlink.close()
         self._watch.close()
         self._paths.close()

@@ -21,6 +21,6 @@ Program: TypeAlias = Sequence[tuple[int, int, int, int]]
 
 
 def attach_filter(sock: socket.socket, program: Program, option: int = FILTER) -> None:
-    """Raises `OSError`."""
+    """Attach a classic BPF program to a socket; raises `OSError` if the kernel rejects it."""
     code = ctypes.create_string_buffer(b"".join(struct.pack("=HBBI", *instruction) for instruction in program))
     sock.setsockopt(socket.SOL_SOCKET, option, struct.pack("@HP", len(program), ctypes.addressof(code)))

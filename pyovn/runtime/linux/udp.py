@@ -53,7 +53,7 @@ class Datagram(NamedTuple):
     ttl: int = 0
     size: int = 0
     device: int = 0
-    """The index of the device by which it came."""
+    """The ifindex of the receiving device."""
 
 
 class SendOptions(NamedTuple):
@@ -151,7 +151,6 @@ class UdpPort:
                 self.send(payload[at : at + size], to, options, flow=flow)
 
     def close(self) -> None:
-        """Close the sockets."""
         for sock in (self._sock, *self._senders.values(), *self._queues.values()):
             sock.close()
 

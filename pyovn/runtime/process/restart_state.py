@@ -8,7 +8,7 @@ from pyovn.runtime.process.descriptors import memfd_create
 
 
 class Memory:
-    """Created before the process forks; gone when the last of them has ended."""
+    """A text shared across forks. Create it before forking; it is freed when the last of the processes exits."""
 
     def __init__(self) -> None:
         self._descriptor = memfd_create("memory")

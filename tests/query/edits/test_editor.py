@@ -72,7 +72,7 @@ def test_refused_edit_is_computed_again(world, monkeypatch):
     assert world.names == {"a", "b1"}
 
 
-def test_nothing_is_written_or_due_while_any_database_is_away(world):
+def test_nothing_is_written_or_due_while_a_database_is_disconnected(world):
     world.ask(taken="taken", wrong="taken")
     world.editor.tick(0.0)
     world.other.connected = False
