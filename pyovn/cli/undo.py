@@ -126,7 +126,7 @@ def plan(copy: Database, commits: Sequence[PastCommit], chosen: Sequence[PastCom
     if outcome is not None and outcome.error is not None:
         raise CommandError(f"later transactions conflict: {printable(outcome.error.details or str(outcome.error))}")
     changes = done[0].changes if done else ()
-    if taken := next(_given_away(copy, changes, chosen), ""):
+    if taken := next(_reused_identifiers(copy, changes, chosen), ""):
         raise CommandError(f"later transactions conflict: {printable(taken)}")
     return [*is_same_database, *operations, comment, Commit(durable=True)], changes
 
@@ -141,7 +141,7 @@ def _identifiers(row: Table | None) -> set[str]:
     return {f"address {word}" for word in words if ":" in word or "." in word}
 
 
-def _given_away(copy: Database, changes: Sequence[Change], chosen: Sequence[PastCommit]) -> Iterator[str]:
+def _reused_identifiers(copy: Database, changes: Sequence[Change], chosen: Sequence[PastCommit]) -> Iterator[str]:
     """The restored names and addresses that another row has taken meanwhile."""
     restored = {change.uuid for commit in chosen for change in commit.changes}
     for change in changes:

@@ -15,7 +15,7 @@ COMPACT = (":", ",")
 SPACED = (": ", ", ")
 
 
-class _How:
+class _ScannerSettings:
     """The scanner's settings for numbers and objects, as in `json.loads`."""
 
     strict = True
@@ -30,7 +30,7 @@ def _scanner() -> Callable[[str, int], tuple[Any, int]]:
     try:
         from _json import make_scanner
 
-        scan: Callable[[str, int], tuple[Any, int]] = make_scanner(_How)  # type: ignore[arg-type]
+        scan: Callable[[str, int], tuple[Any, int]] = make_scanner(_ScannerSettings)  # type: ignore[arg-type]
         scan("[0]", 0)
     except (ImportError, AttributeError, TypeError):
         from json import JSONDecoder

@@ -76,8 +76,8 @@ def default_ovs_db(env: Mapping[str, str]) -> str:
 
 def lock_file_of(path: str) -> str:
     """The file whose POSIX lock protects a database file, as Open vSwitch names it."""
-    folder, slash, name = path.rpartition("/")
-    return f"{folder}{slash}.{name}.~lock~"
+    directory, slash, name = path.rpartition("/")
+    return f"{directory}{slash}.{name}.~lock~"
 
 
 def in_folder(folder: str, name: str) -> str:

@@ -58,7 +58,7 @@ class Lookups(Value, frozen=True):
     scope: Scope = NO_SCOPE
 
 
-_CROWDED = (slot.TP_SRC, slot.TP_DST, slot.VLAN_TCI)
+_SHARED_SLOTS = (slot.TP_SRC, slot.TP_DST, slot.VLAN_TCI)
 """Slots that several fields share."""
 
 
@@ -72,7 +72,7 @@ def terms_of(symbol: Symbol, cube: Cube) -> tuple[Term, ...]:
     """The slot values for which the symbol is in the cube."""
     source = symbol.source
     assert source is not None, f"{symbol.name} is no OpenFlow field"
-    if source.parts > 1 or source.slot in _CROWDED or source.full != symbol.full:
+    if source.parts > 1 or source.slot in _SHARED_SLOTS or source.full != symbol.full:
         return _spread(source, cube)
     return ((source.slot, cube[0] << source.shift, cube[1] << source.shift),)
 

@@ -21,7 +21,7 @@ def reassemble(fragments: Sequence[Packet]) -> bytes | None:
         fits = start - layers.l3 + len(payload) <= 0xFFFF
         return frame[: layers.l3] + _ipv4(frame[layers.l3 : start], payload, 0) if fits else None
     head = bytearray(frame[layers.l3 : start - 8])
-    head[_naming(head, range(256))[0]] = frame[start - 8]
+    head[_next_header_offsets(head, range(256))[0]] = frame[start - 8]
     return frame[: layers.l3] + _ipv6(head, payload) if len(head) - 40 + len(payload) <= 0xFFFF else None
 
 
@@ -34,7 +34,7 @@ def fragment(packet: Packet, mtu: int, identification: int) -> list[bytes]:
         size = max(8, mtu - (l4 - l3) & ~7)
         places = ((at, (at - l4) // 8 | _MORE_4 * (at + size < end)) for at in range(l4, end, size))
         return [frame[:l3] + _ipv4(frame[l3:l4], frame[at : min(at + size, end)], word) for at, word in places]
-    named_at, length = _naming(frame[l3:l4], (_HOP_BY_HOP, _ROUTING))
+    named_at, length = _next_header_offsets(frame[l3:l4], (_HOP_BY_HOP, _ROUTING))
     head, start = bytearray(frame[l3 : l3 + length]), l3 + length
     protocol, head[named_at] = head[named_at], _FRAGMENT
     size, frames = max(8, mtu - length - 8 & ~7), []
@@ -50,7 +50,7 @@ def _payload_at(part: Packet) -> int:
     return fragment_header(part.frame, part.layers) + 8
 
 
-def _naming(head: bytes | bytearray, skipped: Sequence[int]) -> tuple[int, int]:
+def _next_header_offsets(head: bytes | bytearray, skipped: Sequence[int]) -> tuple[int, int]:
     """The offset of the IPv6 Next Header field that names the first header not in `skipped`, and the offset of that header."""
     named_at, at = 6, 40
     while at < len(head) and head[named_at] in skipped:

@@ -492,7 +492,7 @@ class Engine:
             if isinstance(declared, Cross):
                 self._follow_sides(live, declared)
             for part, (source, _) in enumerate(declared.parts):
-                assert not isinstance(source, Each) or source.counted, "nobody is told what comes into a bag"
+                assert not isinstance(source, Each) or source.counted, "a bag cannot be the source of a collection"
                 self._followers.setdefault(source, []).append((live, part))
                 for item in self._items_of(source):
                     live.gain_source(part, item)

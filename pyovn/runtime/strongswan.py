@@ -33,7 +33,7 @@ class StrongSwan:
                 path = self._folder / name
                 path.parent.mkdir(parents=True, exist_ok=True)
                 pki.write(path, text, is_private=True)
-            for path in [path for folder in FOLDERS for path in (self._folder / folder).glob(f"{self._prefix}*")]:
+            for path in [path for directory in FOLDERS for path in (self._folder / directory).glob(f"{self._prefix}*")]:
                 if str(path.relative_to(self._folder)) not in files:
                     path.unlink()
         except OSError as error:

@@ -164,8 +164,8 @@ class Choice(Setting[str]):
         return f"{'any' if self.many else 'one'} of {', '.join(self.words)}"
 
     def fault(self, text: str) -> str:
-        said = text.split(",") if self.many else [text]
-        unknown = [word for word in said if word.strip().lower() not in {known.lower() for known in self.words}]
+        given_words = text.split(",") if self.many else [text]
+        unknown = [word for word in given_words if word.strip().lower() not in {known.lower() for known in self.words}]
         return f"is not {self.kind}" if unknown else ""
 
     @property

@@ -61,7 +61,7 @@ class LabStream:
         self.certified_name = ""
         self.on_progress: Callable[[], None] | None = None
         self._unsent: list[bytes] = []
-        self._under_way: deque[tuple[float, bytes | str]] = deque()
+        self._in_flight: deque[tuple[float, bytes | str]] = deque()
         """Segments with their arrival times. A string marks the end of the stream, and gives the reason."""
         self._unread: deque[bytes | str] = deque()
         self._is_reading = True
@@ -98,13 +98,13 @@ class LabStream:
 
     def abort(self) -> None:
         """Close the stream, and discard the data in flight."""
-        self._under_way.clear()
+        self._in_flight.clear()
         self._end(RESET)
 
     def reset(self) -> None:
         """Reset the connection, as a firewall does that has lost its state. Both ends are notified, and data in flight is lost."""
         for end in filter(None, (self, self.peer)):
-            end._under_way.clear()
+            end._in_flight.clear()
             end.hear(RESET)
 
     def hear(self, segment: bytes | str) -> None:
@@ -121,19 +121,19 @@ class LabStream:
 
     def _transmit(self, segment: bytes | str) -> None:
         world = self.way.world
-        self._under_way.append((world.now + self.way.latency(), segment))
+        self._in_flight.append((world.now + self.way.latency(), segment))
         if not self._is_delivering:
             self._is_delivering = True
-            world.at(self._under_way[0][0], self._deliver)
+            world.at(self._in_flight[0][0], self._deliver)
 
     def _deliver(self) -> None:
         assert self.peer is not None
         world, is_open = self.way.world, self.way.is_open()
-        while is_open and self._under_way and self._under_way[0][0] <= world.now:
-            self.peer.hear(self._under_way.popleft()[1])
-        self._is_delivering = bool(self._under_way) and self.peer in self.peer.owner.streams
+        while is_open and self._in_flight and self._in_flight[0][0] <= world.now:
+            self.peer.hear(self._in_flight.popleft()[1])
+        self._is_delivering = bool(self._in_flight) and self.peer in self.peer.owner.streams
         if self._is_delivering:
-            world.at(self._under_way[0][0] if is_open else world.now + RETRANSMIT_S, self._deliver)
+            world.at(self._in_flight[0][0] if is_open else world.now + RETRANSMIT_S, self._deliver)
 
     def _read(self) -> None:
         while self._unread and self._is_reading and (user := self.user) is not None:

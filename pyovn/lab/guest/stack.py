@@ -113,7 +113,7 @@ class Stack:
         for packet in self.leases.tick(now):
             self.send(packet, now)
         for ident, ping in self.pings.items():
-            self._go_on(ident, ping, now)
+            self._continue_ping(ident, ping, now)
         self.tcp.tick(now)
         self._settle(now)
 
@@ -298,7 +298,7 @@ class Stack:
 
     # Pings and errors
 
-    def _go_on(self, ident: int, ping: Ping, now: float) -> None:
+    def _continue_ping(self, ident: int, ping: Ping, now: float) -> None:
         """Send the ping's next request, if it is due."""
         if now < ping.due():
             return

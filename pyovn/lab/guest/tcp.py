@@ -173,7 +173,7 @@ class TcpSocket:
         self._allowed, self._next, self._recover, self._timed = float(self.mss), self.acked, NOWHERE, None
         self.repeated += 1
         self.push(now)
-        self.due = now + self._patience() * 2**self.tries
+        self.due = now + self._retransmission_timeout() * 2**self.tries
 
     def receive(self, segment: Tcp, now: float) -> None:
         if segment.flags & RST:
@@ -241,7 +241,7 @@ class TcpSocket:
             self._allowed, self._recover = self._threshold, NOWHERE
         else:
             self._repeat()
-        self.due = now + self._patience() if ack < self._sent else NEVER
+        self.due = now + self._retransmission_timeout() if ack < self._sent else NEVER
 
     def _accept(self, at: int, payload: bytes, last: bool) -> None:
         """Accept in-order data, and out-of-order data once the gap before it is filled."""
@@ -275,7 +275,7 @@ class TcpSocket:
             self._sent = self._next
             self._timed = self._timed or (at, now)
         if self.due == NEVER:
-            self.due = now + self._patience()
+            self.due = now + self._retransmission_timeout()
 
     def _send(self, flags: int, at: int, payload: bytes) -> None:
         options = _MSS + self.mss.to_bytes(2, "big") if flags & SYN else b""
@@ -292,6 +292,6 @@ class TcpSocket:
         else:
             self._rtt, self._deviation = rtt, rtt / 2
 
-    def _patience(self) -> float:
+    def _retransmission_timeout(self) -> float:
         """The retransmission time-out."""
         return max(self._rtt + 4 * self._deviation, MIN_RETRY_S) if self._rtt else FIRST_RETRY_S

@@ -56,8 +56,8 @@ def _daemon(node: Node, target: str) -> LabDaemon[Any]:
     server = node.databases if target == "ovsdb-server" else node.server(f"unix:{target}.sock")
     daemon = server or node.daemons.get(target)
     if daemon is None or not daemon.running:
-        folder = "ovn" if target.startswith("ovn") else "openvswitch"
-        raise ToolError(f'cannot read pidfile "/var/run/{folder}/{target}.pid" (No such file or directory)')
+        directory = "ovn" if target.startswith("ovn") else "openvswitch"
+        raise ToolError(f'cannot read pidfile "/var/run/{directory}/{target}.pid" (No such file or directory)')
     return daemon
 
 

@@ -53,8 +53,8 @@ class Places:
     def _hosts_above(self, step: Step) -> list[str]:
         """The hosts that the nearest text names, if any does."""
         for text in step.above:
-            if told := self._hosts_in_text(text):
-                return told
+            if named_hosts := self._hosts_in_text(text):
+                return named_hosts
             named = [name for name in self.cast.named(text) if self._exists(name)]
             if named:
                 return named

@@ -62,7 +62,9 @@ def search_path(*, uses_own: bool) -> str:
     if uses_own and not (own / "ovn-ctl").exists():
         raise Failed(f"{own}: pyovn's programs are not installed there; install pyovn, or use --real=path for those on PATH")
     folders = [*([str(own)] if uses_own else []), *os.get_exec_path(), "/usr/sbin", "/sbin"]
-    return ":".join(f"{folder}{beside}" for folder in folders for beside in ("", "/../share/openvswitch/scripts", "/../share/ovn/scripts"))
+    return ":".join(
+        f"{directory}{beside}" for directory in folders for beside in ("", "/../share/openvswitch/scripts", "/../share/ovn/scripts")
+    )
 
 
 class RealNetwork(Cloud):

@@ -57,8 +57,8 @@ class RealShell:
         within = ["ip", "netns", "exec", namespace] if namespace else []
         remotes = {key: value for key, value in self.shell.environment.items() if key.endswith("_DB")}
         self._copy_files()
-        folder = COPY + self.shell.files.here if host is self.host else "/run"
-        launched = Launched(host.inside("env", "-C", folder, *within, *command), {**self._environment, **remotes}, stdin)
+        directory = COPY + self.shell.files.here if host is self.host else "/run"
+        launched = Launched(host.inside("env", "-C", directory, *within, *command), {**self._environment, **remotes}, stdin)
         line, jobs = " ".join([name, *words]), self.shell.jobs
         is_server = jobs.in_background or bool(jobs.limit_s or _SERVER.match(line))
         if _ends(launched, STARTING_S if is_server else PATIENCE_S):
@@ -74,8 +74,8 @@ class RealShell:
         """The command line that is run for a command of the page."""
         files = self.shell.files
         if name.startswith("python"):
-            port, folder, bind = server_arguments(words)
-            options = ["--directory", COPY + files.path(folder), *(["--bind", bind] if bind else [])]
+            port, directory, bind = server_arguments(words)
+            options = ["--directory", COPY + files.path(directory), *(["--bind", bind] if bind else [])]
             return [sys.executable, "-I", "-m", "http.server", str(port), *options]
         if shutil.which(name, path=self._environment["PATH"]) is None:
             raise ToolError("command not found", 127, absent=f"this machine has no {name}")

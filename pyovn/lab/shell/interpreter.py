@@ -118,7 +118,7 @@ class Interpreter:
     def _output(self, script: str) -> str:
         """The result of the command substitution `$(SCRIPT)`."""
         inner = replace(self._streams, out=[])
-        self._substituted = self._apart(parse(script), inner, without={"errexit"})
+        self._substituted = self._run_in_subshell(parse(script), inner, without={"errexit"})
         return "".join(inner.out)
 
     # Nodes
@@ -173,7 +173,7 @@ class Interpreter:
         for command in node.commands:
             last = command is node.commands[-1]
             inner = replace(streams, stdin=stdin, out=streams.out if last else [])
-            status = self._apart(command, inner) or (status if "pipefail" in self.expansion.options else 0)
+            status = self._run_in_subshell(command, inner) or (status if "pipefail" in self.expansion.options else 0)
             stdin = "".join(inner.out).splitlines(keepends=True) if not last else []
         return status
 
@@ -181,7 +181,7 @@ class Interpreter:
         """Servers, captures and pings become jobs; everything else ends before the next command begins."""
         outer, self.jobs.in_background = self.jobs.in_background, True
         try:
-            status = self._apart(node, streams)
+            status = self._run_in_subshell(node, streams)
         finally:
             self.jobs.in_background = outer
         self.variables["!"] = str(self.jobs.running[-1].pid) if self.jobs.running else ""
@@ -202,7 +202,7 @@ class Interpreter:
             self.exported, self.variables.readonly, expansion.options = sets
             self.functions, self.files.here, self._streams, self.at_exit, self.frames, expansion.arguments = outer
 
-    def _apart(self, node: Node, streams: Streams, without: Set[str] = frozenset()) -> int:
+    def _run_in_subshell(self, node: Node, streams: Streams, without: Set[str] = frozenset()) -> int:
         """Run in a subshell, without some of the options."""
         with self.subshell():
             self.expansion.options -= without
@@ -223,7 +223,7 @@ class Interpreter:
         return status
 
     def _group(self, node: CommandGroup, streams: Streams) -> int:
-        run = self._apart if node.apart else self.execute
+        run = self._run_in_subshell if node.apart else self.execute
         return self._redirected(node.redirects, streams, lambda inner: run(node.body, inner))
 
     def _if(self, node: If, streams: Streams) -> int:
@@ -381,7 +381,7 @@ class Interpreter:
 
     def _unknown(self, words: list[str], streams: Streams) -> int:
         """Run a script from the host's files. If there is none, list the available programs."""
-        for path in [words[0]] if "/" in words[0] else [f"{folder}/{words[0]}" for folder in ("/usr/local/bin", "/usr/bin")]:
+        for path in [words[0]] if "/" in words[0] else [f"{directory}/{words[0]}" for directory in ("/usr/local/bin", "/usr/bin")]:
             if self.files.path(path) in self.files.texts:
                 text = self.files.read(path)
                 shebang = re.match(r"#!\S*/(?:env )?(.+)", text)
@@ -403,7 +403,7 @@ class Interpreter:
             self.functions, self.frames, self.variables.readonly, self.expansion.options = {}, [], set(), set(options)
             self.entered, self._is_tested, self.loops = [], False, 0
             try:
-                return self._apart(parse(text), streams)
+                return self._run_in_subshell(parse(text), streams)
             finally:
                 self.entered, self._is_tested, self.loops = outer
 

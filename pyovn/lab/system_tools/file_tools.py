@@ -70,7 +70,7 @@ def remove(files: Files, options: ToolArguments, stdin: str) -> Outcome:
     for name in options.operands:
         path = files.path(name)
         if path in files.folders and ("r" in options or "R" in options):
-            files.folders = {folder for folder in files.folders if not f"{folder}/".startswith(f"{path}/") or folder == "/"}
+            files.folders = {directory for directory in files.folders if not f"{directory}/".startswith(f"{path}/") or directory == "/"}
             files.texts = {file: text for file, text in files.texts.items() if not file.startswith(f"{path}/")}
         elif path in files.folders:
             raise FileError(f"cannot remove '{name}': Is a directory")

@@ -87,7 +87,7 @@ class Systemd:
         return Outcome(f"{long if action == 'status' else state.split()[0]}\n", status=status)
 
     def _unit_file(self, unit: str) -> str:
-        return next(filter(None, (self._shell.files.texts.get(f"{folder}/{unit}.service") for folder in UNIT_FOLDERS)), "")
+        return next(filter(None, (self._shell.files.texts.get(f"{directory}/{unit}.service") for directory in UNIT_FOLDERS)), "")
 
     def _run(self, action: str, unit: str) -> Outcome:
         text = self._unit_file(unit).replace("\\\n", " ")

@@ -133,7 +133,7 @@ class _Compiler:
     def node(self, node: Node) -> None:
         match node:
             case Some(characters, negated):
-                wanted = None if characters == ANY else _Others(characters) if negated else characters
+                wanted = None if characters == ANY else _NegatedClass(characters) if negated else characters
                 self.put(STEP, wanted, len(self.code) + 1)
             case str():
                 self.put(ASSERT, node, len(self.code) + 1)
@@ -175,7 +175,7 @@ class _Compiler:
 
 
 @dataclass(frozen=True, slots=True)
-class _Others:
+class _NegatedClass:
     """A negated character class."""
 
     characters: frozenset[str]

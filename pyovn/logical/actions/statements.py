@@ -49,7 +49,7 @@ class Statements:
     """The OpenFlow actions, once they are known to be the same for all flows."""
 
 
-class _Witness:
+class _TrackingEnvironment:
     """An environment that records whether anything specific to one flow was used."""
 
     def __init__(self, environment: EncodeEnvironment) -> None:
@@ -182,7 +182,7 @@ def encode_statements(
 
 def _encode(part: Statement, environment: EncodeEnvironment) -> openflow.Actions:
     """Encode a statement, and cache the result if it is the same for all flows of the table."""
-    witness = _Witness(environment)
+    witness = _TrackingEnvironment(environment)
     encoded = tuple(encode_all(part.actions, witness))  # type: ignore[arg-type]
     if not witness.was_asked:
         if len(_encoded) >= _KEPT:

@@ -117,7 +117,7 @@ class ReadColumn:
     default: Any
 
 
-class _Known(dict[bytes, Any]):
+class _ValueCache(dict[bytes, Any]):
     """A cache of a column's decoded values, keyed by their JSON, because most rows repeat the values of others."""
 
     def __init__(self, column: ReadColumn) -> None:
@@ -145,7 +145,7 @@ class RowsReader:
         self.struct = _struct([column.name for column in columns], kinds, forbid_unknown_fields=strict, kw_only=True)
         """The struct that a row is decoded to, for `values`."""
         self._decode = msgspec.json.Decoder(self.struct).decode
-        self._known = [None if column.plain else _Known(column) for column in columns]
+        self._known = [None if column.plain else _ValueCache(column) for column in columns]
 
     def read(self, texts: Sequence[msgspec.Raw]) -> list[tuple[Any, ...]]:
         """The values of each row."""

@@ -101,15 +101,15 @@ class _Initial(msgspec.Struct, gc=False):
     initial: msgspec.Raw
 
 
-def _initial_rows(data: TableData, told: Any, version: str) -> Mapping[str, Table | None]:
+def _initial_rows(data: TableData, table_update: Any, version: str) -> Mapping[str, Table | None]:
     """A table's rows from its updates. If these are still encoded, and have the usual form, they are read in batches."""
-    if isinstance(told, msgspec.Raw):
+    if isinstance(table_update, msgspec.Raw):
         with suppress(*UNUSUAL):
-            updates = msgspec.json.decode(told, type=dict[str, _Initial])
+            updates = msgspec.json.decode(table_update, type=dict[str, _Initial])
             values = checking_reader(data).read([update.initial for update in updates.values()])
             return {uuid: make(data.table, uuid, row, version) for uuid, row in zip(updates, values)}
-        told = msgspec.json.decode(told)
-    return {uuid: _row_after(data, uuid, None, update, version) for uuid, update in told.items()}
+        table_update = msgspec.json.decode(table_update)
+    return {uuid: _row_after(data, uuid, None, update, version) for uuid, update in table_update.items()}
 
 
 def _row_after(data: TableData, uuid: str, old: Table | None, update: Mapping[str, Any], version: str) -> Table | None:

@@ -151,7 +151,7 @@ def _transact(server: ServerState, session: Session, request: Request) -> Any:
     own_tables, session.own_tables = session.own_tables, ()
     served = _served(server, session, request)
     if served.forward is not None and any(type(each) is dict and str(each.get("op")) in MODIFYING for each in request.params[1:]):
-        return _pass_on(server, session, request, served)
+        return _forward_to_source(server, session, request, served)
     position = served.history.end
     result = run_transaction(server, session, Parked(request.id, served.name, request.params[1:], server.now(), NEVER))
     if result is not None:
@@ -170,7 +170,7 @@ def _omit_own_rows(server: ServerState, session: Session, request: Request) -> A
     return {}
 
 
-def _pass_on(server: ServerState, session: Session, request: Request, served: Served) -> Any:
+def _forward_to_source(server: ServerState, session: Session, request: Request, served: Served) -> Any:
     """Forward the transaction to the server that the database is relayed from, if the session has the rights for all of it."""
     operations = request.params[1:]
     failure = _failure_of_trial(server, session, served, operations) if is_restricted(served, session) else None

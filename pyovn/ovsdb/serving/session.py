@@ -41,10 +41,10 @@ class Watch:
     def sum_up(self, end: int) -> None:
         """Merge its changes from the commits before a position into `missed`."""
         while self.shares and (position := next(iter(self.shares))) < end:
-            add_to(self.missed, _each_once(self.shares.pop(position)))
+            add_to(self.missed, _unique_changes(self.shares.pop(position)))
 
 
-def _each_once(share: list[list[Change]]) -> Iterable[Change]:
+def _unique_changes(share: list[list[Change]]) -> Iterable[Change]:
     """Iterate lazily over overlapping lists of changes, without duplicates."""
     if len({changes[0].table for changes in share}) == len(share):
         yield from chain.from_iterable(share)
@@ -128,7 +128,7 @@ def flush_watches(session: Session, histories: dict[str, History]) -> None:
             watch.missed.clear()
         for position, share in watch.shares.items():
             ident = history.commits[position - history.start].transaction_id
-            changes, omitted = _each_once(share), watch.omitted.get(position)
+            changes, omitted = _unique_changes(share), watch.omitted.get(position)
             update = watch.view.compose(changes, omitted) if omitted else watch.view.update(ident, changes, position)
             _queue(session, watch, history.told(ident), update)
         watch.shares.clear()

@@ -272,8 +272,8 @@ def _connect_unix(sock: socket, file: str) -> None:
         return
     import os
 
-    folder = os.open(os.path.dirname(file), os.O_PATH | os.O_DIRECTORY)
+    directory = os.open(os.path.dirname(file), os.O_PATH | os.O_DIRECTORY)
     try:
-        sock.connect(f"/proc/self/fd/{folder}/{os.path.basename(file)}")
+        sock.connect(f"/proc/self/fd/{directory}/{os.path.basename(file)}")
     finally:
-        os.close(folder)
+        os.close(directory)

@@ -13,11 +13,11 @@ PATIENCE_S = 2.0
 def ask(command: str, *arguments: str, is_long: bool = False, daemons: tuple[str, ...] = COMPILERS) -> str | None:
     """The reply to a management command; None if there is no such daemon, or it is busy or is the C implementation. Once it has shown
     that it answers, a command that `is_long` may take any time."""
-    folder = os.environ.get("OVN_RUNDIR") or "/var/run/ovn"
+    directory = os.environ.get("OVN_RUNDIR") or "/var/run/ovn"
     for name in daemons:
         try:
-            with open(f"{folder}/{name}.pid", "rb") as pidfile:
-                client = blocking.connect(f"unix:{folder}/{name}.{int(pidfile.readline(32))}.ctl")
+            with open(f"{directory}/{name}.pid", "rb") as pidfile:
+                client = blocking.connect(f"unix:{directory}/{name}.{int(pidfile.readline(32))}.ctl")
         except (OSError, ValueError, blocking.ConnectError):
             continue
         try:

@@ -88,10 +88,10 @@ def _table(name: str, table: type[Table], settings: dict[str, type[Settings]]) -
         yield from _options(f"{name}.{column.name}")
         declared = settings.get(f"{name}.{column.name}")
         if declared is not None:
-            told = setting_docs(declared)
+            descriptions = setting_docs(declared)
             for key, setting in sorted(declared.every.items()):
                 default = f"; default `{str(setting.default).lower()}`" if setting.default not in ("", 0, -1, False) else ""
-                yield Entry(f"{column.name}:{key}", told[key], f"{setting.kind}{default}", depth=1)
+                yield Entry(f"{column.name}:{key}", descriptions[key], f"{setting.kind}{default}", depth=1)
 
 
 def _options(column: str) -> Iterator[Part]:

@@ -8,6 +8,6 @@ import os
 
 def make_folders(*folders: str) -> None:
     """Create missing directories, as when the programs run for the first time. Errors show when a directory is used."""
-    for folder in folders:
+    for directory in folders:
         with contextlib.suppress(OSError):
-            os.makedirs(folder, exist_ok=True)
+            os.makedirs(directory, exist_ok=True)

@@ -12,24 +12,24 @@ MAX_NAME = 107
 
 def connect_unix(sock: socket.socket, file: str) -> None:
     """Connect to the socket `file`."""
-    _through_folder(file, sock.connect)
+    _through_directory(file, sock.connect)
 
 
 def bind_unix(sock: socket.socket, file: str) -> None:
     """Bind to `file`, replacing an existing socket; only the owner and group can connect."""
     with contextlib.suppress(FileNotFoundError):
         os.unlink(file)
-    _through_folder(file, sock.bind)
+    _through_directory(file, sock.bind)
     os.chmod(file, 0o750)
 
 
-def _through_folder(file: str, call: Callable[[str], None]) -> None:
+def _through_directory(file: str, call: Callable[[str], None]) -> None:
     """Call with a short path, through the open directory."""
     if len(os.fsencode(file)) <= MAX_NAME:
         call(file)
         return
-    folder = os.open(os.path.dirname(file) or ".", os.O_PATH | os.O_DIRECTORY)
+    directory = os.open(os.path.dirname(file) or ".", os.O_PATH | os.O_DIRECTORY)
     try:
-        call(f"/proc/self/fd/{folder}/{os.path.basename(file)}")
+        call(f"/proc/self/fd/{directory}/{os.path.basename(file)}")
     finally:
-        os.close(folder)
+        os.close(directory)

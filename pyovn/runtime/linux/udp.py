@@ -145,7 +145,7 @@ class UdpPort:
             else:
                 sender.sendmsg((payload,), ancillary, 0, to)
         except OSError as error:
-            if not size or size >= len(payload) or error.errno not in _CANNOT_CUT:
+            if not size or size >= len(payload) or error.errno not in _SEGMENTATION_ERRORS:
                 raise
             for at in range(0, len(payload), size):
                 self.send(payload[at : at + size], to, options, flow=flow)
@@ -197,7 +197,7 @@ _PATH_MTU = {4: (_IP, _IP_MTU), 6: (_IPV6, _IPV6_MTU)}
 _SERVICE: dict[int, tuple[int, int]] = {4: (_IP, _IP_TOS), 6: (_IPV6, _IPV6_TCLASS)}
 
 
-_CANNOT_CUT = (errno.EINVAL, errno.EIO, errno.EMSGSIZE, errno.EOPNOTSUPP)
+_SEGMENTATION_ERRORS = (errno.EINVAL, errno.EIO, errno.EMSGSIZE, errno.EOPNOTSUPP)
 """The kernel's errors if it, the device or the path does not support segmentation."""
 
 
@@ -222,7 +222,7 @@ def bound_socket(kind: int, protocol: int, port: int, version: int, *, is_shared
         if version == 6 and kind != socket.SOCK_RAW:
             # A raw socket has only one IP version and does not accept this option.
             sock.setsockopt(_IPV6, _IPV6_V6ONLY, 1)
-        for level, option in _HEARS[version]:
+        for level, option in _RECEIVE_OPTIONS[version]:
             sock.setsockopt(level, option, 1)
         set_buffer_size(sock, socket.SO_RCVBUF, BUFFER_SIZE)
         if is_shared:
@@ -234,7 +234,7 @@ def bound_socket(kind: int, protocol: int, port: int, version: int, *, is_shared
     return sock
 
 
-_HEARS = {
+_RECEIVE_OPTIONS = {
     4: ((_IP, _IP_PKTINFO), (_IP, _IP_RECVTOS), (_IP, _IP_RECVTTL)),
     6: ((_IPV6, _IPV6_RECVPKTINFO), (_IPV6, _IPV6_RECVTCLASS), (_IPV6, _IPV6_RECVHOPLIMIT)),
 }
