@@ -874,7 +874,7 @@ class HAChassis(Table, table="HA_Chassis"):
     """A chassis of an HA chassis group."""
 
     chassis_name: str
-    """The name of the southbound Chassis that is a member of the group."""
+    """The chassis."""
 
     priority: Annotated[int, Range(0, 32767)]
     """The priority; the live chassis with the highest one is active."""
