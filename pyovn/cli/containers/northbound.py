@@ -208,7 +208,6 @@ def secure_port(database: Database, uuid: list[str], switch: Switch, lease: Leas
         ops.update(PORTS, [with_uuid(uuid)], row),
         ops.mutate(PORTS, [with_uuid(uuid)], ["external_ids", "insert", as_map(claims)]),
         *more,
-        if_late=f"another port of logical switch {switch.name} has one of the addresses {lease.text}",
     )
 
 
