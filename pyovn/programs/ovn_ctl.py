@@ -293,13 +293,15 @@ class Control:
         return 0
 
     def _take_name(self, name: str) -> None:
-        """Store the chassis name for ovs-ctl. A running ovn-controller first deletes the chassis of another name."""
+        """Store the chassis name for ovs-ctl and systemd. A running ovn-controller first deletes the chassis of another name."""
         controller = self.daemons("controller")
         if any(map(service.pid_of, controller)) and external_id(self.settings, "system-id") != name:
             with exclusive(controller, self.settings):
                 self.stop("controller")
         make_folders(self.ovs.settings)
         Path(self.ovs.settings, "system-id.conf").write_text(f"{name}\n")
+        if not self.settings.is_on("enable"):
+            systemd.store_option(ovn.controller(self.settings, self.ovn), self.settings, "ovn-controller-system-id")
 
     def _redeem(self, text: str, name: str) -> tuple[str, Membership]:
         """Get a certificate for the chassis name, as RBAC demands. A host keeps its name, and a new one takes the token's."""

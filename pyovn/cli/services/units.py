@@ -136,7 +136,7 @@ def with_options(text: str, unit: str, options: Sequence[str]) -> str:
     variable = GROUPS[unit].variable
     # systemd removes quotes twice: when it reads the file, and when it splits the variable into words.
     value = _quoted(" ".join(word if quote(word) == word else _quoted(word) for word in options))
-    kept = (line for line in text.splitlines() if not line.lstrip().startswith(f"{variable}="))
+    kept = (line for line in text.replace("\\\n", "").splitlines() if not line.lstrip().startswith(f"{variable}="))
     return "\n".join((*kept, f"{variable}={value}", ""))
 
 

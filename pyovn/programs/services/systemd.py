@@ -76,6 +76,20 @@ def _lacking_options(unit: str, settings: Settings) -> list[str]:
     return [*(f"--{name}={settings[name]}" for name in differing), *(word for word in settings.extra if word not in own.extra)]
 
 
+def store_option(daemon: Daemon, settings: Settings, name: str) -> None:
+    """Save an option of the command line among those of a daemon's unit, if the unit is in use or has that option already."""
+    if not settings[name] or not (unit := _unit_for(daemon, settings)):
+        return
+    group = MEMBERS[unit].group
+    file = Path(options_file(group))
+    text = file.read_text() if file.exists() else ""
+    options = options_in(text, group)
+    others = [word for word in options if not word.startswith(f"--{name}=")]
+    if others != options or _show(group, "ActiveState") == "active":
+        file.write_text(with_options(text, group, [f"--{name}={settings[name]}", *others]))
+        say(f"Wrote {file}.")
+
+
 def check_restart(daemons: Iterable[Daemon], settings: Settings) -> None:
     """Refuse a restart with options that a daemon's unit would not pass on."""
     for daemon in daemons:

@@ -1,0 +1,38 @@
+"""`ovn-ctl join` on a host whose ovn-controller has a unit. systemd and the other programs are stubs."""
+
+import pytest
+
+from pyovn.cli.services.units import options_in
+from pyovn.programs import ovn_ctl
+from pyovn.programs.services import commands, service, systemd
+
+OLD, NEW = "--ovn-controller-system-id=old", "--ovn-controller-system-id=new"
+
+
+@pytest.mark.parametrize(
+    ("before", "others"),
+    [
+        ("", []),
+        (f'OVN_CTL_OPTS="{OLD}"\n', []),
+        (f'OVN_CTL_OPTS="--rotate=1M \\\n {OLD} -- -vdbg"\n', ["--rotate=1M", "--", "-vdbg"]),
+    ],
+)
+def test_a_renamed_host_starts_in_its_unit_with_the_new_name(tmp_path, monkeypatch, before, others):
+    file, started = tmp_path / "ovn-host", []
+    if before:
+        file.write_text(before)
+    monkeypatch.setattr(systemd, "options_file", lambda _: str(file))
+    monkeypatch.setattr(systemd, "_unit_for", lambda *_: "ovn-controller")
+    monkeypatch.setattr(systemd, "_show", lambda *_: "active")
+    monkeypatch.setattr(systemd, "_systemctl", lambda verb, *_: verb == "start" and started.append("in its unit"))
+    monkeypatch.setattr(service, "start", lambda *_: started.append("outside systemd"))
+    monkeypatch.setattr(service, "pid_of", lambda _: len(started))
+    for module, name in ((commands, "run"), (ovn_ctl, "vsctl"), (ovn_ctl, "external_id")):
+        monkeypatch.setattr(module, name, lambda *_: "")
+    env = {f"{project}_{kind}DIR": str(tmp_path) for project in ("OVS", "OVN") for kind in ("RUN", "LOG", "DB", "SYSCONF")}
+
+    assert ovn_ctl.run(["join", NEW, "--encap-ip=127.0.0.1", "--timeout=0"], env) == 0
+
+    assert started == ["in its unit"]
+    assert options_in(file.read_text(), "ovn-host") == [NEW, *others]
+    assert OLD not in file.read_text()
