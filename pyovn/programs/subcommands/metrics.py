@@ -70,6 +70,8 @@ def _serve(options: Options) -> None:
     network = Network(loop, "", Tls(TlsSettings()))
     service = Service(network, Exporter(partial(_collect_in_fork, loop, options), options.all("name")))
     address, port = options.last("listen", LOOPBACK), options.last("port", PORT)
+    if address.count(":") == 1 or "]:" in address:
+        raise OptionError(f"--listen={address}: give only an IP address here, and the port with --port")
     try:
         listener = listen_on(network, f"ptcp:{port}:{f'[{address}]' if ':' in address else address}", service.accept)
     except RemoteError as error:

@@ -114,3 +114,9 @@ def test_bad_input_gets_one_line(words, capsys, monkeypatch, tmp_path):
     assert main(words.split()) == 1
     out, err = capsys.readouterr()
     assert (out, err.count("\n")) == ("", 1) and err.startswith("pyovn metrics: ")
+
+
+@pytest.mark.parametrize("address", ["127.0.0.1:9000", "[::1]:9000", ":9000"])
+def test_a_port_in_the_listen_address_points_to_the_port_option(address, capsys):
+    assert main([f"--listen={address}"]) == 1
+    assert capsys.readouterr().err == f"pyovn metrics: --listen={address}: give only an IP address here, and the port with --port\n"
