@@ -33,7 +33,11 @@ FOUND = {
     "a port returns while its host is disconnected": (1, port_returns_while_disconnected(Random(1))),
     "other tenants keep the server busy": (1, [["busy-cloud", "a1 node2"]]),
     "a host is without its chassis": (1, [["pinned a0", "on"], ["accident", "chassis-del:node1"], ["accident", "exit:node1"]]),
-}
+    "a port leaves while its host is disconnected": (274, [
+        ["host a1", "node3"], ["off central", "on"], ["wait", 0.003], ["wait", 0.003], ["freeze ovn-controller node3", "on"],
+        ["host a1", ""], ["host b3", "node3"], ["wait", 0.3],
+    ]),
+}  # fmt: skip
 """What seeds have found."""
 
 

@@ -92,13 +92,14 @@ def zones(db: Engine, ref: str) -> Actions:
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return ()
-    name = datapath_name(db, row.datapath)
-    own, dnat, snat = port_zone(db, ref), zone_number(db, f"{name}_dnat"), zone_number(db, f"{name}_snat")
-    return (
-        *((put(PORT_ZONE, own, 0xFFFF),) if own else ()),
-        *((put(DNAT_ZONE, dnat),) if dnat else ()),
-        *((put(SNAT_ZONE, snat),) if snat else ()),
-    )
+    own = port_zone(db, ref)
+    return (*((put(PORT_ZONE, own, 0xFFFF),) if own else ()), *_datapath_zones(db, row.datapath))
+
+
+def _datapath_zones(db: Engine, datapath: str) -> Actions:
+    name = datapath_name(db, datapath)
+    dnat, snat = zone_number(db, f"{name}_dnat"), zone_number(db, f"{name}_snat")
+    return (*((put(DNAT_ZONE, dnat),) if dnat else ()), *((put(SNAT_ZONE, snat),) if snat else ()))
 
 
 def is_localnet(row: sb.PortBinding) -> bool:
@@ -179,7 +180,9 @@ def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
     if row.type == VTEP:
         yield from _from_gateway(db, row, spot)
     if row.type == VIF and not row.parent_port:
-        yield Rule(OFTable.CT_ZONE_LOOKUP, 100, spot.match(INPORT), (*zones(db, ref), resubmit(OFTable.INGRESS)), spot.cookie)
+        # A port that has left can still have a zone (`grace.py`), but no packet may use it.
+        loads = zones(db, ref) if plug or is_here(db, ref) else _datapath_zones(db, row.datapath)
+        yield Rule(OFTable.CT_ZONE_LOOKUP, 100, spot.match(INPORT), (*loads, resubmit(OFTable.INGRESS)), spot.cookie)
 
 
 def _here(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
