@@ -8,8 +8,8 @@ from pyovn.openflow.text.action_text import format_actions
 from pyovn.openflow.text.match_text import format_match
 from pyovn.vswitch.model.bridge import every_rule
 
-VARIES = re.compile("priority=180,conj_id|table=(66|67|69|79),")
-"""Any router on a physical network may win the flow of priority 180. The four tables have what was learned from packets."""
+VARIES = re.compile("table=(66|67|69|79),")
+"""These tables have flows that were learned from packets."""
 
 
 def flows_of(node):

@@ -4,10 +4,9 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from pyovn.controller.addresses import first_mac
 from pyovn.controller.binding.local_datapaths import is_peered, leads_on, peer_of, port_ref
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import chassis_ref
@@ -18,6 +17,7 @@ from pyovn.controller.tables import OUTPORT, OFTable
 from pyovn.openflow.action import Conjunction, Output
 from pyovn.openflow.match import Asked, Match
 from pyovn.packet.address import parse_mac
+from pyovn.packet.address_list import IpAddress, parse_address_list
 from pyovn.query import Engine, index, some
 from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
@@ -27,6 +27,8 @@ log = logging.getLogger("physical")
 
 CONJUNCTION = 100
 """Frames from a host's own MAC address (dimension 1) on the wire of a network with a router (dimension 2)."""
+DESTINATIONS = {4: (0x0800, "ip_dst"), 6: (0x86DD, "ipv6_dst")}
+"""The Ethernet type and the destination field of each IP version."""
 
 
 class RouterPort(NamedTuple):
@@ -35,17 +37,22 @@ class RouterPort(NamedTuple):
     ref: str
     mac: int
     is_gateway: bool
+    is_centralized: bool
+    """Whether the port has a gateway chassis, so that other hosts rarely send from it."""
+    subnets: tuple[IpAddress, ...]
 
 
 def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
     row = db.get(sb.PortBinding, ref)
     peer = peer_of(db, ref) if row and localnet_of(db, row.datapath) else None
     router = db.get(sb.PortBinding, peer) if peer else None
-    mac = first_mac(router.mac) if router else None
+    addresses = parse_address_list(router.mac[0]) if router and router.mac else None
     joined = row is not None and peer is not None and (leads_on(db, ref) or leads_on(db, peer))
-    if row and router and mac is not None and joined and (row.type == PATCH or is_here(db, ref)):
+    if row and router and addresses is not None and joined and (row.type == PATCH or is_here(db, ref)):
         redirect = port_ref(db, f"cr-{router.logical_port}")
-        yield row.datapath, RouterPort(router.uuid, mac, redirect is not None and is_here(db, redirect))
+        is_gateway, is_centralized = redirect is not None and is_here(db, redirect), redirect is not None or row.type != PATCH
+        subnets = tuple(IpAddress(ip.version, ip.number & ip.mask, ip.length) for ip in addresses.ips)
+        yield row.datapath, RouterPort(router.uuid, addresses.mac, is_gateway, is_centralized, subnets)
 
 
 ROUTER_PORTS = index((some(sb.PortBinding, is_peered), _router_port))
@@ -69,19 +76,33 @@ def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
     if row is None or row.type != LOCALNET or spot is None or plug is None:
         return
     own = dict(parse_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or "")).get(PortOptions.network_name(row.options))
-    for router in ROUTER_PORTS(db, row.datapath):
-        yield from _restored(db, row, spot, plug, router)
+    routers = sorted(ROUTER_PORTS(db, row.datapath), key=lambda router: (router.is_centralized, router.mac, router.ref))
+    if routers:
+        yield from _restored(db, row, spot, plug, routers)
+    for router in routers:
         # Keep the source MAC address of a gateway, because the physical network must learn it.
         if own is not None and not router.is_gateway:
             yield _replaced(row, spot, plug, router, own)
 
 
-def _restored(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug, router: RouterPort) -> Iterator[Rule]:
+def _senders(routers: Sequence[RouterPort]) -> Iterator[tuple[int, dict[str, Asked], RouterPort]]:
+    """Yield (priority, match, router). A frame does not identify its router, so choose the first one on the destination's subnet, or
+    else the first of all."""
+    yield 180, {}, routers[0]
+    by_subnet = {subnet: router for router in reversed(routers) for subnet in router.subnets}
+    if any(router is not routers[0] for router in by_subnet.values()):
+        for subnet, router in by_subnet.items():
+            eth_type, field = DESTINATIONS[subnet.version]
+            yield 181 + subnet.length, {"eth_type": eth_type, field: (subnet.number, subnet.mask)}, router
+
+
+def _restored(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug, routers: Sequence[RouterPort]) -> Iterator[Rule]:
     wire, untag = untagged(plug)
-    actions = (*untag, *enter(db, row, spot, plug, (put("eth_src", router.mac),)))
-    cookie, table = cookie_of(router.ref), OFTable.PHYSICAL_TO_LOGICAL
-    yield Rule(table, 180, Match.of({**wire, "conj_id": CONJUNCTION}), actions, cookie)
-    yield Rule(table, 180, Match.of(wire), (Conjunction(CONJUNCTION, 2, 2),), cookie)
+    table = OFTable.PHYSICAL_TO_LOGICAL
+    yield Rule(table, 180, Match.of(wire), (Conjunction(CONJUNCTION, 2, 2),), cookie_of(routers[0].ref))
+    for priority, destination, router in _senders(routers):
+        actions = (*untag, *enter(db, row, spot, plug, (put("eth_src", router.mac),)))
+        yield Rule(table, priority, Match.of({**wire, **destination, "conj_id": CONJUNCTION}), actions, cookie_of(router.ref))
 
 
 def _replaced(row: sb.PortBinding, spot: PortKeys, plug: Plug, router: RouterPort, own: int) -> Rule:
