@@ -33,6 +33,7 @@ FOUND = {
     "a port returns while its host is disconnected": (1, port_returns_while_disconnected(Random(1))),
     "other tenants keep the server busy": (1, [["busy-cloud", "a1 node2"]]),
     "a host is without its chassis": (1, [["pinned a0", "on"], ["accident", "chassis-del:node1"], ["accident", "exit:node1"]]),
+    "a router leaves after a restore": (376, [["gateways a", "node1 node2"], ["restore", "sb"], ["port b2", ""], ["ipv6 b", "on"]]),
     "a port leaves while its host is disconnected": (274, [
         ["host a1", "node3"], ["off central", "on"], ["wait", 0.003], ["wait", 0.003], ["freeze ovn-controller node3", "on"],
         ["host a1", ""], ["host b3", "node3"], ["wait", 0.3],

@@ -97,6 +97,9 @@ def zones(db: Engine, ref: str) -> Actions:
 
 
 def _datapath_zones(db: Engine, datapath: str) -> Actions:
+    """A datapath that is no longer local can still have zones (`grace.py`), but no packet may use them."""
+    if not is_local(db, datapath):
+        return ()
     name = datapath_name(db, datapath)
     dnat, snat = zone_number(db, f"{name}_dnat"), zone_number(db, f"{name}_snat")
     return (*((put(DNAT_ZONE, dnat),) if dnat else ()), *((put(SNAT_ZONE, snat),) if snat else ()))
