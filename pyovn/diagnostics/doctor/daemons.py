@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import calendar
+import math
 from collections.abc import Callable, Iterator
+from contextlib import suppress
 from datetime import datetime
 from functools import partial
 
@@ -32,11 +34,21 @@ def _counter(node: Node, database: str, table: str, column: str) -> int:
     return int(sum(row[column] for row in node.rows(database, table, column)))
 
 
-def _stays_behind(node: Node, wanted: int, reached: Callable[[], int]) -> bool:
+def read_sequence_numbers(node: Node) -> None:
+    """Start the time to catch up for all daemons at once, so that it overlaps with other waits."""
+    for database in [SWITCH] * node.is_host + [NORTHBOUND] * node.is_central + [SOUTHBOUND]:
+        with suppress(CannotCheck):
+            node.sequence_number(database)
+
+
+def _missed_number(node: Node, database: str, reached: Callable[[], float]) -> int | None:
+    """A database's sequence number, if a daemon does not catch up with it in time."""
+    wanted, since = node.sequence_number(database)
     if reached() >= wanted:
-        return False
-    node.system.sleep(SETTLING_S)
-    return reached() < wanted
+        return None
+    if (elapsed := abs(node.system.now() - since)) < SETTLING_S:
+        node.system.sleep(SETTLING_S - elapsed)
+    return wanted if reached() < wanted else None
 
 
 def switch_daemons(node: Node) -> Iterator[Finding]:
@@ -50,7 +62,7 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
         fix = "ovs-vsctl remove Open_vSwitch . other_config flow-restore-wait"
         yield Finding("ovs-vswitchd waits for its flows to be restored, unless it is just restarting", "flow-restore-wait is true", fix)
     counter = partial(_counter, node, SWITCH, SWITCH)
-    if _stays_behind(node, wanted := counter("next_cfg"), lambda: counter("cur_cfg")):
+    if wanted := _missed_number(node, SWITCH, lambda: counter("cur_cfg")):
         evidence = f"cur_cfg is {counter('cur_cfg')}, and next_cfg is {wanted}"
         yield Finding("ovs-vswitchd has not applied the latest changes of its database", evidence, "ovs-ctl restart")
 
@@ -89,11 +101,10 @@ def _late_hosts(node: Node, names: list[str]) -> Iterator[Finding]:
     def progress() -> dict[str, int]:
         return {row["name"]: row["nb_cfg"] for row in node.rows(SOUTHBOUND, "Chassis_Private", "name nb_cfg") if row["name"] in names}
 
-    for top in node.rows(SOUTHBOUND, "SB_Global", "nb_cfg options"):
+    for top in node.rows(SOUTHBOUND, "SB_Global", "options"):
         if not GlobalOptions.enable_chassis_nb_cfg_update(top["options"]):
             raise CannotCheck("hosts do not report their progress, because enable_chassis_nb_cfg_update is false")
-        wanted = top["nb_cfg"]
-        if _stays_behind(node, wanted, lambda wanted=wanted: min(progress().values(), default=wanted)):  # type: ignore[misc]
+        if wanted := _missed_number(node, SOUTHBOUND, lambda: min(progress().values(), default=math.inf)):
             late = sorted(name for name, reached in progress().items() if reached < wanted)
             problem = f"ovn-controller on {some_of(late)} has not applied the latest changes"
             yield Finding(problem, f"its Chassis_Private.nb_cfg is below {wanted}", f"ovn-ctl restart_controller  # on {some_of(late)}")
@@ -107,7 +118,7 @@ def central_daemons(node: Node) -> Iterator[Finding]:
     counter = partial(_counter, node, NORTHBOUND, "NB_Global")
     if node.expects_northd and (finding := local_northd(node)):
         yield finding
-    elif _stays_behind(node, wanted := counter("nb_cfg"), lambda: counter("sb_cfg")):
+    elif wanted := _missed_number(node, NORTHBOUND, lambda: counter("sb_cfg")):
         evidence = f"NB_Global.sb_cfg is {counter('sb_cfg')}, and nb_cfg is {wanted}"
         yield Finding("ovn-northd has not compiled the latest changes", evidence, "ovn-ctl restart_northd")
 

@@ -17,6 +17,7 @@ from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 SWITCH, NORTHBOUND, SOUTHBOUND = "Open_vSwitch", "OVN_Northbound", "OVN_Southbound"
 TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert"}
 """The options of a daemon, each with its column of the table SSL."""
+_SEQUENCE_NUMBERS = {SWITCH: (SWITCH, "next_cfg"), NORTHBOUND: ("NB_Global", "nb_cfg"), SOUTHBOUND: ("SB_Global", "nb_cfg")}
 _BINDING = "logical_port type datapath tunnel_key chassis additional_chassis options mac nat_addresses tag"
 _INTERFACE = "name type ofport error admin_state link_state mtu options external_ids bfd_status"
 
@@ -30,6 +31,7 @@ class Node:
         self._default_southbound, self._rundir = default_sb_db(env), ovs_paths(env).rundir
         self._ovn_rundir = str(paths_of("ovn-", env).rundir).rstrip("/")
         self._connections: dict[str, Fetch | CannotCheck] = {}
+        self._sequence_numbers: dict[str, tuple[int, float]] = {}
 
     @cached_property
     def has_switch(self) -> bool:
@@ -88,6 +90,13 @@ class Node:
         except CannotCheck as error:
             self._connections[database] = error
             raise
+
+    def sequence_number(self, database: str) -> tuple[int, float]:
+        """The number that the clients of a database must catch up with, and the time at which it was read."""
+        if database not in self._sequence_numbers:
+            table, column = _SEQUENCE_NUMBERS[database]
+            self._sequence_numbers[database] = sum(row[column] for row in self.rows(database, table, column)), self.system.now()
+        return self._sequence_numbers[database]
 
     def _tls(self) -> dict[str, str]:
         given = {name: self._options[name] for name in TLS_OPTIONS if name in self._options}

@@ -47,6 +47,8 @@ def examine(node: Node, *, probe: bool) -> list[Result]:
     """Run the checks that apply to the node. There are none if it runs neither a switch with OVN nor a northbound database."""
     checks = (CENTRAL if node.is_central else {}) | (HOST if node.is_host else {})
     checks |= (BOTH if checks else {}) | (PROBES if probe and node.is_host else {})
+    if checks:
+        daemons.read_sequence_numbers(node)
     return [result_of(name, check, node) for name, check in checks.items()]
 
 

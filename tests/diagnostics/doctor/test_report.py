@@ -7,7 +7,7 @@ import pytest
 
 from pyovn.cli import doctor
 from pyovn.cli.why.servers import fetch_through
-from pyovn.diagnostics.doctor.daemons import local_northd
+from pyovn.diagnostics.doctor.daemons import SETTLING_S, local_northd
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, NoAnswer
 from tests.diagnostics.why.small_network import in_lab
@@ -167,3 +167,14 @@ def test_hung_northd_is_restarted_and_a_dead_one_is_started(system):
     for error, fix in ((NoAnswer("timed out"), "ovn-ctl restart_northd"), (CannotCheck("no pidfile"), "ovn-ctl start_northd")):
         system.replies["status"] = error
         assert local_northd(Node(system, {}, {})).fix == fix
+
+
+def test_daemons_that_are_behind_share_one_wait():
+    lab, waits = in_lab(), []
+    system = LabSystem(lab)
+    system.sleep, system.now = waits.append, lambda: NEW_YEAR + sum(waits)
+    lab.must("node1", "ovn-appctl -t ovn-controller debug/pause && ovn-nbctl --wait=sb sync && ovn-nbctl --wait=sb ls-add new")
+    lab.must("node1", "ovn-appctl -t ovn-northd pause && ovn-nbctl set NB_Global . nb_cfg=99")
+    text = run(system, "--nb=tcp:192.168.0.1:6641")[1]
+    assert "ovn-northd has not compiled" in text and "node1 has not applied" in text
+    assert sum(waits) == SETTLING_S
