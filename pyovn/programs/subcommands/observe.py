@@ -5,20 +5,20 @@ from __future__ import annotations
 import os
 import sys
 from collections.abc import Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.observe import INTERVAL_S, USAGE, WRONG, Observation, ObserveHost
 from pyovn.programs.client.appctl import AppctlError, socket_of
-from pyovn.programs.client.blocking import CallError, ConnectError, connect
+from pyovn.programs.client.blocking import BlockingClient, CallError, ConnectError, connect
 from pyovn.programs.client.polling import now, poll_until_ended, time_of_day
 
-PATIENCE_S = 5.0
+PATIENCE_S, RECHECK_S = 5.0, 0.01
 
 
 def main(words: list[str]) -> int:
     """Run until a signal comes, or the output is closed; returns the exit status."""
-    around = ObserveHost(_ask, os.urandom(8).hex(), now, time_of_day, sys.stdout, sys.stderr)
+    around = ObserveHost(_Daemons().ask, os.urandom(8).hex(), now, time_of_day, sys.stdout, sys.stderr)
     try:
         observation = Observation(words, around)
         if "help" in observation.options:
@@ -34,12 +34,34 @@ def main(words: list[str]) -> int:
     return 0
 
 
-def _ask(daemon: str, words: Sequence[str]) -> str:
-    try:
-        with closing(connect(f"unix:{socket_of(f'{daemon[:3]}-appctl', daemon, os.environ)}")) as client:
-            return str(client.call(words[0], list(words[1:]), PATIENCE_S))
-    except CallError as error:
-        is_foreign = "not a valid command" in str(error.error)
-        raise CommandError(f"{daemon} is not pyovn's, or is older" if is_foreign else f"{daemon}: {str(error.error).strip()}") from None
-    except (AppctlError, ConnectError, TimeoutError) as error:
-        raise CommandError(f"{daemon} does not answer: {error}") from None
+class _Daemons:
+    """Sends management commands. After a time-out, a daemon's commands fail at once until it has replied or ended."""
+
+    def __init__(self) -> None:
+        self._pending: dict[str, tuple[BlockingClient, int]] = {}
+        """The connection and the id of each daemon's unanswered request."""
+
+    def ask(self, daemon: str, words: Sequence[str]) -> str:
+        try:
+            if daemon in self._pending:
+                with suppress(CallError, ConnectError):
+                    self._reply(daemon, RECHECK_S)
+            client = connect(f"unix:{socket_of(f'{daemon[:3]}-appctl', daemon, os.environ)}")
+            self._pending[daemon] = client, client.ask(words[0], list(words[1:]))
+            return self._reply(daemon, PATIENCE_S)
+        except CallError as error:
+            is_foreign = "not a valid command" in str(error.error)
+            raise CommandError(f"{daemon} is not pyovn's, or is older" if is_foreign else f"{daemon}: {str(error.error).strip()}") from None
+        except (AppctlError, ConnectError, TimeoutError) as error:
+            raise CommandError(f"{daemon} does not answer: {error}") from None
+
+    def _reply(self, daemon: str, timeout_s: float) -> str:
+        client, request = self._pending.pop(daemon)
+        try:
+            return str(client.answer(request, timeout_s))
+        except TimeoutError:
+            self._pending[daemon] = client, request
+            raise
+        finally:
+            if daemon not in self._pending:
+                client.close()

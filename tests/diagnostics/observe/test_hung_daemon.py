@@ -1,0 +1,25 @@
+"""`pyovn observe` beside a daemon that hangs."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from pyovn.cli.client import CommandError
+from pyovn.programs.subcommands import observe
+
+
+def test_hung_controller_delays_only_one_poll(monkeypatch):
+    client = Mock()
+    client.answer.side_effect = client.call.side_effect = TimeoutError("timed out")
+    monkeypatch.setattr(observe, "socket_of", Mock())
+    monkeypatch.setattr(observe, "connect", Mock(return_value=client))
+    monkeypatch.setattr(observe, "Observation", observation := Mock(return_value=Mock(options=["help"])))
+    observe.main([])
+    ask = observation.call_args.args[1].ask
+    for _ in range(3):
+        with pytest.raises(CommandError, match="does not answer"):
+            ask("ovn-controller", ["pyovn/observe"])
+    assert sum(observe.PATIENCE_S in call.args for call in client.mock_calls) == 1
+    client.answer.side_effect = ["late reply", "new reply"]
+    assert ask("ovn-controller", ["pyovn/observe"]) == "new reply"
+    assert client.close.call_count == 2
