@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
-from functools import cache, partial
+from functools import partial
 from types import ModuleType
 
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
@@ -81,6 +81,8 @@ class Questions:
         self._tls = tls
         self._threads = ThreadPoolExecutor(1)
         self._waiting = 0
+        self._latest: tuple[list[Change], Preview] | None = None
+        """The northbound rows of the latest question without a southbound database, and their compiled network."""
 
     def ask(self, source: str, destination: str, traffic: str, then: Then) -> bool:
         if self._waiting >= MAX_QUESTIONS:
@@ -94,7 +96,7 @@ class Questions:
 
     def _work(self, words: Sequence[str], rows: list[Change], then: Then) -> None:
         try:
-            answer = self._view.answer(self._answer(words, cache(lambda: Preview(scratch(nb, rows), scratch(sb)))))
+            answer = self._view.answer(self._answer(words, rows))
         except (CommandError, CopyError, Unclear) as error:
             answer = refusal(str(error))
         except Unreachable as error:
@@ -107,17 +109,26 @@ class Questions:
         finally:
             self._loop.post(partial(self._finish, then, answer))
 
-    def _answer(self, words: Sequence[str], compiled: Callable[[], Preview]) -> Answer:
+    def _answer(self, words: Sequence[str], rows: list[Change]) -> Answer:
         """Answer as `pyovn why` does. It opens its own connections to the servers, because the map's replicas have no logical flows."""
         with ExitStack() as clients:
             has_hosts, fetches = self._view.southbound is not None, list[Fetch]()
             for where, store, module in zip(self._remotes or ("", ""), self._view.stores, (nb, sb)):
                 client = clients.enter_context(closing(connect(Target(where, module.SCHEMA, tls=self._tls)))) if is_remote(where) else None
                 fetches.append(fetch_through(client, module.SCHEMA) if client else fetch_in(store, tables_of(module)))
-            northbound, southbound = fetches if has_hosts else compiled().fetches
+            northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
             found = answer(northbound, southbound, *words, on_hosts=has_hosts)
             is_tried = is_complete(found.remedy) and is_small(ReadNetwork(northbound, southbound))
-        return tried(found, compiled(), words[0], words[1], on_hosts=has_hosts) if is_tried else found
+        if not is_tried:
+            return found
+        # Testing a fix changes the copy, so it cannot be used again.
+        copy, self._latest = self._compiled(rows), None
+        return tried(found, copy, words[0], words[1], on_hosts=has_hosts)
+
+    def _compiled(self, rows: list[Change]) -> Preview:
+        if self._latest is None or self._latest[0] != rows:
+            self._latest = rows, Preview(scratch(nb, rows), scratch(sb))
+        return self._latest[1]
 
     def _finish(self, then: Then, found: bytes) -> None:
         self._waiting -= 1
