@@ -9,7 +9,6 @@ from typing import NamedTuple
 from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.daemons import local_northd
 from pyovn.diagnostics.doctor.node import Node
-from pyovn.diagnostics.doctor.report import BOTH, HOST, result_of
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.doctor.tunnels import rivals
 from pyovn.diagnostics.why.result import Answer
@@ -34,8 +33,13 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
     """Whether `ovn-northd` runs beside the northbound database, and with `as_host` the faults of the host."""
     if node.expects_northd and (finding := local_northd(node)):
         yield LocalFault("", "", finding)
+    if not as_host or not node.is_host:
+        return
+    # A central node does not need these modules, and importing them would delay every answer.
+    from pyovn.diagnostics.doctor.report import BOTH, HOST, result_of
+
     with suppress(CannotCheck):
-        for check in CHECKS if as_host and node.is_host else ():
+        for check in CHECKS:
             host = _host_name(node)
             yield from (LocalFault(host, check, finding) for finding in result_of(check, (HOST | BOTH)[check], node).findings)
 
