@@ -92,7 +92,7 @@ def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, not
     known = preview.problems() if trial.preview else None
     if (error := preview.transact(trial.operations)) is not None:
         raise ServerError(error)
-    needs = dependencies(preview.stores[0], preview.northbound)
+    needs = dependencies(*preview.stores, preview.northbound)
     failing = list(Gate(preview, needs, well_behaved=trial.well_behaved).newly_failing(expectations))
     refusal = f"{counted(len(failing), 'line')} of {trial.check} would newly fail; nothing was committed" if failing else ""
     if not trial.preview:

@@ -65,7 +65,7 @@ def consequences(preview: Preview, known: set[Problem] | None, max_steps: int | 
         for flow in sorted(some, key=lambda flow: (not flow.is_for_row, flow))
     )
     problems = tuple(NewProblem(each.text, each.remedy) for each in sorted(preview.problems() - known)) if known is not None else ()
-    (traffic, behind), needs = comparison.differences(), tuple(dependencies(preview.stores[0], preview.northbound))
+    (traffic, behind), needs = comparison.differences(), tuple(dependencies(*preview.stores, preview.northbound))
     verdict = CHANGED if traffic or behind else UNKNOWN if needs or comparison.left_out or not unusual else UNCHANGED
     return Consequences(verdict, tuple(listed), problems, traffic, behind, needs, tuple(comparison.left_out))
 

@@ -14,7 +14,8 @@ from pyovn.diagnostics.reach.network import MACHINES
 from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import defaults_of, table_schema
 from pyovn.ovsdb.store import Store
-from pyovn.schemas import nb
+from pyovn.schemas import nb, sb
+from pyovn.schemas.sb_settings import PortOptions
 
 PORT, ROUTER_PORT, ROUTE, POLICY = "Logical_Switch_Port", "Logical_Router_Port", "Logical_Router_Static_Route", "Logical_Router_Policy"
 
@@ -74,9 +75,9 @@ class Dependency(Value, frozen=True):
     """The ports that lose their traffic if it does not hold, where known."""
 
 
-def dependencies(after: Store, changes: Sequence[Change]) -> list[Dependency]:
+def dependencies(after: Store, southbound: Store, changes: Sequence[Change]) -> list[Dependency]:
     """The dependencies of changes that `after` already contains."""
-    found = [each for change in _by_name(changes) for each in (*_of_columns(after, change), *_of_way_out(after, change))]
+    found = [each for change in _by_name(changes) for each in (*_of_columns(after, southbound, change), *_of_way_out(after, change))]
     return sorted(set(found), key=lambda each: (each.table, each.row, each.column, each.sentence))
 
 
@@ -90,7 +91,7 @@ def _name(row: Any) -> str:
     return str(next(filter(None, (getattr(row, column, "") for column in ("name", "ip_prefix", "external_ip", "cidr"))), row.uuid[:8]))
 
 
-def _of_columns(after: Store, change: Change) -> Iterator[Dependency]:
+def _of_columns(after: Store, southbound: Store, change: Change) -> Iterator[Dependency]:
     table, row = change.table.__table__, change.new or change.old
     if table in FOLLOWED and change.new is None:
         return
@@ -106,6 +107,9 @@ def _of_columns(after: Store, change: Change) -> Iterator[Dependency]:
     for key, old, new in _changed(change):
         column, need = key.partition(":")[0], NEEDS.get((table, key)) or NEEDS.get((table, ""))
         if not {key, column}.isdisjoint(("external_ids", *FOLLOWED.get(table, "").split())) or _is_harmless(change, key, old, new):
+            continue
+        if _removes_standbys(after, southbound, change, key):
+            yield Dependency(table, _name(row), key, "the removed standby gateway can no longer take over")
             continue
         sentence = need.format(old=_shown(old), new=_shown(new)) if need else f"the effect of {key} is not examined"
         is_critical = (need or table == PORT) and not _adds_standbys(after, key, old, new)
@@ -140,6 +144,18 @@ def _adds_standbys(after: Store, key: str, old: Any, new: Any) -> bool:
         return False
     rows: Mapping[Any, Any] = after.rows(nb.GatewayChassis) if key == "gateway_chassis" else after.rows(nb.HAChassis)
     return all(rows[added].priority < rows[kept].priority for added in set(new) - set(old) for kept in old)
+
+
+def _removes_standbys(after: Store, southbound: Store, change: Change, key: str) -> bool:
+    """Whether a list of gateways only loses members, and each of its ports is bound to a chassis that stays."""
+    if key not in ("gateway_chassis", "ha_chassis") or not set(getattr(change.new, key)) < set(getattr(change.old, key, ())):
+        return False
+    rows: Mapping[Any, Any] = after.rows(nb.GatewayChassis) if key == "gateway_chassis" else after.rows(nb.HAChassis)
+    names = {rows[uuid].chassis_name for uuid in getattr(change.new, key)}
+    staying = {row.uuid for row in southbound.rows(sb.Chassis).values() if row.name in names}
+    served = {PortOptions.distributed_port(row.options) for row in southbound.rows(sb.PortBinding).values() if row.chassis in staying}
+    ports = set(_ports(after, change.new))
+    return bool(ports) and ports <= served
 
 
 def _words(value: Any) -> set[str]:
