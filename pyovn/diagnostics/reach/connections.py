@@ -42,6 +42,8 @@ class CommittedConnection(NamedTuple):
     label: Bits = 0
     is_answered: bool = False
     """Whether a reply has passed this zone."""
+    transit_host: Bits | None = None
+    """For a localnet port: the host that has this entry because it has routed the packet back to the same physical network."""
 
     @property
     def is_half_open(self) -> bool:

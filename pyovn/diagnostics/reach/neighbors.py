@@ -87,6 +87,8 @@ class Resolution:
         """The ports that may reply, in order of preference: the address's owner, the physical network, a VM with `unknown` addresses."""
         candidates: list[tuple[int, PacketSet, tuple[tuple[Bits, str], ...]]] = []
         receiver = self._scene.receiver
+        # An address that OVN answers for is not outside, even if the reply is lost.
+        answered = [] if self._scene.watched else [box for each in filter(_is_reply, self.walk.lost) for box in each.boxes]
         for received in (each for each in delivered if not _is_reply(each)):
             for number, boxes in cases(received.fields[OUTPORT], received.boxes):
                 port = self._scene.network.port_at(number)
@@ -99,7 +101,7 @@ class Resolution:
                 may_be_inside = self._scene.watched or not self._scene.network.localnets(port.datapath)
                 if port.kind in PHYSICAL or ("unknown" in port.addresses and (may_be_inside or port.kind not in MACHINES)):
                     # No machine has the address of a router, a NAT rule or a load balancer.
-                    inside = equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0]
+                    inside = equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0] + answered
                     others = subtract(others, inside) if inside else others
                     candidates.append((1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),)))
         return [(received, assumed) for _, received, assumed in sorted(candidates, key=lambda each: each[0])]

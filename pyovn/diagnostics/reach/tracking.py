@@ -9,7 +9,7 @@ from pyovn.diagnostics.reach import headers
 from pyovn.diagnostics.reach.addresses import parse_address
 from pyovn.diagnostics.reach.balancers import hairpin_sources
 from pyovn.diagnostics.reach.connections import CommittedConnection, Ends, Zone, ends_of, put_ends, same_ends, turned
-from pyovn.diagnostics.reach.network import ANY_HOST
+from pyovn.diagnostics.reach.network import ANY_HOST, NO_HOST
 from pyovn.diagnostics.reach.output import alternatives
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import divide, subtract
@@ -50,6 +50,8 @@ def _find(packets: PacketSet, zone: Zone, *, translated: bool = False) -> Iterat
                 continue
             boxes = same_ends(theirs, ends, equal(known.zone[2], zone[2], left)[0])[0]
             boxes = same_host(known.zone[1], zone[1], boxes)[0] if boxes else boxes
+            if known.transit_host is not None:
+                boxes = same_host(known.transit_host, packets.fields[HOST], boxes)[0]
             if boxes:
                 yield packets.copy(boxes), known, is_reply
                 left = [] if boxes is left else subtract(left, boxes)
@@ -135,8 +137,11 @@ def ct_clear(walk: SetWalk, packets: PacketSet, action: conntrack.CtClear) -> No
 def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> Sequence[PacketSet]:
     """`ct_commit { … };`: mark and label are set in the connection, and the packets go on untracked."""
     zone, parts = _zone(walk, packets, "dnat"), []
-    for part, known, _ in _find(packets, zone, translated=True):
+    for part, known, is_reply in _find(packets, zone, translated=True):
         old = known or _commit(part, zone, ends_of(part.fields))
+        if known and not is_reply and _is_in_transit(walk, part, known):
+            old = known._replace(transit_host=part.fields[HOST])
+            part.connections = (old, *part.connections)
         # Bits that the actions do not set keep the connection's values.
         inner = part.copy()
         inner.fields[slot.CT_MARK], inner.fields[slot.CT_LABEL] = old.mark, old.label
@@ -146,6 +151,17 @@ def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> 
         ct_clear(walk, part, conntrack.CtClear())
         parts.append(part)
     return parts
+
+
+def _is_in_transit(walk: SetWalk, packets: PacketSet, known: CommittedConnection) -> bool:
+    """Whether a connection's first packets leave by a localnet port that they have already passed.
+
+    One entry stands for that port's zones on the hosts of the sender and the receiver, because both see the replies. A host between them
+    may not see the replies, so it needs its own entry.
+    """
+    outport = packets.fields[OUTPORT]
+    port = walk.network.port_at(outport) if packets.pipeline is Pipeline.EGRESS and isinstance(outport, int) else None
+    return port is not None and port.kind == "localnet" and known.is_half_open and packets.fields[HOST] not in (ANY_HOST, NO_HOST)
 
 
 @effect(conntrack.CtCommitToZone, conntrack.CtCommitNat)
@@ -176,7 +192,23 @@ def ct_nat(walk: SetWalk, packets: PacketSet, action: conntrack.CtNat) -> None:
         # A connection that has been committed without a translation does not get one afterwards.
         if action.address and further.fields[slot.CT_STATE] == _UNKNOWN and not any(known for _, known, _ in _find(further, zone)):
             _translate(further, zone, side, (action.address, 0))
-        walk.go_on(further)
+        elif action.address and side == "src" and further.fields[slot.CT_STATE] == ct.INVALID | ct.TRACKED and walk.context.answering:
+            _translate_after_handshake(walk, further, zone, action.address)
+        if further.boxes:
+            walk.go_on(further)
+
+
+def _translate_after_handshake(walk: SetWalk, packets: PacketSet, zone: Zone, address: str) -> None:
+    """Apply SNAT to the TCP replies of a connection whose SYN has bypassed the zone, and remove them from the set.
+
+    The SYN-ACK is invalid and keeps its source, but conntrack takes the server's next segment for a new connection and translates it. If
+    the client expects the untranslated source, that segment decides the outcome.
+    """
+    segments = having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)[0]
+    if boxes := equal(packets.source, walk.context.sender.ip, segments)[0]:
+        later, packets.boxes = packets.copy(boxes), subtract(packets.boxes, boxes)
+        _translate(later, zone, "src", (address, 0))
+        walk.go_on(later)
 
 
 @effect(balance.CtLb)

@@ -14,7 +14,7 @@ from pyovn.diagnostics.reach.walk import WalkContext
 from pyovn.diagnostics.why.causes.ordered import causes
 from pyovn.diagnostics.why.causes.owners import owner_of
 from pyovn.diagnostics.why.depends import depends
-from pyovn.diagnostics.why.endpoints import INTERNET, End, check_sender, find_end, member_of, unknown_name
+from pyovn.diagnostics.why.endpoints import INTERNET, End, check_sender, find_end, member_of, plain_address, unknown_name
 from pyovn.diagnostics.why.entry import aliases, entry_of, is_inside_address, seen_from_outside
 from pyovn.diagnostics.why.notes import doubts, notes
 from pyovn.diagnostics.why.packet_trace import packet_traces
@@ -124,6 +124,8 @@ def _yes(working: list[Question], failing: list[Cause]) -> Answer:
     question = working[0]
     about = question.start.name, question.goal.name, str(question.traffic)
     sentence = f"{question.start.name} reaches {question.goal.name}"
+    if question.there and plain_address(question.goal.name) not in ("", question.there.destination):
+        sentence += f" at {question.there.destination}"
     ways = hops(question, question.there), hops(question, question.back)
     seen = dict.fromkeys([*(f"not always: {cause.sentence}" for cause in failing), *notes(question)])
     rests_on = tuple(dict.fromkeys(line for each in working for line in depends(each)))

@@ -24,6 +24,7 @@ def test_answers_agree_with_packets(seed):
         pytest.param(106, "m4-10", "203.0.113.102", "icmp", id="ARP for a distributed floating IP does not need the gateway"),
         pytest.param(112, "m1-41", "10.0.1.1", "icmp", id="the parent of a virtual port answers ARP"),
         pytest.param(268, "m3-10", "m3-11", "icmp", id="a flooded copy takes a physical network that is not mapped"),
+        pytest.param(268, "m2-10", "203.0.113.102", "tcp", id="no external machine replaces a lost ARP reply of a router"),
     ],
 )
 def test_answer_agrees_with_packets(seed, source, target, kind):

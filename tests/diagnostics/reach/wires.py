@@ -22,8 +22,8 @@ class Packet(NamedTuple):
     source_port: int
     port: int
     is_reply: bool = False
-    is_third: bool = False
-    """Whether it completes the handshake of TCP."""
+    is_ack: bool = False
+    """Whether it is a TCP segment without SYN."""
 
     def turned(self) -> Packet:
         return Packet(self.target, self.source, self.protocol, self.port, self.source_port, not self.is_reply)
@@ -32,7 +32,7 @@ class Packet(NamedTuple):
         src, dst, protocol, wide = self.source, self.target, self.protocol, self.source >> 32
         body = bytes(20)
         if protocol == TCP:
-            numbers_and_flags = (2, 2, 0x10) if self.is_third else (1, 2, 0x12) if self.is_reply else (1, 0, 0x02)
+            numbers_and_flags = (2, 2, 0x10) if self.is_ack else (1, 2, 0x12) if self.is_reply else (1, 0, 0x02)
             body = tcp.build(tcp.Tcp(self.source_port, self.port, *numbers_and_flags, 1024), src, dst)
         elif protocol == UDP:
             body = udp.build(udp.Udp(self.source_port, self.port, b"hello"), src, dst)
@@ -120,14 +120,15 @@ class Wires:
         return None
 
     def exchange(self, sender: Machine, packet: Packet, receiver: Machine | None, hop: int = 0) -> tuple[bool, bool]:
-        """Whether a packet of a new connection arrives, and whether its reply does, and for TCP the acknowledgment of that."""
+        """Whether a packet of a new connection arrives, and whether its reply does, and for TCP one more segment in each direction."""
         for name in self.network.nodes:
             self.network.must(name, "ovs-appctl dpctl/flush-conntrack")
         there = self.carry(sender, packet, receiver, hop)
         back = there if there is None or there[1].is_reply else self.carry(there[0], there[1].turned(), sender)
         is_answered = back == (sender, packet.turned())
         if is_answered and packet.protocol == TCP:
-            is_answered = self.carry(sender, packet._replace(is_third=True), receiver, hop) == there
+            is_answered = self.carry(sender, packet._replace(is_ack=True), receiver, hop) == there
+            is_answered = is_answered and self.carry(there[0], there[1].turned()._replace(is_ack=True), sender) == back
         return there is not None, is_answered
 
 

@@ -246,3 +246,56 @@ def test_northd_is_not_missed_beside_a_database_of_another_directory(lab):
     system = NodeSystem(lab.nodes["node1"])
     for remote, count in (("unix:/var/run/ovn/ovnnb_db.sock", 1), ("unix:/container/ovnnb_db.sock", 0)):
         assert len(list(local_faults(Node(system, {"OVN_NB_DB": remote}, {}), as_host=False))) == count
+
+
+def test_snat_that_starts_after_the_handshake_breaks_the_connection(lab):
+    lab.must("c", "python3 -m http.server 8080 &")
+    change(lab, "lr-route-add r2 10.0.1.0/24 172.16.0.10")
+    lab.must("b", "curl -m 5 10.0.1.3:8080")
+    assert verdicts(lab, "b", "10.0.1.3", 8080) == (True, True, True)
+    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3 c 02:00:00:00:09:02")
+    assert lab.sh("b", "curl -m 5 10.0.1.3:8080").status
+    assert verdicts(lab, "b", "10.0.1.3", 8080) == (True, False, False)
+    assert "172.16.0.22" in lab.sh("node1", "pyovn why b 10.0.1.3 tcp/8080").out
+
+
+VLAN_WITH_REMOTE_ROUTER = """
+hosts: 3
+switch:
+  red: {subnet: 10.0.1.0/24}
+vm:
+  a: {switch: red, host: node2, address: 10.0.1.2}
+  b: {switch: red, host: node3, address: 10.0.1.3}
+  c: {switch: red, host: node1, address: 10.0.1.4}
+router:
+  r1: {switches: [red], outside: 172.16.0.10/24, gateway: node1}
+"""
+
+
+@pytest.mark.parametrize(("backend", "address", "works"), [("b", "10.0.1.3", False), ("c", "10.0.1.4", True)])
+def test_gateway_on_a_vlan_drops_a_connection_whose_replies_bypass_it(backend, address, works):
+    lab = load(VLAN_WITH_REMOTE_ROUTER)
+    lab.must(backend, "python3 -m http.server 80 &")
+    change(lab, "lsp-add-localnet-port red vlan outside -- set Logical_Switch_Port vlan tag_request=11")
+    change(lab, "set Logical_Router_Port r1-red options:reside-on-redirect-chassis=true -- acl-add red to-lport 1 ip allow-related")
+    change(lab, f"lb-add web 172.16.0.23:80 {address}:80 -- ls-lb-add red web")
+    assert (lab.sh("a", "curl -m 3 172.16.0.23").status == 0, *verdicts(lab, "a", "172.16.0.23")[1:]) == (works,) * 3
+
+
+@pytest.mark.parametrize("in_group", [False, True])
+def test_check_allows_the_removal_of_a_standby_gateway_only(lab, in_group):
+    if in_group:
+        change(lab, "ha-chassis-group-add edge -- lrp-del-gateway-chassis r1-outside node1")
+        change(lab, "--id=@group get HA_Chassis_Group edge -- set Logical_Router_Port r1-outside ha_chassis_group=@group")
+    add = "ha-chassis-group-add-chassis edge" if in_group else "lrp-set-gateway-chassis r1-outside"
+    remove = "ha-chassis-group-remove-chassis edge" if in_group else "lrp-del-gateway-chassis r1-outside"
+    # The gateway with the highest priority is down, so the priorities do not tell which one is active.
+    change(lab, f"{add} down 30 -- {add} node1 20 -- {add} node2 10")
+    lab.wait(10)
+    lab.must("node1", "echo must a internet > expected")
+    assert [lab.sh("node1", f"ovn-nbctl --check=expected {remove} {host}").status for host in ("node1", "node2")] == [1, 0]
+
+
+def test_answer_says_that_an_external_sender_uses_the_floating_ip(lab):
+    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3")
+    assert lab.must("node1", "pyovn why 172.16.0.1 10.0.1.3 tcp/80").startswith("yes: 172.16.0.1 reaches 10.0.1.3 at 172.16.0.22\n")

@@ -47,7 +47,8 @@ def causes(question: Question) -> Iterator[Cause]:
         yield from host_faults(question, back)
         # A reply from another address is dropped by the stateful ACLs of the last port, or else by the VM.
         is_home = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
-        if back.arrived or (is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)):
+        is_translated = there is not None and back.resolved and there.destination == back.source != back.seen_source
+        if back.arrived or is_translated or (is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)):
             yield from wrong_reply_source(question, back)
         yield from () if back.arrived else [dropped(question, back)]
     if question.later is not None and not question.later.arrived:
