@@ -35,7 +35,7 @@ def _counter(node: Node, database: str, table: str, column: str) -> int:
 
 
 def read_sequence_numbers(node: Node) -> None:
-    """Start the time to catch up for all daemons at once, so that it overlaps with other waits."""
+    """Read all sequence numbers now, so that the daemons' `SETTLING_S` periods overlap with each other and with other waits."""
     for database in [SWITCH] * node.is_host + [NORTHBOUND] * node.is_central + [SOUTHBOUND]:
         with suppress(CannotCheck):
             node.sequence_number(database)
@@ -52,7 +52,7 @@ def _missed_number(node: Node, database: str, reached: Callable[[], float]) -> i
 
 
 def switch_daemons(node: Node) -> Iterator[Finding]:
-    """The host's `ovsdb-server` and `ovs-vswitchd`."""
+    """Check the host's `ovsdb-server` and `ovs-vswitchd`."""
     if reason := _failure(lambda: node.settings):
         yield Finding("the switch's ovsdb-server does not answer", reason, "ovs-ctl restart")
     if reason := _failure(lambda: node.system.ask("ovs-vswitchd", "version")):
@@ -68,7 +68,7 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
 
 
 def controller(node: Node) -> Iterator[Finding]:
-    """`ovn-controller` and its connection."""
+    """Check `ovn-controller` and its southbound connection."""
     try:
         status = node.system.ask("ovn-controller", "connection-status").strip()
     except CannotCheck as error:
@@ -92,7 +92,7 @@ def _is_paused(node: Node) -> bool:
 
 
 def all_controllers(node: Node) -> Iterator[Finding]:
-    """The progress that each host has reported."""
+    """Check the `nb_cfg` that each host has reported."""
     own = HostIds.system_id(node.settings) if node.is_host else ""
     return _late_hosts(node, [row["name"] for row in node.all_chassis if row["name"] != own and "is-remote" not in row["other_config"]])
 
@@ -111,7 +111,7 @@ def _late_hosts(node: Node, names: list[str]) -> Iterator[Finding]:
 
 
 def central_daemons(node: Node) -> Iterator[Finding]:
-    """Both databases and `ovn-northd`."""
+    """Check both databases and `ovn-northd`."""
     for database, table, short in ((NORTHBOUND, "NB_Global", "nb"), (SOUTHBOUND, "SB_Global", "sb")):
         if reason := _failure(lambda database=database, table=table: node.rows(database, table, "")):  # type: ignore[misc]
             yield Finding(f"the database {database} does not answer", reason, f"ovn-ctl restart_{short}_ovsdb")
@@ -134,7 +134,7 @@ def local_northd(node: Node) -> Finding | None:
 
 
 def certificate_ends(node: Node) -> Iterator[tuple[str, str, int]]:
-    """The certificate files of the local daemons and of their certificate authority, each with its end as text and as a Unix time."""
+    """The certificate files of the local daemons and of their CA, each with its expiry date as text and as a Unix time."""
     users = [("ovn-controller", SWITCH)] * node.is_host + [("ovnnb_db", NORTHBOUND), ("ovnsb_db", SOUTHBOUND)] * node.has_northbound_server
     files = (path for daemon, database in users for option, path in node.tls_files(daemon, database).items() if option != "private-key")
     for path in sorted(set(files) - {"none"}):
@@ -143,7 +143,7 @@ def certificate_ends(node: Node) -> Iterator[tuple[str, str, int]]:
 
 
 def certificates(node: Node) -> Iterator[Finding]:
-    """No certificate expires soon."""
+    """Check that no certificate expires soon."""
     for path, end, end_s in certificate_ends(node):
         days = (end_s - node.system.now()) / DAY_S
         if days * DAY_S < EXPIRY_WARNING_S:

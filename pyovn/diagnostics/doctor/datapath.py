@@ -20,7 +20,7 @@ class Zone(NamedTuple):
 
     number: str
     owner: str
-    """The logical port or router to which ovn-controller has assigned it, if any."""
+    """The logical port or router to which ovn-controller has assigned the zone, if any."""
     connections: int
     limit: int
 
@@ -31,7 +31,7 @@ class Table(NamedTuple):
     connections: int
     limit: int
     setting: str
-    """The command that sets the limit, up to the number."""
+    """The command that sets the limit, without the final number."""
 
 
 def limited_zones(node: Node, datapath: str) -> list[Zone]:
@@ -47,7 +47,7 @@ def limited_zones(node: Node, datapath: str) -> list[Zone]:
 
 
 def connection_table(node: Node, datapath: str) -> Table:
-    """The datapath's own table, or Linux's, which the kernel module uses."""
+    """The datapath's conntrack table. For the kernel module, that is Linux's table."""
     try:
         count, limit = (int(node.system.ask("ovs-vswitchd", f"dpctl/ct-get-{word}", datapath)) for word in ("nconns", "maxconns"))
         return Table(count, limit, "ovs-appctl dpctl/ct-set-maxconns ")
@@ -59,7 +59,7 @@ def connection_table(node: Node, datapath: str) -> Table:
 
 
 def conntrack(node: Node) -> Iterator[Finding]:
-    """No zone is at its limit, and neither is the whole table."""
+    """Check that no conntrack zone is at its limit, and that the table is not full."""
     for datapath in node.system.ask("ovs-vswitchd", "dpctl/dump-dps").split():
         for zone, owner, count, limit in limited_zones(node, datapath):
             if count >= NEARLY_FULL * limit:
@@ -73,7 +73,7 @@ def conntrack(node: Node) -> Iterator[Finding]:
 
 
 def slow_path(node: Node) -> Iterator[Finding]:
-    """The count of lost packets does not rise."""
+    """Check that the count of packets lost in the slow path does not rise."""
 
     def lost() -> int:
         return sum(map(int, re.findall(r"\blost:(\d+)", node.system.ask("ovs-vswitchd", "dpctl/show"))))

@@ -40,7 +40,7 @@ class Node:
 
     @cached_property
     def is_host(self) -> bool:
-        """Whether the switch is set up for OVN. If its database does not answer, it may be."""
+        """Whether the switch is configured for OVN. Assumed to be true if its database does not answer."""
         try:
             return self.has_switch and bool(HostIds.ovn_remote(self.settings))
         except CannotCheck:
@@ -67,7 +67,7 @@ class Node:
     # Databases
 
     def remote(self, database: str) -> str:
-        """Where a database is. A host uses the same southbound server as its `ovn-controller`."""
+        """The remote of a database. A host uses the same southbound server as its `ovn-controller`."""
         if database != SOUTHBOUND:
             return self.remotes[database]
         if given := self._options.get("sb"):
@@ -148,7 +148,7 @@ class Node:
 
     @cached_property
     def all_chassis(self) -> list[Row]:
-        """Each row also has `ips` and `types`, its tunnel endpoints and tunnel types."""
+        """All `Chassis` rows, each with its tunnel endpoints added as `ips` and its tunnel types as `types`."""
         encaps = {row["_uuid"]: row for row in self.rows(SOUTHBOUND, "Encap", "ip type")}
         rows = self.rows(SOUTHBOUND, "Chassis", "name hostname encaps other_config")
         both = ((row, [encaps[uuid] for uuid in as_list(row["encaps"]) if uuid in encaps]) for row in rows)
@@ -156,7 +156,7 @@ class Node:
 
     @cached_property
     def chassis(self) -> Row:
-        """This host's row."""
+        """This host's `Chassis` row."""
         name = HostIds.system_id(self.settings)
         if (row := next((row for row in self.all_chassis if row["name"] == name), None)) is None:
             raise CannotCheck("this host has no Chassis row")

@@ -14,7 +14,7 @@ from pyovn.diagnostics.doctor.tunnels import rivals
 from pyovn.diagnostics.why.result import Answer
 
 CHECKS = ("switch", "ovn-controller", "identity", "tunnels", "uplinks", "flows", "VM devices", "conntrack", "MAC bindings")
-"""The other checks find faults that `pyovn why` sees in the databases."""
+"""The checks that `pyovn why` runs. It finds the faults of the other checks in the databases by itself."""
 HIDDEN_CAUSES = ("switch", "ovn-controller", "identity", "MAC bindings")
 """These faults can be the real cause of a *no*."""
 MISLEADING = ("switch", "identity")
@@ -30,7 +30,7 @@ class LocalFault(NamedTuple):
 
 
 def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
-    """Whether `ovn-northd` runs beside the northbound database, and with `as_host` the faults of the host."""
+    """The fault of an `ovn-northd` that should run on this machine and, with `as_host`, the faults of the host."""
     if node.expects_northd and (finding := local_northd(node)):
         yield LocalFault("", "", finding)
     if not as_host or not node.is_host:
@@ -51,7 +51,7 @@ def _host_name(node: Node) -> str:
 
 
 def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
-    """The answer with a note for each fault on its path. A fault of a host turns a *yes* into *unknown*, and some also a *no*."""
+    """Add a note for each fault on the path. A host fault turns a *yes* into *unknown*; a `MISLEADING` fault does that to a *no* too."""
     possible = (fault for fault in faults if not fault.host or answer.reached or fault.check in HIDDEN_CAUSES)
     relevant = [fault for fault in possible if not fault.host or _is_on_path(answer, fault)]
     notes = (f"{f'on {host}, ' if host else ''}{finding.problem}: {finding.fix}" for host, _, finding in relevant)

@@ -34,7 +34,7 @@ def uplinks_of(node: Node, bridge: str) -> list[Row]:
 
 
 def uplinks(node: Node) -> Iterator[Finding]:
-    """Each mapped bridge exists, and has an uplink that is up. A bridge with an IP address needs none, because the host may route."""
+    """Check that each mapped bridge exists and has a live uplink. A bridge with an IP address needs none, because the host may route."""
     for network, bridge in mapped_bridges(node).items():
         add_port = ("add-port", bridge, "DEVICE")
         if bridge not in node.bridges:
@@ -57,7 +57,7 @@ def uplinks(node: Node) -> Iterator[Finding]:
 
 
 def flows(node: Node) -> Iterator[Finding]:
-    """The integration bridge and the provider bridges have OpenFlow flows."""
+    """Check that the integration bridge and the provider bridges have OpenFlow flows."""
     node.system.ask("ovs-vswitchd", "version")
     for bridge in sorted({node.integration_bridge, *mapped_bridges(node).values()} & node.bridges.keys()):
         said = node.system.run("ovs-ofctl", "-O", "OpenFlow10,OpenFlow13,OpenFlow15", "dump-aggregate", bridge, "table=0")
@@ -75,7 +75,7 @@ def _mapping(node: Node, network: str, bridge: str) -> str:
 
 
 def mappings(node: Node) -> Iterator[Finding]:
-    """The host has a bridge for each physical network that its gateways, floating IPs and VMs need."""
+    """Check that the host has a bridge for each physical network that its gateways, floating IPs and VMs need."""
     mapped, missing = mapped_bridges(node), dict[str, str]()
     for localnets, reason in _needed_localnets(node):
         if all(network_of(row) not in mapped for row in localnets):
@@ -103,7 +103,7 @@ def _needed_localnets(node: Node) -> Iterator[tuple[list[Row], str]]:
 
 
 def mac_bindings(node: Node) -> Iterator[Finding]:
-    """Routers have the right MAC addresses for the floating IPs and VMs of their physical networks."""
+    """Check that routers have the right MAC addresses for the floating IPs and VMs of their physical networks."""
     switches = node.localnets if node.is_central else [row["datapath"] for _, localnets in node.gateway_ports for row in localnets]
     ports = node.ports_on(switches)
     owners: dict[tuple[str, str], set[int]] = {}

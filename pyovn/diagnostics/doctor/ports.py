@@ -14,7 +14,7 @@ from pyovn.schemas.vswitch_settings import InterfaceIds
 
 
 def devices(node: Node) -> Iterator[Finding]:
-    """The device of each VM exists, is up, and is on the integration bridge."""
+    """Check that the device of each VM exists, is up, and is on the integration bridge."""
     for port, row in node.plugged.items():
         name = row["name"]
         if error := only(row["error"]):
@@ -48,7 +48,7 @@ def devices(node: Node) -> Iterator[Finding]:
 
 
 def bindings(node: Node) -> Iterator[Finding]:
-    """Each `iface-id` names a logical port that this host has bound."""
+    """Check that each `iface-id` names a logical port that this host has bound."""
     rows = {row["logical_port"]: row for row in node.bindings("logical_port", node.plugged)}
     for port, interface in node.plugged.items():
         row = rows.get(port)

@@ -81,7 +81,7 @@ def _echo_request(source: PortAddress, target: PortAddress) -> bytes:
 
 
 def _packet_out(tunnel: Row, frame: bytes, keys: tuple[int, int, int]) -> str:
-    """The encodings are those of ovn-architecture(7)."""
+    """The `packet-out` argument that sends a frame into a tunnel, with the tunnel keys encoded as in ovn-architecture(7)."""
     datapath, inport, outport = keys
     if tunnel["type"] == "vxlan":
         fields = f"set_field:{outport << 12 | datapath}->tun_id"
@@ -91,7 +91,7 @@ def _packet_out(tunnel: Row, frame: bytes, keys: tuple[int, int, int]) -> str:
 
 
 def path_mtus(node: Node) -> Iterator[Finding]:
-    """The network between the hosts carries the largest packets of the tunnels."""
+    """Check that the underlay network carries the largest packets of the tunnels."""
     vm, unanswered = largest_vm(node) if tunnels(node) else None, []
     for tunnel in tunnels(node)[:MAX_PEERS] if vm else ():
         assert vm is not None
@@ -115,7 +115,7 @@ def _answers_ping(node: Node, address: str, size: int) -> bool:
 
 
 def next_hops(node: Node) -> Iterator[Finding]:
-    """Each IPv4 next hop on a physical network answers, with the MAC address that the router has learned."""
+    """Check that each IPv4 next hop on a physical network answers ARP with the MAC address that the router has learned."""
     answers: dict[tuple[str, int, str], str] = {}
     for port, localnets in node.gateway_ports[:MAX_ROUTERS]:
         flows = node.rows(SOUTHBOUND, "Logical_Flow", "actions", "logical_datapath", [["uuid", port["datapath"]]])

@@ -40,7 +40,7 @@ class Result(NamedTuple):
     check: str
     findings: list[Finding]
     not_checked: str
-    """Why it could not run, or could not finish."""
+    """The reason why the check could not run or finish."""
 
 
 def examine(node: Node, *, probe: bool) -> list[Result]:

@@ -1,4 +1,4 @@
-"""The machine as the checks see it, and their results."""
+"""The interface through which checks access the machine, and the types of their results."""
 
 from __future__ import annotations
 
@@ -22,17 +22,17 @@ class Finding(NamedTuple):
     fix: str
     """A command; words in capitals must be replaced."""
     port: str = ""
-    """The logical port, if the fault concerns only one."""
+    """The logical port, if the fault concerns only one port."""
 
 
 class System(Protocol):
-    """Every method raises `CannotCheck` if it fails or takes too long."""
+    """Access to the machine. Every method raises `CannotCheck` if it fails or times out."""
 
     def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
         """Connect to a database."""
 
     def close(self) -> None:
-        """End the connections to databases."""
+        """Close the database connections."""
 
     def ask(self, daemon: str, *words: str) -> str:
         """A local daemon's reply to a management command."""

@@ -34,7 +34,7 @@ def rivals(node: Node) -> list[Row]:
 
 
 def identity(node: Node) -> Iterator[Finding]:
-    """The host is registered under its `system-id`, and no other chassis has its tunnel endpoint."""
+    """Check that the host is registered under its `system-id`, and that no other chassis has its tunnel endpoint."""
     name = HostIds.system_id(node.settings)
     for row in rivals(node):
         problem = f"chassis {row['name']} has this host's tunnel endpoint; has the host's system-id changed?"
@@ -46,7 +46,7 @@ def identity(node: Node) -> Iterator[Finding]:
 
 
 def gateways(node: Node) -> Iterator[Finding]:
-    """Each router's gateway has a host."""
+    """Check that each router's gateway has a host."""
     for row in node.bindings("type", ["chassisredirect", "l3gateway"]):
         if only(row["chassis"]) or not (row["type"] == "chassisredirect" or PortOptions.l3gateway_chassis(row["options"])):
             continue
@@ -61,8 +61,8 @@ def gateways(node: Node) -> Iterator[Finding]:
 
 
 def endpoint(node: Node) -> Iterator[Finding]:
-    """The host has its tunnel endpoint and a usable tunnel type, and BFD is up wherever it runs."""
-    # A wrong endpoint also takes BFD down, which then says nothing about firewalls.
+    """Check that the host has its tunnel endpoint and a usable tunnel type, and that BFD is up wherever it runs."""
+    # A wrong endpoint also takes BFD down, so the BFD state is then no evidence of a firewall.
     yield from list(_wrong_endpoints(node)) or _broken_tunnels(node)
     yield from _wrong_types(node)
 
@@ -135,7 +135,7 @@ def largest_vm(node: Node) -> tuple[str, int] | None:
 
 
 def mtus(node: Node) -> Iterator[Finding]:
-    """The VMs' largest packets fit through the tunnels."""
+    """Check that the VMs' largest packets fit through the tunnels."""
     vm = largest_vm(node) if tunnels(node) else None
     if vm is None:
         return
@@ -151,7 +151,7 @@ def mtus(node: Node) -> Iterator[Finding]:
 
 
 def _dhcp_mtu(node: Node, port: str) -> int:
-    """A guest may use a smaller MTU than its device on the host has."""
+    """The MTU that DHCP gives a port's guest, or 0 if unknown. It may be smaller than the MTU of the device on the host."""
     try:
         flows = node.rows(SOUTHBOUND, "Logical_Flow", "actions", "tags", [["map", [["in_out_port", port]]]])
     except CannotCheck:

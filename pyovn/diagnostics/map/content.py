@@ -20,7 +20,7 @@ from pyovn.diagnostics.picture.svg import svg
 from pyovn.northd.flow import Problem
 
 READABLE_WIDTH, READABLE_HEIGHT, READABLE_BOXES = 1600, 1250, 60
-"""The largest drawing whose text can be read when it is fitted to a usual window, and more boxes than such a drawing can have."""
+"""The size of the largest drawing that is legible in a typical window, and an upper bound for its number of boxes."""
 MAX_WHOLE = 300
 """The page offers to draw the whole network up to this number of boxes."""
 
@@ -61,7 +61,7 @@ def _view(parts: Parts, query: Mapping[str, str]) -> Content:
 
 
 def _group(parts: Parts, group: Group, row: str = "") -> Content:
-    """A group that is too large for the window becomes a list of its boxes."""
+    """The view of one group. A group that is too large for the window becomes a list of its boxes."""
     picture, title = parts.around(group.members, [row]), {"title": f"{group.kind} {group.title}"}
     if drawing := _readable(picture) or (len(group.members) == 1 and draw(picture, 0)):
         return _drawn(parts, picture, drawing) | title
@@ -71,7 +71,7 @@ def _group(parts: Parts, group: Group, row: str = "") -> Content:
 
 
 def _readable(picture: Picture, limits: Iterable[int] = (SEVERAL, FEW, 0)) -> Drawing | None:
-    """The drawing with the first limit of lines in a box that can be read in a window; None if there is none."""
+    """Try each limit on the lines per box, and return the first drawing that is legible in a window, or None."""
     drawings = (draw(picture, limit) for limit in limits if len(picture.places) <= READABLE_BOXES)
     return next((each for each in drawings if each.width <= READABLE_WIDTH and each.height <= READABLE_HEIGHT), None)
 
@@ -115,14 +115,14 @@ def _drawn(parts: Parts, picture: Picture, drawing: Drawing) -> Content:
 
 
 def _located(places: Iterable[Element]) -> Iterator[tuple[Problem, str]]:
-    """The problems of some boxes and of their ports and rules, each with the id of a box. Switches come last, and so count before hosts."""
+    """The problems of boxes and of their ports and rules, each with a box id. Hosts come first, so switches override them in a dict."""
     for place in sorted(places, key=lambda place: place.kind != "host"):
         found = (*place.problems, *(each for port in place.ports for each in port.problems))
         yield from ((problem, place.id) for problem in (*found, *(each for some in place.rules for each in some.problems)))
 
 
 def _problems(places: Iterable[Element], problems: Iterable[Problem] | None = None) -> list[Content]:
-    """Some problems, or else those of the boxes, each with the box at which it is marked."""
+    """The given problems, or by default all problems of the boxes, each with the box at which it is marked."""
     where = dict(_located(places))
     listed = where if problems is None else problems
     return [{"text": each.text, "remedy": each.remedy, "idle": each.is_idle, "place": where.get(each, "")} for each in listed]

@@ -16,7 +16,7 @@ WORTH_PACKING = 1024
 
 
 class BadRequest(Exception):
-    """Not a request that is answered here; `status` is that of the response, after which the connection is closed."""
+    """An invalid or unsupported request. The server responds with `status` and closes the connection."""
 
     def __init__(self, status: int, text: str) -> None:
         super().__init__(text)
@@ -40,7 +40,7 @@ class Response:
 
 
 class Connection:
-    """Bytes to requests, and responses to bytes. Each request has its response before the next one is taken."""
+    """Parses requests and serializes responses. Each request must be answered before the next one is parsed."""
 
     def __init__(self) -> None:
         self._h11 = _server()
@@ -48,7 +48,7 @@ class Connection:
         self._takes_gzip = False
 
     def receive(self, data: bytes) -> None:
-        """Take bytes of the client's."""
+        """Buffer bytes received from the client."""
         if data:
             self._h11.receive_data(data)
 
@@ -76,7 +76,7 @@ class Connection:
             self.receive(waiting.lstrip(b"\r\n"))
 
     def respond(self, response: Response, fields: Mapping[str, str]) -> bytes:
-        """A whole response with these header fields; nothing if another has begun."""
+        """Serialize a complete response with these header fields. Empty if another response has already begun."""
         if self._h11.our_state not in (h11.IDLE, h11.SEND_RESPONSE):
             return b""
         body, more = response.body, {"Content-Type": response.kind}
@@ -90,7 +90,7 @@ class Connection:
         return data
 
     def begin(self, status: int, fields: Mapping[str, str]) -> bytes:
-        """The first part of a response."""
+        """Serialize the status line and header fields of a response."""
         return self._h11.send(h11.Response(status_code=status, reason=HTTPStatus(status).phrase, headers=list(fields.items())))
 
     def more(self, body: bytes) -> bytes:
@@ -123,6 +123,6 @@ def _request(event: h11.Request) -> Request:
     except ValueError:
         raise BadRequest(400, "the address is not valid") from None
     if parts.scheme:
-        # The target's host takes the place of the field (RFC 9112, section 3.2.2).
+        # The host in the request target overrides the `Host` field (RFC 9112, section 3.2.2).
         headers["host"] = parts.netloc
     return Request(event.method.decode(), parts.path or "/", {name: values[-1] for name, values in query.items()}, headers)

@@ -23,7 +23,7 @@ class Group(NamedTuple):
     """One of `GROUPINGS`, or the kind of the group's only box."""
     title: str
     members: tuple[Element, ...]
-    """Its boxes. In a project or namespace, they have only its ports."""
+    """The group's boxes. For a project or namespace, they list only the ports that it owns."""
 
 
 class Parts:
@@ -82,7 +82,7 @@ class Parts:
             yield Group(owner, by, owner, tuple(self.places[ref]._replace(ports=tuple(ports)) for ref, ports in owned[owner].items()))
 
     def around(self, members: Sequence[Element], pinned: Iterable[str] = ()) -> Picture:
-        """Some boxes with the routers of the switches among them, and the switches and physical networks that connect those outwards."""
+        """The picture of some boxes, with their switches' routers, those routers' shared neighbors, and the adjacent physical networks."""
         shown = {place.id: place for place in members}
         for switch in (place for place in members if place.kind == "switch"):
             routers = [each for each in self._near[switch.id] if each.kind == "router"]
@@ -118,6 +118,6 @@ def alone(place: Element) -> Group:
 
 
 def _summary(place: Element) -> Element:
-    """A box that belongs to others too, without its ports and rules."""
+    """A box without its ports and rules, for a switch or router that several groups share."""
     count = len(place.ports)
     return place._replace(notes=(*place.notes, *([f"{count:,} port{'s' * (count > 1)}"] if count else [])), ports=(), rules=())

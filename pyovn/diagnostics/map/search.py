@@ -1,4 +1,4 @@
-"""Finds the groups, boxes, ports, ACLs and load balancers in which all of some words occur."""
+"""Finds the groups, boxes, ports, ACLs and load balancers that contain all search words."""
 
 from __future__ import annotations
 
@@ -18,23 +18,23 @@ class _Entry(NamedTuple):
     title: str
     detail: str
     places: list[str]
-    """The ids of the boxes that have it."""
+    """The ids of the boxes that contain the entry."""
     view: dict[str, str]
-    """The parameters of a view that shows it."""
+    """The parameters of a view that shows the entry."""
     word: str = ""
     """For a port, its name in a question."""
     owners: tuple[str, ...] = ()
-    """The projects, namespaces and hosts that have it, as `KIND TITLE`."""
+    """The projects, namespaces and hosts that the entry belongs to, as `KIND TITLE`."""
 
 
 class Index:
-    """Everything that can be found in one picture."""
+    """The search index of one picture."""
 
     def __init__(self, parts: Parts) -> None:
         self._entries = [entry._replace(text=entry.text.lower()) for entry in _entries(parts)]
 
     def search(self, text: str, *, only_ports: bool = False) -> dict[str, Any]:
-        """The first results and the number of all, with the boxes, ports and owners of all."""
+        """The first `MAX_LISTED` matches and the total count, with the boxes, ports and owners of all matches."""
         matches = [entry for entry in self._entries if entry.word or not only_ports]
         for word in text.lower().split():
             matches = [entry for entry in matches if word in entry.text]

@@ -1,7 +1,6 @@
-"""A read-only HTTP server, as a machine with a stream for each client.
+"""A read-only HTTP server, as a state machine with a stream for each client.
 
-A request that another site caused, or that is for another host name, is refused, so no page that somebody visits can read the network
-through the browser.
+Cross-site requests and requests for another hostname are refused, so other web pages cannot read the network through a user's browser.
 """
 
 from __future__ import annotations
@@ -27,7 +26,7 @@ FIELDS = {
 """The header fields of every response."""
 
 MAX_STREAMS, IDLE_S = 200, 60.0
-"""How many clients there can be, and when a silent one is disconnected."""
+"""The maximum number of clients, and the idle timeout."""
 
 NOT_FOUND = Response(b"There is no such page.\n", status=404)
 
@@ -39,11 +38,11 @@ class Stream:
     heard: float
     connection: Connection = field(default_factory=Connection)
     is_waiting: bool = False
-    """Whether a response has yet to begin or end, so that the client may be silent."""
+    """Whether a response is pending or unfinished, in which case the idle timeout does not apply."""
 
 
 class Server(ABC):
-    """`names` are the host names, besides addresses of this machine, under which it is asked for."""
+    """An HTTP server. `names` are the hostnames that it accepts in the `Host` field, in addition to IP addresses."""
 
     def __init__(self, names: Collection[str]) -> None:
         self._names = frozenset(name.lower() for name in ("localhost", *names))
@@ -54,10 +53,10 @@ class Server(ABC):
     def _answer(self, port: int, request: Request) -> None:
         """Answer an admitted request, with `_send` or `_defer`."""
 
-    # The machine
+    # The `Machine` interface
 
     def receive(self, port: int, data: Any, now: float) -> None:
-        """Take what a client sends."""
+        """Handle bytes from a client."""
         if isinstance(data, Opened):
             if len(self._streams) >= MAX_STREAMS:
                 self._effects.append((port, Close("there are too many connections")))
@@ -72,7 +71,7 @@ class Server(ABC):
             self._serve(port, stream)
 
     def tick(self, now: float) -> None:
-        """Disconnect silent clients."""
+        """Disconnect idle clients."""
         for port in [port for port, stream in self._streams.items() if self._ends(stream) <= now]:
             self._leave(port, "silent")
 
@@ -107,7 +106,7 @@ class Server(ABC):
             self._leave(port, str(error))
 
     def _defer(self, port: int) -> Callable[[Response], None]:
-        """A function that sends the response later, unless the client has gone."""
+        """A function that sends the response later, unless the client has disconnected."""
         stream = self._streams[port]
         stream.is_waiting = True
 
@@ -126,7 +125,7 @@ class Server(ABC):
             self._leave(port, "served")
 
     def _refusal(self, headers: Mapping[str, str]) -> str:
-        """Why a request gets nothing; empty if it does."""
+        """The reason for refusing a request. Empty if the request is allowed."""
         host = headers.get("host", "")
         if not self._is_own(name_of(host)):
             return "This server does not accept this hostname. Start it with --name=NAME to allow it."
@@ -138,7 +137,7 @@ class Server(ABC):
         return ""
 
     def _is_own(self, name: str) -> bool:
-        """Whether a name in a request is this server's. An address always is: no other site can take one as its name."""
+        """Whether a request's hostname is this server's. An IP address is always accepted, because DNS rebinding needs a name."""
         try:
             ip_address(name)
         except ValueError:

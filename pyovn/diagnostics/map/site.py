@@ -1,4 +1,4 @@
-"""The server of the map: the page, its parts, questions and notices of changes."""
+"""The map's HTTP endpoints: the page, its views, reachability questions, and change notifications."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ LOOK_S, BEAT_S = 1.0, 20.0
 
 Then = Callable[[bytes], None]
 Ask = Callable[[str, str, str, Then], bool]
-"""Asks whether the first reaches the second with some traffic, and passes on the answer; False if too many questions wait."""
+"""Submits a reachability question: source, destination, traffic, and a callback for the answer. Returns False if the queue is full."""
 
 
 class Seen(Protocol):
     """The data that the site shows."""
 
     def look(self) -> int:
-        """The number of the picture, which changes with it."""
+        """The picture's version number."""
 
     def state(self, query: Mapping[str, str]) -> bytes:
         """The view of the page that the parameters choose, as JSON."""
@@ -44,7 +44,7 @@ class Site(Server):
         self._ask = ask
         self._metrics = metrics
         self._watchers: dict[int, int] = {}
-        """The streams that follow changes, each with the number of the last picture that it got."""
+        """The streams that subscribe to changes, each with the last picture version that was sent to it."""
         self._look_at = self._beat_at = 0.0
 
     def tick(self, now: float) -> None:

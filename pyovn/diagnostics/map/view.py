@@ -25,7 +25,7 @@ class View:
     def __init__(self, northbound: Store, southbound: Store | None, *, is_live: bool = True) -> None:
         self.picture = Picture((), ())
         self.number = 0
-        """Changes with the picture."""
+        """The version number, which is incremented whenever the picture changes."""
         self._is_live = is_live
         self._connected: list[bool] = []
         self._parts = Parts(self.picture)
@@ -35,13 +35,13 @@ class View:
         self.show(northbound, southbound)
 
     def show(self, northbound: Store, southbound: Store | None) -> None:
-        """Take other stores."""
+        """Switch to other databases."""
         self.northbound, self.southbound = northbound, southbound
         self.stores = [store for store in (northbound, southbound) if store is not None]
         self._finder = Finder(*self.stores)
 
     def look(self) -> int:
-        """Follow the databases; returns the picture's number."""
+        """Rebuild the picture if the databases have changed, and return its version number."""
         connected = [store.connected for store in self.stores]
         if self._finder.read_changes() or connected != self._connected:
             found = picture(self.northbound, self.southbound, self._finder.find())
@@ -55,7 +55,7 @@ class View:
         return all(store.connected for store in self.stores)
 
     def seen(self) -> Picture:
-        """The picture as it is."""
+        """Update the picture and return it."""
         self.look()
         return self.picture
 
@@ -93,5 +93,5 @@ class View:
 
 
 def refusal(text: str) -> bytes:
-    """A question that has no answer, as JSON."""
+    """The error message for a question that cannot be answered, as JSON."""
     return json.dumps({"refused": text}).encode()

@@ -1,4 +1,4 @@
-"""From the last logical flows of a packet to the reason for its drop. Southbound rows are all that a host has for this."""
+"""Derives the reason for a drop from the packet's last logical flows. It uses only southbound rows, because a host has no others."""
 
 from __future__ import annotations
 
@@ -31,12 +31,12 @@ class TraceStep(NamedTuple):
         return stage_named(FlowIds.stage_name(self.flow.external_ids))
 
     def cause(self, kind: str, text: str) -> Cause:
-        """A cause that this flow stands for."""
+        """A `Cause` with this flow's uuid and stage hint."""
         return Cause(kind, text, FlowIds.stage_hint(self.flow.external_ids), self.flow.uuid)
 
 
 def is_refusal(last: TraceStep) -> bool:
-    """Whether a packet that went only to the agent is lost. Others are served, or wait for their next hop's address."""
+    """Whether a packet that went only to ovn-controller was dropped, rather than served or buffered until its next hop is resolved."""
     return _REFUSING.search(last.flow.actions) is not None
 
 
@@ -71,7 +71,7 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
 
 
 def _by_acl(passed: Sequence[TraceStep]) -> Cause:
-    """An ACL's flow writes a verdict, which a later stage carries out."""
+    """The cause of a drop in an ACL stage. The ACL's own flow is earlier in the trace, because it only stores a verdict."""
     last = passed[-1]
     judge = next((each for each in reversed(passed) if each.stage in ACL_EVAL), last)
     flow, direction = judge.flow, "from-lport" if last.flow.pipeline == "ingress" else "to-lport"

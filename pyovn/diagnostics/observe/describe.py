@@ -1,4 +1,4 @@
-"""The agent's answer to `pyovn observe`: sampled packets in the words of the logical network."""
+"""Describes sampled packets in terms of the logical network. ovn-controller runs this code for `pyovn observe`."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ _ON_PURPOSE = ("acl", "acl-default", "port-security")
 
 
 def reply(db: Engine, flows: dict[int, str], request: str) -> str:
-    """The `Answer` to a `Question`. `flows` remembers logical flows by their cookies, which are the first 32 bits of their uuids."""
+    """The `Answer` to a `Question`. `flows` caches logical flows by their cookies, which are the first 32 bits of their uuids."""
     try:
         question = json.decode(request, type=Question)
     except DecodeError as error:
@@ -42,7 +42,7 @@ def reply(db: Engine, flows: dict[int, str], request: str) -> str:
 
 
 def _passed(db: Engine, flows: dict[int, str], directory: Directory, trail: Sequence[tuple[int, int, int]]) -> list[TraceStep]:
-    """Empty unless the last logical flow is known: an earlier one would be blamed wrongly."""
+    """The logical flows that a packet has matched. Empty if the last flow is unknown, so that no earlier flow is blamed wrongly."""
     steps: list[TraceStep] = []
     for _, cookie, key in (each for each in trail if each[1] and _is_logical(each[0])):
         flow, datapath = db.get(sb.LogicalFlow, flows.get(cookie, "")), directory.datapath(key)
@@ -90,7 +90,7 @@ def by_switch(packet: Sampled) -> Cause | None:
 
 
 def by_table(packet: Sampled) -> Cause:
-    """The last OpenFlow flow."""
+    """A cause that names the packet's last OpenFlow flow."""
     if not packet.trail:
         return Cause("openflow", f"no flow for packets of {packet.in_port or 'the switch itself'}")
     table, cookie, _ = packet.trail[-1]

@@ -26,7 +26,7 @@ def _switch_names(datapath: sb.DatapathBinding) -> tuple[str, ...]:
 
 
 class Directory:
-    """The ports that a host has rows of, at one moment."""
+    """A snapshot of the ports in a host's copy of the southbound database."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
@@ -87,7 +87,7 @@ class Directory:
         return tuple(sorted(set(map(self._group_name, self._db.find(sb.PortGroup, "ports", port)))))
 
     def _group_name(self, ref: str) -> str:
-        """Southbound groups are called KEY_NAME, one for each switch."""
+        """The northbound name of a port group. Its southbound rows, one for each switch, are called KEY_NAME."""
         row = self._db.get(sb.PortGroup, ref)
         return "" if row is None else row.name.partition("_")[2]
 

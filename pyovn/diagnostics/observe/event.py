@@ -22,7 +22,7 @@ class Sampled(Struct, frozen=True):
     protocol: int = 0
     src_port: int = 0
     dst_port: int = 0
-    """For ICMP, these two are type and code."""
+    """For ICMP, the source and destination port hold the type and code."""
     icmp_id: int = 0
     zone: int = 0
     limit: int = 0
@@ -39,7 +39,7 @@ class Batch(Struct, frozen=True):
 
 
 class End(Struct, frozen=True):
-    """A sender or receiver; the rest is empty for an address that no port near the packet has."""
+    """A sender or receiver. Only the address is set if no port near the packet has that address."""
 
     address: str
     port: str = ""
@@ -52,7 +52,7 @@ class End(Struct, frozen=True):
 
 
 class Cause(Struct, frozen=True):
-    """Why a packet was dropped, or where a new one went."""
+    """Why a packet was dropped, or where a new connection went."""
 
     kind: str
     text: str
@@ -62,7 +62,7 @@ class Cause(Struct, frozen=True):
 
 
 class Described(Struct, frozen=True):
-    """A packet in the network's words."""
+    """A packet described in terms of the logical network."""
 
     sender: End
     receiver: End
@@ -78,7 +78,7 @@ class Question(Struct, frozen=True):
 
 
 class Answer(Struct, frozen=True):
-    """For each packet its description, or None if it is of no interest; the names that the host does not know."""
+    """ovn-controller's reply: each packet's description (None if it is to be ignored), and the names that the host does not know."""
 
     packets: list[Described | None]
     unknown: list[str]

@@ -1,4 +1,4 @@
-"""Which packets an observer wants, in the words of `pyovn why`."""
+"""An observer's packet filter, in the syntax of `pyovn why`."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Selection:
         return (word for word in words if word not in (ANY, INTERNET) and _network(word) is None)
 
     def has(self, packet: Sampled, described: Described) -> bool:
-        """Whether a packet is wanted."""
+        """Whether a packet passes the filter."""
         return _is_among(described.sender, self._senders) and _is_among(described.receiver, self._receivers) and self._has_traffic(packet)
 
     def _has_traffic(self, packet: Sampled) -> bool:
@@ -37,7 +37,7 @@ class Selection:
 
 
 def _is_among(end: End, words: Sequence[str]) -> bool:
-    """The last word that means it decides."""
+    """Whether the words select an endpoint. The last matching word decides, and a leading `-` excludes."""
     return next((not word.startswith("-") for word in reversed(words) if _means(word.removeprefix("-"), end)), False)
 
 

@@ -1,4 +1,4 @@
-"""Packets as lines for people and for programs. Like packets of one batch share a line."""
+"""Formats packets as text or JSON lines. Packets of one batch with the same description share a line."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ICMP, ICMPV6
 
 
 def lines(packets: Iterable[tuple[Sampled, Described]], clock: Callable[[float], str], *, as_json: bool) -> Iterator[str]:
-    """`clock` gives the time of day."""
+    """One line for each group of similar packets. `clock` formats a timestamp as the time of day."""
     alike: dict[tuple[Described, str], list[Sampled]] = {}
     for packet, described in packets:
         alike.setdefault((described, _traffic(packet)), []).append(packet)
@@ -30,7 +30,7 @@ def lines(packets: Iterable[tuple[Sampled, Described]], clock: Callable[[float],
 
 
 def left_out(count: int, now: float, clock: Callable[[float], str], *, as_json: bool) -> str:
-    """The line for packets of which no samples were taken."""
+    """The line that reports the number of packets that were not sampled."""
     if as_json:
         return json.dumps({"time": now, "left_out": count})
     return f"{clock(now)}  {count} more packets were not shown because of the rate limit"

@@ -1,7 +1,7 @@
-"""Finds where the boxes and wires of a picture go.
+"""Computes the positions of a picture's boxes and wires.
 
-A place stands above the places below it in its tree, and all of these together fill a rectangle. Rectangles are packed into rows; where
-there are several, the wire to the lower ones runs at their left side. So wires of a tree never cross.
+Each box is drawn above its children, and each subtree fills a rectangle. Rectangles are packed into rows, and the wire to the lower rows
+runs along their left side. So the wires of a tree never cross.
 """
 
 from __future__ import annotations
@@ -17,24 +17,24 @@ from pyovn.diagnostics.picture.picture import Element, Line, Link, Picture, limi
 from pyovn.diagnostics.picture.tree import Trees, trees
 
 WIDTH, MAX_WIDTH, GAP = 232, 900, 36
-"""The least and the greatest width of a box, and the space between two."""
+"""The minimum and maximum width of a box, and the gap between boxes."""
 TITLE_LETTER, NAME_LETTER, NOTE_LETTER = 9.0, 7.6, 7.0
-"""How wide letters are at most, on average."""
+"""Upper bounds for the average character width in titles, names and notes."""
 TITLE_ROOM, LINE_ROOM, NOTE_ROOM = 64, 52, 24
 """The space that a box needs beside its title, beside the two texts of a line, and beside a note."""
 RULE_LETTERS = 30
-"""The minimum number of letters that a box shows of a load balancer's backends."""
+"""The minimum number of characters that a box shows of a load balancer's backends."""
 HEAD, NOTE, LINE, FOOT = 30, 17, 22, 8
 """The heights of a box's title, of a note, of a port, and of the space below."""
 MARGIN, HEADING = 24, 44
 MIN_WIDTH, ASPECT = 5 * (WIDTH + GAP), 1.6
-"""How wide a rectangle may be in any case, and otherwise its width for a height of 1."""
+"""The width that a subtree's rectangle may always use, and the aspect ratio of larger rectangles."""
 
 Point = tuple[int, int]
 
 
 class Box(NamedTuple):
-    """A place with its position."""
+    """A switch, router, physical network or host, with its position."""
 
     place: Element
     lines: tuple[Line, ...]
@@ -43,11 +43,11 @@ class Box(NamedTuple):
     width: int
     height: int
     left: int
-    """The left edge of the rectangle of the place and all below it."""
+    """The left edge of the rectangle of the box's subtree."""
 
     @property
     def middle(self) -> int:
-        """Where wires meet it."""
+        """The x coordinate at which wires meet the box."""
         return self.x + self.width // 2
 
 
@@ -65,18 +65,18 @@ class Drawing(NamedTuple):
     boxes: dict[str, Box]
     wires: tuple[Wire, ...]
     headings: tuple[tuple[str, int], ...]
-    """The titles of the sections, with their heights."""
+    """The titles of the sections, with their y coordinates."""
     width: int
     height: int
 
 
 class _Block(NamedTuple):
-    """The rectangle of a place and of all that is below it."""
+    """The bounding rectangle of a subtree."""
 
     width: int
     height: int
     inner: tuple[tuple[str, int, int], ...]
-    """The places below, with the corners of their rectangles."""
+    """The children, with the corners of their rectangles."""
 
 
 def draw(picture: Picture, limit: int | None = None) -> Drawing:
@@ -93,7 +93,7 @@ def draw(picture: Picture, limit: int | None = None) -> Drawing:
         listed = {ref: tuple(lines(place, shown, picture.pinned)) for ref, place in forest.places.items()}
         sizes = {ref: _size(forest.places[ref], listed[ref]) for ref in listed}
         blocks = _blocks(forest, sizes)
-        # The hosts are as wide as the network above them.
+        # The hosts may use the full width of the logical network above them.
         room = max(width, *(blocks[ref].width for ref in forest.roots), _room([blocks[ref] for ref in forest.roots]))
         corners, width, height = _pack([(ref, blocks[ref]) for ref in forest.roots], room)
         placed = dict(_boxes(forest, blocks, [(ref, x + MARGIN, top + y + HEADING) for ref, x, top in corners], listed, sizes))
@@ -105,7 +105,7 @@ def draw(picture: Picture, limit: int | None = None) -> Drawing:
 
 
 def letters(text: str) -> int:
-    """How many letters a text takes the room of; those of East Asia need two."""
+    """The display width of a text, in characters. Wide East Asian characters count as two."""
     shown = printable(text)
     return len(shown) if shown.isascii() else sum(2 if east_asian_width(char) in "WF" else 1 for char in shown)
 
@@ -130,7 +130,7 @@ def _room(blocks: Sequence[_Block]) -> int:
 
 
 def _pack(blocks: Sequence[tuple[str, _Block]], room: int) -> tuple[list[tuple[str, int, int]], int, int]:
-    """The rectangles in rows: the corner of each, and the width and height of all."""
+    """Pack rectangles into rows. Returns the corner of each, and the total width and height."""
     x = y = lowest = widest = 0
     corners = []
     for ref, block in blocks:
@@ -143,7 +143,7 @@ def _pack(blocks: Sequence[tuple[str, _Block]], room: int) -> tuple[list[tuple[s
 
 
 def _blocks(forest: Trees, sizes: dict[str, Point]) -> dict[str, _Block]:
-    """The rectangle of every place, from the leaves up."""
+    """The rectangle of every subtree, computed from the leaves up."""
     blocks: dict[str, _Block] = {}
     for ref in reversed(forest.places):
         inner = [(other, blocks[other]) for other in forest.below.get(ref, ())]
@@ -178,6 +178,6 @@ def _wires(forest: Trees, boxes: dict[str, Box]) -> Iterator[Wire]:
         yield Wire(link, (*way, (below.middle, below.y - GAP // 2), (below.middle, below.y)))
     for link in forest.others:
         one, other = sorted((boxes[end] for end in link.ends), key=lambda box: box.y)
-        # Stay beside the middle, which the wires of the trees use.
+        # Offset the wire from the middle of the box, where the tree's wires attach.
         side = GAP if other.middle >= one.middle else -GAP
         yield Wire(link, ((one.middle + side, one.y + one.height), (other.middle - side, other.y)), is_curve=True)

@@ -11,14 +11,14 @@ from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
 NETWORK = "network "
-"""Before the name of a physical network, this is its id in the picture."""
+"""The prefix that turns the name of a physical network into its id in the picture."""
 
 JOINTS = ("router", "switch", "localnet")
-"""Types of switch ports that connect places, and are links rather than ports in the picture."""
+"""The types of switch ports that are drawn as links rather than as ports."""
 
 
 def links(store: Store) -> list[Link]:
-    """All links; several between the same places are one."""
+    """All links. Parallel links between two boxes are merged."""
     by_ends = defaultdict[tuple[str, str], list[str]](list)
     switches: dict[str, str] = {port: row.uuid for row in store.rows(nb.LogicalSwitch).values() for port in row.ports}
     routers: dict[str, str] = {port: row.uuid for row in store.rows(nb.LogicalRouter).values() for port in row.ports}
@@ -34,7 +34,7 @@ def links(store: Store) -> list[Link]:
 def _of_switch(
     store: Store, port: nb.LogicalSwitchPort, switches: Mapping[str, str], routers: Mapping[str, str]
 ) -> Iterator[tuple[str, str]]:
-    """The place that a switch's port connects to, and a title for the link."""
+    """The box that a switch port connects to, and a title for the link."""
     if port.type == "localnet":
         yield f"{NETWORK}{SwitchPortOptions.network_name(port.options)}", port.name
     elif port.type == "switch":

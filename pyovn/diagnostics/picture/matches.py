@@ -14,9 +14,9 @@ from collections.abc import Sequence
 from pyovn.diagnostics.reach.conjuncts import conjuncts
 
 WANTED, LONGEST = 44, 64
-"""The number of letters that a match should have, and that a box shows at most."""
+"""The preferred and the maximum length of a match in a box, in characters."""
 CONTEXT = 16
-"""The number of letters that are kept before a difference."""
+"""The number of characters that are kept before a difference."""
 GAP = "…"
 _LONG_NAME = re.compile(r"[@$]\w{20,}")
 
@@ -51,7 +51,7 @@ def _without_shared_terms(row: list[str], rows: Sequence[list[str]]) -> str:
 
 
 def _joined(row: list[str], kept: set[str]) -> str:
-    """The terms that are kept, with one gap for each run of the others."""
+    """Join the kept terms, and mark each run of omitted terms once."""
     shown = [term if term in kept else GAP for at, term in enumerate(row) if term in kept or at == 0 or row[at - 1] in kept]
     return " && ".join(shown).replace(f"&& {GAP}", GAP).replace(f"{GAP} &&", GAP)
 

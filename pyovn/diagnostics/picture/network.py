@@ -23,7 +23,7 @@ BOUND = ("", "virtual", "external")
 """Types of ports that are bound to one host."""
 
 TITLES = {nb.LogicalSwitch: "neutron:network_name", nb.LogicalRouter: "neutron:router_name", nb.LogicalSwitchPort: "neutron:port_name"}
-"""Where OpenStack has the name that people gave, in `external_ids`."""
+"""The keys of `external_ids` under which OpenStack stores display names."""
 METADATA = "metadata service"
 
 Faults = Mapping[str, Sequence[Problem]]
@@ -53,7 +53,7 @@ def part(whole: Picture, *, hosts: bool) -> Picture:
 
 
 def title(row: nb.LogicalSwitch | nb.LogicalRouter | nb.LogicalSwitchPort) -> str:
-    """The name that people gave the row; its uuid if it has none."""
+    """The display name of a row, or its uuid if it has none."""
     is_metadata = row.external_ids.get("neutron:device_owner") == "network:distributed"
     return row.external_ids.get(TITLES[type(row)]) or (METADATA if is_metadata else row.name or row.uuid)
 
@@ -64,7 +64,7 @@ def natural(text: str) -> list[tuple[int, str]]:
 
 
 class _Hosts:
-    """Which host has which port."""
+    """Maps ports to the hosts that have bound them."""
 
     def __init__(self, store: Store | None) -> None:
         self.is_known = store is not None
@@ -138,7 +138,7 @@ def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator
 
 
 def _networks(store: Store) -> dict[str, list[str]]:
-    """The networks of each switch, as its routers have them, and its VLANs on physical networks."""
+    """The subnets of each switch, taken from its router ports, and its VLANs on physical networks."""
     networks, ports = defaultdict[str, list[str]](list), store.rows(nb.LogicalSwitchPort)
     for switch in store.rows(nb.LogicalSwitch).values():
         for port in (ports[ref] for ref in switch.ports if ref in ports and ports[ref].type in JOINTS):

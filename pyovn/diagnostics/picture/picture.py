@@ -1,4 +1,4 @@
-"""The value of a picture: places, their ports and rules, and the links between them."""
+"""The data model of a picture: its boxes, called places, with their ports and rules, and the links between them."""
 
 from __future__ import annotations
 
@@ -20,17 +20,17 @@ class ShownPort(NamedTuple):
     name: str
     """The logical port's name, which is unique."""
     title: str
-    """The name for people."""
+    """The display name."""
     switch: str
     """The switch's title."""
     addresses: tuple[str, ...]
-    """Its IP addresses."""
+    """The port's IP addresses."""
     host: str
     """The title of the host that it is bound to; empty if there is none."""
     state: State
     problems: tuple[Problem, ...] = ()
     project: str = ""
-    """The OpenStack project that owns it."""
+    """The OpenStack project that owns the port."""
     namespace: str = ""
     """The Kubernetes namespace of its pod."""
 
@@ -50,7 +50,7 @@ class RuleSet(NamedTuple):
     id: str
     kind: RuleKind
     title: str
-    """Empty for a place's own."""
+    """Empty for rules that are attached directly to the switch or router."""
     rules: tuple[Rule, ...]
     problems: tuple[Problem, ...] = ()
     """The problems of all its rules."""
@@ -85,13 +85,13 @@ class Picture(NamedTuple):
     places: tuple[Element, ...]
     links: tuple[Link, ...]
     problems: tuple[Problem, ...] = ()
-    """All mistakes, also those that belong to no place."""
+    """All problems, including those that belong to no box."""
     pinned: frozenset[str] = frozenset()
-    """The names of ports and the uuids of rules that their boxes list even among many others."""
+    """The names of ports and the uuids of rules that are listed even if their box summarizes the others."""
 
 
 class Line(NamedTuple):
-    """A line in a box: a port, an ACL or a load balancer, or a number of them that are not shown one by one."""
+    """A line in a box: a port, an ACL, a load balancer, or a summary of several."""
 
     title: str
     detail: str
@@ -107,11 +107,11 @@ class Line(NamedTuple):
 
 Item = TypeVar("Item", ShownPort, Rule)
 FEW, SEVERAL, MANY = 4, 12, 300
-"""A box shows this many ports one by one: SEVERAL, or FEW in a picture with more than MANY ports."""
+"""A box lists up to SEVERAL ports individually, or up to FEW in a picture with more than MANY ports."""
 
 
 def limit_of(picture: Picture) -> int:
-    """How many ports a box of this picture shows one by one."""
+    """The maximum number of ports that a box of this picture lists individually."""
     return SEVERAL if sum(len(place.ports) for place in picture.places if place.kind == "switch") <= MANY else FEW
 
 
@@ -137,7 +137,7 @@ def _singled_out(items: Sequence[Item], is_pinned: Callable[[Item], bool]) -> li
 
 
 def _ports(place: Element, limit: int, pinned: Container[str]) -> list[Line]:
-    """The ports, or how many there are in each switch or on each host."""
+    """One line for each port. Above `limit`, ports are counted by state and by switch or host instead."""
     if len(place.ports) <= limit:
         return [_line(port, place) for port in place.ports]
     named = _singled_out(place.ports, lambda port: port.name in pinned)
@@ -153,7 +153,7 @@ def _ports(place: Element, limit: int, pinned: Container[str]) -> list[Line]:
 
 
 def _beside(port: ShownPort, place: Element) -> str:
-    """Where else the port is: in a switch's box its host, in a host's box its switch."""
+    """The label beside a port: its host in a switch's box, or its switch in a host's box."""
     return port.switch if place.kind == "host" else port.host
 
 

@@ -1,4 +1,4 @@
-"""The ACLs and load balancers of switches and routers: their own, and those of groups, which many share."""
+"""The ACLs and load balancers of switches and routers, whether attached directly or through shared groups."""
 
 from __future__ import annotations
 

@@ -7,4 +7,4 @@ from pathlib import Path
 FOLDER = Path(__file__).parent
 
 PICTURE = (FOLDER / "picture.css").read_text("utf-8")
-"""The style of a picture, in light and dark."""
+"""The CSS of a picture, with a light and a dark theme."""

@@ -1,4 +1,4 @@
-"""Writes a drawing as SVG. All text of users is escaped, and cut where a box has no room for it; its title has the whole."""
+"""Writes a drawing as SVG. User-supplied text is escaped, and truncated to fit its box; the tooltip has the full text."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ ICONS = {
     "host": "M3 3h10v4H3zM3 9h10v4H3zM5 5h1M5 11h1", "ACL": "M8 2l5 2v4c0 3-2 5-5 6c-3-1-5-3-5-6V4z",
     "load balancer": "M1 8h13M6 8l8-5M6 8l8 5",
 }  # fmt: skip
-"""A sign for each kind of place and rule, in a square of 16."""
+"""A 16 by 16 icon for each kind of box and rule."""
 
 
 def svg(drawing: Drawing, style: str = "") -> str:
-    """The picture; `style` is CSS for a file of its own, and empty within a page."""
+    """Render a drawing. `style` is the CSS for a standalone file, and empty for SVG that is embedded in a page."""
     width, height = drawing.width, drawing.height
     parts = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" width="{width}" height="{height}">']
     parts += [f"<style>{style}</style>" if style else ""]
@@ -48,7 +48,7 @@ def svg(drawing: Drawing, style: str = "") -> str:
 
 
 def attribute(text: str) -> str:
-    """Text for an attribute or element."""
+    """Escape text for an XML attribute or element."""
     return escape(printable(text))
 
 
@@ -58,7 +58,7 @@ def _title(*texts: str) -> str:
 
 
 def cut(text: str, room: float) -> str:
-    """The text, shortened to the width of `room` letters."""
+    """Truncate a text to the width of `room` characters."""
     text = printable(text)
     if letters(text) <= room:
         return text
@@ -73,7 +73,7 @@ def _wire(wire: Wire) -> str:
 
 
 def _path(corners: Sequence[Point]) -> str:
-    """Straight lines through the corners, without those that change nothing."""
+    """An SVG path of straight lines through the corners. Repeated points are skipped."""
     kept = [corners[0]]
     for corner in corners[1:]:
         if corner != kept[-1]:
@@ -82,7 +82,7 @@ def _path(corners: Sequence[Point]) -> str:
 
 
 def _curve(start: Point, end: Point) -> str:
-    """From below one box to above another."""
+    """An SVG curve from the bottom of one box to the top of another."""
     bend = max(GAP, abs(end[1] - start[1]) // 2)
     return f"M{start[0]} {start[1]}C{start[0]} {start[1] + bend} {end[0]} {end[1] - bend} {end[0]} {end[1]}"
 
@@ -129,7 +129,7 @@ def _line(line: Line, width: int, y: int) -> str:
 
 
 def _grade(problems: Sequence[Problem]) -> str:
-    """The class of something with these problems."""
+    """The CSS class of an element with these problems."""
     return "" if not problems else " idle" if all(problem.is_idle for problem in problems) else " wrong"
 
 

@@ -16,7 +16,7 @@ KINDS = {"physical network": "33", "switch": "34", "router": "35", "host": "32"}
 
 
 def text(picture: Picture, *, color: bool = False) -> str:
-    """The picture; with `color`, it has the escape sequences of terminals."""
+    """Format a picture as text. With `color`, it contains ANSI escape sequences."""
     paint = _painted if color else _plain
     limit = limit_of(picture)
     network = [place for place in picture.places if place.kind != "host"]
@@ -43,7 +43,7 @@ Indent = tuple[str, str]
 
 
 def _tree(forest: Trees, limit: int, paint: Paint) -> Iterator[str]:
-    """Each place below the one above it; its other links are named."""
+    """List each place under its parent. Links that are not tree edges are mentioned by name."""
     also = defaultdict[str, list[str]](list)
     for one, other in (link.ends for link in forest.others):
         also[one].append(f"also linked to {forest.places[other].kind} {forest.places[other].title}")

@@ -1,4 +1,4 @@
-"""Arranges linked places as trees: physical networks on top, and below each place those that are first reached through it."""
+"""Arranges linked places as spanning trees. Physical networks are the preferred roots, then routers."""
 
 from __future__ import annotations
 
@@ -10,19 +10,18 @@ from pyovn.diagnostics.picture.picture import Element, Link
 
 
 class Trees(NamedTuple):
-    """Places with those below them. Every place comes after the one above it."""
+    """A spanning forest of places. Every place comes after its parent."""
 
     places: dict[str, Element]
     roots: tuple[str, ...]
     below: dict[str, list[str]]
     others: tuple[Link, ...]
-    """The links that are not between a place and one below it."""
+    """The links that are not tree edges."""
     links: dict[tuple[str, str], Link]
-    """The link between each place and one below it."""
+    """The link between each place and each of its children."""
 
 
 def trees(places: Sequence[Element], links: Sequence[Link]) -> Trees:
-    """The places as trees."""
     known = {place.id: place for place in places}
     near = defaultdict[str, dict[str, Link]](dict)
     links = [link for link in links if known.keys() >= set(link.ends)]

@@ -22,7 +22,7 @@ def without_port(text: str) -> str:
 
 
 def vips_of(network: ReadNetwork, balancer: Row) -> Iterator[tuple[str, str]]:
-    """A load balancer's VIPs with their backends. One with template variables counts once for each chassis."""
+    """A load balancer's VIPs with their backends. A VIP with template variables is listed once for each chassis."""
     for vip, backends in balancer["vips"].items():
         if "^" not in vip and "^" not in backends:
             yield vip, backends

@@ -203,7 +203,7 @@ def _beside(context: WalkContext, packets: PacketSet) -> Divided:
 
 
 def _to_hop(context: WalkContext, packets: PacketSet, hop: Bits, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
-    """Ask for the MAC address of the next hop, and send the packets there."""
+    """Resolve the MAC address of the next hop, and send the packets to it."""
     asker = packets.copy()
     if not packets.ipv6 and _kind(context, packets.fields[INPORT]) in OUTWARD:
         # An external router sends ARP requests from its own address, and OVN routers answer only addresses in their subnet.

@@ -112,10 +112,10 @@ class LogicalTables:
         """Keyed by datapath or datapath group."""
         self._owners: dict[str, set[str]] = {}
         self._parts: dict[str, dict[TableId, list[FlowIndex]]] = {}
-        """These two are keyed by datapath."""
+        """`_owners` and `_parts` are keyed by datapath."""
         self._tables: dict[tuple[str, TableId], LogicalTable] = {}
         self._shared: dict[frozenset[FlowIndex], LogicalTable] = {}
-        """The tables, keyed by parts, because most tables are equal on all switches."""
+        """The tables, keyed by their flow indexes, so that switches with equal flows share one table."""
 
     def table(self, place: tuple[str, TableId]) -> LogicalTable:
         """One table of a datapath."""

@@ -52,7 +52,7 @@ class Spoofer(NamedTuple):
 
 
 class Watch(NamedTuple):
-    """The ports at which packets of one address family count, and the conditions for reaching them."""
+    """The watched ports for one address family, and the conditions under which a packet counts as delivered to them."""
 
     ipv6: bool
     ports: Mapping[str, RangeSet]
@@ -73,7 +73,7 @@ class ForgedWalk(SetWalk):
     """A walk that discards packets that cannot reach a watched port, and follows every alternative where OVN's choice is undefined."""
 
     follows_physical_networks = False
-    """`Attack` does that, because it also follows packets that a physical router sends back."""
+    """`Attack` follows packets across physical networks instead, including those that a physical router sends back."""
 
     def __init__(self, context: WalkContext, sets: Sequence[PacketSet], watch: Watch, limit: int) -> None:
         self._watch, self._limit = watch, limit
@@ -102,7 +102,7 @@ class ForgedWalk(SetWalk):
         return packets.boxes if addresses.has(packets.destination) else divide(packets.boxes, IP_DST, self._watch.translated)[0]
 
     def _of_interest(self, packets: PacketSet) -> list[Box]:
-        """Of the packets that enter an egress pipeline, return those that may count."""
+        """Of the packets that enter an egress pipeline, return those that may still count as delivered under the `Watch`."""
         outport, watch = packets.fields[OUTPORT], self._watch
         port = self.network.port_at(outport) if isinstance(outport, int) else None
         if port is None or port.kind not in MACHINES or port.name in watch.ports:
@@ -137,7 +137,7 @@ class ForgedWalk(SetWalk):
             self._try(flow, doubtful, contested)
 
     def _split(self, flow: Row, packets: PacketSet, boxes: list[Box]) -> Divided:
-        """As in `SetWalk`, but flows see no ports in fragments, unless they ask connection tracking for them."""
+        """As in `SetWalk`, but flows cannot match the L4 ports of fragments, unless they read the ports from conntrack."""
         if not _tests_transport(flow["match"]):
             return super()._split(flow, packets, boxes)
         if packets.fields[slot.CT_STATE] and self.network.is_translated(flow):

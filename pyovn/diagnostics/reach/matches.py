@@ -52,7 +52,7 @@ def _later(part: str) -> Predicate:
 
 
 def _cost(part: str) -> int:
-    """The order of evaluation. Testing registers and logical ports first avoids most address sets and needless splits by L4 port."""
+    """The sort key for a match's operands. Testing registers and logical ports first avoids most address sets and splits by L4 port."""
     return 0 if part.startswith(("reg", "flags")) else 1 if part.startswith(("inport", "outport")) else 3 if "$" in part else 2
 
 
@@ -80,7 +80,10 @@ def _on_each_host(packets: PacketSet, boxes: list[Box], divide: Callable[[int, l
 
 
 def _ports_for_host(network: ReadNetwork, group: Row, host: int) -> list[str]:
-    """ovn-controller leaves the VMs of other hosts out of a port group. So `inport == @GROUP` matches no packet from a tunnel."""
+    """The members of a port group as seen by a host's ovn-controller, which omits the VMs of other hosts.
+
+    So `inport == @GROUP` matches no packet from a tunnel.
+    """
     names = as_list(group["ports"])
     if host <= NO_HOST:
         return names

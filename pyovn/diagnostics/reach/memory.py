@@ -29,7 +29,7 @@ class ResultCache:
         self._released: set[Hashable] = set()
 
     def read(self, key: Hashable) -> None:
-        """Note that the current result depends on this one."""
+        """Record that the result being computed depends on `key`."""
         if self.current is not None:
             self._readers.setdefault(key, set()).add(self.current)
             self._read.setdefault(self.current, set()).add(key)

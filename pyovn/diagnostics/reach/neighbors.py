@@ -87,7 +87,7 @@ class Resolution:
         """The ports that may reply, in order of preference: the address's owner, the physical network, a VM with `unknown` addresses."""
         candidates: list[tuple[int, PacketSet, tuple[tuple[Bits, str], ...]]] = []
         receiver = self._scene.receiver
-        # An address that OVN answers for is not outside, even if the reply is lost.
+        # An address for which OVN answers ARP or ND is not external, even if the reply is lost.
         answered = [] if self._scene.watched else [box for each in filter(_is_reply, self.walk.lost) for box in each.boxes]
         for received in (each for each in delivered if not _is_reply(each)):
             for number, boxes in cases(received.fields[OUTPORT], received.boxes):
@@ -97,7 +97,7 @@ class Resolution:
                 there.fields[OUTPORT] = number
                 own, others = owned(self._scene, port, there)
                 candidates.append((0, _at_parent(self._scene, port, there.copy(own)), ()))
-                # On a provider network, addresses without an owner are outside, even if the way there is cut.
+                # On a provider network, addresses without an owner are external, even if the physical network is unreachable.
                 may_be_inside = self._scene.watched or not self._scene.network.localnets(port.datapath)
                 if port.kind in PHYSICAL or ("unknown" in port.addresses and (may_be_inside or port.kind not in MACHINES)):
                     # No machine has the address of a router, a NAT rule or a load balancer.
@@ -186,11 +186,11 @@ def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequ
         parts[-1].fields[slot.ETH_DST] = symbolic(known[ip], walk.context.receiver.mac, boxes)
     peer, own = network.peer(port), next((each for each in addresses_in(port.addresses) if each.ipv6 == ipv6), None)
     if left and peer is not None and own is not None:
-        # A distributed gateway port asks on its gateway chassis.
+        # A distributed gateway port sends its ARP and ND requests from its gateway chassis.
         gateway = network.host_of(network.port(PortOptions.chassis_redirect_port(port.options)) or port)
         resolution = Resolution(walk.context, _asker(walk.context, packets.copy(left), peer, own, gateway), target, gateway)
         parts, left = [*parts, *resolution.packets(packets)], resolution.left
-        # For a VM with a distributed floating IP it asks on the VM's chassis, from that address.
+        # For a VM with a distributed floating IP, the router sends the request from the VM's chassis, with that IP as its source.
         for inner, floating in distributed_addresses(network, port.datapath) if left and gateway > NO_HOST else ():
             boxes, others = equal(packets.source, inner.ip, left) if inner.ipv6 == packets.ipv6 == ipv6 else ([], left)
             if boxes:

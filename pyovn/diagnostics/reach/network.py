@@ -87,7 +87,7 @@ class ReadNetwork:
 
     @remembered
     def port(self, name: str) -> LogicalPort | None:
-        """A port by name; the same object as long as it does not change."""
+        """Look up a port by name. Returns the same object until the port changes."""
         row = self.southbound.one("Port_Binding", "logical_port", name) if name else None
         if row is not None and is_dynamic(row):
             # Only the northbound database has the addresses that ovn-northd has assigned.

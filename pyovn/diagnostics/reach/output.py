@@ -61,7 +61,7 @@ def alternatives(packets: PacketSet, count: int) -> Iterator[PacketSet]:
 
 @effect(balance.FwdGroup)
 def forward_to_group(walk: SetWalk, packets: PacketSet, action: balance.FwdGroup) -> None:
-    """`fwd_group(…);`: to one of its ports."""
+    """`fwd_group(…);` outputs each connection to one of the group's ports."""
     names = [name for name in action.ports if walk.network.port(name)]
     for name, further in zip(names, alternatives(packets, len(names))):
         further.fields[OUTPORT] = walk.network.port_number(name)
@@ -77,7 +77,7 @@ def select(walk: SetWalk, packets: PacketSet, action: balance.Select) -> None:
 
 
 def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
-    """From the ingress pipeline to the egress pipeline of each port that the packets are for."""
+    """Move packets from the ingress pipeline to the egress pipeline of each of their output ports."""
     network, context, outport = walk.network, walk.context, packets.fields[OUTPORT]
     if not isinstance(outport, int):
         _to_port(walk, packets, outport, context.receiver.host if outport == context.receiver.port else context.sender.host)
@@ -101,7 +101,7 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         if boxes:
             member = symbolic(network.port_number(port.name), context.receiver.port, boxes)
             further, host = packets.copy(boxes), network.host_of(port) if isinstance(member, int) else context.receiver.host
-            # The localnet port is a member, too, and carries the copies for other hosts.
+            # The localnet port is in the multicast group too, and carries the copies for other hosts.
             further.boxes = subtract(boxes, (box for _, some in by_localnet(network, further, member, host) for box in some))
             _to_egress(walk, further, member, host)
 
@@ -129,7 +129,7 @@ def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host
 
 
 def owned(context: WalkContext, port: LogicalPort, packets: PacketSet) -> Divided:
-    """Split packets by whether the VM behind a port owns their destination, or the address that they ask for."""
+    """Split packets by whether the VM behind a port owns their destination address, or their ARP or ND target."""
     wanted, receiver = packets.fields[slot.ND_TARGET] or packets.destination, context.receiver
     there, left = equal(receiver.port, context.network.port_number(port.name), packets.boxes)
     matching, others = equal(receiver.ip, wanted, there)
@@ -173,7 +173,7 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
 
 
 def _lose(walk: SetWalk, packets: PacketSet, boxes: list[Box]) -> None:
-    """Move some packets from a set to the lost ones."""
+    """Remove some packets from a set, and record them as lost."""
     if boxes:
         walk.lost.append(packets.copy(tidy(boxes)))
         packets.boxes = subtract(packets.boxes, walk.lost[-1].boxes)
@@ -194,7 +194,7 @@ def on_wire(packets: PacketSet) -> PacketSet:
 
 
 def _leave(walk: SetWalk, packets: PacketSet) -> None:
-    """Leave by the port, or enter the datapath behind it."""
+    """Output packets from the egress pipeline: out of the logical network, or into the port's peer datapath."""
     network, outport = walk.network, _cleared(packets).fields[OUTPORT]
     port = network.port_at(outport) if isinstance(outport, int) else None
     if port is not None and port.kind == "localnet":

@@ -155,7 +155,7 @@ class Distribution(NamedTuple):
 
 
 def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> Distribution:
-    """Divide unicast frames by their destination MAC address, and requests for a MAC address by the IP address that they ask for."""
+    """Split unicast frames by their destination MAC address, and ARP and ND requests by their target IP address."""
     network, mac = context.network, packets.fields[slot.ETH_DST]
     is_request, asked = cut(mac, MULTICAST_BIT, 1) == 1, packets.fields[slot.ND_TARGET] or packets.destination
     switches, outside = attachments(network, network.segment(localnet)), packets.boxes

@@ -65,7 +65,7 @@ _SETS = ("datapaths", "acls", "ports", "nat")
 MANY = 400
 """After this many look-ups by one column, the whole table is fetched instead."""
 FEW, SHORT_TABLES = 25, ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Logical_DP_Group")
-"""The lower limit for tables that grow only with the number of hosts, switches and routers."""
+"""`FEW` replaces `MANY` for these tables, which grow only with the number of hosts, switches and routers."""
 
 
 class _Lookups:
@@ -162,7 +162,7 @@ class FetchedRows:
         return self.one(table, "_uuid", uuid)
 
     def hinted(self, table: str, hint: str) -> Row | None:
-        """The row whose uuid begins with these digits."""
+        """The row whose uuid begins with the digits of a flow's stage hint."""
         rows = self.where(table, columns="") if hint else ()
         return next((self.row(table, row["_uuid"]) for row in rows if row["_uuid"].startswith(hint)), None)
 

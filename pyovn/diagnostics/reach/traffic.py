@@ -117,7 +117,7 @@ def _words(boxes: list[Box]) -> Iterator[str]:
 
 
 def _by_sources(boxes: list[Box]) -> dict[int, int]:
-    """Maps sets of source ports to the destination ports that are reached from exactly these."""
+    """Maps each set of source ports to the destination ports that are reached from exactly that set."""
     grouped = {0: ANY_PORT}
     for box in boxes:
         before, grouped = grouped, {}

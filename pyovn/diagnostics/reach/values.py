@@ -253,7 +253,7 @@ def equal(one: Bits, other: Bits, boxes: list[Box]) -> Divided:
 
 
 def same_host(one: Bits, other: Bits, boxes: list[Box]) -> Divided:
-    """Like `equal`, for chassis. A sender and its target can be on the same one."""
+    """Like `equal`, for chassis numbers. A sender and its target can be on the same chassis."""
     if one == other or isinstance(one, int) or isinstance(other, int):
         return equal(one, other, boxes)
     pairs = [having(other, host, -1, some) for host, some in cases(one, boxes)]

@@ -149,7 +149,7 @@ class SetWalk:
             self.lost.append(self._matched({"_uuid": table.any_uuid()}, packets, left))
 
     def _try_all(self, flows: list[Row], packets: PacketSet) -> list[Box]:
-        """Run on each packet the first flow that it matches; returns those that match none."""
+        """Apply to each packet the first flow that it matches. Returns the packets that match no flow."""
         left = packets.boxes
         for flow in flows:
             left = self._try(flow, packets, left)
@@ -163,7 +163,7 @@ class SetWalk:
         return match_predicate(flow["match"])(self.network, seen, boxes)
 
     def _try(self, flow: Row, packets: PacketSet, boxes: list[Box], *, is_filled: bool = False) -> list[Box]:
-        """Run a flow on the packets that it matches; returns the others."""
+        """Apply a flow to the packets that match it. Returns the remaining packets."""
         if not is_filled and ("^" in flow["match"] or "^" in flow["actions"]):
             return self._try_template(flow, packets, boxes)
         self.network.steps += 1 + len(boxes) // 8
@@ -187,7 +187,7 @@ class SetWalk:
         return outside + unfit
 
     def _is_taken_by_host_of(self, name: str, packets: PacketSet) -> bool:
-        """Tie packets from a physical network to the host of a port; returns whether they get there."""
+        """Assign packets from a physical network to the host of a port. Returns whether they can reach that host."""
         port = self.network.port(name)
         host = packets.fields[HOST] = self.network.host_number(port.chassis) if port else ANY_HOST
         return not self.context.on_hosts or (

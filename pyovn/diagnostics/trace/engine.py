@@ -60,10 +60,10 @@ class Trace:
     ct_used: int = 0
     """How many of the assumed connection states have been used."""
     lb_used: bool = False
-    """Set when a load balancer has chosen the assumed backend; the next one chooses freely."""
+    """Set when a load balancer has chosen the assumed backend. Later load balancers choose freely."""
     matches: dict[tuple[str, str], Expression | None] = field(default_factory=dict)
     departures: list[tuple[LogicalPort, Flow]] = field(default_factory=list)
-    """Where packets left the network, with the packets."""
+    """The ports by which packets left the network, each with its packet."""
     held: list[Flow] = field(default_factory=list)
     """Packets that ovn-controller buffers until the next hop's MAC address is resolved."""
 
@@ -130,7 +130,7 @@ class Step:
 Simulation: TypeAlias = Callable[[Step, Any], None]
 S = TypeVar("S", bound=Simulation)
 SIMULATIONS: dict[type, Simulation] = {}
-"""What each class of actions does to a packet. Classes that are missing have no visible effect."""
+"""The simulation function for each action class. Classes without an entry have no visible effect."""
 
 
 def simulates(*kinds: type) -> Callable[[S], S]:

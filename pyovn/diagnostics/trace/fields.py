@@ -20,7 +20,7 @@ def is_metadata(ref: FieldRef) -> bool:
 
 
 def _value(source: Subfield, value: int) -> str:
-    """A value as its field is written; parts of fields, and registers, in hexadecimal."""
+    """Format a value in its field's notation. Subfields and registers are in hexadecimal."""
     if source.bits == source.field.bits and source.field.format is not Format.HEX:
         return format_value(source.field, value)
     return hex(value) if value else "0"

@@ -1,4 +1,4 @@
-"""Simulates look-ups: MAC bindings, FDB, port security, DHCP, and questions whose answers are assumed."""
+"""Simulates look-ups: MAC bindings, FDB, port security, DHCP, and checks whose results are assumed."""
 
 from __future__ import annotations
 

@@ -62,7 +62,7 @@ class LogicalFlow(Value, frozen=True, eq=False):
 
 
 def as_list(value: Any) -> list[Any]:
-    """A set, which the protocol abbreviates to its element if it has only one."""
+    """Convert an OVSDB set to a list. The protocol encodes a one-element set as the bare element."""
     return value if isinstance(value, list) else [value]
 
 
@@ -205,12 +205,12 @@ class Network:
         return _Members(lambda name: self._members("Address_Set", "addresses", name))
 
     def port_groups(self, datapath: Datapath) -> Mapping[str, tuple[str, ...]]:
-        """The port groups, `@name`: the members on this datapath, which are a row of their own."""
+        """The port groups, `@name`, with their members on this datapath. A group has one southbound row for each datapath."""
         return _Members(lambda name: self._members("Port_Group", "ports", f"{datapath.key}_{name}"))
 
 
 class _Members(Mapping[str, tuple[str, ...]]):
-    """Sets that are fetched one by one."""
+    """Address sets or port groups, each fetched on first use."""
 
     def __init__(self, find: Callable[[str], tuple[str, ...] | None]) -> None:
         self._find = find

@@ -88,7 +88,7 @@ def _to_redirected(step: Step, port: LogicalPort) -> None:
 
 
 def _from_egress(step: Step) -> None:
-    """Leave by the port, or enter the datapath behind it."""
+    """Output a packet from the egress pipeline: out of the logical network, or into the port's peer datapath."""
     port = step.port(OUTPORT)
     if port is None:
         step.add_node(Kind.REMARK, f"*** unknown port or multicast group {step.flow[OUTPORT]}" if step.flow[OUTPORT] else NOWHERE)

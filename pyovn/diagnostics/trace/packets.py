@@ -83,7 +83,7 @@ _MAKERS: Mapping[str, Callable[[Flow], None]] = {
 
 
 def _refusal(packet: Flow) -> str:
-    """The packet that rejects another."""
+    """The response that the `reject` action generates."""
     if packet[slot.NW_PROTO] == TCP:
         return "tcp_reset"
     if packet[slot.NW_PROTO] == SCTP:

@@ -33,7 +33,7 @@ def _track(packet: Flow, state: int, before: Flow) -> None:
 
 
 def _continue(step: Step, title: str) -> Step:
-    """Continue in the next table on a copy of the packet, below a title."""
+    """Branch the trace under a new title, with a copy of the packet."""
     return step.branch(step.add_node(Kind.TRANSFORMATION, title))
 
 
@@ -143,7 +143,7 @@ def ct_lb(step: Step, action: balance.CtLb) -> None:
         if destination.port:
             inner.flow[slot.TP_DST] = destination.port
         state |= CT_FLAGS["dnat"]
-    # The states from an earlier pass remain: a new connection is still new behind its load balancer.
+    # Keep the `ct_state` bits of an earlier conntrack pass: a new connection is still new after load balancing.
     _track(inner.flow, state | step.flow[slot.CT_STATE], step.flow)
     inner.next()
 

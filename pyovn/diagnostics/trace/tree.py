@@ -32,7 +32,7 @@ class Node:
     text: str
     brief: str = ""
     indented: bool = False
-    """Indented even as the last of its siblings."""
+    """Whether the node is indented even if it is the last of its siblings."""
     children: list[Node] = field(default_factory=list)
 
     def add(self, kind: Kind, text: str, brief: str = "", *, indented: bool = False) -> Node:

@@ -73,7 +73,7 @@ def decide(question: Question) -> Answer:
 
 
 def _is_stopped_at(found: Answer, goal: End) -> bool:
-    """Whether an ACL drops the packet on its way out to the receiver, so that the address that it was sent to is right."""
+    """Whether an ACL drops the packet at the receiver's port, which shows that the destination address was right."""
     is_there = goal.port is not None and bool(found.way) and found.way[-1].outport == goal.port.name
     return is_there and found.row is not None and found.row.table == "ACL"
 
@@ -98,7 +98,7 @@ def explain(question: Question) -> Answer:
     question = replace(question, goal=goal, entry=start.port or entry_of(network, goal))
     attempts = [(each, list(causes(each))) for each in _sent(question)]
     if all(reasons for _, reasons in attempts):
-        # One backend or route with an unknown end makes the answer unknown.
+        # If the outcome is unknown for any backend or route, the answer is unknown.
         result = _no(*min(attempts, key=lambda attempt: attempt[1][0].certain))
     else:
         result = _yes([each for each, reasons in attempts if not reasons], [reasons[0] for _, reasons in attempts if reasons])

@@ -99,7 +99,7 @@ class Comparison:
             elif isinstance(row, sb.PortGroup):
                 self._touched |= {each.uuid for each in self._networks[1].switches() if row.name.startswith(f"{each.key}_")}
             elif isinstance(row, sb.LogicalFlow) and TRANSLATED in row.tags:
-                # An unchanged match can select other packets after this change.
+                # The flow matches L4 ports from conntrack, so an unchanged match can select other packets after this change.
                 self._is_anywhere = True
         self._is_anywhere |= change.table in (sb.AddressSet, sb.ChassisTemplateVar, sb.FDB)
         old, new = (set(row.addresses if isinstance(row, sb.AddressSet) else ()) for row in (change.old, change.new))
@@ -242,7 +242,7 @@ def _moved(parts: list[Pair]) -> dict[tuple[bool, Landing], dict[Reachability, l
 
 
 def _receiver(network: ReadNetwork, landing: Landing) -> str:
-    """`db1 at 10.0.2.2:5432`."""
+    """Format a receiver, such as `db1 at 10.0.2.2:5432`."""
     port, address = network.port(landing.name), f"[{landing.address}]" if ":" in landing.address and landing.port else landing.address
     return f"{(port and port.friendly) or landing.name}{f' at {address}' if address else ''}{f':{landing.port}' if landing.port else ''}"
 

@@ -31,13 +31,13 @@ class End(NamedTuple):
     """An endpoint: a VM behind a port, or an address that no port has."""
 
     key: str
-    """An unambiguous name for it in questions."""
+    """An unambiguous name for the endpoint in questions."""
     name: str
     port: LogicalPort | None
     addresses: tuple[str, ...]
     """The VM's IP addresses, or the one that the question names."""
     is_guessed: bool = False
-    """Whether the databases have no address for it, so that a free one is assumed."""
+    """Whether the databases have no address for the endpoint, so that a free address is assumed."""
 
     def family(self, *, ipv6: bool) -> list[str]:
         return [each for each in self.addresses if (":" in each) == ipv6]

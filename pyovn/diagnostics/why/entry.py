@@ -39,7 +39,7 @@ def external_addresses(network: ReadNetwork) -> dict[str, list[str]]:
 
 
 def _router_port_for(network: ReadNetwork, address: PortAddress) -> list[str]:
-    """The router port that has an address. Else one on its subnet, preferably of a router that has a load balancer for it."""
+    """The router port that has an address, or else a router port in its subnet. Prefers a router that has the address as a VIP."""
     ports = sorted((own.ip != address.ip, name) for name, own in _router_addresses(network) if own.covers(address))
     names = [name for _, name in ports]
     if len(ports) > 1 and ports[0][0] and str(address) in balanced(network):

@@ -40,7 +40,7 @@ _COMMENT = re.compile(r"""('[^']*'|"(?:\\.|[^"\\])*"|\\.)|(?<!\S)#.*""")
 
 
 class Expectation(NamedTuple):
-    """One line of a file."""
+    """One `must` or `never` line of an expectations file."""
 
     line: int
     text: str
@@ -61,7 +61,7 @@ class CheckResult(Value, frozen=True):
     against: tuple[TrafficLine, ...] = ()
     """The traffic that violates the expectation."""
     example: Answer | None = None
-    """The explanation for one such packet."""
+    """The explanation for one packet that violates the expectation."""
     unknown: tuple[TrafficLine, ...] = ()
     """Traffic that may pass over a path outside OVN."""
     not_examined: tuple[str, ...] = ()

@@ -34,7 +34,7 @@ class TrafficLine(Value, frozen=True):
     packet: str = ""
     """The microflow of an example packet, if the traffic arrives."""
     how: str = ""
-    """Describes that packet if an ordinary sender would not send it."""
+    """Describes the example packet if an ordinary sender would not send it."""
 
 
 class Part(Protocol):
@@ -90,7 +90,7 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
     unbound = {end.port.friendly or end.port.name for end in ends if end.port and network.host_of(end.port) == NO_HOST}
     doubt, reached = next((answer for part in parts for _, answer in doubts[part]), None), bool(passes or sometimes)
     example = doubt or (explained(network, *first, on_hosts=terms.on_hosts) if first else None)
-    # From outside, a single question uses the VM's floating IP, which has its own line.
+    # For an external sender, `explained` targets the VM's floating IP, which has its own line. A yes would not explain this line.
     example = None if example and example.reached else example
     return TrafficTable(
         source, destination, describe(terms.traffic), reached, passes, sometimes,
@@ -151,7 +151,7 @@ def lines(network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[B
 
 
 def _without(ends: int, others: int) -> int:
-    """One side of a line, without the endpoint that is alone on the other side."""
+    """The senders or targets of a line. If the opposite side has only one endpoint, that endpoint is removed."""
     return ends & ~others if others.bit_count() == 1 else ends
 
 

@@ -59,7 +59,7 @@ class Leg(Value, frozen=True):
     """The trace of one packet between two endpoints."""
 
     port: LogicalPort
-    """The port that sent it."""
+    """The port that sent the packet."""
     source: str
     destination: str
     next_hop: str = ""
@@ -69,12 +69,12 @@ class Leg(Value, frozen=True):
     tables: tuple[TraceStep, ...] = ()
     """The path of the copy that got furthest."""
     departed: LogicalPort | None = None
-    """The port by which it left the network."""
+    """The port by which the packet left the network."""
     arrived: bool = False
-    """Whether that port is its receiver's."""
+    """Whether `departed` is the receiver's port."""
     seen_source: str = ""
     seen_destination: str = ""
-    """The addresses that it had at the end of its path."""
+    """The packet's addresses at the end of its path."""
     is_understood: bool = False
     """Whether the reply comes from the address and port to which the request was sent."""
     is_looping: bool = False
@@ -98,7 +98,7 @@ def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg 
 
 
 def _best(sendings: Iterator[Sending]) -> Sending:
-    """The attempt with the router by which the packet arrives, else with the first one."""
+    """Of the attempts through each router, the one in which the packet arrives, or else the first."""
     return max(sendings, key=lambda each: bool(each.arrivals))
 
 

@@ -31,13 +31,13 @@ class Preview:
         self.compiler = compiler or Northd(northbound, southbound)
         self.compiler.tick(0.0)
         self.stores = northbound, southbound
-        """Read only. Only the compiler may call `take_changes()`."""
+        """Read only. Only ovn-northd may call `take_changes()`."""
         self.fetches = fetch_in(northbound, tables_of(nb)), fetch_in(southbound, tables_of(sb), KEPT_ROWS)
         self.rows: list[Change] = []
         """The changes made by the transactions themselves."""
         self.northbound: list[Change] = []
         self.southbound: list[Change] = []
-        """These two also include the changes made by ovn-northd."""
+        """Unlike `rows`, `northbound` and `southbound` also include the changes made by ovn-northd."""
         northbound.database.listeners.append(lambda committed: self.northbound.extend(committed.changes))
         southbound.database.listeners.append(lambda committed: self.southbound.extend(committed.changes))
 

@@ -34,7 +34,7 @@ class PacketKind(Value, frozen=True):
         return f"{self.protocol}/{self.port}" if self.port else self.protocol
 
     def fields(self, *, ipv6: bool) -> dict[str, int]:
-        """Its fields, named as in logical matches."""
+        """The packet's fields, named as in logical matches."""
         if self.number == ICMP:
             return {"icmp6.type": 128} if ipv6 else {"icmp4.type": 8}
         ports = {f"{self.protocol}.src": self.source_port, f"{self.protocol}.dst": self.port}

@@ -40,7 +40,7 @@ def only_in(some: Iterable[Arrival], others: Iterable[Arrival], reported: list[B
 
 
 def _is_also_internet(arrival: Arrival) -> bool:
-    """Whether an arrival at external neighbors repeats its public destinations in the arrival at `internet`."""
+    """Whether an arrival at external neighbors includes public destinations that the arrival at `internet` also reports."""
     port = arrival.attack.network.port_at(number_at(arrival.packets.fields[OUTPORT], 0))
     return arrival.target == NEIGHBOR and port is not None and port.kind in PHYSICAL and is_chosen(arrival.packets.destination)
 

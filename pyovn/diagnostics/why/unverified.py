@@ -47,7 +47,10 @@ def unverified_features(question: Question) -> Iterator[str]:
 
 
 def _committing_routers(question: Question) -> Iterator[str]:
-    """A packet for the logical address of a distributed floating IP passes the gateway chassis, and its reply does not."""
+    """Report routers that combine `ct-commit-all` with a distributed floating IP.
+
+    A packet for the floating IP's logical address passes the gateway chassis, and its reply does not.
+    """
     network, leg = question.network, question.there
     inports = {table.packet[INPORT]: table.datapath for table in (leg.tables if leg else ()) if table.datapath.is_router}
     for number, router in inports.items():
@@ -59,7 +62,10 @@ def _committing_routers(question: Question) -> Iterator[str]:
 
 
 def _bridged_hairpin(question: Question) -> Iterator[str]:
-    """The gateway chassis gets such a packet before SNAT. It may translate only the destination, and then the reply bypasses it."""
+    """Report traffic to a router's own distributed floating IP with `redirect-type=bridged`.
+
+    The gateway chassis gets the packet before SNAT. It may translate only the destination, and then the reply bypasses it.
+    """
     network, leg = question.network, question.there
     outports = {table.packet[OUTPORT]: table.datapath for table in (leg.tables if leg else ()) if table.datapath.is_router}
     for number, router in outports.items():
@@ -74,7 +80,10 @@ def _is_gateway_port(port: LogicalPort | None) -> bool:
 
 
 def _ambiguous_vip(question: Question) -> Iterator[str]:
-    """On a VLAN switch, all hosts answer ARP for a VIP with the router's MAC address, and the physical switch learns any of them."""
+    """Report a VIP for which several hosts answer ARP.
+
+    On a VLAN switch, all hosts answer with the router's MAC address, and the physical switch may learn it from any of them.
+    """
     network, leg = question.network, question.there
     if leg is None or leg.next_hop != leg.destination or not network.localnets(leg.port.datapath):
         return
@@ -85,7 +94,10 @@ def _ambiguous_vip(question: Question) -> Iterator[str]:
 
 
 def _replaced_macs(question: Question) -> Iterator[str]:
-    """A host puts its own MAC address on a gateway router's ARP requests. OVN's responders reply to that address, and the reply is lost."""
+    """Report gateway routers on hosts with `ovn-chassis-mac-mappings`.
+
+    The host puts its own MAC address on the router's ARP requests. OVN's responders reply to that address, and the reply is lost.
+    """
     network = question.network
     for table, following in (pair for leg in question.legs for pair in pairwise(leg.tables)):
         inport, outport, entry = map(network.port_at, (table.packet[INPORT], table.packet[OUTPORT], following.packet[INPORT]))

@@ -145,7 +145,7 @@ def _diverts(network: ReadNetwork) -> bool:
 
 
 def _has_port_mirrors(network: ReadNetwork) -> bool:
-    """Servers before OVN 25.09 refuse a condition on the type `lport`, because their schema lacks it."""
+    """Whether any mirror has the type `lport`. Filters locally, because servers before OVN 25.09 reject a condition on that value."""
     return any(row["type"] == "lport" for row in network.northbound.where("Mirror"))
 
 

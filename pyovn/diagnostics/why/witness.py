@@ -38,31 +38,31 @@ class Witness(NamedTuple):
 
     arrival: Arrival
     point: tuple[int, ...]
-    """Its element in each dimension."""
+    """The packet's element in each dimension."""
     fields: list[int]
-    """Its header fields as sent."""
+    """The packet's header fields as sent."""
 
     @property
     def port(self) -> LogicalPort:
-        """The port by which it enters."""
+        """The port by which the packet enters."""
         port = self.arrival.attack.spoofers[self.point[SENDER]].member.port
         assert port is not None
         return port
 
     @property
     def addresses(self) -> tuple[int, int]:
-        """Its IP source and destination."""
+        """The source and destination IP addresses."""
         source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if self.arrival.packets.ipv6 else (slot.NW_SRC, slot.NW_DST)
         return self.fields[source], self.fields[destination]
 
     @property
     def has_usual_source(self) -> bool:
-        """Whether its source is the sender's own address."""
+        """Whether the source address is the sender's own."""
         return self.addresses[0] == self.arrival.attack.spoofers[self.point[SENDER]].member.address.ip
 
     @property
     def kind(self) -> PacketKind:
-        """Its protocol and ports."""
+        """The packet's protocol and L4 ports."""
         protocol = self.fields[slot.NW_PROTO]
         if protocol in NAMES:
             return PacketKind(protocol, self.fields[slot.TP_SRC], self.fields[slot.TP_DST])
@@ -91,7 +91,7 @@ class Witness(NamedTuple):
         return " && ".join(f"{field} == {value}" for field, value in words.items())
 
     def oddities(self) -> Iterator[str]:
-        """Describe how it differs from an ordinary packet to the target's own address."""
+        """Describe how the packet differs from an ordinary packet to the target's own address."""
         fields, ipv6, (source, destination), kind = self.fields, self.arrival.packets.ipv6, self.addresses, self.kind
         sender, own = self.arrival.senders[self.point[SENDER]], self.arrival.attack.spoofers[self.point[SENDER]].member.address
         if text_of(source, ipv6=ipv6) not in sender.addresses or sender == INTERNET:

@@ -106,7 +106,7 @@ def unbound(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cau
 
 
 def _is_plugged_on_another_host(question: Question, port: LogicalPort, wanted: list[str]) -> bool:
-    """Whether this host has the port's interface but is not a requested chassis. It has tunnels to all of those."""
+    """Whether this host has the port's interface but is not a requested chassis, as shown by its tunnels to all requested chassis."""
     if all(InterfaceIds.iface_id(each["external_ids"]) != port.name for each in question.interfaces):
         return False
     remote = {InterfaceOptions.remote_ip(each["options"]) for each in question.interfaces}

@@ -44,7 +44,7 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
 
 
 def _forwarding_vips(question: Question, address: str) -> list[str]:
-    """The VIPs on the external network that lead to the asked port of an address from another port."""
+    """The external VIPs that have this address and the question's L4 port as a backend, but listen on a different L4 port."""
     network, port = question.network, question.traffic.port
     subnets = [str(own.network) for _, own in question.routers(network.datapath(question.entry.datapath))] if question.entry else []
     backend = f"[{address}]:{port}" if ":" in address else f"{address}:{port}"

@@ -1,4 +1,4 @@
-"""Packets that are refused on purpose: by an ACL, or by port security."""
+"""Causes for packets that an ACL or port security drops."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
     if row is not None:
         alike = [each for each in nb.where("ACL", "match", row["match"]) if all(each[column] == row[column] for column in ALIKE)]
     else:
-        # See `Question.of_router`.
+        # The stage hint may be stale (see `Question.of_router`), so find the ACL by its priority and match.
         ranked = nb.where("ACL", "priority", table.priority - PRIORITY_OFFSET) if 0 <= table.priority - PRIORITY_OFFSET <= HIGHEST else []
         alike = [each for each in ranked if each["direction"] == direction and f"({each['match']})" in f"({table.match})"]
     for acl in sorted(alike, key=lambda each: not each["_uuid"].startswith(table.hint)):
