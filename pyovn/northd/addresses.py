@@ -1,6 +1,6 @@
-"""Addresses as the northbound database has them, "MAC [IP[/LEN]…]", parsed once into the texts that flows are made of.
+"""Parses northbound addresses, "MAC [IP[/LEN]…]", into the canonical texts that flows use.
 
-MAC addresses become lower case with two digits an octet, IPv6 addresses their shortest form (RFC 5952).
+MAC addresses are written in lower case with two digits per octet, and IPv6 addresses in their shortest form (RFC 5952).
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ class Network(NamedTuple):
 
     address: str
     prefix: int
-    """Bits of the network part."""
+    """The prefix length."""
     network: str
     """The network's own address."""
     mask: str
@@ -39,7 +39,7 @@ class Network(NamedTuple):
 
     @property
     def is_host(self) -> bool:
-        """A single address: the prefix has all bits."""
+        """Whether the prefix is /32 or /128."""
         return self.prefix == (128 if self.is_ipv6 else 32)
 
     @property
@@ -122,7 +122,7 @@ def parse_addresses(text: str) -> Addresses | None:
 
 
 def any_of(networks: tuple[Network, ...]) -> str:
-    """Addresses in the syntax of a match: a single one as it is, several as a set."""
+    """Format addresses for a match: one address alone, or several as a set in braces."""
     addresses = ", ".join(network.address for network in networks)
     return addresses if len(networks) == 1 else f"{{{addresses}}}"
 

@@ -15,7 +15,7 @@ from pyovn.northd.router.networks import in_network
 
 
 class Thresholds(NamedTuple):
-    """Ages in seconds, by prefix; 0: never."""
+    """Ageing thresholds in seconds, by prefix. 0 disables ageing."""
 
     others: int
     networks: tuple[tuple[Network, int], ...]
@@ -42,7 +42,7 @@ def parse_thresholds(text: str) -> Thresholds:
 
 
 def threshold_of(thresholds: Thresholds, address: str) -> int:
-    """After how many seconds a binding of this address is removed; 0: never."""
+    """The age in seconds at which a MAC binding for this address is removed; 0 for never."""
     return next((seconds for network, seconds in thresholds.networks if in_network(address, network)), thresholds.others)
 
 

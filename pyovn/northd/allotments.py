@@ -29,7 +29,7 @@ from pyovn.schemas.sb_settings import GlobalOptions
 
 
 class Fed(NamedTuple):
-    """A change of a row that is in no database."""
+    """A change of an internal row, which exists only in the query engine."""
 
     table: type[Any]
     uuid: str
@@ -38,7 +38,7 @@ class Fed(NamedTuple):
 
 
 class Kind(NamedTuple):
-    """One kind of number."""
+    """One kind of assigned number, such as port tunnel keys or VLAN tags."""
 
     row: type[Numbered]
     requests: Each[KeyRequest]
@@ -60,7 +60,7 @@ class Stored:
         return row.tunnel_key if row else None
 
     def port_key(self, request: KeyRequest) -> int | None:
-        """From Port_Binding, unless that is of another port with the same name."""
+        """The tunnel key in Port_Binding, unless that row belongs to another port with the same name."""
         row = self._reconciler.there(sb.PortBinding, request.owner)
         if row is None or self._reconciler.key_of(row.datapath) != request.scope:
             return None
@@ -94,13 +94,13 @@ class Stored:
         return self._in_flows[numbers_in_use]
 
     def forget_flows(self) -> None:
-        """Drop the flows that were read at the start: after the first round, all their numbers are assigned here."""
+        """Release the flows that were read at startup. After the first round, the allocators hold all numbers that these flows use."""
         self._flows = ()
         self._in_flows.clear()
 
 
 def _kinds(stored: Stored) -> tuple[Kind, ...]:
-    """All kinds of numbers; the requests of one may depend on the numbers of earlier ones."""
+    """All kinds of numbers, in order of assignment. The requests of a kind may depend on the numbers of earlier kinds."""
     return (
         Kind(DatapathKey, DATAPATH_KEYS, Keys(stored.datapath_key, "datapath tunnel ids", lowest=True), max_tunnel_id),
         Kind(allotted.PortKey, PORT_KEYS, Keys(stored.port_key, "port tunnel ids"), max_port_key),
@@ -165,8 +165,11 @@ class Allotments:
             self._gone_datapaths = gone
 
     def _retire(self, kind: Kind, requests: Iterable[KeyRequest], highest: int) -> None:
-        """A host whose agent is down still uses the keys of deleted datapaths and ports, so no others may get them. A new compiler finds
-        those of datapaths in SB_Global, and in the rows of datapaths that were deleted while none was active."""
+        """Reserve the keys of deleted datapaths and ports, because a host whose ovn-controller is down still uses them.
+
+        A new ovn-northd finds the retired datapath keys in SB_Global, and in the bindings of datapaths that were deleted while no instance
+        was active.
+        """
         db, keys = self._db, kind.keys
         keys.retires = any(db.every(sb.Chassis))
         if not (self._is_new and kind.row is DatapathKey):
@@ -179,7 +182,7 @@ class Allotments:
         keys.retired[""] = max(retired, default=0)
 
     def _feed(self, table: type[Any], rows: Mapping[str, Any]) -> None:
-        """Give the engine those rows that differ; None deletes. The first time, all other rows of the table are deleted."""
+        """Feed the changed rows to the engine; None deletes a row. The first call also deletes all other rows of the table."""
         db = self._db
         if self._is_new:
             rows = {**dict.fromkeys(db.every(table)), **rows}

@@ -51,7 +51,7 @@ class SessionPort(Numbered):
 
 
 class GroupKey(Numbered):
-    """The tunnel key of a learned multicast group, counted from the first one possible, by the datapath's uuid and the group's name."""
+    """The tunnel key of a learned multicast group, relative to the start of their range. Keyed by datapath uuid and group name."""
 
     __slots__ = ()
 

@@ -33,7 +33,7 @@ class Probe(NamedTuple):
 
 @query
 def health_check(db: Engine, balancer: str, vip: str) -> nb.LoadBalancerHealthCheck | None:
-    """The load balancer's health check whose `vip` column is `vip`."""
+    """The load balancer's health check whose `vip` column equals the given VIP."""
     row = db.get(nb.LoadBalancer, balancer)
     # OVN has no probe for SCTP.
     checks = (db.get(nb.LoadBalancerHealthCheck, ref) for ref in (row.health_check if row and row.protocol != "sctp" else ()))

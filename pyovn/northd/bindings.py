@@ -1,4 +1,4 @@
-"""From southbound rows back to northbound ones: a datapath's switch or router, a binding's port."""
+"""Maps southbound rows to northbound rows: a datapath to its switch or router, and a binding to its port."""
 
 from __future__ import annotations
 

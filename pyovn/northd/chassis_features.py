@@ -1,4 +1,4 @@
-"""Features of chassis: during an upgrade northd uses only what every `ovn-controller` supports."""
+"""The features that chassis announce. During an upgrade, ovn-northd uses only features that every `ovn-controller` supports."""
 
 from __future__ import annotations
 

@@ -34,8 +34,7 @@ class Compilation:
         self.deadlines = Deadlines()
 
     def saw(self, changes: list[Change]) -> bool:
-        """Apply changes of the southbound database. Returns False if another client has compiled or restored it, which makes this object
-        useless."""
+        """Apply southbound changes. Returns False if this object must be rebuilt, because another client has rewritten the database."""
         if not self.reconciler.saw(changes):
             return False
         self.flows.saw(changes)

@@ -1,8 +1,8 @@
-"""The table of contents of the compiler: which generators make flows for which kind of northbound row.
+"""Lists the flow generators for each kind of northbound row.
 
-A generator is a function of the engine and the facts about one row; it yields flows for the row's datapath. Generators for a switch or
-router run one by one, those for a port together, because ports are many and small. A generator that takes *traits* instead runs once for
-all switches or routers that have these.
+A generator is a function of the engine and the facts about one row; it yields flows for the row's datapath. Each generator for a switch or
+router is recomputed separately. A port's generators are recomputed together, because there are many ports with few flows each. A generator
+that takes *traits* runs once for all switches or routers with the same traits.
 """
 
 from __future__ import annotations
@@ -108,7 +108,7 @@ FILTERING: tuple[Callable[[Engine, Filtering], Iterator[Flow]], ...] = (
     acl_stages.verdicts,
     load_balancing.connections,
 )
-"""Flows around ACLs and load balancers."""
+"""Flows of the stages that prepare for ACLs and load balancers, or apply their results."""
 
 SWITCH: tuple[Callable[[Engine, Switch], Iterator[Flow]], ...] = (
     load_balancing.hairpins,
@@ -289,7 +289,7 @@ def peer_flows(db: Engine, ref: str) -> Iterator[Placed]:
 
 
 def daemon_flows(db: Engine, ref: str) -> Iterator[Placed]:
-    """Flows on the switch for a routing daemon beside a router port."""
+    """Flows that redirect routing protocols from a router port to a routing daemon on its switch."""
     port = topology.router_port(db, ref)
     if port is not None:
         yield from (Placed(switch, flow) for switch, flow in routing_daemon.redirection(db, port))
@@ -380,7 +380,7 @@ def router_balancer_flows(db: Engine, placed: load_balancers.Placed) -> Iterator
 
 
 def vip_flows(db: Engine, ref: str) -> Iterator[Placed]:
-    """Flows for VIPs on switches around a load balancer's routers."""
+    """Flows for VIPs on the switches attached to a load balancer's routers."""
     yield from (Placed(switch, flow) for switch, flow in vip_addresses.on_switches(db, ref))
 
 
@@ -390,7 +390,7 @@ def _enabled(db: Engine, ref: str) -> bool:
 
 
 def _sampled(unit: Callable[[Engine, I], Iterator[Placed]]) -> Callable[[Engine, I], Iterator[Placed]]:
-    """A generator's flows, with a sample action in those that drop, if drops are sampled."""
+    """Wrap a generator so that its drop flows get a sample action, if drops are sampled."""
 
     @wraps(unit)
     def flows(db: Engine, item: I) -> Iterator[Placed]:
@@ -426,13 +426,13 @@ _UNITS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Placed]]], ...] = (
 )
 
 FLOWS = bag(*((source, _sampled(unit)) for source, unit in _UNITS))
-"""All logical flows but those that follow from traits, and those for pairs of ports, which are many."""
+"""All logical flows, except `COMMON_FLOWS` and the many flows for pairs of ports."""
 
 _SHARING = ((LogicalSwitch, switching, SWITCHING), (LogicalSwitch, filtering, FILTERING), (LogicalRouter, routing, ROUTING))
 _SCOPES = [(index((table, _by_traits(traits_of))), generators) for table, traits_of, generators in _SHARING]
 
 COMMON_FLOWS = bag(*((scopes, _sampled(_of_traits(generator))) for scopes, generators in _SCOPES for generator in generators))
-"""The flows that follow from traits."""
+"""The flows that depend only on the traits of a switch or router."""
 
 COLLECTIONS = (FLOWS, COMMON_FLOWS, resolve.ROUTER_PAIRS, path_mtu.REFUSALS)
 """All collections of flows."""

@@ -1,5 +1,8 @@
-"""Updates of existing rows. A column that clients also write is changed by key or under a condition, so that no change of theirs is
-undone; of a large set that changes little, only the difference is sent."""
+"""Builds the operations that update existing rows.
+
+A column that other clients also write is changed by key or under a condition, so that their changes are not undone. For a large set with
+few changes, only the difference is sent.
+"""
 
 from __future__ import annotations
 
@@ -17,14 +20,14 @@ STATUS_COLUMNS = {
     "Network_Function_Group": ("network_function_active",),
     "BFD": ("status",),
 }
-"""The northbound columns that the compiler writes, by table."""
+"""The northbound columns that ovn-northd writes, by table."""
 
 SHARED_COLUMNS = STATUS_COLUMNS | {
     "Logical_Switch_Port": ("dynamic_addresses", "tag"),
     "Port_Binding": ("chassis", "options"),
     "Service_Monitor": ("status",),
 }
-"""The columns of both databases that the compiler writes and others may write too; BFD has its `status` in both."""
+"""The columns of both databases that ovn-northd writes and others may write too; BFD has its `status` in both."""
 
 LARGE = 32
 """A set with fewer elements is sent whole."""

@@ -35,7 +35,7 @@ def relaying_port(db: Engine, switch_ref: str) -> str | None:
 
 
 def _from_client(relay: RouterPort) -> str:
-    """A client's broadcast: from no address, or from its leased one while it rebinds (RFC 2131 4.4.5)."""
+    """Matches a client's broadcast: from 0.0.0.0, or from its leased address while it rebinds (RFC 2131 4.4.5)."""
     sources = f"{{0.0.0.0, {relay.ipv4[0].cidr}}}" if relay.ipv4 else "0.0.0.0"
     return f"ip4.src == {sources} && ip4.dst == 255.255.255.255"
 

@@ -75,7 +75,7 @@ def subject_of(operation: Write) -> Subject:
 
 
 def by_subject(operations: Iterable[Operation]) -> Operations:
-    """A transaction in a form that can be compared, whatever its order."""
+    """Key a transaction's operations by subject, so that transactions can be compared regardless of order."""
     return {subject_of(operation): operation for operation in singly(operations)}
 
 
@@ -92,7 +92,7 @@ class Fault:
     has_news: bool = False
     """The database has changed in a way that may remove the error."""
     is_outdated: bool = False
-    """Other operations are needed at present."""
+    """The rows now need different operations than the refused ones."""
 
     @property
     def retry_at(self) -> float:
@@ -100,7 +100,7 @@ class Fault:
         return self.since + RETRY_S if self.has_news or self.is_outdated else NEVER
 
     def applies_to(self, offered: Operations) -> bool:
-        """Whether the same operations are needed."""
+        """Whether `offered` still contains all of this fault's operations unchanged."""
         return all(offered.get(subject) == operation for subject, operation in self.operations.items())
 
     def saw(self, changes: Iterable[Change]) -> None:
@@ -181,7 +181,7 @@ def _short(text: str) -> str:
 
 
 def split(offered: Operations, at_fault: Container[Subject], store: Store) -> tuple[list[Operation], list[Write]]:
-    """The operations that can be sent, and those that are left out: the ones at fault, and those that need a row that is not made."""
+    """Split operations into those to send and those to leave out: the faulty operations, and any that need a row that is not inserted."""
     left_out = {subject: operation for subject, operation in offered.items() if subject in at_fault}
     while True:
         absent = {subject.uuid for subject in left_out if subject.kind is Insert}
@@ -197,7 +197,7 @@ def split(offered: Operations, at_fault: Container[Subject], store: Store) -> tu
 
 
 def _needs(operation: Write, absent: Collection[str]) -> bool:
-    """Whether an operation has a reference to one of these rows that it cannot do without."""
+    """Whether an operation has a required reference to one of the absent rows."""
     columns = table_schema(operation.table).columns
     types = (columns[name].type for name, uuid in _references(operation.table, values_in(operation)) if uuid in absent)
     return any(not (type_.is_set and type_.key.weak) for type_ in types)

@@ -22,7 +22,7 @@ class _FlowFields(NamedTuple):
     meter: str | None
     """The meter for packets that the flow sends to `ovn-controller`."""
     port: str | None
-    """The logical port in the match, if it is one: a chassis without that port skips the flow."""
+    """The logical port that the match requires, if any. A chassis without that port skips the flow."""
     desc: str | None
     """The flow's `flow_desc`: why it drops packets."""
     tracked: bool
@@ -34,7 +34,7 @@ class _FlowFields(NamedTuple):
 
 
 _SOURCES: dict[tuple[int, int], str] = {}
-"""One string for all flows of a call, by its function and instruction: finding the line takes as long as making the flow."""
+"""A cache of `source` strings by calling function and instruction, because finding the line costs as much as creating the flow."""
 
 
 class Flow(_FlowFields):
@@ -62,12 +62,12 @@ class Problem(NamedTuple):
     fact: str
     """The mistake and its effect."""
     remedy: str = ""
-    """The command that would change it; words in capitals are for the reader to fill in."""
+    """The command that would fix the problem. Words in capitals are placeholders."""
 
     uuid: str = ""
-    """The row, if it is one."""
+    """The row's uuid, if the problem concerns a single row."""
     is_idle: bool = False
-    """The row is no mistake, but does nothing yet."""
+    """The row is valid, but has no effect yet."""
 
     @property
     def text(self) -> str:

@@ -1,4 +1,4 @@
-"""All northbound rows behind a logical flow. `external_ids:stage-hint` has room for one of them."""
+"""Finds all northbound rows that produce a logical flow. `external_ids:stage-hint` can name only one."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ HOLDERS: dict[type[Table], tuple[str, tuple[type[Table], ...]]] = {
 
 
 class FlowRows:
-    """Looks up flows in a compiler that has finished compiling; its databases must not change any more."""
+    """Looks up flows in an ovn-northd that has finished compiling. Its databases must not change any more."""
 
     def __init__(self, compiler: Northd) -> None:
         self._compiler = compiler
@@ -41,7 +41,7 @@ class FlowRows:
                 self._wanted.setdefault(identity_of(placed.flow), []).append((collection, placed))
 
     def behind(self, flow: sb.LogicalFlow, datapath: str | None = None) -> list[Table]:
-        """The rows that cause a flow, on one southbound datapath or on any; none if the compiler would not make it."""
+        """The rows that produce a flow, on one southbound datapath or on any. Empty if ovn-northd would not generate the flow."""
         here = None if datapath is None else owner(self._compiler.db, datapath)
         uuids = set[str]()
         for collection, placed in self._wanted.get(identity_of_row(flow), ()):

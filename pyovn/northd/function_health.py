@@ -1,7 +1,7 @@
-"""Which member of a network function group gets packets: the current one while it works, else another that does.
+"""Selects the active member of a network function group: the current member while it is healthy, or else another healthy member.
 
-Echo requests that enter a function by one port must leave it by the other. Unlike a load balancer's backend, a function with a health
-check counts as working only after a successful probe.
+Echo requests that enter a function by one port must leave it by the other. Unlike a load balancer's backend, a function with a health check
+counts as healthy only after a successful probe.
 """
 
 from __future__ import annotations
@@ -53,7 +53,7 @@ def probed_function(db: Engine, row: NetworkFunction) -> Probed | None:
 
 @query
 def is_healthy(db: Engine, ref: str) -> bool:
-    """Whether a network function works, or has no health check."""
+    """Whether a network function passes its health check, or has none."""
     row = db.get(NetworkFunction, ref)
     if row is None or row.health_check is None:
         return row is not None
@@ -63,7 +63,7 @@ def is_healthy(db: Engine, ref: str) -> bool:
 
 @query
 def active(db: Engine, group: str) -> str | None:
-    """The uuid of the member that gets packets; None if none works."""
+    """The uuid of the member that gets packets; None if no member is healthy."""
     row = db.get(NetworkFunctionGroup, group)
     working = [member for member in (row.network_function if row else ()) if is_healthy(db, member)]
     if row is not None and row.network_function_active in working:
@@ -72,5 +72,5 @@ def active(db: Engine, group: str) -> str | None:
 
 
 def fallback(row: NetworkFunctionGroup) -> str:
-    """What happens to packets if no member works: they bypass the group, or are dropped."""
+    """The group's behavior if no member is healthy: packets bypass it, or are dropped."""
     return row.fallback or FAIL_CLOSE

@@ -1,7 +1,6 @@
 """IP address management: a switch with a `subnet` or `ipv6_prefix` assigns addresses to ports with `dynamic` addresses.
 
-An assigned address is stored in `dynamic_addresses`, and whatever is there is kept while it is valid: the switch offers it, and no other
-port of the switch has it.
+An assigned address is stored in `dynamic_addresses`. It is kept while it is in the switch's pool and no other port of the switch has it.
 """
 
 from __future__ import annotations
@@ -43,9 +42,9 @@ class Request(NamedTuple):
     switch: str
     pool: Pool
     mac: str
-    """The MAC address in its `addresses`, or empty."""
+    """The MAC address in the port's `addresses`, or empty."""
     ipv4: str
-    """The IPv4 address in its `addresses`, or empty. One outside the subnet only determines the MAC address."""
+    """The IPv4 address in the port's `addresses`, or empty. An address outside the subnet only determines the MAC address."""
     ipv6: str
     prefix: str
     """The first three octets of generated MAC addresses; empty as long as there is no NB_Global."""
@@ -69,7 +68,7 @@ def good_subnet(text: str) -> str:
 
 
 def good_prefix(text: str) -> str:
-    """An IPv6 prefix for EUI-64 addresses, or empty; its length is 64, written or not."""
+    """A valid IPv6 prefix for EUI-64 addresses, or empty. The suffix `/64` is optional."""
     network = parse_network(text)
     return network.network if network and network.is_ipv6 and ("/" not in text or network.prefix == PREFIX_BITS) else ""
 
@@ -153,7 +152,7 @@ class Lease:
 
     @property
     def wish(self) -> str:
-        """The address that the port asks for, if the switch offers it."""
+        """The port's requested IPv4 address if it is in the switch's pool, or else empty."""
         return self.request.ipv4 if _is_offered(self.request.pool, self.request.ipv4) else ""
 
     @property
@@ -173,21 +172,21 @@ class Lease:
 
 @dataclass(slots=True)
 class Allotter:
-    """All assigned addresses. Ports keep theirs first, then ports get the address that they ask for, then the rest get free ones."""
+    """The address allocator. Existing assignments take precedence, then requested addresses; the remaining ports get free addresses."""
 
     leases: dict[str, Lease] = field(default_factory=dict)
-    """By port."""
+    """Keyed by port."""
     addresses: dict[tuple[str, str], Lease] = field(default_factory=dict)
-    """By switch and IPv4 address."""
+    """Keyed by switch and IPv4 address."""
     macs: dict[str, Lease] = field(default_factory=dict)
     waiting: dict[str, Lease] = field(default_factory=dict)
-    """Ports without an address, or without the one that they ask for."""
+    """Ports that have no address, or not their requested address."""
     problems: dict[str, Problem] = field(default_factory=dict)
     static: Collection[tuple[str, str]] | None = None
     """The pairs of `STATIC`; None until a port asks for an address, as most networks have no such port."""
 
     def allot(self, db: Engine) -> dict[str, str | None]:
-        """Follow the changes of requests and static addresses; returns `dynamic_addresses` for the ports concerned, or None."""
+        """Apply changes of requests and static addresses. Returns the new `dynamic_addresses`, or None, for each affected port."""
         gained, lost = db.take(REQUESTS)
         if not gained and self.static is None:
             return {}
@@ -248,8 +247,7 @@ class Allotter:
                 self._wait(lease, f"addresses: another port has {lease.wish}; {lease.ipv4} is used instead", remedy)
 
     def _keep_or_move(self, leases: list[Lease]) -> None:
-        """A port gets its requested address unless a port that keeps its own has it, so two ports can swap. Other ports keep their
-        addresses."""
+        """Give each port its requested address unless another port keeps that address, so two ports can swap. Other ports are unchanged."""
         moving: dict[tuple[str, str], Lease] = {}
         for lease in leases:
             if lease.wish not in ("", lease.held[1]):

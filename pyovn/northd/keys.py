@@ -1,4 +1,4 @@
-"""Tunnel keys and VLAN tags of nested containers: numbers that stay with their owner, unique within a scope."""
+"""Allocates tunnel keys, and VLAN tags of nested containers. Each number is stable, and unique within its scope."""
 
 from __future__ import annotations
 
@@ -40,15 +40,15 @@ class Keys:
         self._kind = kind
         """The name for these keys in messages."""
         self._lowest = lowest
-        """The lowest free key is handed out, instead of one above the highest."""
+        """Whether to assign the lowest free key, rather than the next key above the highest in use."""
         self._patient = patient
         """Even with `lowest`, a key is not reused in the round in which it was freed."""
         self._known = known
         """The key that an owner already has in the database, or None."""
         self._requests: dict[str, KeyRequest] = {}
-        """The request that counts, by owner."""
+        """The effective request of each owner."""
         self._rivals: dict[KeyRequest, None] = {}
-        """Further requests under the same name, as of a port that is called like a chassis-redirect port. They wait for the name."""
+        """Requests that wait because another request has the same owner name, as when a port is named like a chassis-redirect port."""
         self._keys: dict[str, int] = {}
         self._scopes: dict[str, Scope] = {}
         self._refused: dict[str, KeyRequest] = {}
@@ -113,8 +113,11 @@ class Keys:
                 self.retired[name] = max(self.retired.get(name, 0), *keys)
 
     def _one_for_each_owner(self, known: dict[KeyRequest, int]) -> Iterator[KeyRequest]:
-        """Requests for a key come first, and among them those that already have the requested key; then those that have any. Of several
-        requests with one name, the first counts."""
+        """Yield one request for each owner name, in order of precedence.
+
+        Requests for a specific key come first, led by owners that already hold that key. Otherwise, owners that hold any key come before
+        new owners.
+        """
         self._rivals.clear()
         ranked = [(not each.requested, each.requested != key or not key, not key, each.owner, each) for each, key in known.items()]
         for _, _, _, _, request in sorted(ranked):
@@ -124,7 +127,7 @@ class Keys:
                 self._rivals[request] = None
 
     def _second_chances(self, highest: int) -> list[KeyRequest]:
-        """Owners that got no key, or not the requested one, and may get it now; a substitute becomes free."""
+        """The requests to retry: owners without a key, and owners whose requested key is now free. Their substitute keys are released."""
         if not self._has_room and highest <= self.highest:
             return []
         found = [request for request in self._refused.values() if request.requested not in self._scope(request).taken]
@@ -186,7 +189,7 @@ class Keys:
 
     def _next_free(self, request: KeyRequest) -> int | None:
         scope, retired = self._scope(request), self.retired.get(request.scope, 0)
-        # A freed key is reserved against others, but its former owner may get it back.
+        # A recently freed key may be reassigned only to its former owner.
         recent = self._freed.get(request.scope, {}) if self._patient or not self._lowest else {}
         freed = {key for owner, key in recent.items() if owner != request.owner}
         if self._lowest:

@@ -33,7 +33,7 @@ class Balancer:
     hash_fields: str
     """Packet fields that choose the backend; empty: the switch's default."""
     affinity_s: int
-    """For how many seconds a client keeps its backend; 0: only for one connection."""
+    """The affinity timeout in seconds. With 0, each connection chooses its own backend."""
 
     def has(self, option: Flag) -> bool:
         """Whether a flag among the options is on."""
@@ -69,7 +69,7 @@ class Placed(NamedTuple):
 
 
 class Meters(NamedTuple):
-    """Meters of a switch or router for load balancer events and refusals, by name; empty if there is none."""
+    """The names of a switch's or router's meters for load balancer events and rejects; empty if there is none."""
 
     event: str
     reject: str
@@ -263,7 +263,7 @@ def _with_vips(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
 
 
 _WITH_VIPS = index((nb.LoadBalancer, _with_vips))
-"""The load balancers with a VIP, and the groups that have one."""
+"""The load balancers that have a VIP, and the groups that contain such a load balancer."""
 
 
 @query
@@ -279,7 +279,7 @@ def _distributed(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
 
 
 _DISTRIBUTED = index((nb.LoadBalancer, _distributed))
-"""The load balancers that are distributed, and the groups that have one."""
+"""The distributed load balancers, and the groups that contain any."""
 
 
 @query

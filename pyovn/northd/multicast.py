@@ -1,6 +1,6 @@
-"""Multicast: which ports get packets for a group, because of IGMP and MLD reports or of options.
+"""Computes the members of multicast groups, from IGMP and MLD reports and from port options.
 
-Chassis write the reports that they see into IGMP_Group; each address becomes a group of the switch, and of routers around it with
+Chassis write the reports that they see into IGMP_Group. Each address becomes a group of the switch, and of its attached routers with
 `mcast_relay`.
 """
 
@@ -38,7 +38,7 @@ UNROUTABLE_SCOPES = (0, 1, 2, 3, 15)
 """IPv6 groups with these scopes are not routed (RFC 4291 2.7)."""
 
 ALL_NODES_AND_ROUTERS = ("ff02::1", "ff02::2", "ff05::2")
-"""All nodes and all routers: groups without reports (RFC 4291 2.7.1)."""
+"""The all-nodes and all-routers groups, which need no reports (RFC 4291 2.7.1)."""
 
 
 class SnoopedGroup(NamedTuple):
@@ -56,7 +56,7 @@ class SnoopedGroup(NamedTuple):
 
 
 class Snooping(NamedTuple):
-    """How a switch treats multicast."""
+    """The multicast snooping configuration of a switch."""
 
     enabled: bool
     """The switch snoops IGMP and MLD."""
@@ -238,7 +238,7 @@ _BESIDE_RELAYS = index((SIDES, _beside_relay))
 
 @query
 def snooping(db: Engine, ref: str) -> Snooping:
-    """How a switch treats multicast."""
+    """The multicast snooping configuration of a switch."""
     facts = switch(db, ref)
     config = facts.other_config if facts else {}
     return Snooping(

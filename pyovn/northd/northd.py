@@ -38,7 +38,7 @@ READ_BY_QUERIES = {
 """Southbound tables that queries read; all others are only compared with the wanted rows."""
 
 MAX_ROUNDS = 8
-"""How often a tick starts over because its own writes changed something; two or three times are usual."""
+"""The maximum number of rounds in one tick. A tick repeats when its own writes change rows, usually two or three times."""
 
 UNITS_A_TURN = 50
 """The number of units computed ahead in one loop iteration. It is small, because each iteration also sends a part of a long transaction."""
@@ -48,10 +48,10 @@ MAX_BACKLOG = 10_000
 
 
 class Term:
-    """One period of being active.
+    """One period in which this instance is active.
 
-    It begins with an empty transaction on each database. A connection may be dead or far behind without a sign; the reply comes after all
-    updates that the server had, so nothing is decided on rows older than those that the previous compiler saw.
+    It begins with an empty transaction on each database, because a connection may be dead or lagging unnoticed. The reply follows all of
+    the server's pending updates, so this instance never acts on older rows than the previous ovn-northd saw.
     """
 
     def __init__(self, nb_store: Store, sb_store: Store) -> None:
@@ -60,7 +60,7 @@ class Term:
 
     @property
     def is_busy(self) -> bool:
-        """Whether a reply is missing."""
+        """Whether a transaction is waiting for its reply."""
         return self.nb.is_busy or self.sb.is_busy or not (self._round_trips[0].done and self._round_trips[1].done)
 
 
@@ -77,17 +77,17 @@ class Northd:
         self.rounds = 0
         """The number of rounds that had changes to compile."""
         self.had_bulk = False
-        """Whether many rows have come, which leaves much free memory; the program that returns it to the system resets this."""
+        """Set after a bulk update, which leaves much freed memory. The daemon returns that memory to the system and clears the flag."""
         self.db = Engine()
         self._term: Term | None = None
         self._compilation: Compilation | None = None
-        """None until the next round starts afresh."""
+        """None if the next round must do a full recompute."""
         self._report = Report()
         self._has_changes = True
         """A database or setting has changed since the last comparison."""
         self._backlog = 0
         self._unfinished_at = NEVER
-        """The time of the last tick, if it has left work to itself or to the stores."""
+        """The time of the last tick, if that tick left work for the next tick or for the stores."""
         self.on_round: Callable[[bool], None] | None = None
         """Called after every round, with whether it was a recompute: for statistics."""
 
@@ -163,7 +163,7 @@ class Northd:
         return has_changed
 
     def compare_everything(self) -> None:
-        """Recompute: the next tick starts afresh, also with the rows that are left out."""
+        """Force a full recompute in the next tick, which also retries the refused rows."""
         self._term = self._compilation = None
 
     def move_to(self, nb_store: Store, sb_store: Store) -> None:
@@ -206,7 +206,7 @@ class Northd:
         return changed_rows
 
     def _stand_by(self, changed_rows: int) -> None:
-        """An engine that has compiled before queues work for every change, and differences for a reader that has left."""
+        """Periodically drain the engine's queues while on standby. An engine that has compiled before keeps queuing work and results."""
         self._backlog += changed_rows
         if self._backlog >= MAX_BACKLOG:
             self._backlog = 0

@@ -1,7 +1,7 @@
-"""The four pipelines, stage by stage: the table of contents of a logical network.
+"""The stages of the four logical pipelines.
 
-A stage's number is its position in its pipeline; texts use names, never numbers. In the southbound database a stage has its name here in
-lower case: `ls_in_…` switch ingress, `ls_out_…` switch egress, `lr_in_…` router ingress, `lr_out_…` router egress.
+A stage's number is its position in its pipeline; comments refer to stages by name, never by number. The southbound database has the same
+names in lower case: `ls_in_…` switch ingress, `ls_out_…` switch egress, `lr_in_…` router ingress, `lr_out_…` router egress.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Where a flow applies: to one switch or router, or to several that need the same flow, for which it is made once."""
+"""The targets of flows: one switch or router, or a set of them that share a flow, which is then generated only once."""
 
 from __future__ import annotations
 

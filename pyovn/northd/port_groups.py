@@ -1,4 +1,4 @@
-"""On which switches a port group has members: its ACLs apply there, once for each switch."""
+"""Finds the switches on which a port group has members. The group's ACLs apply once to each of these switches."""
 
 from __future__ import annotations
 

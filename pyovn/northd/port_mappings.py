@@ -1,4 +1,4 @@
-"""Where a load balancer's backends are: `ip_port_mappings` maps an address to `PORT:SOURCE[:ZONE]`."""
+"""Parses a load balancer's `ip_port_mappings`, which map a backend address to `PORT:SOURCE[:ZONE]`."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from typing import NamedTuple
 
 
 class Mapping(NamedTuple):
-    """Where a backend is, and how it is probed."""
+    """A backend's logical port, probe source address and availability zone."""
 
     logical_port: str
     source: str
     """The source address of probes; empty if none was needed and none given."""
     az: str
-    """The availability zone of the backend, if it is another one."""
+    """The backend's availability zone, if it is remote."""
 
 
 def parse_mapping(text: str, *, needs_source: bool = True) -> Mapping:

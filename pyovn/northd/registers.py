@@ -1,4 +1,4 @@
-"""Which register bits the pipelines use, under the names that generators write flows with."""
+"""The registers and register bits that the logical pipelines use, under the names that the flow generators use."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Counters of the compiler's work, for `inc-engine/show-stats`.
+"""Counters of ovn-northd's work, for `inc-engine/show-stats`.
 
 Nodes have the names of OVN's incremental engine. `recompute` counts rounds that compared everything, `compute` rounds in which something
 that the node depends on had changed.
@@ -115,7 +115,7 @@ class Statistics:
         return "".join(map(self._shown, words or chain(NODES, sorted(self.runs))))
 
     def _counts(self, name: str) -> tuple[int, int, int]:
-        """In the order of `COUNTERS`; no computation is ever cancelled."""
+        """The counter values in the order of `COUNTERS`. The cancel count is always 0."""
         return self.recomputed[name], self.computed[name] if name in NODES else self.runs[name], 0
 
     def _shown(self, name: str) -> str:

@@ -42,13 +42,13 @@ class SwitchPort(NamedTuple):
     options: dict[str, str]
     enabled: bool
     addresses: tuple[Addresses, ...]
-    """Its addresses, parsed: dynamic ones as assigned, `router` as those of the peer."""
+    """The port's parsed addresses, with `dynamic` replaced by the assigned addresses and `router` by the peer's."""
     unknown: bool
-    """It has the address `unknown`: packets to unknown MAC addresses go there, too."""
+    """The port has the address `unknown`, so it also receives packets to unknown MAC addresses."""
     is_secured: bool
     """Whether an entry of `port_security` begins with a MAC address, even if a later word makes it invalid."""
     peer: str | None
-    """The router port it connects to, by uuid."""
+    """The uuid of the peer router port."""
     parent: str | None
     tag: int | None
     dhcpv4: str | None
@@ -59,7 +59,7 @@ class SwitchPort(NamedTuple):
 
     @property
     def json(self) -> str:
-        """The name as matches write it."""
+        """The port's name, quoted for matches and actions."""
         return quoted(self.name)
 
     @property
@@ -96,19 +96,19 @@ class RouterPort(NamedTuple):
     mac: str
     ipv4: tuple[Network, ...]
     ipv6: tuple[Network, ...]
-    """The last one is the link-local address, which every port has."""
+    """The IPv6 networks, ending with the link-local address that every port has."""
     options: dict[str, str]
     enabled: bool
     peer: str | None
-    """The switch port it connects to, by uuid."""
+    """The uuid of the peer switch port."""
     peer_router_port: str | None
-    """The router port that it is joined to directly (`peer`), by uuid."""
+    """The uuid of the router port that is connected directly by the `peer` column."""
     redirect: str | None = None
     """The name of a distributed gateway port's chassis-redirect port, which is bound to one chassis."""
 
     @property
     def given_ipv6(self) -> tuple[Network, ...]:
-        """IPv6 networks in its row."""
+        """The configured IPv6 networks, without the generated link-local address."""
         return self.ipv6[:-1]
 
     @property
@@ -118,7 +118,7 @@ class RouterPort(NamedTuple):
 
     @property
     def json(self) -> str:
-        """The name as matches write it."""
+        """The port's name, quoted for matches and actions."""
         return quoted(self.name)
 
 
@@ -129,13 +129,13 @@ def is_bridged_redirect(options: Mapping[str, str]) -> bool:
 
 @projection
 def switch(db: Engine, ref: str) -> Switch | None:
-    """The facts about a switch; None for one that got no tunnel key."""
+    """The facts about a switch; None if it has no tunnel key."""
     row = db.get(LogicalSwitch, ref) if not db.get(LeftOut, ref) else None
     return Switch(row.uuid, row.name, row.other_config, row.copp) if row else None
 
 
 def switch_of(db: Engine, port: str) -> str | None:
-    """The switch that has a port; the first of several."""
+    """The switch that contains a port; the first one if several do."""
     holders = db.referrers(LogicalSwitch, "ports", port)
     return holders[0] if holders and not db.get(LeftOut, holders[0]) else None
 
@@ -146,7 +146,7 @@ def switches_with(db: Engine, column: str, ref: str) -> tuple[str, ...]:
 
 
 def router_of(db: Engine, port: str) -> str | None:
-    """The router that has a port; the first of several."""
+    """The router that contains a port; the first one if several do."""
     holders = db.referrers(LogicalRouter, "ports", port)
     return holders[0] if holders else None
 
@@ -192,7 +192,7 @@ def _resolved_addresses(db: Engine, row: LogicalSwitchPort, peer: str | None, te
 
 @projection
 def router(db: Engine, ref: str) -> Router | None:
-    """The facts about a router; None for one that got no tunnel key."""
+    """The facts about a router; None if it has no tunnel key."""
     row = db.get(LogicalRouter, ref) if not db.get(LeftOut, ref) else None
     return Router(row.uuid, row.name, row.options, row.enabled is not False, row.copp) if row else None
 
@@ -273,7 +273,7 @@ def joined(db: Engine, ref: str) -> str | None:
 
 
 def is_router_port(db: Engine, name: str) -> bool:
-    """Whether a router port has this name: names are unique, and routers come first."""
+    """Whether a router port has this name. It takes precedence over a switch port with the same name."""
     found = router_port_named(db, name)
     return found is not None and router_port(db, found) is not None
 

@@ -52,7 +52,7 @@ def register_of(vip: Vip) -> str:
 
 
 def remembered(vip: Vip) -> str:
-    """Stores the VIP in registers."""
+    """The actions that store the VIP in registers."""
     port = f"{VIP_PORT} = {vip.seen.port}; " if vip.seen.port else ""
     return f"{register_of(vip)} = {vip.seen.address}; {port}"
 
@@ -64,7 +64,7 @@ def addressed(balancer: Balancer, vip: Vip) -> str:
 
 
 def tracked(balancer: Balancer, vip: Vip) -> str:
-    """Matches packets to a VIP by the port that conntrack knows."""
+    """Matches packets to a VIP, with the L4 port taken from conntrack."""
     port = f" && {TRACKED_PROTOCOL} == {PROTOCOL_NUMBERS[balancer.protocol]} && {TRACKED_PORT} == {vip.seen.port}"
     return f"{vip.ip}.dst == {vip.seen.address}{port if vip.seen.port else ''}"
 
@@ -87,7 +87,7 @@ def is_backend(vip: Vip, backend: Endpoint) -> str:
 
 
 def kept_backends(vip: Vip) -> Iterator[Endpoint]:
-    """The backends for affinity flows, in their syntax: a variable stands alone, for it may contain a port."""
+    """The backends as affinity flows write them. A template variable gets no port, because its value may contain one."""
     for backend in vip.backends:
         yield backend._replace(port=0) if backend.address.startswith(PREFIX) else backend
 

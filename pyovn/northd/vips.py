@@ -15,18 +15,17 @@ PREFIX = "^"
 
 
 class Endpoint(NamedTuple):
-    """An address with a port, or without."""
+    """An IP address with an optional L4 port."""
 
     address: str
-    """In a template it may be a variable."""
+    """An IP address or a template variable."""
     port: int | str
-    """0: none; in a template it may be a variable."""
+    """A port number, 0 for no port, or a template variable."""
     ipv6: bool = False
-    """Variables stand for IPv6 addresses."""
+    """Whether template variables stand for IPv6 addresses."""
 
     @property
     def is_ipv6(self) -> bool:
-        """True for IPv6."""
         return self.ipv6 or ":" in self.address
 
     def __str__(self) -> str:
@@ -85,7 +84,7 @@ def _is_alike(backend: Endpoint, seen: Endpoint) -> bool:
 
 
 def parse_template(key: str, value: str, *, ipv6: bool) -> Vip | None:
-    """`VIP[:PORT]` with backends, whose parts may be variables; None if one is neither that nor an address of the family."""
+    """Parse a template `VIP[:PORT]` and its backends. None if any address is neither a variable nor an address of the family."""
     seen = _parts(key, ipv6)
     backends = [_backend(text, ipv6) for text in value.split(",") if text]
     good = tuple(

@@ -30,11 +30,11 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.nb_settings import GlobalIds
 
 MAX_REPORTED = 100
-"""How many rows that are left out are named in NB_Global."""
+"""The maximum number of refused rows that are listed in NB_Global."""
 
 
 class WriteBack(NamedTuple):
-    """One column of a northbound row that should hold another value; a map's value as sorted pairs."""
+    """A pending update of one column of a northbound row. A map value is stored as sorted pairs."""
 
     table: type[Table]
     row: str
@@ -160,7 +160,7 @@ _TROUBLES = index((sb.ChassisPrivate, _by_problem))
 
 
 def troubles(db: Engine, ref: str) -> Iterator[WriteBack]:
-    """The problems of all hosts, copied to the northbound database, the number of mistakes there, and the rows that are left out."""
+    """The write-back to `NB_Global.external_ids`: the hosts' problems, the number of northbound mistakes, and the refused rows."""
     row, report = db.get(nb.NBGlobal, ref), db.get(Report, ALL) or Report()
     if row is not None:
         count = report.mistakes + len(report.left_out)
@@ -213,7 +213,7 @@ def write_backs(db: Engine, schema: DatabaseSchema | None) -> list[Operation]:
 
 
 def stamped(db: Engine, wall_ms: int, kept: list[Operation], left_out: Sequence[Write]) -> list[Operation]:
-    """The transaction for the write-backs that are kept: with the time stamps of progress, or without progress if some are left out."""
+    """Build the write-back transaction. It adds timestamps to progress updates, or omits these updates if any row is left out."""
     if left_out:
         return [operation for subject, operation in by_subject(kept).items() if subject.columns not in (("sb_cfg",), ("hv_cfg",))]
     columns = {name for each in kept if isinstance(each, Update) and each.table is nb.NBGlobal for name in each.row}

@@ -27,7 +27,7 @@ from pyovn.ovsdb.store import Pending, Store
 log = logging.getLogger("northd")
 
 MAX_RETRY_S = 8.0
-"""The pause before a database is tried again doubles with each failure, up to this."""
+"""The maximum retry delay. The delay doubles with each failure."""
 
 OLD_FAULT_S = 60.0
 """After this time, a row that is left out is retried with the next change, since the cause may be invisible to this client."""
@@ -54,10 +54,10 @@ class Attempt:
     sent: list[Operation]
     pending: Pending
     changes_since: list[Change] = field(default_factory=list)
-    """The changes of the database since it was sent."""
+    """The changes of the database since the transaction was sent."""
 
     def is_like(self, kept: list[Operation], sent: list[Operation]) -> bool:
-        """Whether another transaction differs at most in time stamps, or in progress that is not claimed."""
+        """Whether another transaction is the same, apart from timestamps and omitted progress updates."""
         return by_subject(kept) == by_subject(self.kept) or by_subject(sent) == by_subject(self.sent)
 
 
@@ -73,7 +73,7 @@ class Writer:
         self._refused: Attempt | None = None
         """The last transaction, if it was refused."""
         self._refusals = 0
-        """How many were refused in a row."""
+        """The number of consecutive refused transactions."""
         self._faults: list[Fault] = []
         self._total: Fault | None = None
         """A transaction that was refused without a row at fault."""
@@ -82,7 +82,7 @@ class Writer:
         self._offered: Operations = {}
         """The operations offered last time; kept only while there are faults."""
         self._failure: OvsdbError | None = None
-        """Why the database takes no writes."""
+        """The error that currently prevents all writes to the database."""
         self._pause_s = 0.0
         self._not_before = NEVER
 
@@ -108,7 +108,7 @@ class Writer:
         return min((fault.retry_at for fault in self._standing()), default=NEVER)
 
     def saw(self, changes: list[Change]) -> None:
-        """Takes changes of the database."""
+        """Apply changes from the database."""
         for attempt in (self._in_flight, self._refused):
             if attempt is not None:
                 attempt.changes_since += changes
@@ -118,7 +118,7 @@ class Writer:
             self._idle = None
 
     def conclude(self, now: float) -> bool:
-        """Take the reply, if a transaction was sent; true if the compiler must start afresh."""
+        """Process the reply to the transaction in flight, if any. Returns True if ovn-northd must do a full recompute."""
         attempt, self._in_flight = self._in_flight, None
         if attempt is None:
             return False
@@ -168,7 +168,7 @@ class Writer:
         return self._in_flight is not None
 
     def _is_barred(self, sent: list[Operation], now: float) -> bool:
-        """Whether the last transaction was refused as a whole, and it is too early for this one."""
+        """Whether this transaction must wait, because the last transaction was refused as a whole and no retry is due yet."""
         fault = self._total
         if fault is not None:
             fault.is_outdated = by_subject(sent) != fault.operations

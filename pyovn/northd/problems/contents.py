@@ -1,4 +1,4 @@
-"""The table of contents of problems."""
+"""Lists all checks for problems."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ Check = Callable[[Engine, Any], Iterator[Problem]]
 
 
 def _with_rows(source: Any, check: Check, *, is_idle: bool = False) -> tuple[Any, Check]:
-    """The check of a table's rows, with the row in each of its problems."""
+    """Wrap a table's check so that each problem identifies its row."""
     table = getattr(getattr(source, "table", source), "__table__", "")
 
     @wraps(check)

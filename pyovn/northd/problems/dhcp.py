@@ -19,10 +19,10 @@ from pyovn.query import Engine, some
 from pyovn.schemas.nb import DHCPOptions, LogicalSwitchPort
 
 NEEDED = {False: ("server_id", "server_mac", "lease_time"), True: ("server_id",)}
-"""The options without which there is no answer, for IPv4 and for IPv6."""
+"""The options that are required for a DHCP reply, keyed by whether they are for IPv6."""
 
 OWN = ("server_mac", "dhcpv6_stateless")
-"""Keys that are for the compiler and not for clients."""
+"""Keys that configure ovn-northd and are not sent to clients."""
 
 
 @lru_cache(maxsize=1 << 10)
@@ -37,7 +37,7 @@ def _fault(name: str, value: str, *, ipv6: bool) -> str:
 
 
 def options(db: Engine, ref: str) -> Iterator[Problem]:
-    """Options that are unknown or have no such values: a chassis then sends none at all."""
+    """Unknown options and invalid values. Either makes a chassis send no options at all."""
     row = db.get(DHCPOptions, ref)
     subnet = parse_network(row.cidr) if row else None
     if row is None or subnet is None:
@@ -56,7 +56,7 @@ def options(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def client(db: Engine, ref: str) -> Iterator[Problem]:
-    """A port whose options lack something, or are for another network than its address."""
+    """A port whose DHCP options lack a required key, or are for a subnet that does not contain its address."""
     row, port = db.get(LogicalSwitchPort, ref), topology.switch_port(db, ref)
     if row is None or port is None:
         return
@@ -70,7 +70,7 @@ def client(db: Engine, ref: str) -> Iterator[Problem]:
             remedy = nbctl("set", "DHCP_Options", options_row.uuid, *(f"options:{name}={name.upper()}" for name in missing))
             yield Problem("DHCP_Options", options_row.cidr, f"lacks {', '.join(missing)}; its ports get no DHCP reply", remedy)
         own = [network for addresses in port.addresses for network in (addresses.ipv6 if subnet.is_ipv6 else addresses.ipv4)]
-        # A port may get its addresses later, from a person or from the switch's subnet.
+        # A port may get its addresses later, from an operator or by dynamic assignment.
         is_settled = bool(row.addresses) and not any("dynamic" in text for text in row.addresses)
         if is_settled and not any(is_within(network, subnet) for network in own):
             fact = f"{column} are for {options_row.cidr}, in which the port has no address; it gets no DHCP reply"

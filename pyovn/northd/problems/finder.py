@@ -1,4 +1,4 @@
-"""Finds mistakes without compiling: for programs that only show them."""
+"""Finds problems without compiling flows, for programs that only display them."""
 
 from __future__ import annotations
 

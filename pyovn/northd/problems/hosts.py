@@ -49,7 +49,7 @@ _NETWORKS = index((sb.Chassis, _mapped))
 
 
 def _near(name: str, known: tuple[str, ...]) -> str:
-    """The name that is probably meant; empty if none is near."""
+    """The known name that is most similar to a misspelled name; empty if none is similar."""
     return next(iter(get_close_matches(name, known, 1)), "")
 
 
@@ -124,7 +124,7 @@ def has_hosts(db: Engine) -> bool:
 
 
 def is_bound(db: Engine, port: str) -> bool:
-    """Whether a host has a port."""
+    """Whether a port is bound to a chassis."""
     bindings = (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "logical_port", port))
     return any(binding and binding.chassis for binding in bindings)
 
@@ -150,7 +150,7 @@ _BY_LOOPBACK = index((sb.Encap, _by_reach))
 
 @query
 def _routed_chassis(db: Engine) -> tuple[str, ...]:
-    """Two of the chassis with another address than a loopback one. Without any, all are on one machine, as in a test."""
+    """Up to two chassis whose tunnel endpoint is not a loopback address. If there are none, all chassis share one machine."""
     return tuple(sorted(set(_BY_LOOPBACK(db, False)))[:2])
 
 

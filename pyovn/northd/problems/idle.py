@@ -38,7 +38,7 @@ def _is_machine(row: LogicalSwitchPort) -> bool:
 
 
 def machine(db: Engine, ref: str) -> Iterator[Problem]:
-    """A port that no host has, or that is disabled though a host has it."""
+    """A port that is not bound to a host, or that is bound but disabled."""
     row = db.get(LogicalSwitchPort, ref)
     if row is None or not has_hosts(db):
         return
@@ -66,7 +66,7 @@ def outlet(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def dhcp(db: Engine, ref: str) -> Iterator[Problem]:
-    """DHCP options of no port."""
+    """DHCP options that no port uses."""
     row = db.get(DHCPOptions, ref)
     if row and not db.referrers(LogicalSwitchPort, "dhcpv4_options", ref) and not db.referrers(LogicalSwitchPort, "dhcpv6_options", ref):
         command = "lsp-set-dhcpv6-options" if ":" in row.cidr else "lsp-set-dhcpv4-options"
@@ -74,7 +74,7 @@ def dhcp(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def balancer(db: Engine, ref: str) -> Iterator[Problem]:
-    """A load balancer on no switch or router."""
+    """A load balancer that is not attached to any switch or router."""
     row = db.get(LoadBalancer, ref)
     if row and not any(db.referrers(table, "load_balancer", ref) for table in (LogicalSwitch, LogicalRouter, LoadBalancerGroup)):
         yield Problem("Load_Balancer", row.name, "is not attached to a switch or router", nbctl("ls-lb-add", "SWITCH", ref))

@@ -33,7 +33,7 @@ FAMILY = re.compile(r"_ip[46]$")
 
 
 class _Anything(Mapping[str, tuple[str, ...]]):
-    """Every name exists and is empty: whether it really exists is checked elsewhere."""
+    """A stand-in for the sets and groups, in which every name exists and is empty. Missing names are checked separately."""
 
     def __getitem__(self, name: str) -> tuple[str, ...]:
         return ()
@@ -55,9 +55,9 @@ class _Read(NamedTuple):
     """The result of parsing a match without the database."""
 
     fault: str
-    """Why it does not parse; empty if it does."""
+    """The parse error; empty if the match is valid."""
     ports: tuple[tuple[str, str], ...] = ()
-    """The names in it that `inport` and `outport` are compared with, each with the field."""
+    """The port names that the match compares `inport` and `outport` with, each with the field."""
 
 
 @lru_cache(maxsize=1 << 12)
@@ -107,7 +107,7 @@ def _exists(db: Engine, kind: str, name: str) -> bool:
     if kind == "$" and db.find(AddressSet, "name", name):
         return True
     group = FAMILY.sub("", name) if kind == "$" else name
-    # Names of the compiler's own sets, which users cannot take.
+    # These names are reserved for the sets that ovn-northd generates.
     return bool(db.find(PortGroup, "name", group)) or name.startswith(("rtr_lb_", "svc_monitor", "lrp_"))
 
 
@@ -118,7 +118,7 @@ def _is_port(db: Engine, name: str) -> bool:
 
 
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
-    """An ACL's match, which cannot know the receiver before the switch has looked it up."""
+    """Check an ACL's match. A `from-lport` ACL cannot test `outport`, which is not set before the L2 lookup."""
     row = db.get(ACL, ref)
     if row is None:
         return
@@ -129,31 +129,31 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def qos(db: Engine, ref: str) -> Iterator[Problem]:
-    """A QoS rule's match."""
+    """Check a QoS rule's match."""
     row = db.get(QoS, ref)
     yield from _problems(db, QoS, ref, row.match) if row else ()
 
 
 def policy(db: Engine, ref: str) -> Iterator[Problem]:
-    """A routing policy's match."""
+    """Check a routing policy's match."""
     row = db.get(LogicalRouterPolicy, ref)
     yield from _faults(db, LogicalRouterPolicy, ref, row.match) if row else ()
 
 
 def policy_ports(db: Engine, ref: str) -> Iterator[Problem]:
-    """The ports that a routing policy names. LXD and Incus make them after the policy, so this is shown, but not logged."""
+    """Check the ports that a routing policy names. LXD and Incus create them after the policy, so the problem is shown but not logged."""
     row = db.get(LogicalRouterPolicy, ref)
     yield from _missing_ports(db, LogicalRouterPolicy, ref, row.match) if row else ()
 
 
 def translation(db: Engine, ref: str) -> Iterator[Problem]:
-    """The optional match of a NAT rule."""
+    """Check the optional match of a NAT rule."""
     row = db.get(NAT, ref)
     yield from _problems(db, NAT, ref, row.match) if row and row.match else ()
 
 
 def mirror_rule(db: Engine, ref: str) -> Iterator[Problem]:
-    """A mirror rule's match."""
+    """Check a mirror rule's match."""
     row = db.get(MirrorRule, ref)
     yield from _problems(db, MirrorRule, ref, row.match) if row else ()
 

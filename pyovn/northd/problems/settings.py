@@ -23,7 +23,7 @@ _ELSEWHERE = {
     "Logical_Router_Port.options": RouterPortOptions.dynamic_routing_redistribute,
     "Logical_Switch.other_config": SwitchConfig.dynamic_routing_vni,
 }
-"""Settings whose values have problems of their own, by column."""
+"""The settings whose values other modules check, by column."""
 
 
 @lru_cache(maxsize=1 << 12)
@@ -33,7 +33,7 @@ def _fault(column: str, key: str, value: str) -> str:
 
 
 def _remedy(table: str, ref: str, column: str, key: str) -> str:
-    """The command that sets a misspelled key's value under the right key, or another value."""
+    """The command that corrects a misspelled key or an invalid value."""
     meant = nearest(_DECLARED[f"{table}.{column}"], key)
     if key in _DECLARED[f"{table}.{column}"].every or meant is None:
         return nbctl("set", table, ref, f"{column}:{key}=VALUE")
@@ -41,7 +41,7 @@ def _remedy(table: str, ref: str, column: str, key: str) -> str:
 
 
 def _looking_at(table: type[Table], columns: Sequence[str]) -> Callable[[Engine, str], Iterator[Problem]]:
-    """The function that finds such settings in a row of a table."""
+    """Build the check that finds invalid settings in the rows of a table."""
 
     def problems(db: Engine, ref: str) -> Iterator[Problem]:
         row = db.get(table, ref)

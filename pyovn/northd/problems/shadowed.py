@@ -49,7 +49,7 @@ def _ports(db: Engine, name: str, switch: str) -> tuple[str, ...] | None:
 
 @query
 def _packets(db: Engine, match: str, switch: str) -> list[Box]:
-    """The packets of a match on a switch; none if it has a mistake."""
+    """The packets that a match selects on a switch; none if the match is invalid."""
     named = [found.groups() for found in NAMED.finditer(match)]
     sets = {name: found for sign, name in named if sign == "$" and (found := _addresses(db, name)) is not None}
     groups = {name: found for sign, name in named if sign == "@" and (found := _ports(db, name, switch)) is not None}
@@ -68,13 +68,13 @@ def _acls_on(db: Engine, switch: str) -> list[ACL]:
 
 
 def _precedes(rival: ACL, row: ACL) -> bool:
-    """Whether the packets of one ACL never get to another. `pass` sends them on to the next tier."""
+    """Whether packets that match `rival` never reach the ACL `row`. `pass` sends them on to the next tier."""
     is_earlier = rival.priority > row.priority if rival.tier == row.tier else rival.tier < row.tier and rival.action != "pass"
     return is_earlier and place_of(rival) == place_of(row)
 
 
 def _shadows(db: Engine, row: ACL, switch: str) -> list[ACL] | None:
-    """The ACLs that take all packets of one on a switch; None if some are left."""
+    """The earlier ACLs that together match all packets of an ACL on a switch; None if some packets still reach it."""
     left, shadowing = _packets(db, row.match, switch), []
     earlier = [each for each in _acls_on(db, switch) if _precedes(each, row)] if left else []
     rivals = [(each, _packets(db, each.match, switch if "@" in each.match else "")) for each in earlier]
@@ -92,7 +92,7 @@ def _verdict(row: ACL) -> str:
 
 
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
-    """A shadowed ACL. If the others have its verdict, it is no mistake."""
+    """Report a shadowed ACL. If the shadowing ACLs have the same verdict, it is redundant rather than a mistake."""
     row, groups = db.get(ACL, ref), db.referrers(PortGroup, "acls", ref)
     # Neutron gives the ACLs of this group no external ids.
     if row is None or set(groups).intersection(db.find(PortGroup, "name", "neutron_pg_drop")):

@@ -22,12 +22,12 @@ from pyovn.schemas.nb import (
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
 WORDS = ("unknown", "router", "dynamic")
-"""Words in `addresses` besides addresses."""
+"""The keywords that `addresses` accepts."""
 PORT = "Logical_Switch_Port"
 
 
 def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
-    """Bad addresses, a port in two switches, a missing peer: all checks of a port in one unit, because ports are many."""
+    """Check for bad addresses, a port in two switches, and a missing peer. These checks share one unit, because there are many ports."""
     row = db.get(LogicalSwitchPort, ref)
     if row is None:
         return
@@ -68,7 +68,7 @@ def _ends(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
 
 
 def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
-    """An unknown type, or options that the type needs."""
+    """An unknown port type, or missing options that the type requires."""
     if row.type != "router" and row.type not in TYPES:
         yield Problem(
             PORT, row.name, f'type "{row.type}" is not known; the port is treated as a VM port', nbctl("lsp-set-type", row.name, "")

@@ -42,7 +42,7 @@ def switch(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
-    """A bad VIP or backend, backends of another family, ports where the VIP has none."""
+    """An invalid VIP or backend, backends of another address family, or backends with L4 ports for a VIP without a port."""
     row = db.get(LoadBalancer, ref)
     found = balancer(db, ref)
     understood = {vip.key for vip in found.vips} if found else set()
@@ -57,7 +57,7 @@ def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
-    """An entry of `ip_port_mappings` that cannot be parsed. The text has all entries, so that a change of another one reports it again."""
+    """An invalid entry of `ip_port_mappings`. The message quotes all entries, so it is logged again when any entry changes."""
     row, lb = db.get(LoadBalancer, ref), balancer(db, ref)
     if row is None or lb is None or not row.ip_port_mappings:
         return

@@ -18,7 +18,7 @@ from pyovn.schemas.nb_settings import RouterAdvertisements, RouterPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 
 MODES = ("dhcpv6_stateful", "dhcpv6_stateless", "slaac")
-"""How VMs get their addresses."""
+"""The valid values of `address_mode`."""
 MIN_MTU = 1280
 """The smallest MTU of IPv6 (RFC 8200 5)."""
 MAX_INTERVAL_S = (4, 1800)
@@ -29,7 +29,7 @@ MIN_INTERVAL_S = 3
 
 @query
 def settings(db: Engine, ref: str) -> dict[str, str]:
-    """A port's `ipv6_ra_configs`; nothing without a good `address_mode`."""
+    """A port's `ipv6_ra_configs`; empty without a valid `address_mode`."""
     row = db.get(nb.LogicalRouterPort, ref)
     return row.ipv6_ra_configs if row and not row.peer and RouterAdvertisements.address_mode(row.ipv6_ra_configs) in MODES else {}
 

@@ -1,4 +1,4 @@
-"""Which router ports announce a router's NAT addresses and VIPs: its own, and those of routers on the same switches."""
+"""Finds the ports that advertise a router's NAT addresses and VIPs: its own ports, and those of routers on the same switches."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class Announcer(NamedTuple):
     port: str
     """The announcing port, by name."""
     via: str
-    """The port through which it reaches the router with the addresses, by name; empty if that is its own router."""
+    """The name of the port through which the announcer reaches the router that owns the addresses; empty for its own router."""
 
 
 def _for_routers(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], Announcer]]:

@@ -30,9 +30,9 @@ def to_gateway(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 
 def to_external_address(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """A redirected packet for a NAT address is on its way out, though it comes in by the gateway port.
+    """Skip ingress NAT for redirected packets to a NAT address. They are outbound, although they enter by the gateway port.
 
-    Its destination is left alone until it has left by that port, where its source is translated.
+    Their destination is not translated until they have left by that port, where their source is translated.
     """
     if nat.port is None or not nat.port.is_bridged:
         return

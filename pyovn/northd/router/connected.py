@@ -24,12 +24,12 @@ MAX_NETWORK_ID = 15
 
 
 def priority(prefix_length: int, origin: int) -> int:
-    """Priorities: the longest prefix wins, then the route's origin."""
+    """The flow priority of a route. The longest prefix wins, and the route's origin breaks ties."""
     return prefix_length * 8 + origin
 
 
 def to_next_hop(next_hop: str | None, source: Network | None, port: RouterPort, *, ipv6: bool) -> str:
-    """Registers of a route: next hop (None: the destination itself), source address (None: the port has none) and egress port."""
+    """The actions that set a route's next hop (None: the destination), source address (None: the port has none) and egress port."""
     register, source_register, field = (NEXT_HOP_IPV6, SOURCE_IPV6, "ip6.dst") if ipv6 else (NEXT_HOP_IPV4, SOURCE_IPV4, "ip4.dst")
     own = f"{source_register} = {source.address}; " if source else ""
     return f"{register} = {next_hop or field}; {own}eth.src = {port.mac}; outport = {port.json}; "
@@ -72,7 +72,7 @@ def forwarding(db: Engine, port: RouterPort, match: str, priority: int, chosen: 
 
 
 def network_numbers(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """The number of the port's network that holds the next hop: SNAT to the port's address uses it."""
+    """Flows that record which of the port's networks contains the next hop. SNAT to the port's address uses that number."""
     for version, register, networks in ((4, NEXT_HOP_IPV4, port.ipv4), (6, NEXT_HOP_IPV6, port.given_ipv6)):
         for number, network in enumerate(networks):
             match = f"outport == {port.json} && ip{version} && {register} == {network.address}/{network.prefix}"

@@ -1,4 +1,4 @@
-"""ECMP: routes with several next hops; a hash chooses one, and replies may have to take the same (`ecmp_symmetric_reply`)."""
+"""ECMP routes. A hash chooses the next hop; with `ecmp_symmetric_reply`, replies return through the request's previous hop."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def group_flows(db: Engine, destination: Destination) -> Iterator[Flow]:
     routes, allotted = routes_to(db, destination), db.get(RoutingNumber, owner(destination))
     if allotted is None or not is_group(destination, routes):
         return
-    # Connections stay on their next hop as long as the order of the routes stays.
+    # Keep the order of the routes stable, so that existing connections keep their next hop.
     routes = tuple(sorted(routes, key=lambda one: _place(db, one)))
     number, fields = allotted.key, _common_fields(routes)
     protocols: tuple[str, ...] = ("",)
@@ -66,7 +66,7 @@ def _place(db: Engine, one: Route) -> int:
 
 
 def _common_fields(routes: tuple[Route, ...]) -> frozenset[str]:
-    """Selection fields that all routes of the group name; ports need their protocol."""
+    """The selection fields that all routes of the group name. L4 ports imply `ip_proto`."""
     named = [{*one.selection_fields, *(["ip_proto"] if not set(PORTS).isdisjoint(one.selection_fields) else [])} for one in routes]
     return frozenset(set.intersection(*named))
 
@@ -89,7 +89,7 @@ def _picks(number: int, members: int, fields: str) -> str:
 
 
 def _members(number: int, routes: tuple[Route, ...]) -> Iterator[Flow]:
-    """The next stage maps the chosen number to a next hop; if one route discards, the group does."""
+    """Flows that map the chosen member id to a next hop. If any route discards, the whole group does."""
     discards = any(one.port is None for one in routes)
     for member, one in enumerate(routes, start=1):
         symmetric = f"{ECMP_SYMMETRIC} = 1; " if one.symmetric else ""
@@ -134,7 +134,7 @@ def _shortest(cidr: str) -> str:
 
 
 def symmetric_replies(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """`ecmp_symmetric_reply`: the connection remembers neighbor and port for its replies."""
+    """For `ecmp_symmetric_reply`: store the neighbor and the ingress port in conntrack, for the replies."""
     for name in (port.name, port.redirect):
         allotted = db.get(PortKey, name) if name else None
         if name and allotted is not None:

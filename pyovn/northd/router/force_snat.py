@@ -32,7 +32,7 @@ def forced_addresses(db: Engine, ref: str, reason: str) -> tuple[Network, ...]:
 
 @query
 def uses_port_addresses(db: Engine, ref: str) -> bool:
-    """`lb_force_snat_ip=router_ip`: the address of the egress port."""
+    """Whether `lb_force_snat_ip=router_ip` is set, which selects the address of the egress port."""
     facts = router(db, ref)
     return facts is not None and facts.options.get(RouterOptions.lb_force_snat_ip) == "router_ip" and gateway_chassis(db, ref) is not None
 

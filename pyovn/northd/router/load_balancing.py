@@ -77,7 +77,7 @@ def _event_flows(found: Balancer, vip: Vip, traits: OnRouters) -> Iterator[Flow]
 def not_replies(db: Engine, rule: Nat) -> Iterator[Flow]:
     """If an SNAT address is also a VIP, packets to the VIP's port skip unSNAT.
 
-    A VIP without a port is no such case, unlike in OVN: it would take all replies to the SNAT address's connections.
+    Unlike upstream, this excludes a VIP without a port, which would capture all replies to the SNAT address's connections.
     """
     for ref in BY_ADDRESS(db, rule.external.address):
         found = balancer(db, ref) if is_on(db, ref, rule.router) else None

@@ -1,4 +1,4 @@
-"""Facts about NAT rules, and how other modules find them."""
+"""Parses and indexes NAT rules."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ class Nat:
     external: Network
     internal: Network
     port: RouterPort | None
-    """Its distributed gateway port; None on a gateway router."""
+    """The rule's distributed gateway port; None on a gateway router."""
     responding_ports: tuple[RouterPort, ...]
     """The gateway ports that answer ARP and ND for the external address: the rule's port, or all whose networks contain it."""
     gateway_port: str | None
@@ -51,7 +51,7 @@ class Nat:
     allowed: str | None
     """`allowed_ext_ips`: an address set; only traffic with these external addresses is translated."""
     exempted: str | None
-    """`exempted_ext_ips`: an address set; traffic with these external addresses is not."""
+    """`exempted_ext_ips`: an address set; traffic with these external addresses is not translated."""
     match: str
     priority: int
     routable: bool
@@ -92,7 +92,7 @@ class Nat:
 
 @query
 def contradiction(db: Engine, ref: str) -> str:
-    """Why a rule with good addresses has no effect at all; empty if it has one."""
+    """The reason why a rule with valid addresses has no effect; empty if the rule is effective."""
     row, internal, holders = db.get(NAT, ref), _internal(db, ref), db.referrers(LogicalRouter, "nat", ref)
     if row is None or internal is None or not holders:
         return ""
@@ -142,7 +142,7 @@ def nat(db: Engine, ref: str) -> Nat | None:
 
 
 def _gateway_ports(db: Engine, router: str, row: NAT, external: str) -> tuple[RouterPort, ...]:
-    """The rule's `gateway_port`, or the router's only one, or those whose networks hold the external address."""
+    """The rule's `gateway_port`, or the router's only gateway port, or the gateway ports whose networks contain the external address."""
     refs = (row.gateway_port,) if row.gateway_port else GATEWAY_PORTS(db, router)
     ports = tuple(port for ref in refs if (port := router_port(db, ref)) is not None and port.redirect and port.router == router)
     if row.gateway_port or len(refs) == 1:
@@ -172,7 +172,7 @@ def is_source(db: Engine, router: str, address: str) -> bool:
 
 
 def belongs(db: Engine, rule: Nat, port: RouterPort) -> bool:
-    """With several gateway ports, those whose networks contain the external address answer for it; otherwise any port does."""
+    """Whether a port answers for the rule's external address. With several gateway ports, its networks must contain the address."""
     return any_port_responds(db, port.router) or any(speaker.uuid == port.uuid for speaker in rule.responding_ports)
 
 
@@ -227,7 +227,7 @@ OWN = index((LogicalRouterPort, _own))
 
 @projection
 def translates(db: Engine, router: str) -> bool:
-    """Whether the router has NAT rules, good or bad."""
+    """Whether the router has NAT rules, valid or not."""
     row = db.get(LogicalRouter, router)
     return row is not None and bool(row.nat)
 

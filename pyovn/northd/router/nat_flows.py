@@ -22,10 +22,10 @@ from pyovn.schemas.nb_settings import GlobalOptions, RouterOptions
 
 NOT_A_REPLY = " && (!ct.trk || !ct.rpl)"
 CONDITIONAL = 300
-"""Rules with a `match` come first, by their `priority`."""
+"""The base priority for rules with a `match`, which precede other rules and are ordered by their `priority`."""
 TURNED_HERE = "flags.use_snat_zone"
 AT_GATEWAY_PORT = 128
-"""Rules at a distributed gateway port come before those of a gateway router."""
+"""The priority offset that puts rules at a distributed gateway port before those of a gateway router."""
 
 
 def tracking(db: Engine, router: Router) -> Iterator[Flow]:
@@ -93,7 +93,7 @@ def dnat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
     if nat.stateless:
         actions = f"{nat.ip}.dst={nat.internal.address}; {NEXT}"
         if nat.icmp_helper and not nat.external.is_ipv6 and announced_by_all(db, INNER_SOURCE):
-            # An error quotes a packet with the external address, which neither the VM nor its switch's conntrack knows.
+            # An ICMP error quotes a packet with the external address, which neither the VM nor its switch's conntrack knows.
             errors, inner = f"{match} && icmp4.type == {{3, 11, 12}}", f"icmp4.inner_ip4.src = {nat.internal.address}; "
             meter = controller_meter(db, nat.router, "icmp4-error")
             yield Flow(Stage.LR_IN_DNAT, priority + 1, errors, prefix + inner + actions, hint=nat.uuid, meter=meter)

@@ -1,4 +1,4 @@
-"""The router as a host: ARP, ND and ping for its own addresses, refusals, and ICMP errors for expired packets."""
+"""The router as a host: ARP, ND and ping for its own addresses, rejection of other traffic to them, and ICMP errors for expired TTLs."""
 
 from __future__ import annotations
 
@@ -31,14 +31,14 @@ TIME_EXCEEDED = ("/* Time exceeded */", "/* TTL exceeded in transit */")
 def sanity(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Packets that no router forwards."""
     yield Flow(INPUT, 100, OUTSIDERS, DROP)
-    # ARP and ND without an answer end here; router solicitations go on to their own stage.
+    # Drop unanswered ARP and ND. Router solicitations continue to their own stage.
     yield Flow(INPUT, 85, "arp || nd", DROP)
     yield Flow(INPUT, 84, "nd_rs || nd_ra", NEXT)
     yield Flow(INPUT, 83, "ip6.mcast_rsvd", DROP)
     yield Flow(INPUT, 50, "eth.bcast", DROP)
-    # No error is sent for an expired multicast packet,
+    # No ICMP error is sent for an expired multicast packet.
     yield Flow(INPUT, 32, f"{EXPIRED} && (ip4.mcast || ip6.mcast)", DROP)
-    # nor where the port has no address to send it from.
+    # No ICMP error is sent if the port has no source address for it.
     yield Flow(INPUT, 29, "ip.ttl == {0, 1}", DROP)
     yield Flow(Stage.LR_OUT_SNAT, 120, "nd_ns", NEXT)
 

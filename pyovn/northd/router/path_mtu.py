@@ -19,7 +19,7 @@ from pyovn.schemas.nb import LogicalRouterPort, LogicalSwitchPort
 from pyovn.schemas.nb_settings import RouterPortOptions
 
 ETHERNET_HEADER, VLAN_TAG = 14, 4
-"""Bytes of a frame."""
+"""Header sizes in bytes."""
 TOO_LARGE = f"{PACKET_TOO_LARGE} && {EGRESS_LOOPBACK} == 0"
 MARKED = f"{EGRESS_LOOPBACK} = 1; {PACKET_TOO_LARGE} = 0; "
 
@@ -60,7 +60,7 @@ def leaving(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 
 def refusals(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Answers packets that were too long for the port where they came in."""
+    """Flows that send ICMP errors for packets that exceed the MTU of their ingress port."""
     mtu = mtu_of(port)
     if not mtu:
         return
@@ -124,7 +124,7 @@ def _error_sources(db: Engine, ref: str) -> Iterator[tuple[str, ErrorSource]]:
 
 
 def _refused(limited: LimitedPort, source: ErrorSource) -> Iterator[Placed]:
-    """Packets too long for their egress port are answered by the port where they came in."""
+    """Flows that send ICMP errors from the ingress port for packets that exceed the MTU of their egress port."""
     if limited.port == source.port:
         return
     match = f"inport == {source.json} && outport == {limited.json} && ip{source.version} && {TOO_LARGE}"
@@ -158,7 +158,7 @@ def _error(version: int, mtu: int) -> str:
 
 
 def refusal_by_translation(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Packets to a VM with distributed NAT are answered from its external address, on its chassis."""
+    """Flows that send ICMP errors for oversized packets to a VM with distributed NAT, from its external address and on its chassis."""
     mtu = mtu_of(nat.port) if nat.port else 0
     if nat.port is None or not nat.mac or not mtu:
         return

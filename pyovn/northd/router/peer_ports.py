@@ -27,7 +27,7 @@ class PeerPort(NamedTuple):
 
     @property
     def json(self) -> str:
-        """The name as matches write it."""
+        """The port's name, quoted for matches and actions."""
         return quoted(self.name)
 
 

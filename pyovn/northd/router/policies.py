@@ -34,7 +34,7 @@ class Hop:
 
     @property
     def registers(self) -> str:
-        """The actions that select it."""
+        """The actions that select this next hop."""
         chosen = to_next_hop(self.address, self.source, self.port, ipv6=self.source.is_ipv6)
         return f"{chosen}flags.loopback = 1; "
 
@@ -75,7 +75,7 @@ def watchers(db: Engine, row: LogicalRouterPolicy, towards: tuple[Hop, ...]) -> 
 
 
 def answering(db: Engine, row: LogicalRouterPolicy, router: str) -> tuple[Hop, ...]:
-    """The next hops that can be used; none if they are of both families."""
+    """The usable next hops of a policy; none if they mix IPv4 and IPv6."""
     towards = hops(db, row, router)
     silent = [hop for hop, watching in watchers(db, row, towards) if not answers(db, watching)]
     good = tuple(hop for hop in towards if hop not in silent)
@@ -89,7 +89,7 @@ def _chain(db: Engine, ref: str) -> Iterator[KeyRequest]:
 
 
 CHAINS = each((LogicalRouterPolicy, _chain))
-"""Chains that some policy belongs to: they need a number."""
+"""Requests for numbers, one for each chain that has a policy."""
 
 
 def chain_of(router: str, name: str) -> str:
@@ -105,7 +105,7 @@ _CHAINED = index((CHAINS, _in_chain))
 
 
 def chain_number(db: Engine, router: str, name: str | None) -> int | None:
-    """A chain's number in registers; 0 for the first one; None if no policy belongs to it."""
+    """A chain's number in registers: 0 for the unnamed default chain, and None for a chain without policies."""
     row = db.get(RoutingNumber, chain_of(router, name)) if name else None
     return row.key if row else None if name else 0
 

@@ -92,7 +92,7 @@ class Known(NamedTuple):
     port: str
     """The port's uuid."""
     asked: tuple[str, ...]
-    """Matches on its addresses, one of each family."""
+    """Matches for the port's addresses as next hops, one for each address family."""
     actions: str
 
 
@@ -138,7 +138,7 @@ def learns_neighbors(db: Engine, port: RouterPort) -> bool:
 
 
 def _asked(port: RouterPort, blank: str) -> Iterator[str]:
-    """Matches on a port's addresses, one of each family; `blank` follows the IPv4 register, as OVN writes it."""
+    """Matches for a port's addresses as next hops, one for each family. `blank` reproduces upstream's spacing after the IPv4 register."""
     for networks, space in ((port.ipv4, blank), (port.ipv6, " ")):
         if networks:
             yield f"{_register(networks[0])}{space}== {any_of(networks)}"

@@ -53,7 +53,7 @@ class Reached(NamedTuple):
 
 
 def _reached(db: Engine, port: RouterPort) -> Iterator[Reached]:
-    """Addresses that are reached by a port: distributed NAT rules one by one, others and VIPs together."""
+    """The addresses that are reached through a port. Each distributed NAT rule has its own entry; other rules and VIPs share an entry."""
     central = []
     for rule in (nat(db, ref) for ref in _TRANSLATIONS(db, port.router if any_port_responds(db, port.router) else port.uuid)):
         if rule is None:

@@ -32,11 +32,11 @@ class Route:
     uuid: str
     destination: Destination
     next_hop: str | None
-    """None: the packet is dropped, or its own destination is the next hop."""
+    """None for a discard route, or if the packet's destination is the next hop."""
     port: RouterPort | None
-    """The egress port; None: dropped."""
+    """The egress port; None for a discard route."""
     source: Network | None
-    """The router's address towards the next hop; None: dropped, or the port has none of that family."""
+    """The router's address towards the next hop; None for a discard route, or if the port has no address of that family."""
     symmetric: bool = False
     """`ecmp_symmetric_reply` is set."""
     selection_fields: tuple[str, ...] = ()

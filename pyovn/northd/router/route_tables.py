@@ -1,4 +1,4 @@
-"""Route tables have names in the northbound database and numbers in registers. A number is kept, also across a change of compiler."""
+"""Assigns register values to the names of route tables. The numbers stay the same when another ovn-northd takes over."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def _of_port(db: Engine, ref: str) -> Iterator[KeyRequest]:
 
 
 ROUTE_TABLES = each((LogicalRouterStaticRoute, _of_route), (LogicalRouterPort, _of_port))
-"""The names that need a number."""
+"""Requests for numbers, one for each route table name."""
 
 
 def table_number(db: Engine, name: str) -> int:
@@ -52,7 +52,7 @@ _STAGES = {stage.stage_name for stage in (Stage.LR_IN_IP_ROUTING_PRE, Stage.LR_I
 
 
 def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int]:
-    """Numbers in flows of another compiler, from ports and routes that use tables."""
+    """The route table numbers in a previous ovn-northd's flows for ports and routes."""
     numbers: dict[str, int] = {}
     routes = [(ref, row.route_table) for ref in db.every(LogicalRouterStaticRoute) if (row := db.get(LogicalRouterStaticRoute, ref))]
     tables = {ref[:8]: name for ref, name in routes}

@@ -1,4 +1,4 @@
-"""Numbers of ECMP groups and their routes, and of policy chains. They are kept, also across a change of compiler."""
+"""Numbers of ECMP groups, their routes, and policy chains. They stay the same when another ovn-northd takes over."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ _IN_CHAIN = re.compile(rf"{re.escape(POLICY_CHAIN)} == ([1-9]\d*) && ")
 
 
 def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int]:
-    """The numbers in a previous compiler's flows, by owner; `stage-hint` identifies the owner."""
+    """The numbers in a previous ovn-northd's flows, by owner; `stage-hint` identifies the owner."""
     places = {ref[:8]: ref for _, ref in db.items(ROUTES_TO)}
     routes = {ref[:8]: ecmp.owner(destination) for destination, ref in db.items(ROUTES_TO)}
     hinted = {ref[:8]: ref for ref in db.every(LogicalRouterPolicy)}

@@ -15,7 +15,7 @@ class Routing(NamedTuple):
     """The traits for defaults, and for learning and resolving neighbors."""
 
     learns_from_requests: bool
-    """It learns from all ARP requests, not only from those for its addresses (`always_learn_from_arp_request`)."""
+    """The router learns from all ARP requests, not only from requests for its addresses (`always_learn_from_arp_request`)."""
     flood_to_remote_zones: str
     meters: tuple[tuple[str, str], ...]
 

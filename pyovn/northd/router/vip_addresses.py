@@ -70,7 +70,7 @@ def set_name(key: int, *, ipv6: bool) -> str:
 
 
 def answers(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """ARP and ND requests for VIPs get the port's MAC address. The VIPs are an address set, so that more of them need no more flows."""
+    """Answer ARP and ND requests for VIPs with the port's MAC address. The flows use an address set, so new VIPs add no flows."""
     allotted = db.get(DatapathKey, port.router)
     if allotted is None:
         return

@@ -75,7 +75,7 @@ DEADLINES = each((sb.MACBinding, _neighbor), (sb.FDB, _mac))
 
 
 class Deadlines:
-    """Expiring rows, the next first."""
+    """The rows that will expire, ordered by deadline."""
 
     def __init__(self) -> None:
         self._waiting: set[Deadline] = set()
@@ -83,10 +83,10 @@ class Deadlines:
         self._expired: dict[Deadline, None] = {}
         """Rows that are to be deleted, until they are gone or renewed."""
         self._not_before_ms = 0
-        """After a full batch, nothing expires before this."""
+        """After a full batch, no row expires before this time."""
 
     def want(self, difference: Difference[Deadline]) -> None:
-        """Takes new and withdrawn deadlines."""
+        """Apply added and withdrawn deadlines."""
         self._waiting.difference_update(difference.lost)
         for deadline in difference.lost:
             self._expired.pop(deadline, None)

@@ -88,7 +88,7 @@ def _group_key(db: Engine, attachment: Attachment) -> Iterator[tuple[Attachment,
 
 
 _GROUP = index((ATTACHMENTS, _group_key))
-"""The key of the datapaths' group: it names groups of load balancers, not datapaths, so that a change of members changes one row."""
+"""The natural key of each datapath group. Where possible it names load balancer groups, so a change of datapaths updates one row."""
 
 
 def load_balancer(db: Engine, ref: str) -> Iterator[Wanted]:

@@ -52,7 +52,7 @@ def _request(db: Engine, ref: str) -> Iterator[KeyRequest]:
 
 
 SESSION_PORTS = each((nb.BFD, _request))
-"""Sessions, which need a UDP port."""
+"""Requests for UDP source ports, one for each session."""
 
 
 def owner(session: Session) -> str:

@@ -30,7 +30,7 @@ ROLE = "ovn-controller"
 
 
 def constant_rows(db: Engine, ref: str) -> Iterator[Wanted]:
-    """All of these rows, once there is a northbound database."""
+    """The DHCP option and RBAC rows, which are wanted as soon as NB_Global exists."""
     for name, code, kind in DHCPV4:
         yield wanted(sb.DHCPOptions, name, name=name, code=code, type=kind)
     for name, code, kind in DHCPV6:

@@ -34,7 +34,7 @@ class KeyRequest(NamedTuple):
     fleeting: bool = False
     """The key can be reused at once, because no packets in flight use it."""
     kind: str = ""
-    """For switch ports, how they are bound; for routers `router`."""
+    """For a switch port, its `port_kind`; for a router, `router`."""
     table: str = "Logical_Switch_Port"
     """The table of an owner that has `requested-tnl-key`."""
     held: int = 0
@@ -60,7 +60,7 @@ def _router_key(db: Engine, ref: str) -> Iterator[KeyRequest]:
 
 
 DATAPATH_KEYS = each((nb.LogicalSwitch, _switch_key), (nb.LogicalRouter, _router_key))
-"""Switches and routers, which need tunnel keys."""
+"""The tunnel key requests of switches and routers."""
 
 
 def datapath(uuid: str) -> Key:

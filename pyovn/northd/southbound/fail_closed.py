@@ -21,7 +21,7 @@ from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DatapathIds, FlowIds
 
 HARMLESS = {stage.stage_name for stage in Stage if not re.search("ACL|STATEFUL|PORT_SEC|POLICY", stage.name)}
-"""The stages in which a missing or stale flow lets no packet past a rule."""
+"""The stages in which a missing or stale flow cannot let a packet bypass a rule."""
 
 FIRST_STAGES = {False: (Stage.LS_IN_CHECK_PORT_SEC, Stage.LS_OUT_LOOKUP_FDB), True: (Stage.LR_IN_ADMISSION, Stage.LR_OUT_CHK_DNAT_LOCAL)}
 """The first ingress and egress stage, by whether the datapath is a router."""
@@ -54,14 +54,14 @@ class Versions:
         yield from ((uuid, values) for (of, uuid), values in self._wanted.items() if of is table)
 
     def guarded_by(self, flow: Values) -> set[str]:
-        """The datapaths of a flow, if rules depend on it."""
+        """The datapaths of a flow; empty if its stage is in `HARMLESS`."""
         if FlowIds.stage_name(flow["external_ids"]) in HARMLESS:
             return set()
         grouped = {uuid for group in self.of(sb.LogicalDPGroup, flow["logical_dp_group"]) for uuid in group["datapaths"]}
         return grouped | {flow["logical_datapath"]} - {None}
 
     def naming(self, pattern: str) -> set[str]:
-        """The datapaths whose rules have such a word in their matches."""
+        """The datapaths that have a flow outside the `HARMLESS` stages whose match contains the pattern."""
         word = re.compile(pattern)
         return {uuid for _, flow in self.every(sb.LogicalFlow) if word.search(flow["match"]) for uuid in self.guarded_by(flow)}
 
@@ -82,7 +82,7 @@ def fail_closed(store: Store, kept: list[Operation], left_out: Sequence[Write]) 
 
 
 def _exposed(versions: Versions, operation: Write) -> Iterator[tuple[str, str]]:
-    """The datapaths whose rules may not hold without an operation, each with a port's name, or an empty one for all ports."""
+    """The datapaths whose rules may be bypassed if an operation is left out, each with the affected port's name (empty for all ports)."""
     subject = subject_of(operation)
     rows = versions.of(subject.table, subject.uuid)
     if subject.table is not sb.PortBinding:

@@ -1,6 +1,6 @@
 """Logical_Flow and Logical_DP_Group: equal flows of several datapaths are one row with a datapath group.
 
-Existing rows keep their uuids, whichever compiler made them; only differences are written.
+Existing rows keep their uuids, whichever ovn-northd made them; only differences are written.
 """
 
 from __future__ import annotations
@@ -51,7 +51,7 @@ def identity_of_row(row: LogicalFlow) -> Identity:
 
 
 class Entry:
-    """A flow: where it is wanted, and its row. Most are wanted on one datapath, for which no dict is kept."""
+    """One logical flow: the datapaths that want it, and its row. Most flows have a single datapath, which is stored without a dict."""
 
     __slots__ = ("hint", "hints", "identity", "row", "signature", "source", "where")
 
@@ -66,7 +66,7 @@ class Entry:
         self.signature = 0
         """An order-independent hash of the datapaths and scopes, to compare large sets."""
         self.source = ""
-        """A line that makes the flow. It is only written into new rows: no row changes because a line has moved."""
+        """A source line that generates the flow. It is written only to new rows, so that moved code does not change existing rows."""
         self.row: LogicalFlow | None = None
 
     def add(self, where: FlowTarget, hint: str) -> None:
@@ -105,7 +105,7 @@ class Entry:
         return () if self.where is None else (self.where,)
 
     def is_hinted(self, row: LogicalFlow) -> bool:
-        """Whether the row's hint is that of some unit."""
+        """Whether the row's stage hint belongs to one of the units that yield the flow."""
         hint = FlowIds.stage_hint(row.external_ids)
         if self.hints is None:
             return hint == self.hint[:8]
@@ -122,13 +122,13 @@ class Entry:
 
 
 class FlowTable:
-    """Which flows are wanted where, which rows exist, and where the two may differ."""
+    """Tracks the wanted flows, the existing Logical_Flow rows, and the flows for which the two may differ."""
 
     def __init__(self, reconciler: Reconciler) -> None:
         self._reconciler = reconciler
         self._entries: dict[Identity, Entry] = {}
         self._spare: dict[str, LogicalFlow] = {}
-        """Further rows of a flow, by uuid."""
+        """Duplicate rows of flows, keyed by uuid."""
         self._group_of: dict[tuple[str, ...], str] = {}
         """Datapath groups: members (southbound uuids, sorted) → uuid."""
         self._members_of: dict[str, tuple[str, ...]] = {}
@@ -140,7 +140,7 @@ class FlowTable:
         self._flows_of_scope: dict[FlowScope, dict[Entry, None]] = {}
         """The flows that each scope wants."""
         self._sent: dict[str, Entry] = {}
-        """Flows whose new row was sent, keyed by uuid: when it arrives, nothing has to be compared."""
+        """The flows whose inserts were sent, keyed by row uuid. These rows need no comparison when they arrive."""
         self._expected: dict[str, tuple[str, ...] | None] = {}
         """Datapath groups whose flows must be compared, unless the group arrives with these members."""
 
@@ -156,7 +156,7 @@ class FlowTable:
                 del self._scope_members[scope]
 
     def want(self, difference: Difference[Placed]) -> None:
-        """Takes new and withdrawn flows."""
+        """Apply added and withdrawn flows."""
         for where, flow in difference.lost:
             entry = self._unsettled_entry(identity_of(flow))
             entry.remove(where, flow.hint)
@@ -183,7 +183,7 @@ class FlowTable:
         return entry
 
     def saw(self, changes: Iterable[Change]) -> None:
-        """Takes changes of flows and datapath groups from the database."""
+        """Apply the database's changes of flows and datapath groups."""
         for change in changes:
             if change.table is LogicalDPGroup and not self._reconciler.has(change.uuid):
                 self._saw_group(change.uuid, change.new)
@@ -217,7 +217,7 @@ class FlowTable:
             self._learn(uuid, row, self._sent.pop(uuid, None))
 
     def _learn(self, uuid: str, row: LogicalFlow, sent: Entry | None) -> None:
-        """A row exists; `sent` is the flow that it was made for, if we made it."""
+        """Record an existing row. `sent` is the flow for which this instance inserted the row, if it did."""
         if sent is not None and sent.signature and sent.row is None:
             sent.row = row
             return
@@ -228,7 +228,7 @@ class FlowTable:
             self._spare[uuid] = row
 
     def _take_unsettled(self) -> dict[Entry, None]:
-        """The flows that have changed, and those for which something was sent that has not arrived."""
+        """Return and reset the flows to compare: changed flows, and flows whose sent operations have not yet shown up in the database."""
         for group in self._expected:
             for row in self._users.get(group, {}).values():
                 self._unsettled_entry(identity_of_row(row))
@@ -307,7 +307,7 @@ class FlowTable:
                 yield entry, sets.of(entry)
 
     def _make(self, new: list[Misplaced], sets: DatapathSets, taken: Container[str]) -> Iterator[Operation]:
-        """Rows for flows that have none."""
+        """The inserts for flows that have no row."""
         made = []
         for entry, target in new:
             if sets.must_make_group(target):
@@ -337,7 +337,7 @@ class FlowTable:
 
 
 class DatapathSet:
-    """The datapaths of a flow, as southbound uuids, sorted; one object for each set, because large ones are slow to compare."""
+    """The sorted southbound uuids of a flow's datapaths. Equal sets share one object, because large sets are slow to compare."""
 
     __slots__ = ("alone", "datapaths", "group")
 
@@ -346,7 +346,7 @@ class DatapathSet:
         self.alone = datapaths[0] if len(datapaths) == 1 else None
         """The datapath, if there is exactly one."""
         self.group = group
-        """The datapath group, if there are several and it exists."""
+        """The existing datapath group for a set of several datapaths, if any."""
 
 
 Misplaced = tuple[Entry, DatapathSet]
@@ -354,7 +354,7 @@ Misplaced = tuple[Entry, DatapathSet]
 
 
 class DatapathSets:
-    """Sets of datapaths while operations are made, each computed once, and the groups that will exist."""
+    """A cache of datapath sets for building one transaction, with the datapath groups that will exist after it."""
 
     def __init__(
         self, reconciler: Reconciler, groups: Mapping[tuple[str, ...], str], members_of: Mapping[str, tuple[str, ...]],
@@ -418,7 +418,7 @@ class DatapathSets:
         return target.alone, target.group, pipeline, number, priority, match, actions, tags, meter, ids, desc
 
     def external_ids(self, stage: str, hint: str, source: str) -> dict[str, str]:
-        """`external_ids` of a new row; one object for all equal ones."""
+        """`external_ids` of a new row. Equal maps share one object."""
         ids = self._external_ids.get((stage, hint, source))
         if ids is None:
             pairs = (FlowIds.source, source), (FlowIds.stage_hint, hint), (FlowIds.stage_name, stage)
@@ -427,7 +427,7 @@ class DatapathSets:
         return ids
 
     def tags(self, port: str | None, tracked: bool) -> dict[str, str]:
-        """`tags` of a new row; one object for all equal ones."""
+        """`tags` of a new row. Equal maps share one object."""
         found = self._tags.get((port, tracked))
         if found is None:
             found = ({"acl_ct_translation": "true"} if tracked else {}) | ({"in_out_port": port} if port else {})

@@ -88,7 +88,7 @@ def max_port_key(db: Engine) -> int:
 
 
 def sb_global(db: Engine, ref: str) -> Iterator[Wanted]:
-    """SB_Global's only row: options of NB_Global, and some of the compiler."""
+    """SB_Global's only row, with the options of NB_Global and options that ovn-northd adds."""
     row = db.get(nb.NBGlobal, ref)
     if row is None:
         return
@@ -110,7 +110,7 @@ def southbound_cfg(db: Engine) -> int:
 
 
 def progress(db: Engine) -> Iterator[Update]:
-    """The operation by which a transaction claims to complete the northbound database's `nb_cfg`, if that has changed."""
+    """The update that copies the northbound `nb_cfg` to SB_Global, if they differ."""
     for ref in db.every(nb.NBGlobal):
         row = db.get(nb.NBGlobal, ref)
         if row is not None and row.nb_cfg != southbound_cfg(db):

@@ -25,7 +25,7 @@ def group_of_external_port(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def group_of_gateway_port(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The group of a distributed gateway port: the one it names, or one made of its gateway chassis."""
+    """The HA chassis group of a distributed gateway port: its `ha_chassis_group`, or a group built from its `gateway_chassis`."""
     port, row = topology.router_port(db, ref), db.get(nb.LogicalRouterPort, ref)
     if port is None or row is None or not port.redirect:
         return

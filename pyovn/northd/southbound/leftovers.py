@@ -52,7 +52,7 @@ _PORTS = index((sb.PortBinding, _at))
 
 
 def fdb(db: Engine, ref: str) -> Iterator[Leftover]:
-    """A MAC address on a switch or port that is gone or gets another tunnel key. The row must not pass to the next holder of the key."""
+    """An FDB row whose switch or port is gone or gets another tunnel key. The key's next owner must not inherit the row."""
     row = db.get(sb.FDB, ref)
     if row is not None and not any(_keeps_keys(db, each, row) for each in db.find(sb.DatapathBinding, "tunnel_key", row.dp_key)):
         yield Leftover(sb.FDB, ref)

@@ -15,7 +15,7 @@ from pyovn.schemas import nb, sb
 
 
 def mirror(db: Engine, ref: str) -> Iterator[Wanted]:
-    """A mirror, for chassis."""
+    """The southbound copy of a Mirror row."""
     row = db.get(nb.Mirror, ref)
     if row is not None:
         yield wanted(sb.Mirror, ref, name=row.name, filter=row.filter, index=row.index, sink=row.sink, type=row.type)

@@ -28,7 +28,7 @@ def _group_key(db: Engine, group: SnoopedGroup) -> Iterator[KeyRequest]:
 
 
 GROUP_KEYS = each((GROUPS, _group_key))
-"""Learned groups, which need a tunnel key."""
+"""The tunnel key requests of learned groups."""
 
 
 def fixed_groups(db: Engine, ref: str) -> Iterator[Wanted]:

@@ -1,4 +1,4 @@
-"""How chassis bind a switch port: as a VM's, a nested container's or a virtual one. A port that changes its kind is bound anew."""
+"""Classifies switch ports as VM, nested container or virtual ports. A port whose kind changes is released and bound again."""
 
 from __future__ import annotations
 

@@ -17,11 +17,11 @@ from pyovn.schemas.nb_settings import SwitchConfig, SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 
 BOUND_FROM_HERE = PortOptions.is_remote_nb_bound
-"""The mark of a port that the compiler has bound to a chassis of another availability zone."""
+"""The mark of a port that ovn-northd has bound to a chassis of another availability zone."""
 
 
 class RequestedChassis(NamedTuple):
-    """Where a port is requested: the first chassis of `requested-chassis`, by uuid."""
+    """A port's `requested-chassis`, resolved to uuids. The first entry is the main chassis."""
 
     here: str | None
     more: tuple[str, ...]
@@ -43,7 +43,7 @@ def is_remote(db: Engine, chassis: str) -> bool:
 
 
 def place_of(db: Engine, port: SwitchPort) -> RequestedChassis:
-    """Where a port is requested; unknown chassis are skipped."""
+    """Resolve a port's `requested-chassis`. Unknown chassis are skipped."""
     names = SwitchPortOptions.requested_chassis(port.options).split(",")
     found = [chassis for name in names if name and (chassis := chassis_called(db, name))]
     return RequestedChassis(found[0] if found else None, tuple(sorted(found[1:])))
@@ -62,7 +62,7 @@ class BindingState(NamedTuple):
     """Where a port is bound."""
 
     chassis: str | None
-    """Its chassis, by uuid."""
+    """The uuid of the port's chassis."""
     up: bool
 
 
@@ -76,11 +76,11 @@ def _bound(db: Engine, ref: str) -> Iterator[tuple[str, BindingState]]:
 
 
 _BOUND = index((some(sb.PortBinding, lambda row: row.chassis is not None), _bound))
-"""By the port's name. A new binding has no chassis, so nothing is computed again when it arrives."""
+"""The binding states, keyed by port name. A new binding has no chassis, so its arrival causes no recomputation."""
 
 
 def binding_state(db: Engine, name: str) -> BindingState:
-    """Where a port is bound, as its row says."""
+    """A port's binding state, from its Port_Binding row."""
     found = _BOUND(db, name)
     return found[0] if found else UNBOUND
 
@@ -132,12 +132,12 @@ def _queue(db: Engine, port: SwitchPort) -> dict[str, str]:
 
 
 def _is_put(db: Engine, port: SwitchPort, place: RequestedChassis) -> bool:
-    """Whether the compiler binds the port itself, because it is requested on a chassis of another availability zone."""
+    """Whether ovn-northd binds the port itself, because it is requested on a chassis of another availability zone."""
     return bool(place.here and is_remote(db, place.here) and (port.type == "remote" or place.more))
 
 
 def chassis_columns(db: Engine, port: SwitchPort) -> dict[str, Any]:
-    """The requested chassis, and the actual one where the compiler sets it."""
+    """The columns for the requested chassis, and `chassis` if ovn-northd binds the port itself."""
     if port.is_router:
         return {"chassis": None} if is_away(db, port.name) else {}
     place = place_of(db, port)

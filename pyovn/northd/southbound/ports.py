@@ -48,7 +48,7 @@ def _router_port_key(db: Engine, ref: str) -> Iterator[KeyRequest]:
 
 
 PORT_KEYS = each((nb.LogicalSwitchPort, _switch_port_key), (MIRRORED, exit_key), (nb.LogicalRouterPort, _router_port_key))
-"""Ports, which need a tunnel key."""
+"""The tunnel key requests of ports."""
 
 
 def _container(db: Engine, ref: str) -> Iterator[KeyRequest]:

@@ -1,6 +1,7 @@
-"""Compares wanted rows with existing ones and makes operations of the differences; rows that fit are kept, whichever compiler made them.
+"""Compares the wanted southbound rows with the existing rows, and turns the differences into operations.
 
-Existing rows get their keys once, from the whole database, and new rows when they are sent. The order of rows in an update means nothing.
+Matching rows are kept, whichever ovn-northd created them. The natural keys of existing rows are computed once, from the whole database, and
+those of new rows when they are sent. The order of rows in an update does not matter.
 """
 
 from __future__ import annotations
@@ -61,13 +62,13 @@ KEY_OF: dict[type[Table], KeyOf] = {
     ),
     sb.SBGlobal: lambda reconciler, row: "",
 }
-"""Tables that belong to the compiler, with their natural keys, in an order in which keys can be computed."""
+"""Tables that belong to ovn-northd, with their natural keys, in an order in which keys can be computed."""
 
 SAME_UUID = {sb.LoadBalancer, sb.ACLID, sb.DNS, sb.ChassisTemplateVar, sb.StaticMACBinding, sb.Mirror}
 """Tables whose rows have the uuid of their northbound row."""
 
 SHARED = {sb.RBACRole, sb.RBACPermission}
-"""Tables in which operators have rows of their own, which stay."""
+"""Tables in which rows that operators have added are preserved."""
 
 AT_PORTS = (sb.ECMPNexthop, sb.AdvertisedRoute, sb.AdvertisedMACBinding)
 """Tables whose rows are recreated when the Port_Binding that they refer to is replaced."""
@@ -79,28 +80,28 @@ CHILDREN = {table for table in KEY_OF if not table_schema(table).is_root}
 
 
 class Reconciler:
-    """Wanted rows, existing rows, and where the two may differ; `rows` are those of the database."""
+    """Tracks the wanted rows, the existing rows, and the keys at which they may differ. `rows` are the database's current rows."""
 
     def __init__(self, rows: Iterable[Table] = ()) -> None:
         self._wanted: dict[Key, Wanted] = {}
         self._rivals: dict[Key, frozenset[Wanted]] = {}
-        """Contradicting northbound rows: all rows that are wanted under one key."""
+        """All wanted rows for each key on which northbound rows conflict."""
         self._existing: dict[Key, Table] = {}
         self._keys: dict[str, Key] = {}
         """The key of each row, by uuid."""
         self.spare: dict[str, Table] = {}
         """Duplicates: rows with the key of another row, by uuid."""
         self._datapaths: dict[Hashable, str] = {}
-        """Datapaths' uuids, by those of their switches and routers."""
+        """Maps the uuids of switches and routers to the uuids of their datapaths."""
         self._unsettled: dict[Key, None] = {}
         self._sent: dict[str, tuple[Wanted, dict[str, Any]]] = {}
-        """Columns of rows that were sent, by uuid: when they arrive, little has to be compared."""
+        """The columns of inserts that were sent, by uuid. These rows need little comparison when they arrive."""
         self._made: dict[Key, str] = {}
-        """Uuids of rows that do not exist yet; forgotten at each change."""
+        """A cache of uuids for rows that do not exist yet. Every change clears it."""
         self._missed: set[Key] = set()
         """Rows that are not wanted, though sets of references name them."""
         self.is_replacing = False
-        """The last operations delete bindings whose successors are inserted by the next ones."""
+        """Whether the latest operations delete bindings whose replacements the next transaction inserts."""
         self._holders: dict[str, str] = {}
         """While the rows are read: the parent's name for rows without a key of their own (see `_members`), by uuid."""
         for row in sorted(rows, key=lambda row: (ORDER[type(row)], row.uuid)):
@@ -124,7 +125,7 @@ class Reconciler:
         self._unsettled[key] = None
 
     def key_of(self, uuid: str) -> Hashable:
-        """The natural key of the row with this uuid; the uuid itself if the row is not ours."""
+        """The natural key of the row with this uuid; the uuid itself if the row is not managed here."""
         key = self._keys.get(uuid)
         return key.key if key else uuid
 
@@ -161,7 +162,7 @@ class Reconciler:
         return self._existing.get(Key(table, key))
 
     def want(self, difference: Difference[Wanted]) -> None:
-        """Takes new and withdrawn rows."""
+        """Apply added and withdrawn rows."""
         for row in difference.lost:
             key = Key(row.table, row.key)
             self._unsettled[key] = None
@@ -183,7 +184,7 @@ class Reconciler:
             self._unsettled.update(dict.fromkeys(self._wanted))
 
     def _adopt(self, key: Key, group: Wanted) -> None:
-        """An existing datapath group with these members, made by another compiler, is used."""
+        """Reuse an existing datapath group with these members that another ovn-northd has created."""
         column, *_ = cast("tuple[str, ...]", group.key)
         datapaths = cast("dict[str, tuple[Key, ...]]", group.columns)["datapaths"]
         alike = Key(sb.LogicalDPGroup, (column, tuple(member.key for member in datapaths)))
@@ -192,15 +193,16 @@ class Reconciler:
             self._learn(key, row)
 
     def _choose(self, key: Key, rivals: frozenset[Wanted]) -> None:
-        """Of several rows for one key, always the same one is chosen, whichever came first."""
+        """Choose among conflicting rows for one key. The choice does not depend on their order of arrival."""
         self._wanted[key] = min(rivals, key=repr)
         self._rivals[key] = rivals
         if len(rivals) == 1:
             del self._rivals[key]
 
     def saw(self, changes: Iterable[Change]) -> bool:
-        """Apply changes from the database. Returns False if another client has inserted rows or changed tunnel keys, which makes this
-        object useless."""
+        """Apply database changes. Returns False if this object must be rebuilt, because another client has inserted rows or changed tunnel
+        keys.
+        """
         self._made.clear()
         thinned = set()
         for table, uuid, old, new in [change for change in changes if change.table in ORDER]:
@@ -272,7 +274,7 @@ class Reconciler:
         return writes
 
     def _compare(self, key: Key, operations: list[Operation]) -> None:
-        """Add the operations for one row. Children come and go with the references to them."""
+        """Add the operations for one row. Rows of `CHILDREN` tables are inserted and deleted through the rows that refer to them."""
         want, have, before = self._wanted.get(key), self._existing.get(key), len(operations)
         if have is None:
             if want is not None and key.table not in CHILDREN:
@@ -365,7 +367,7 @@ IDENTIFYING = ("datapath", "type", "parent_port")
 
 
 def is_others(row: Table) -> bool:
-    """Whether a row stays though it is not wanted here: it is an operator's, or another availability zone's health check."""
+    """Whether an unwanted row must be kept, because it is an operator's row or another availability zone's health check."""
     return type(row) in SHARED or (isinstance(row, sb.ServiceMonitor) and row.ic_learned)
 
 
@@ -392,8 +394,7 @@ def _members(row: Table) -> dict[str, str]:
 
 
 def made_uuid(table: str, key: Hashable) -> str:
-    """The uuid (RFC 9562, in the form of version 4) of a row that the compiler makes: the same for the same key, so that two compilers
-    agree."""
+    """The uuid for a new row (RFC 9562, in the form of version 4). It is derived from the key, so that all ovn-northd instances agree."""
     return uuid_of_text(f"{table} {key}")
 
 

@@ -1,4 +1,4 @@
-"""Which queries yield which southbound rows, besides flows."""
+"""Lists the queries that yield the southbound rows other than flows."""
 
 from __future__ import annotations
 
@@ -65,4 +65,4 @@ ROWS = each(
     (nb.PortGroup, groups.port_group_sets),
     (GROUPS_ON_SWITCHES, groups.port_group_on_switch),
 )
-"""Every southbound row that belongs to the compiler."""
+"""Every southbound row that belongs to ovn-northd."""

@@ -1,6 +1,6 @@
-"""Southbound rows as queries yield them: table, natural key, and the compiler's columns.
+"""Southbound rows as queries yield them: table, natural key, and the columns that ovn-northd owns.
 
-Columns of others (a port's chassis, a health check's status) are left out and never written.
+Columns that other clients own, such as a port's chassis or a health check's status, are left out and never written.
 """
 
 from __future__ import annotations

@@ -23,7 +23,7 @@ def _users(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 def group_name(db: Engine, row: nb.LogicalRouterPort) -> str:
-    """The chassis group of a gateway port: the one it names, or its own."""
+    """The name of a gateway port's HA chassis group: its `ha_chassis_group`, or the group that is generated for the port."""
     group = db.get(nb.HAChassisGroup, row.ha_chassis_group or "")
     return group.name if group else row.name
 
@@ -49,7 +49,7 @@ def _islands(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 def islands(links: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
-    """For every node of a graph the least node that it is connected with."""
+    """Map each node of a graph to the smallest node of its connected component."""
     leader: dict[str, str] = {}
 
     def find(node: str) -> str:
@@ -83,6 +83,6 @@ _HOSTS = index((nb.LogicalSwitchPort, _hosts))
 
 @query
 def watchers(db: Engine, group: str) -> tuple[str, ...]:
-    """The chassis that watch a group, by uuid."""
+    """The uuids of the chassis that monitor a group's members by BFD."""
     reached = {island for router in _USERS(db, group) for island in _ISLAND(db, router)}
     return tuple(sorted({chassis for island in reached for chassis in _HOSTS(db, island)}))

@@ -48,7 +48,7 @@ REDIRECTING = ("allow", "allow-related")
 """Actions that may redirect to network functions."""
 
 REFUSING = ("drop", "reject")
-"""Actions that leave nothing to redirect, and apply whether the ACL names a group or not."""
+"""Actions that discard the packet, and so apply regardless of the ACL's network function group."""
 
 
 def acl_flows(db: Engine, applied: Applied) -> Iterator[Flow]:
@@ -83,10 +83,10 @@ def _evaluated(db: Engine, row: ACL, asked: Policy) -> Iterator[Flow]:
     if not asked.is_stateful or row.action in ("pass", "allow-stateless"):
         yield Flow(stage, priority, f"{tier}({row.match})", f"{verdict}{new}{NEXT}", hint=row.uuid)
     elif row.action in ("allow", "allow-related"):
-        # A new connection is committed later, so that its replies are recognized,
+        # A new connection is committed later, so that its replies are recognized.
         first = f"{verdict}{_persists(db, row)}{established}{_redirects(db, row)}{NEXT}"
         yield Flow(stage, priority, f"{tier}{MAY_ALLOW_NEW} == 1 && ({row.match})", first, hint=row.uuid, tracked=tracked)
-        # and an established one is committed again where its mark or label may have changed.
+        # An established connection is committed again if its mark or label may have changed.
         again = f"{COMMIT_WANTED} = 1; " if row.label or row.sample_est or row.network_function_group else ""
         later = f"{verdict}{again}{established}{_redirects(db, row)}{NEXT}"
         yield Flow(stage, priority, f"{tier}{MAY_ALLOW} == 1 && ({row.match})", later, hint=row.uuid, tracked=tracked)
@@ -105,7 +105,7 @@ def _redirects(db: Engine, row: ACL) -> str:
 
 
 def _persists(db: Engine, row: ACL) -> str:
-    """`persist-established`: the connection remembers the ACL that allowed it, and ends when that is deleted."""
+    """For `persist-established`: the actions that store the ACL's id in the connection, which is flushed when the ACL is deleted."""
     allotted = db.get(AclNumber, row.uuid)
     return f"{ACL_ID} = {allotted.key}; {ACL_PERSIST} = 1; " if allotted and everywhere(db, FLUSH_LABELS) else ""
 

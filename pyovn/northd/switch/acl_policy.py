@@ -1,4 +1,4 @@
-"""Which ACLs apply to which switch, and what the switch's pipeline needs for them.
+"""Finds the ACLs that apply to each switch, and the pipeline features that they need.
 
 A switch depends on the traits of its ACLs, not on the ACLs: adding an ACL with the same traits does not recompute the switch's other flows.
 """
@@ -106,7 +106,7 @@ def policy(db: Engine, switch: str) -> Policy:
 
 
 def member_by_group(db: Engine, pair: tuple[str, str]) -> Iterator[Member]:
-    """Switches by the port groups that have ports there."""
+    """A switch's membership in the `FlowScope` of a port group that has ports on it."""
     group, switch = pair
     if _TRAITS_OF_HOLDERS(db, group):
         yield Member(FlowScope(group, policy(db, switch)), switch)

@@ -89,7 +89,7 @@ def hints(db: Engine, traits: Filtering) -> Iterator[Flow]:
 
 
 def evaluation(db: Engine, traits: Filtering) -> Iterator[Flow]:
-    """Flows that apply whatever the ACLs are."""
+    """The flows of the ACL evaluation stages that belong to no particular ACL."""
     asked = traits.policy
     skipped = not asked.has_acls and not asked.has_vips
     for stage in (IN_EVAL, OUT_EVAL):
@@ -120,13 +120,13 @@ def established(db: Engine, traits: Filtering) -> Iterator[Flow]:
         yield Flow(stage, 1, "ip && !ct.est", NEXT)
         # Replies of a blocked connection are dropped, as are invalid packets.
         yield Flow(stage, 65532, f"{invalid}(ct.est && ct.rpl && ct_mark.blocked == 1)", f"{ACL_DROP} = 1; {NEXT}")
-        # Replies need no ACL,
+        # Replies are allowed without an ACL.
         settled = f"{MAY_DROP} = 0; {MAY_BLOCK} = 0; " if related else ""
         redirected = f"{NETWORK_FUNCTION} = ct_label.nf; {ACL_ALLOW} = 1; "
         yield Flow(stage, 65532, "ct.est && !ct.rel && ct.rpl && ct_mark.blocked == 0", f"{settled}{related}{redirected}{NEXT}")
-        # nor do ICMP errors about a connection,
+        # ICMP errors about a connection are allowed without an ACL.
         yield Flow(stage, 65532, "!ct.est && ct.rel && !ct.new && ct_mark.blocked == 0", f"{related}{redirected}ct_commit_nat;")
-        # nor connections of an ACL with `persist-established`.
+        # Connections that an ACL with `persist-established` has allowed stay allowed.
         yield Flow(stage, 65532, "ct.est && ct_mark.allow_established == 1", f"{kept}{redirected}{NEXT}")
     for known in (ALLOWED_AS_RELATED, ACL_PERSISTED):
         yield Flow(AFTER_LB_EVAL, 65532, f"{known} == 1", ALLOWED)

@@ -1,4 +1,4 @@
-"""Defaults of every switch stage: pass on, without conntrack."""
+"""The default flows of each switch stage: continue to the next stage, without conntrack."""
 
 from __future__ import annotations
 
@@ -52,9 +52,9 @@ def conntrack(db: Engine, traits: Switching) -> Iterator[Flow]:
     # ND and MLD do not belong to connections.
     for stage in (Stage.LS_IN_PRE_LB, Stage.LS_OUT_PRE_LB):
         yield Flow(stage, 110, NEIGHBOR_TALK, NEXT)
-        # A multicast destination has no backend,
+        # Multicast is not load balanced.
         yield Flow(stage, 110, "eth.mcast", NEXT)
-        # and a stateless ACL needs no conntrack.
+        # Packets of a stateless ACL bypass conntrack.
         yield Flow(stage, 110, f"{ACL_STATELESS} == 1", NEXT)
     # An ICMP error about a tunnel packet belongs to no connection here.
     yield Flow(Stage.LS_IN_PRE_LB, 110, f"({TOO_BIG} ||{TOO_BIG_V6}) && flags.tunnel_rx == 1", NEXT)

@@ -1,4 +1,4 @@
-"""DHCP for ports with `dhcpv4_options` or `dhcpv6_options`: two flows on the client's chassis are the server."""
+"""The DHCP server for ports with `dhcpv4_options` or `dhcpv6_options`, implemented by two flows on the client's chassis."""
 
 from __future__ import annotations
 

@@ -26,10 +26,10 @@ def multicast(db: Engine, traits: Switching) -> Iterator[Flow]:
     if not traits.floods_requests:
         # Only ports with unknown addresses get a copy. Requests for a router's address match the flows of `router_addresses` instead.
         yield Flow(LOOKUP, 72, "eth.mcast && (arp.op == 1 || nd_ns)", FLOOD_UNKNOWN)
-    # Routers need neighbor advertisements, router solicitations and advertisements, and ARP,
+    # Routers need neighbor advertisements, router solicitations and advertisements, and ARP.
     yield Flow(LOOKUP, 72, "eth.mcast && (nd_na || nd_rs || nd_ra)", FLOOD)
     yield Flow(LOOKUP, 71, "eth.mcast && arp", FLOOD)
-    # but no other broadcasts.
+    # Other broadcasts are not sent to routers.
     yield Flow(LOOKUP, 70, "eth.mcast", FLOOD_L2)
 
 

@@ -107,7 +107,7 @@ def _tracked_though_stateless(lb: Balancer, vip: Vip) -> Iterator[Flow]:
 def _balanced(db: Engine, found: Balancer, vip: Vip, meters: Meters) -> Iterator[Flow]:
     decided = verdict(db, found, vip, on_switch=True)
     meter = meters.reject or None if decided.rejects else None
-    # A VIP with a port comes before one without.
+    # A VIP with an L4 port takes precedence over a VIP without.
     yield Flow(LB, 120 if vip.seen.port else 110, f"ct.new && {tracked(found, vip)}", decided.closed(), hint=found.uuid, meter=meter)
 
 

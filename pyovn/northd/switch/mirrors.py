@@ -1,6 +1,6 @@
-"""Mirrors to logical ports: copies of a port's packets, all or by rules.
+"""Mirrors to logical ports. They copy all packets of a port, or the packets that mirror rules select.
 
-Copies leave by a port of their own on the mirrored port's switch, named after switch and target.
+Copies leave by a dedicated port on the mirrored port's switch, which is named after the switch and the target.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from pyovn.query import Engine, query
 from pyovn.schemas.nb import LogicalSwitch, LogicalSwitchPort, Mirror, MirrorRule
 
 ALL = 100
-"""The priority of copying everything; rules come before it."""
+"""The priority of the flow that mirrors all packets. Mirror rules take precedence."""
 
 SIDES = (
     ("from-lport", "inport", Stage.LS_IN_MIRROR),
@@ -31,7 +31,7 @@ class Target(NamedTuple):
     exit: str
     """The port by which copies leave, by name."""
     sink: str
-    """The port that receives them, by name."""
+    """The name of the port that receives the copies."""
 
 
 @query
@@ -44,7 +44,7 @@ def is_port(db: Engine, name: str) -> bool:
 
 
 def targets(db: Engine, port: SwitchPort) -> Iterator[Target]:
-    """Where copies of a port's packets go, if that is a logical port."""
+    """The targets of a port's mirrors to logical ports."""
     holder = switch(db, port.switch) if port.mirrors else None
     # The mirror port is named after its switch, so of two switches with the same name only the first gets one.
     is_first = holder is not None and db.find(LogicalSwitch, "name", holder.name)[:1] == (port.switch,)

@@ -83,14 +83,14 @@ def pair_on(db: Engine, switch: str, function: NetworkFunction) -> Pair | None:
 
 
 def _standing_for(db: Engine, switch: str, ref: str) -> SwitchPort | None:
-    """A port if it is on the switch, or its nested port there."""
+    """The port itself if it is on the switch, or else its nested port on the switch."""
     children = db.find(LogicalSwitchPort, "parent_name", port_name(db, ref))
     found = [port for each in (ref, *children) if (port := switch_port(db, each)) and port.switch == switch]
     return min(found, key=lambda port: (port.uuid != ref, port.name), default=None)
 
 
 def _sent(function: NetworkFunction, pair: Pair, *, on_the_way_in: bool) -> Iterator[Flow]:
-    """Requests go to the chosen member, replies to the one that saw the requests, as conntrack knows."""
+    """Flows that send requests to the chosen member, and replies to the member that conntrack has recorded."""
     requests = f"{REQUESTED} && {NETWORK_FUNCTION_ID} == {function.id}"
     answers = f"{NETWORK_FUNCTION} == 1 && {IS_REQUEST} == 0 && ct_label.nf_id == {function.id}"
     here, there = (requests, answers) if on_the_way_in else (answers, requests)
@@ -112,7 +112,7 @@ def _passing(pair: Pair) -> Iterator[Flow]:
 
 
 def _remembered(port: SwitchPort) -> Iterator[Flow]:
-    """The connection remembers the tunnel by which its packets reached the function."""
+    """Store in conntrack the tunnel by which a connection's packets reached the function."""
     for labelled, observation in ((0, ""), (1, OBSERVATION)):
         allowed = f"ct_mark.blocked = 0; ct_mark.allow_established = {ACL_PERSIST}; ct_label.acl_id = {ACL_ID}; "
         commit = f"ct_commit {{ {allowed}{observation}ct_label.tun_if_id = {TUNNEL_INTERFACE}; }}; {NEXT}"

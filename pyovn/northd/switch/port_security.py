@@ -26,7 +26,7 @@ def switch_port_security(db: Engine, traits: Switching) -> Iterator[Flow]:
     if not traits.carries_vlans:
         yield Flow(CHECK, 100, "vlan.present", DROP, desc="VLANs blocked due to vlan-passthru option")
     yield Flow(CHECK, 100, "eth.src[40]", DROP, desc="Incoming Broadcast/multicast sourceaddress is invalid")
-    # The agent compiles `check_in_port_sec()` for the ports of its chassis.
+    # ovn-controller implements `check_in_port_sec()` for the ports of its chassis.
     yield Flow(CHECK, 50, ALWAYS, f"{PORT_SEC_DROP} = check_in_port_sec(); next;")
     yield Flow(APPLY, 50, f"{PORT_SEC_DROP} == 1", DROP, desc="Broadcast/multicast port security invalid")
     # Multicast is exempt from egress port security.

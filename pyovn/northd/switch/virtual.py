@@ -1,4 +1,4 @@
-"""Virtual ports: an address that moves between VMs (VRRP); the one that announced it last has it."""
+"""Virtual ports, whose address moves between VMs (VRRP). The VM that has announced the address last owns it."""
 
 from __future__ import annotations
 
