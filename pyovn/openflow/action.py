@@ -88,8 +88,10 @@ class SetField(Value, frozen=True):
 
 
 class ModField(SetField, frozen=True):
-    """The actions of OpenFlow 1.0 and 1.1 that set one field, by their `word` in `MODIFIERS`. `mod_tp_src` and `mod_tp_dst` are for any
-    transport protocol; `knows_protocol` if the flow's match has told which."""
+    """An OpenFlow 1.0 or 1.1 action that sets one field, identified by its `word` in `MODIFIERS`.
+
+    `mod_tp_src` and `mod_tp_dst` apply to any transport protocol; `knows_protocol` is set if the flow's match determines the protocol.
+    """
 
     word: str = ""
     knows_protocol: bool = False
@@ -209,7 +211,7 @@ class PopMpls(Value, frozen=True):
 
 
 ETHERNET, BY_ETH_TYPE, NEXT_PROTOCOL = 0, 1 << 16, 0xFFFE
-"""Packet types: an Ethernet frame; the namespace of Ethernet types; whatever the removed header names."""
+"""Packet types: an Ethernet frame, the namespace of Ethernet types, and the next protocol given by the removed header."""
 
 ENCAPSULATIONS = {"ethernet": ETHERNET, "mpls": BY_ETH_TYPE | 0x8847, "mpls_mc": BY_ETH_TYPE | 0x8848}
 

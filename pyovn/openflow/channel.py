@@ -1,4 +1,4 @@
-"""An OpenFlow session at the level of messages, and a session within one process."""
+"""The message-level interface of an OpenFlow session, and an in-process implementation."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ class LocalChannel:
         self.epoch = peer.epoch = max(self.epoch, peer.epoch) + 1
 
     def close(self) -> None:
-        """End the session for both; messages in flight can still be taken."""
+        """End the session at both ends. `take` still returns the messages in flight."""
         self.connected = self._peer.connected = False
 
 

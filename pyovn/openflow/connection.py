@@ -38,7 +38,7 @@ READ_SIZE = 16 * 1024
 """This many bytes of flows are decoded in a few milliseconds."""
 
 _ERROR, _LAST_OF_ANY_VERSION = 1, 3
-"""Types of messages: hello, error and echo are taken in any version."""
+"""Message types. Hello, error and echo messages are accepted in any version."""
 HEADER_SIZE = 8
 QUOTED = 1024
 """The number of bytes of a request that an error quotes."""
@@ -46,7 +46,7 @@ _REMEMBERED = 256
 """How many requests are remembered for quoting in errors, besides those that have not been taken yet."""
 
 _MANY = 1024
-"""The number of messages that are joined."""
+"""The number of outgoing messages that are concatenated into one buffer."""
 
 _PLAIN_FLOWS = "OFPT_FLOW_REMOVED"
 
@@ -66,7 +66,7 @@ class Connection:
         self._versions = tuple(versions)
         self._effects: list[bytes | Open | Close] = []
         self._loose = 0
-        """The number of messages since the last ones were joined."""
+        """The number of messages queued since the last `_join`."""
         self._buffer = bytearray()
         self._listening = False
         """False after this end has closed the session: later input is ignored."""
@@ -75,7 +75,7 @@ class Connection:
         self.tap: Callable[[bytes], object] | None = None
         """Gets every message that is sent or received after the handshake."""
         self._forms = {PACKET_IN_FORMS[0], _PLAIN_FLOWS}
-        """The forms of messages that the peer has asked for."""
+        """The wire formats that the peer has requested."""
         self._names_tables = False
         """Whether flow commands of OpenFlow 1.0 name a table, an extension that the peer must request."""
         self._recent: dict[int, bytes] = {}
@@ -102,7 +102,7 @@ class Connection:
     def probe_every(self, setting: str) -> None:
         self._reconnect.probe_every(setting)
 
-    # The machine.
+    # The `Machine` interface.
 
     def receive(self, port: object, data: object, now: float) -> None:
         self._now, self._is_logged = now, traffic_log.isEnabledFor(logging.DEBUG)
@@ -142,7 +142,7 @@ class Connection:
         return effects
 
     def _join(self) -> None:
-        """Join the latest messages, because a switch may get hundreds of thousands of flows at once."""
+        """Concatenate the latest queued messages, because a switch may get hundreds of thousands of flows at once."""
         messages = [effect for effect in self._effects[-self._loose :] if isinstance(effect, bytes)]
         if len(messages) == self._loose:
             self._effects[-self._loose :] = [b"".join(messages)]
@@ -197,7 +197,7 @@ class Connection:
         self._recent, self._earlier = {}, {}
 
     def _disconnect(self, reason: str) -> None:
-        """Close the stream. It does not report that by `Closed`, so the wait for the next attempt begins here."""
+        """Close the stream. No `Closed` event follows a local close, so the reconnection backoff starts here."""
         self._close(self._now)
         self._buffer.clear()
         self._effects.append(Close(reason))
@@ -295,7 +295,7 @@ class SnoopConnection(Connection):
         self._is_slow = False
 
     def copy(self, data: bytes) -> None:
-        """Pass on a message, of whatever version."""
+        """Send a copy of a message of any version to the peer."""
         if self._listening and not self._is_slow:
             self._effects.append(data)
 

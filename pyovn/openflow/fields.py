@@ -124,7 +124,7 @@ class Field(Value, frozen=True, eq=False):
         return f"<{self.name}>"
 
     def header_in(self, version: int) -> Header | None:
-        """The header that a version sends: the standard's if it has one, else an extension's."""
+        """The header to send in a version: the standard OXM header if that version has one, or else an extension's header."""
         if version == OF15 or (version >= OF12 and self.name not in _STANDARD_SINCE) or version >= _STANDARD_SINCE.get(self.name, OF15):
             return self.oxm or self.nxm
         onf = next((header for header in self.headers if header.name.startswith("ONF")), None)

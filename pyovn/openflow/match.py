@@ -161,7 +161,7 @@ CT_INVALID, CT_TRACKED = 0x10, 0x20
 
 
 def is_tracked(state: int) -> bool:
-    """Whether a packet belongs to a connection: its state has other bits than these two, or it is tracked and valid."""
+    """Whether a `ct_state` belongs to a connection: it has a bit other than `inv` and `trk`, or it is exactly `trk`."""
     return bool(state & ~(CT_INVALID | CT_TRACKED)) or state == CT_TRACKED
 
 

@@ -54,8 +54,10 @@ class Printing(Value, frozen=True):
 
 
 class WireForm:
-    """A message on the wire in some versions; see `WireLayout` for parts and conversions. `when` says for which values it is chosen;
-    `quick` writes the same bytes as the parts, for messages that come by the hundred thousand."""
+    """The encoding of a message in some versions; see `WireLayout` for parts and conversions.
+
+    `when` selects the messages that use this form. `quick` is a faster encoder for high-volume messages, which writes the same bytes.
+    """
 
     layout: WireLayout
     text: Callable[[Any, Printing], str] | None
@@ -70,7 +72,7 @@ class WireForm:
         self.encode = quick or self.write
 
     def write(self, message: Message, version: int, xid: int) -> bytes:
-        """The whole message."""
+        """Encode a message with its headers."""
         kind, head = (_VENDOR_MESSAGE, _TWO_WORDS.pack(self.vendor, self.number)) if self.vendor else (self.number, b"")
         if self.direction:
             kind = multipart_request_type(version) + (self.direction == "reply")
@@ -80,7 +82,7 @@ class WireForm:
         return HEAD.pack(version, kind, HEAD.size + len(body), xid) + body
 
     def read(self, data: bytes, start: int) -> Message:
-        """The message whose headers end at `start`."""
+        """Decode a message whose headers end at `start`."""
         message: Message
         try:
             message, end = self.layout.read(data, start, data[0], more=self.has_more(data))
@@ -100,7 +102,7 @@ class WireForm:
 FORMS: dict[type, tuple[WireForm, ...]] = {}
 _by_header: dict[tuple[str, int, int], list[WireForm]] = {}
 _encoders: dict[tuple[type, int], Callable[[Any, int, int], bytes]] = {}
-"""By class and version, where the value makes no difference."""
+"""A cache of encoders by class and version, for messages whose wire form does not depend on their contents."""
 
 
 def declare(kind: type[Message], text: Callable[[Any, Printing], str] | None, *forms: WireForm) -> None:
@@ -151,7 +153,7 @@ def encode_parts(message: Message, version: int, xid: int, prefer: Collection[st
 
 
 def multipart_request_type(version: int) -> int:
-    """The type of multipart requests; that of replies is the next."""
+    """The message type of multipart requests. The type of replies is one higher."""
     return 16 if version == OF10 else 18
 
 

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 VERSIONS = OF10, OF11, OF12, OF13, OF14, OF15 = 1, 2, 3, 4, 5, 6
 VERSION_NAMES = {version: f"OpenFlow1{version - 1}" for version in VERSIONS}
-"""As in the option -O and the column `protocols` of a bridge."""
+"""The version names that the option -O and a bridge's `protocols` column use."""
 
 
 def version_range(text: str) -> range:
-    """The versions `1.0`, `1.1-1.3` or `1.4+`."""
+    """Parse a range of versions, such as `1.0`, `1.1-1.3` or `1.4+`."""
     return range(int(text[2]) + 1, (OF15 if text[-1] == "+" else int(text[-1]) + 1) + 1)

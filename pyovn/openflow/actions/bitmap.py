@@ -1,4 +1,4 @@
-"""Sets of actions as bits, by which a switch says what its tables and groups support."""
+"""The bitmaps in which a switch reports the actions that its tables and groups support."""
 
 from __future__ import annotations
 
@@ -22,10 +22,10 @@ def action_types(version: int) -> dict[str, int]:
 
 
 def all_action_bits(version: int) -> int:
-    """The bits of all of them."""
+    """The bitmap of all standard actions of a version."""
     return sum(1 << number for number in action_types(version).values())
 
 
 def format_action_bits(bits: int, version: int) -> str:
-    """The names of the actions in a set."""
+    """The names of the actions in a bitmap."""
     return " ".join(name for name, number in action_types(version).items() if bits >> number & 1)

@@ -1,4 +1,4 @@
-"""Checks an action list: which actions may stand where, and whether a flow's match guarantees the headers that they use."""
+"""Checks an action list: that each action is allowed in its position, and that the flow's match guarantees the headers that it uses."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def _word(action: Action) -> str:
 
 
 def check_structure(actions: Actions, version: int = OF15, *, instructions: bool = True, outer: type | None = None) -> None:
-    """OpenFlowError unless instructions are allowed and in order, and every action may stand where it does."""
+    """Raise `OpenFlowError` unless the instructions are allowed and in order, and every action is allowed in its position."""
     if act.Conjunction in map(type, actions):
         if other := next((action for action in actions if type(action) not in (act.Conjunction, act.Note)), None):
             fact = f'may be used along with "note" but not any other kind of action (such as the "{_word(other)}" action used here)'
@@ -80,7 +80,7 @@ class Consistency:
 
     def __init__(self, match: Match, table: int = act.THIS_TABLE) -> None:
         self.is_strict = True
-        """Whether every action finds its header. Only OpenFlow 1.0 allows some that may not, and then do nothing."""
+        """Whether the match guarantees the header of every action. Only OpenFlow 1.0 allows actions whose header may be missing."""
         self._match, self._table = match, table
         self._tags = 1 if match.at(slot.VLAN_TCI) & slot.VLAN_PRESENT else 0
 
@@ -172,7 +172,7 @@ class Consistency:
             if not self._has(_ALG_NEEDS.get(action.alg, Need.IP)) or (action.commit and self._match.at(slot.CT_STATE) & CT_INVALID):
                 raise OpenFlowError(Fault.OFPBAC_MATCH_INCONSISTENT, format_action(action))
             if isinstance(action.zone, Subfield):
-                # OVN relies on Open vSwitch not checking the nested actions of these.
+                # If the zone comes from a field, Open vSwitch does not check the nested actions. OVN relies on that.
                 self._use(action.zone, "source")
                 return action
         before = self._match, self._tags, self.is_strict
@@ -191,7 +191,7 @@ class Consistency:
 
 
 def check_actions(match: Match, actions: Actions, version: int, table: int = act.THIS_TABLE) -> Actions:
-    """All checks for a flow that comes in this version; returns its actions as `Consistency` does."""
+    """Run all checks for a flow that was received in this version. Returns the actions from `Consistency.checked`."""
     check_structure(actions, version)
     consistency = Consistency(match, table)
     actions = consistency.checked(actions)

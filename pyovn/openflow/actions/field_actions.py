@@ -1,5 +1,7 @@
-"""Encodes and decodes OpenFlow's own actions that write fields. Each version gets the action that it has for a field: one of its own up to
-1.1, Set-Field from 1.2 on, and Nicira's load where neither will do."""
+"""Encodes and decodes the standard actions that write fields.
+
+OpenFlow 1.0 and 1.1 have a dedicated action for some fields, and later versions have Set-Field. Nicira's load action is the fallback.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +27,7 @@ if TYPE_CHECKING:
 _SET_FIELD, _COPY_FIELD = 25, 28
 _COPY = Struct(">HHH2x")
 _NICIRA10 = {"set_mpls_label": 30, "set_mpls_tc": 31, "set_mpls_ttl": 25}
-"""Nicira's actions in OpenFlow 1.0 for those of 1.1."""
+"""The Nicira subtypes that express these OpenFlow 1.1 actions in OpenFlow 1.0."""
 _TYPES = {version: action_types(version) for version in (OF10, OF11, OF12)}
 _WORDS = {name: word for word, name in MODIFIERS.items() if name != "nw_ttl" and "mpls" not in name}
 _WORDS |= {"udp_src": "mod_tp_src", "udp_dst": "mod_tp_dst"}

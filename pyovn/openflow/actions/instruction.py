@@ -29,7 +29,7 @@ _MAX_KEPT, _MAX_KEPT_BYTES = 1 << 14, 512
 _decoded: dict[tuple[bytes, int], Actions | None] = {}
 """A cache of instructions that were decoded twice. The entry is None after the first time, because most never recur."""
 _kept: dict[tuple[int, int], tuple[Actions, bytes]] = {}
-"""Encoded instructions by the identity of their actions, which are stored too, so that the identity stays unique."""
+"""A cache of encoded instructions, keyed by the `id` of their actions. It keeps the actions alive, so that the `id` is not reused."""
 
 
 def encode_instructions(actions: Actions, version: int) -> bytes:
@@ -121,7 +121,7 @@ _SIZES = {_GOTO_TABLE: 8, _WRITE_METADATA: 24, _CLEAR: 8, _METER_KIND: 8}
 
 
 def _decode_one(data: bytes, kind: int, version: int) -> tuple[int, Actions]:
-    """One instruction: its position in the order, and its actions."""
+    """Decode one instruction. Returns its position in the order of execution, and its actions."""
     if kind in _SIZES and len(data) != _SIZES[kind]:
         raise OpenFlowError(Fault.OFPBIC_BAD_LEN, f"instruction {kind} of {len(data)} bytes")
     if kind == _APPLY:

@@ -26,13 +26,13 @@ if TYPE_CHECKING:
 
 ENCODERS: dict[type, Encoder] = {}
 STANDARD: dict[tuple[int, bool], Decoder] = {}
-"""By type and whether the version is 1.0."""
+"""The decoders of standard actions, keyed by type and by whether the version is 1.0."""
 VENDOR: dict[int, Decoder] = {}
 """Nicira's actions by subtype."""
 
 EXPERIMENTER = 0xFFFF
 ONF_COPY_FIELD = 3200
-"""The only action of another experimenter; it is registered among Nicira's."""
+"""The only experimenter action that is not Nicira's. It is registered in `VENDOR` too."""
 _HEAD = Struct(">HH")
 _NICIRA_HEAD = Struct(">HHIH")
 _NICIRA_BODY = Struct(">IH")
@@ -45,7 +45,7 @@ _not_imported = [
 
 
 def registered(table: Mapping[Key, Found], key: Key, modules: list[str] = _not_imported) -> Found | None:
-    """An entry of a table that modules fill. They are imported when they are needed: in their order, until one has registered it."""
+    """Look up a key in a registry, importing the modules in order until one has registered the key."""
     found = table.get(key)
     while found is None and modules:
         __import__(f"pyovn.openflow.{modules.pop(0)}")

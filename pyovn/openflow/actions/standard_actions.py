@@ -1,4 +1,4 @@
-"""Encodes and decodes OpenFlow's own actions, version by version."""
+"""Encodes and decodes the standard OpenFlow actions for each version."""
 
 from __future__ import annotations
 
@@ -95,7 +95,7 @@ def _encode_instruction(action: WriteActions | ClearActions, version: int) -> by
 
 @encodes(GotoTable)
 def _encode_goto_table(action: GotoTable, version: int) -> bytes:
-    """In OpenFlow 1.0 this is a resubmit."""
+    """OpenFlow 1.0 has no Goto-Table, so encode it as a resubmit."""
     if version != OF10:
         raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, "GotoTable is an instruction")
     return encode_actions((Resubmit(ports.IN_PORT, action.table),), version)
@@ -103,7 +103,7 @@ def _encode_goto_table(action: GotoTable, version: int) -> bytes:
 
 @encodes(Enqueue)
 def _encode_enqueue(action: Enqueue, version: int) -> bytes:
-    """Later versions have no such action: set the queue, output, and restore the queue."""
+    """Only OpenFlow 1.0 has Enqueue. For later versions, set the queue, output, and restore the queue."""
     if version == OF10:
         return _ENQUEUE.pack(11, 16, action.port, action.queue_id)
     return encode_actions((SetQueue(action.queue_id), Output(action.port), PopQueue()), version)

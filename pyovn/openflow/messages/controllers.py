@@ -83,7 +83,7 @@ class AsyncConfig(Value, frozen=True):
 
     @property
     def masks(self) -> list[int]:
-        """All twelve masks in a row."""
+        """All twelve masks as a flat sequence."""
         return [mask for name in self.__struct_fields__ for mask in getattr(self, name)]
 
 
@@ -103,7 +103,7 @@ class SetAsync(Message, frozen=True):
 
 
 class GetAsyncRequest(Message, frozen=True):
-    """A request for this selection."""
+    """A request for the asynchronous message configuration."""
 
 
 class GetAsyncReply(Message, frozen=True):

@@ -95,7 +95,7 @@ def _write(members: Members, version: int) -> None:
 
 
 def _read_cookie10(members: Members, version: int) -> None:
-    """The message's own cookie is the one to set; all ones if modified flows keep theirs."""
+    """Interpret OpenFlow 1.0's cookie field as the cookie to set. All ones means that modified flows keep their cookies."""
     cookie, is_addition = members["own_cookie"], members["command"] is FlowCommand.ADD
     if is_addition and members.get("cookie_mask"):
         raise OpenFlowError(Fault.NXBRC_NXM_INVALID, "a new flow cannot match a cookie")
@@ -122,7 +122,7 @@ def _encode(m: FlowMod, version: int, xid: int) -> bytes:
 
 
 def normalized_with_log(match: Match, log: Callable[[str, str, str], object] | None) -> Match:
-    """The match without fields whose protocol it does not require; the log says if there were any."""
+    """Remove the match fields whose prerequisites are missing, and log if there were any."""
     normal = normalized(match)
     if log and normal is not match:
         for line in ("normalization changed ofp_match, details:", f" pre: {format_match(match)}", f"post: {format_match(normal)}"):

@@ -74,7 +74,7 @@ def split_cookie(data: bytes) -> tuple[bytes, int, int]:
 
 
 def cookie_entry(cookie: int, mask: int) -> bytes:
-    """The entry that `split_cookie` takes out."""
+    """Encode a cookie and its mask as an NXM entry; the inverse of `split_cookie`."""
     value = (cookie & mask).to_bytes(8)
     return b"" if not mask else _COOKIE + value if mask == ONES64 else _MASKED_COOKIE + value + mask.to_bytes(8)
 
@@ -89,7 +89,7 @@ def _write_selection(members: Members, version: int) -> None:
 
 
 class OxsCounters(WirePart):
-    """Statistics as entries like a match's (OpenFlow 1.5.1, 7.2.4.2): those that the class has."""
+    """Statistics as OXS entries (OpenFlow 1.5.1, 7.2.4.2), limited to the counters that the class has."""
 
     _ENTRIES = ((0, "duration_s:I duration_ns:I"), (1, "idle_s:I 4x"), (3, "flows:I"), (4, "packets:Q"), (5, "bytes:Q"))
 

@@ -57,7 +57,7 @@ class FlowStatsRequest(FlowSelection, frozen=True):
 
 
 class AggregateRequest(FlowSelection, frozen=True):
-    """A request for the total of flows."""
+    """A request for the aggregate statistics of flows."""
 
 
 class FlowStats(Value, frozen=True):
@@ -78,7 +78,7 @@ class FlowStats(Value, frozen=True):
     packets: int = 0
     bytes: int = 0
     hard_s: int | None = None
-    """The seconds since it was last modified."""
+    """The seconds since the flow was last modified."""
 
 
 class FlowStatsReply(Message, frozen=True):
@@ -148,7 +148,7 @@ for _kind, _name, _number in ((FlowStatsRequest, "FLOW request", 1), (AggregateR
 
 
 def _flows(*parts: str | WirePart, quick: Callable[[FlowStats, int], bytes] | None = None, **conversions: Conversion) -> CodedPart:
-    """`quick` writes the same bytes for a flow as the parts."""
+    """The list of flows in a reply. `quick` is a faster encoder for one flow, which writes the same bytes as the parts."""
     layout = WireLayout(FlowStats, *parts, INSTRUCTIONS, **conversions)
     write = quick or layout.write
     return CodedPart("flows", layout.read_all, lambda flows, version: b"".join([write(flow, version) for flow in flows]))

@@ -144,7 +144,7 @@ class GroupFeaturesRequest(Message, frozen=True):
 
 
 class GroupFeaturesReply(Message, frozen=True):
-    """By group type: the maximum number, and the supported actions as the version's bits; all ones for all that it has."""
+    """For each group type: the maximum number of groups, and the bitmap of supported actions. All ones means all actions of the version."""
 
     types: int = 0xF
     capabilities: int = 0xF
@@ -191,7 +191,7 @@ class _SelectionMethod(WirePart):
 
     def write(self, members: Members, version: int) -> bytes:
         chosen = members["selection_fields"]
-        if isinstance(chosen, Match):  # As the first release took them.
+        if isinstance(chosen, Match):  # Accepted for compatibility with the first release.
             chosen = [(field, value) for field, value, _ in read_entries(encode_fields(chosen))]
         fields = b"".join(oxm_header(field).exact + bits.to_bytes(field.size) for field, bits in chosen)
         return _NETRONOME_SELECTION + self._head.write(members, version) + fields
@@ -234,7 +234,7 @@ def _bucket(bucket: Bucket, kind: GroupType, names: Names) -> Iterator[str]:
 
 
 def format_group_mod(m: GroupMod, how: Printing) -> str:
-    """The text after the header."""
+    """Format the body of a group modification."""
     command = m.command.name.replace("MODIFY", "MOD").replace("DELETE", "DEL")
     place = f"command_bucket_id:{BUCKET_NAMES.get(m.command_bucket_id, m.command_bucket_id)}," if m.command in BUCKET_COMMANDS else ""
     return f"\n {command} {place}{format_group(m, how.names)}"

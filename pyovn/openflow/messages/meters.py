@@ -136,7 +136,7 @@ def _meter(meter: MeterConfig | MeterMod) -> str:
 
 
 def format_meter_mod(m: MeterMod, how: Printing) -> str:
-    """The text after the header."""
+    """Format the body of a meter modification."""
     return f" {m.command.name[:3]} {_meter(m)}"
 
 

@@ -1,4 +1,4 @@
-"""How a controller learns that flows have changed: flow monitors, and the message about a removed flow."""
+"""The messages that report flow changes to a controller: flow monitors and Flow-Removed."""
 
 from __future__ import annotations
 
@@ -97,7 +97,7 @@ class FlowMonitorRequest(Message, frozen=True):
 
 
 class FlowEvent(IntEnum):
-    """The kind of a monitor's event. Before OpenFlow 1.4, INITIAL is sent as ADDED, and the last two are messages of their own."""
+    """The kind of a monitor's event. Before OpenFlow 1.4, INITIAL is sent as ADDED, and PAUSED and RESUMED are separate messages."""
 
     INITIAL = 0
     ADDED = 1
@@ -124,7 +124,7 @@ class FlowUpdate(Value, frozen=True):
 
 
 class FlowMonitorReply(Message, frozen=True):
-    """The first state of watched flows or, with transaction id 0, changes."""
+    """The initial state of the monitored flows or, with transaction id 0, their changes."""
 
     updates: tuple[FlowUpdate, ...] = ()
     more: bool = False
@@ -141,7 +141,7 @@ class FlowMonitorPaused(Message, frozen=True):
 
 
 class FlowMonitorResumed(Message, frozen=True):
-    """The controller has all changes again; before OpenFlow 1.4."""
+    """The controller has caught up with all changes; before OpenFlow 1.4."""
 
 
 _ACTIONS = CodedPart("actions", decode_actions, encode_actions)
@@ -163,7 +163,7 @@ class _UpdateLayout(WireLayout):
 
 
 class _OnfMatch(MatchPart):
-    """The extension of OpenFlow 1.3 has an OXM match, and its length once more."""
+    """The match of the ONF extension for OpenFlow 1.3: an OXM match whose length is repeated in `match_len`."""
 
     def write(self, members: Members, version: int) -> bytes:
         data = super().write(members, version)

@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 NO_COOKIE = ONES64
 """The cookie of a packet-in that no flow has sent."""
 PACKET_IN_FORMS = ("OFPT_PACKET_IN", "NXT_PACKET_IN", "NXT_PACKET_IN2")
-"""By `PacketInFormat`."""
+"""The names of the wire forms, indexed by `PacketInFormat`."""
 
 
 class PacketInReason(IntEnum):

@@ -56,7 +56,7 @@ class PortStats(Value, frozen=True):
     custom: tuple[tuple[str, int], ...] = ()
     """The device's own counters by name, from OpenFlow 1.4 on."""
     rfc2819: tuple[int, ...] = ()
-    """Counters by packet size and kind; they are only received."""
+    """The RFC 2819 counters by packet size and kind. They are decoded, but never sent."""
 
 
 class PortStatsReply(Message, frozen=True):

@@ -52,7 +52,7 @@ class QueueStatsReply(Message, frozen=True):
 
 
 class QueueConfigRequest(QueueSelection, frozen=True):
-    """A request for the rates of queues; before OpenFlow 1.4, for all of a port."""
+    """A request for the rates of queues. Before OpenFlow 1.4, it covers all queues of a port."""
 
 
 class QueueConfig(Value, frozen=True):

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
 
 LAST_TABLE = 253
 _INSTRUCTIONS, _NEXT_TABLES, _WRITE_ACTIONS, _APPLY_ACTIONS, _MATCH, _WILDCARDS, _WRITE_FIELDS, _APPLY_FIELDS = range(0, 16, 2)
-"""The properties of a table. The number after each is for the table-miss flow, if that differs."""
+"""The property types of a table. Each type plus one is the variant for the table-miss flow, used if that differs."""
 _INSTRUCTION_NAMES = {6: "meter", 4: "apply_actions", 5: "clear_actions", 3: "write_actions", 2: "write_metadata", 1: "goto_table"}
 _FIELDS10 = {
     0: "in_port", 1: "vlan_vid", 2: "eth_src", 3: "eth_dst", 4: "eth_type", 5: "nw_proto", 6: "tcp_src", 7: "tcp_dst", 13: "ip_src",
@@ -206,7 +206,7 @@ def _of_features(table: TableFeatures, version: int, known: dict[bytes, tuple[fr
 
 
 def format_table_features(m: TableFeaturesRequest | TableFeaturesReply, how: Printing) -> str:
-    """The text after the header."""
+    """Format the body of a table features message."""
     known: dict[bytes, tuple[frozenset[Field], frozenset[Field]]] = {}
     command = m.tables[0].command if m.tables and how.version >= OF15 else 0
     text = f"\n  command: {name_or_number(command, ('replace', 'modify', 'enable', 'disable'))}" if command else ""

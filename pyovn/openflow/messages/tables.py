@@ -1,4 +1,4 @@
-"""The configuration of flow tables: what a miss does (OpenFlow 1.1 and 1.2), eviction and vacancy events (from 1.4 on)."""
+"""The configuration of flow tables: table-miss handling (OpenFlow 1.1 and 1.2), eviction and vacancy events (from 1.4 on)."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ class TableDesc(Value, frozen=True):
 
 
 class TableMod(Message, frozen=True):
-    """Configure a table, or all; None for what the version does not have. See `TableDesc`."""
+    """Configure one table or all tables. Settings that the version lacks are None. See `TableDesc`."""
 
     table: int
     miss: TableMiss | None = None

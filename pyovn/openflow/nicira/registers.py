@@ -55,7 +55,7 @@ def encode_move(action: Move) -> bytes:
 
 
 def decode_move(data: bytes, numbers_at: int, headers_at: int) -> Action:
-    """The actions that copy bits differ only in where width and offsets, and the fields' headers, stand."""
+    """Decode any action that copies bits. The variants differ only in the positions of the bit ranges and of the field headers."""
     bits, source_at, target_at = _THREE.unpack_from(data, numbers_at)
     source, at = read_field(data, headers_at)
     target, _ = read_field(data, at)

@@ -1,4 +1,4 @@
-"""Actions that say where a packet goes, and instructions."""
+"""The syntax of forwarding actions and of instructions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Actions that choose by a hash or by chance: `multipath`, `bundle` and `sample`."""
+"""The syntax of actions that choose by a hash or at random: `multipath`, `bundle` and `sample`."""
 
 from __future__ import annotations
 

@@ -72,14 +72,14 @@ def numeric(word: str, bits: int, attribute: str = "") -> Keyword:
 
 
 class Keywords:
-    """The arguments of an action, in the order in which they are printed; those are left out that are as in `usual`, unless `always`."""
+    """The keyword arguments of an action, in printing order. Arguments with the same value as in `usual` are omitted by default."""
 
     def __init__(self, usual: Value, error: str, *keywords: Keyword, always: int = 0) -> None:
         self._usual, self._error, self._always = usual, error, always
         self.by_word = {keyword.word: keyword for keyword in keywords}
 
     def parts(self, action: Value, names: Names) -> Iterator[str]:
-        """The printed arguments; the first `always` ones in any case."""
+        """Format the arguments. The first `always` arguments are printed even if they have their default values."""
         for at, (word, keyword) in enumerate(self.by_word.items()):
             value = getattr(action, keyword.attribute)
             if keyword.parse is None and value & keyword.bit:

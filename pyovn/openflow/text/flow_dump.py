@@ -39,12 +39,12 @@ _NICIRA, _STANDARD = Struct(">HBx8sH4sHHHQQQ"), Struct(">HBx8sH8s2xQQQ2xH")
 _HEAD15, _COUNTERS15 = Struct(">H2xBxH8sQ2xH"), Struct(">II8sII4xIQIQ4x")
 _TWO_WORDS, _FOUR_SHORTS = Struct(">II"), Struct(">4H")
 _TOGETHER = (slot.ETH_TYPE, slot.NW_PROTO, slot.VLAN_TCI, slot.PACKET_TYPE, slot.IN_PORT, slot.ACTSET_OUTPUT)
-"""Slots whose entries depend on each other, or on more than their numbers."""
+"""Slots whose entries cannot be printed alone, because their text depends on other entries or on port names."""
 _APPLY_ACTIONS = b"\0\4"
 
 
 class _Unusual(Exception):
-    """A reply that is left to the general decoder."""
+    """Raised for a reply that needs the general decoder."""
 
 
 class _Memo(dict):  # type: ignore[type-arg]
@@ -62,7 +62,7 @@ class _Memo(dict):  # type: ignore[type-arg]
 
 
 def _reader(header: bytes) -> Callable[[bytes], Conditions]:
-    """The function that prints match entries with this header. It gives nothing for those that are printed together."""
+    """The function that formats match entries with this header. It returns nothing for entries that must be printed together."""
     field, has_mask, size, start = read_header(header, 0)
     if field is None:
         raise _Unusual
@@ -102,7 +102,7 @@ class FlowPrinter:
         self._settings = _Memo(lambda data: format_settings(*_FOUR_SHORTS.unpack(data[:kept].ljust(8, b"\0"))))
 
     def lines(self, data: bytes) -> str:
-        """A line for each flow of a message; one that cannot be decoded is named, and does not hide the others."""
+        """A line for each flow of a message. A flow that cannot be decoded is reported, and the other flows are still printed."""
         form, start = find_form(data)
         if len(self._entries) > _MAX_KEPT:
             self._entries.clear()

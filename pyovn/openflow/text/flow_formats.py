@@ -35,7 +35,7 @@ def versions_of(formats: int) -> tuple[int, ...]:
 
 
 def name_formats(formats: int) -> str:
-    """`NXM,OXM,OpenFlow11`"""
+    """Format a set of flow formats, such as `NXM,OXM,OpenFlow11`."""
     names = []
     for name, bits in _NAMES.items():
         if formats & bits == bits:

@@ -45,7 +45,7 @@ _MASKS10: dict[int, Collection[int]] = {
     **dict.fromkeys((slot.IN_PORT, slot.ETH_TYPE, slot.TP_SRC, slot.TP_DST), (0xFFFF,)), slot.ETH_SRC: (_MAC,), slot.ETH_DST: (_MAC,),
     slot.NW_SRC: _PREFIXES, slot.NW_DST: _PREFIXES, slot.NW_PROTO: (0xFF,), slot.NW_TOS: (0xFC,), slot.VLAN_TCI: (0xFFFF, 0x1FFF, 0xF000),
 }  # fmt: skip
-"""The masks that OpenFlow 1.0's match has room for."""
+"""The masks that OpenFlow 1.0's match can express."""
 _MASKED11 = (slot.ETH_SRC, slot.ETH_DST, slot.NW_SRC, slot.NW_DST, slot.METADATA)
 _ACTIONS_SINCE: dict[type, int] = {PushVlan: OF11, ClearActions: OF11, WriteActions: OF11, Meter: OF13}
 

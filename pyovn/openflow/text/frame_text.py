@@ -11,7 +11,7 @@ _CHECKSUMS = {6: ("tcp", 16, 2, 20), 17: ("udp", 6, 2, 8), 132: ("sctp", 8, 4, 1
 
 
 def format_frame(frame: bytes) -> str:
-    """`udp,vlan_tci=0x0000,…,tp_dst=53 udp_csum:1f3a`"""
+    """Format a frame, such as `udp,vlan_tci=0x0000,…,tp_dst=53 udp_csum:1f3a`."""
     flow = empty_flow()
     layers = dissect(frame, flow, 2)
     name, offset, size, header = _CHECKSUMS.get(flow[slot.NW_PROTO], ("", 0, 0, 0))

@@ -60,9 +60,9 @@ _PRINTERS: dict[str, ValuePrinter] = {
         ("nw_proto", "arp_op", "nw_ttl", "nw_ecn", "tun_ttl", "mpls_label", "mpls_tc", "mpls_ttl"), lambda value, *_: str(value)
     ),
 }
-"""Fields that are printed otherwise in a match than in an action."""
+"""The printers for fields whose format in a match differs from their format in an action."""
 _INNER = {slot.MPLS_LSE1: "mpls_lse1", slot.MPLS_LSE2: "mpls_lse2"}
-"""Slots that no field has."""
+"""The printed names of the inner MPLS labels, whose slots belong to no field."""
 _styles: dict[Field, tuple[int, str, ValuePrinter | None]] = {}
 
 
@@ -124,7 +124,7 @@ _WIDTHS = {slot.VLAN_TCI: 0xFFFF, slot.VLAN_TCI1: 0xFFFF, slot.MPLS_LSE1: 0xFFFF
 
 
 def format_flow(flow: Flow, names: Names = None) -> str:
-    """A packet's fields: all that its type has, and of the others the nonzero ones."""
+    """Format a packet: all header fields of its protocols, and any other fields that are nonzero."""
     shown = {at for at, value in enumerate(flow) if value and not slot.NW_SRC <= at < slot.REG0}
     original = set(_ORIGINAL.get(flow[slot.ETH_TYPE], ()))
     shown = shown | original if is_tracked(flow[slot.CT_STATE]) and flow[slot.CT_NW_PROTO] else shown - original

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 _USUAL = Printing()
 _WITH_BYTES = 5
-"""From this verbosity on, the bytes follow the text."""
+"""From this verbosity on, a hex dump follows the text."""
 
 
 def format_bytes(data: bytes, how: Printing = _USUAL) -> str:
@@ -51,7 +51,7 @@ def _title_if_known(data: bytes) -> str:
 
 
 def format_title(form: WireForm, data: bytes) -> str:
-    """`OFPST_FLOW reply (OF1.3) (xid=0x2):`"""
+    """Format a message's header, such as `OFPST_FLOW reply (OF1.3) (xid=0x2):`."""
     version, _, _, xid = HEAD.unpack_from(data)
     named = "" if version == OF10 else f" (OF1.{version - 1})" if version in VERSIONS else f" (OF {version:#04x})"
     return f"{form.name}{named} (xid={xid:#x}):{' flags=[more]' if form.has_more(data) else ''}"
@@ -69,7 +69,7 @@ def hex_dump(data: bytes, *, letters: bool = True) -> str:
 
 
 def format_bits(bits: int, names: Sequence[str], separator: str = " ") -> str:
-    """The names of bits, which are given from the lowest on; bits without a name as one number."""
+    """Format a bitmap. `names` begins with the lowest bit, and unnamed bits are printed as one number."""
     named = {1 << at: name for at, name in enumerate(names) if name and bits >> at & 1}
     rest = int(bits) - sum(named)
     return separator.join([*named.values(), *([f"{rest:#x}"] if rest else [])]) or "0"

@@ -1,4 +1,4 @@
-"""Prints what flow tables support. Most tables are like the one before, and only the differences are printed."""
+"""Prints the features of flow tables. Only the differences from the previous table are printed."""
 
 from __future__ import annotations
 
@@ -35,14 +35,14 @@ class TableAbilities(Value, frozen=True):
 
 
 def _runs(numbers: Iterable[int]) -> Iterator[tuple[int, int]]:
-    """The first and last of consecutive numbers."""
+    """The first and last number of each run of consecutive numbers."""
     for _, run in groupby(enumerate(numbers), lambda pair: pair[1] - pair[0]):
         members = [number for _, number in run]
         yield members[0], members[-1]
 
 
 def _shortened(names: Iterable[str]) -> Iterator[str]:
-    """`eth_{src,dst}` and `reg0...reg7`."""
+    """Abbreviate related names, as in `eth_{src,dst}` and `reg0...reg7`."""
     for stem, group in groupby(names, lambda name: name[: name.index("_") + 1] if "_" in name else name.rstrip("0123456789")):
         ends = [name.removeprefix(stem) for name in group]
         if len(ends) == 1:
@@ -99,7 +99,7 @@ def _table_lines(new: TableAbilities, old: TableAbilities) -> Iterator[str]:
 
 
 def _as_for(table: int, abilities: TableAbilities) -> TableAbilities:
-    """The same abilities in a later table, which cannot continue in itself."""
+    """Adapt a table's abilities to a later table, which cannot be its own Goto-Table target."""
     hit, miss = (replace(each, next_tables=each.next_tables - {table}) for each in (abilities.hit, abilities.miss))
     return replace(abilities, hit=hit, miss=miss)
 

@@ -1,4 +1,4 @@
-"""The pieces of `ovs-ofctl`'s syntax: lists of `key=value`, numbers, bytes. Wrong text raises ValueError."""
+"""The tokens of `ovs-ofctl`'s syntax: lists of `key=value`, numbers, bytes. Invalid text raises ValueError."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ _BLANKS = str.maketrans(",\t\r\n", "    ")
 
 
 class PlacedError(ValueError):
-    """Wrong text, with the offset of the wrong part."""
+    """A syntax error, with its offset in the text."""
 
     def __init__(self, problem: Exception, offset: int) -> None:
         super().__init__(str(problem))

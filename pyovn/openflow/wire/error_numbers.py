@@ -1,4 +1,4 @@
-"""The numbers of errors in each version. Many began as an experimenter's and got other numbers in the standard."""
+"""The error types and codes of each version. Many errors began as experimenter errors, and were renumbered in the standard."""
 
 from __future__ import annotations
 

@@ -37,12 +37,12 @@ WILDCARD_BITS = {
     },
 }  # fmt: skip
 _PREFIXES10 = {"nw_src": 8, "nw_dst": 14}
-"""Where the wildcards have the number of an address's bits that are not matched."""
+"""The bit offsets in OpenFlow 1.0's `wildcards` of each address's count of wildcarded bits."""
 _MASKED11 = ("dl_src", "dl_dst", "nw_src", "nw_dst", "metadata")
 
 
 def encode_fixed(match: Match, version: int) -> bytes:
-    """The structure; conditions that it cannot express are left out or widened to whole fields."""
+    """Encode a match. Conditions that the structure cannot express are left out or widened to whole fields."""
     bits = WILDCARD_BITS[version]
     asked = {name: match.get(FIELDS[name]) for name in (*bits, *_MASKED11)}
     tci, tci_mask = match.get(FIELDS["vlan_tci"])
@@ -76,7 +76,7 @@ def read_fixed(data: bytes, at: int, version: int) -> dict[str, tuple[int, int]]
 
 
 def decode_fixed(data: bytes, at: int, version: int) -> tuple[Match, int]:
-    """The match and its end. That of OpenFlow 1.0 may have fields without their prerequisites; see `normalized`."""
+    """Decode a match, and return it with its end offset. An OpenFlow 1.0 match may lack prerequisites; see `normalized`."""
     asked = read_fixed(data, at, version)
     vid = asked.get("dl_vlan", (None, 0))[0]
     if vid == _NO_VLAN or (vid is None and version == OF11):

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     Members = dict[str, Any]
     """The members of a structure by name."""
     Conversion = tuple[Callable[[Any], Any], Callable[[Any], Any]]
-    """From the wire to an attribute, and back."""
+    """A pair of functions that convert a wire value to an attribute, and back."""
 
 ONES32, ONES64 = 0xFFFFFFFF, 0xFFFFFFFFFFFFFFFF
 
@@ -39,12 +39,12 @@ def narrow(port: int, fault: Fault = Fault.OFPBRC_BAD_PORT) -> int:
 
 
 def optional(absent: int) -> Conversion:
-    """A number of which one value stands for None."""
+    """The conversion for an optional number, where the wire value `absent` stands for None."""
     return lambda number: None if number == absent else number, lambda value: absent if value is None else value
 
 
 def one_of(kind: Callable[[int], int], fault: Fault, offset: int = 0) -> Conversion:
-    """A member of an enumeration, whose numbers on the wire are lower by `offset`."""
+    """The conversion for an enumeration whose wire values are lower by `offset`."""
 
     def read(number: int) -> int:
         try:
@@ -56,7 +56,7 @@ def one_of(kind: Callable[[int], int], fault: Fault, offset: int = 0) -> Convers
 
 
 def only(bits: int) -> Conversion:
-    """Flags of which a version has only some."""
+    """The conversion for flags, which keeps only the bits that a version defines."""
     return bits.__and__, bits.__and__
 
 
@@ -70,7 +70,7 @@ CODES: dict[str, tuple[str, Conversion]] = {
 
 
 def _member(code: str) -> tuple[str, Conversion | None]:
-    """The code for `struct`, and its conversion: `16s` is a text that ends with a zero, `4I` a tuple."""
+    """The code for `struct`, and its conversion: `16s` is a null-terminated string, `4I` a tuple."""
     if len(code) == 1 or code in CODES:
         return CODES.get(code, (code, None))
     inner = Struct(">" + code)
@@ -124,7 +124,7 @@ class FixedPart(WirePart):
 
 
 class CodedPart(WirePart):
-    """A member with a codec of its own. It fills the rest, or `size` bytes: a number, or the name of a member."""
+    """A member with its own codec. It takes the remaining bytes, or `size` bytes, where `size` is a number or a member's name."""
 
     def __init__(
         self, name: str, decode: Callable[[bytes, int], Any], encode: Callable[[Any, int], bytes], size: str | int = "",
@@ -148,18 +148,18 @@ class CodedPart(WirePart):
 
 
 def raw(name: str, size: str = "", *, padded: bool = False) -> CodedPart:
-    """Bytes as they are."""
+    """A member of uninterpreted bytes."""
     return CodedPart(name, lambda data, version: data, lambda data, version: data, size, padded=padded)
 
 
 def rows(name: str, codes: str) -> CodedPart:
-    """The rest as tuples of numbers."""
+    """A member that holds the remaining bytes as tuples of numbers."""
     row = Struct(">" + codes)
     return CodedPart(name, lambda data, _: tuple(row.iter_unpack(data)), lambda found, _: b"".join(row.pack(*each) for each in found))
 
 
 class Derived(WirePart):
-    """Takes no bytes: functions that check or compute members after the parts before it are read, and before they are written."""
+    """A part without bytes. Its functions check or compute members after the earlier parts are read, and before these are written."""
 
     def __init__(self, read: Callable[[Members, int], object] | None = None, write: Callable[[Members, int], object] | None = None) -> None:
         self._read, self._write = read, write
@@ -181,8 +181,11 @@ def implied(**values: object) -> Derived:
 
 
 class PropertyList(WirePart):
-    """The rest as properties, by type. One is left out if its first member has the value in `absent`. Unknown ones are skipped, unless
-    `strict` names the list for the error."""
+    """The remaining bytes as properties, keyed by type.
+
+    A property is not written if its first member has the value in `absent`. Unknown properties are skipped, unless `strict` gives the
+    list's name for an error message.
+    """
 
     def __init__(self, parts: Mapping[int, str | WirePart], absent: Mapping[str, object] | None = None, strict: str = "") -> None:
         self._parts = {kind: FixedPart(part, {}) if isinstance(part, str) else part for kind, part in parts.items()}
@@ -206,7 +209,7 @@ class PropertyList(WirePart):
 
 
 class WireLayout:
-    """The structure of a class of values. It is analysed at its first use, because a command line needs few."""
+    """The wire structure of a class. It is compiled on first use, because a command-line tool needs few layouts."""
 
     def __init__(self, kind: type[Value], /, *parts: str | WirePart, **conversions: Conversion) -> None:
         self.kind, self._declared, self._conversions = kind, parts, conversions
@@ -217,7 +220,7 @@ class WireLayout:
         return self._parts
 
     def read(self, data: bytes, start: int, version: int, **members: Any) -> tuple[Any, int]:
-        """The value that begins at `start`, and its end; `struct.error` if the bytes are too few."""
+        """Decode the value at `start`, and return it with its end offset. Raises `struct.error` if the data is too short."""
         at, end = start, 0
         for part in self._parts or self._analysed():
             at = part.read(data, at, version, members)
@@ -239,7 +242,7 @@ class WireLayout:
         return data
 
     def read_all(self, data: bytes, version: int) -> tuple[Any, ...]:
-        """Values that follow each other."""
+        """Decode consecutive values."""
         values, at = [], 0
         while at < len(data):
             value, at = self.read(data, at, version)
@@ -252,10 +255,10 @@ class WireLayout:
 
 
 def entries(name: str, layout: WireLayout) -> CodedPart:
-    """The rest as a tuple of structures."""
+    """A member that holds the remaining bytes as a tuple of structures."""
     return CodedPart(name, layout.read_all, layout.write_all)
 
 
 def nested(name: str, layout: WireLayout) -> CodedPart:
-    """The rest as one structure."""
+    """A member that holds the remaining bytes as one structure."""
     return CodedPart(name, lambda data, version: layout.read(data, 0, version)[0], layout.write)

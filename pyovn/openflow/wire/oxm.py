@@ -55,17 +55,17 @@ class _Plan(Value, frozen=True):
 
 _METADATA = FIELDS["metadata"]
 _but_metadata: dict[tuple[object, ...], tuple[bytes, bytes]] = {}
-"""Encoded matches with `metadata`, which is the last entry, before and after its value, by their other terms."""
+"""A cache for matches with `metadata`: the encoded bytes before and after its value, keyed by the other terms and the version."""
 _read: dict[bytes, tuple[str | None, tuple[Term, ...]] | None] = {}
 """A cache of entries that were decoded twice. The value is None after the first time, because most addresses never recur."""
 _satisfied: set[tuple[object, ...]] = set()
-"""Fields with terms that meet their prerequisites."""
+"""A cache of successful prerequisite checks."""
 _plans: dict[tuple[object, ...], _Plan] = {}
 _deciding: dict[tuple[object, ...], tuple[tuple[int, int], ...]] = {}
 
 
 def encode_fields(match: Match, version: int = OF15, *, oxm: bool = True) -> bytes:
-    """The entries of a match without header and padding; NXM's if they exist, unless `oxm`."""
+    """Encode a match's entries, without header and padding. NXM headers are preferred, unless `oxm` is set."""
     if not match.terms:
         return b""
     slots, values, masks = zip(*match.terms)
@@ -101,7 +101,7 @@ def _remember(key: tuple[object, ...], match: Match, version: int) -> _Plan:
 
 
 class _Entry(Value, frozen=True):
-    """An entry: its term, its position there, and the matched bits."""
+    """One entry of a match: its term, its position within the term, and the matched bits."""
 
     header: Header
     term: int
@@ -288,7 +288,7 @@ def _check_prerequisites(match: Match, needs: list[str]) -> None:
 
 
 def read_entries(data: bytes, *, loose: bool = False) -> Iterator[tuple[Field, int, int]]:
-    """The entries: field, value, mask. Those of unknown fields are skipped if `loose`."""
+    """Decode entries as field, value and mask. With `loose`, unknown fields are skipped."""
     at = 0
     while at < len(data):
         entry = read_entry(data, at)
