@@ -1,5 +1,5 @@
 """Actions and instructions, one class of values each. An action list is a tuple of these in the order of execution; the empty tuple means
-`drop`. `action_codec` encodes them, `action_text` prints them."""
+`drop`. `actions/codec.py` encodes them, `text/action_text.py` prints them."""
 
 from __future__ import annotations
 

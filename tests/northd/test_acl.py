@@ -81,12 +81,12 @@ def test_logged_acl_has_a_log_action(columns: dict[str, object], log: str) -> No
     check_among(rows, EVAL, f"1001 (tcp) -> {log}reg8[17] = 1; next;")
 
 
-def test_an_acl_after_load_balancing_has_stages_of_its_own() -> None:
+def test_apply_after_lb_acl_uses_separate_stages() -> None:
     rows = with_acls(acl("a", "drop", options={"apply-after-lb": "true"}))
     check_among(rows, Stage.LS_IN_ACL_AFTER_LB_EVAL, "1001 (tcp) -> reg8[17] = 1; next;")
 
 
-def test_samples_carry_point_and_collector() -> None:
+def test_samples_carry_the_observation_point_and_collector() -> None:
     rows = [
         *with_acls(acl("a", "drop", sample_new="s")), Sample("s", metadata=5, collectors=("c",)),
         SampleCollector("c", id=1, probability=10, set_id=3), SamplingApp("app", type="acl-new", id=42),
@@ -103,7 +103,7 @@ def test_reject_can_be_metered() -> None:
     assert metered == {"reg8[18] == 1"}
 
 
-def test_an_acl_of_a_group_is_on_every_switch_of_its_members() -> None:
+def test_port_group_acl_applies_on_every_switch_with_a_member() -> None:
     rows = [*switch(port("vm")), PortGroup("pg", name="pg", ports=("vm",), acls=("a",)), acl("a", "drop")]
     check_among(rows, EVAL, "1001 (tcp) -> reg8[17] = 1; next;", "0 1 -> next;")
 

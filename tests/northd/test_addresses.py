@@ -49,7 +49,7 @@ def test_derived_ipv6_addresses_are_right() -> None:
 
 
 @given(st.ip_addresses(), st.integers(0, 32))
-def test_any_address_is_read_back(address: object, prefix: int) -> None:
+def test_addresses_round_trip(address: object, prefix: int) -> None:
     network = parse_network(f"{address}/{prefix}")
     assert network is not None
     assert (network.address, network.prefix) == (str(address), prefix)

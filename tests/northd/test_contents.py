@@ -41,7 +41,7 @@ def test_switches_with_equal_traits_share_their_common_flows():
     assert db.take(COMMON_FLOWS).gained
 
 
-def test_the_first_load_balancer_of_a_switch_leaves_the_flows_of_its_vms_alone():
+def test_first_load_balancer_of_a_switch_does_not_recompute_vm_port_flows():
     rows = switch(port("vm", "00:00:00:00:00:01"))
     db = engine([*rows, LoadBalancer("lb", vips={"10.0.0.1": "10.0.0.2"})])
     db.take(FLOWS)

@@ -23,7 +23,7 @@ def rows(servers: str | None = "172.16.0.1", relaying: str | None = "side") -> l
     return [*router(router_port("lrp", MAC, "10.0.0.1/24", dhcp_relay="relay")), *around, relay]
 
 
-def test_a_clients_message_goes_to_the_router() -> None:
+def test_client_requests_are_sent_to_the_relaying_router() -> None:
     asks = f'inport == "vm" && eth.src == {CLIENT} && {BROADCAST}'
     onwards = f'eth.dst = {MAC}; outport = "side"; next; /* DHCP_RELAY_REQ */'
     check_among(rows(), Stage.LS_IN_L2_LKUP, f"100 {asks} -> {onwards}")

@@ -64,7 +64,7 @@ def test_rows_have_the_recorded_fingerprints(name: str) -> None:
 @pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("name", NETWORKS)
-def test_rows_are_the_references(name: str) -> None:
+def test_rows_match_upstream(name: str) -> None:
     history = reference_history(commands(name))
     assert not differences(history.rows, our_outcome(history.steps))
 
@@ -72,7 +72,7 @@ def test_rows_are_the_references(name: str) -> None:
 @pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 105))
-def test_rows_of_random_networks_are_the_references(seed: int) -> None:
+def test_rows_of_random_networks_match_upstream(seed: int) -> None:
     history = reference_history(random_commands(seed))
     assert not differences(history.rows, our_outcome(history.steps))
 
@@ -80,14 +80,14 @@ def test_rows_of_random_networks_are_the_references(seed: int) -> None:
 @pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(1000, 1004))
-def test_rows_of_random_switches_are_the_references(seed: int) -> None:
+def test_rows_of_random_switches_match_upstream(seed: int) -> None:
     assert not essential_differences(reference_history(random_switch_commands(seed, 60)))
 
 
 @pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 104))
-def test_rows_of_random_network_functions_are_the_references(seed: int) -> None:
+def test_rows_of_random_network_functions_match_upstream(seed: int) -> None:
     history = reference_history(random_function_commands(seed))
     assert not differences(history.rows, our_outcome(history.steps))
 
@@ -95,7 +95,7 @@ def test_rows_of_random_network_functions_are_the_references(seed: int) -> None:
 @pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 105))
-def test_rows_of_random_routers_are_the_references(seed: int) -> None:
+def test_rows_of_random_routers_match_upstream(seed: int) -> None:
     history = reference_history(random_router_commands(seed))
     assert not differences(history.rows, our_outcome(history.steps))
 
@@ -103,21 +103,21 @@ def test_rows_of_random_routers_are_the_references(seed: int) -> None:
 @pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100, 104))
-def test_rows_of_random_dynamic_routers_are_the_references(seed: int) -> None:
+def test_rows_of_random_dynamic_routers_match_upstream(seed: int) -> None:
     assert not essential_differences(reference_history(random_dynamic_commands(seed)))
 
 
 @pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_rows_of_random_transactions_are_the_references(seed: int) -> None:
+def test_rows_of_random_transactions_match_upstream(seed: int) -> None:
     assert not essential_differences(reference_history(random_history(seed, IN_ONE, new_database(nb))))
 
 
 @pytest.mark.reference
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_compilers_that_take_over_from_each_other_write_nothing(seed: int) -> None:
+def test_takeover_between_northd_instances_writes_nothing(seed: int) -> None:
     ours = (sys.executable, "-c", "import sys; from pyovn.programs.ovn_northd import main; sys.exit(main())")
     with central() as node:
         node.settle()
@@ -172,7 +172,7 @@ def written(node: Central) -> Dump:
         "vpn",
     ],
 )
-def test_takeover_from_the_reference_rewrites_only_deliberate_differences(name: str) -> None:
+def test_takeover_from_upstream_rewrites_only_deliberate_differences(name: str) -> None:
     with central() as node:
         for command in commands(name):
             node.shell(command)

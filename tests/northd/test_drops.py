@@ -21,14 +21,14 @@ def sample(domain: int) -> str:
     return f"sample(probability=65535,collector_set=7,obs_domain={domain},obs_point=$cookie); /* drop */"
 
 
-def test_every_drop_flow_samples() -> None:
+def test_every_drop_flow_has_a_sample_action() -> None:
     check_among(rows(ASKED), Stage.LS_IN_L2_UNKNOWN, f'50 outport == "none" -> {sample(9)}')
     forget = "reg8[16] = 0; reg8[17] = 0; reg8[18] = 0; "
     check_among(rows(ASKED), Stage.LS_OUT_ACL_ACTION, f"1000 reg8[17] == 1 -> {forget}{sample(9)}")
     assert not [flow for flow in flows(rows(ASKED)) if flow.actions == "drop;"]
 
 
-def test_an_application_has_its_own_domain() -> None:
+def test_sampling_app_overrides_the_observation_domain() -> None:
     check_among(rows(ASKED, SamplingApp("app", type="drop", id=42)), Stage.LS_IN_L2_UNKNOWN, f'50 outport == "none" -> {sample(42)}')
 
 

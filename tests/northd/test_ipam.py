@@ -47,13 +47,13 @@ def test_mac_is_derived_from_the_address() -> None:
 
 
 @pytest.mark.parametrize("prefix", ["0a:00:00:00:00:00", "0A:00:00", "a:0:0"])
-def test_the_first_three_octets_of_mac_prefix_count(prefix: str) -> None:
+def test_only_the_first_three_octets_of_mac_prefix_are_used(prefix: str) -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global", options={"mac_prefix": prefix}), *switch(port("a", "dynamic"), other_config={"mac_only": "true"})])
     assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == ["0a:00:00:00:00:01"]
 
 
-def test_ipv6_follows_the_mac() -> None:
+def test_ipv6_address_is_derived_from_the_mac() -> None:
     check({"ipv6_prefix": "fd05::"}, {"a": f"{MAC} dynamic"}, {"a": f"{MAC} fd05::200:ff:fe00:1"})
 
 
@@ -115,7 +115,7 @@ def test_subnet_offers_only_its_host_addresses(subnet: str, excluded: str, given
     check(config, ports, {name: f"00:00:00:00:00:0{name}{address}" for name, address in zip(ports, rest)})
 
 
-def test_a_prefix_has_64_bits() -> None:
+def test_ipv6_prefix_is_truncated_to_64_bits() -> None:
     for text in ("fd05::", "fd05::/64", "fd05::2323", "fd05::2323/64"):
         check({"ipv6_prefix": text}, {"a": f"{MAC} dynamic"}, {"a": f"{MAC} fd05::200:ff:fe00:1"})
 
@@ -164,7 +164,7 @@ def ask(pair: Pair, **wishes: str) -> None:
     pair.say(*(Update(nb.LogicalSwitchPort, by_uuid(name), {"addresses": (wish,)}) for name, wish in wishes.items()))
 
 
-def test_ports_that_wait_take_no_address_from_others() -> None:
+def test_waiting_ports_do_not_take_assigned_addresses() -> None:
     pair = with_ports("10.0.0.0/29", *"gfedcba")
     before = ipv4_of(pair)
     assert [name for name, address in sorted(before.items()) if not address] == ["a", "b"]
@@ -173,7 +173,7 @@ def test_ports_that_wait_take_no_address_from_others() -> None:
     assert ipv4_of(pair) == before | {"a": "10.0.0.7", "b": "10.0.0.8"}
 
 
-def test_an_address_that_is_asked_for_stays_with_its_holder_until_it_is_free() -> None:
+def test_requested_address_is_not_taken_from_its_current_holder() -> None:
     pair = with_ports("10.0.0.0/24", "z", "a")
     ask(pair, a="dynamic 10.0.0.2")
     assert ipv4_of(pair) == {"z": "10.0.0.2", "a": "10.0.0.3"}
@@ -205,7 +205,7 @@ def test_a_routers_address_displaces_a_dynamic_one() -> None:
 
 
 @pytest.mark.parametrize(("chosen", "kept"), [("10.0.0.77", "10.0.0.77"), ("10.0.0.3", "10.0.0.2"), ("10.9.9.9", "10.0.0.2")])
-def test_a_clients_own_value_stays_if_it_is_valid(chosen: str, kept: str) -> None:
+def test_dynamic_address_written_by_a_client_is_kept_if_valid(chosen: str, kept: str) -> None:
     pair = with_ports("10.0.0.0/24", "a", "b")
     pair.say(Update(nb.LogicalSwitchPort, by_uuid("a"), {"dynamic_addresses": f"0a:00:00:00:00:03 {chosen}"}))
     assert ipv4_of(pair) == {"a": kept, "b": "10.0.0.3"}
@@ -217,7 +217,7 @@ steps = st.lists(st.tuples(st.sampled_from("abcdef"), wishes), max_size=15)
 
 @settings(max_examples=40, deadline=None)
 @examples(steps)
-def test_no_address_is_given_twice(history: list[tuple[str, str]]) -> None:
+def test_no_address_is_assigned_twice(history: list[tuple[str, str]]) -> None:
     pair = Pair()
     pair.load([GLOBAL, *switch(other_config={"subnet": "10.0.0.0/29"})])
     for name, wish in history:

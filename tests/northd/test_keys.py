@@ -32,7 +32,7 @@ def test_a_datapath_gets_the_lowest_free_key() -> None:
     assert allot(keys, ask("d", scope="")) == {"d": 2}
 
 
-def test_retired_keys_are_given_last() -> None:
+def test_retired_keys_are_reused_last() -> None:
     keys = Keys(nothing_known, lowest=True)
     keys.retires = True
     assert allot(keys, ask("a"), ask("b"), ask("c"), highest=4) == {"a": 1, "b": 2, "c": 3}
@@ -41,7 +41,7 @@ def test_retired_keys_are_given_last() -> None:
     assert allot(keys, ask("e"), ask("f"), ask("g"), highest=4) == {"e": 1, "f": 3, "g": None}
 
 
-def test_a_deleted_ports_key_comes_last_also_after_the_keys_have_wrapped() -> None:
+def test_key_of_a_deleted_port_is_reused_last_even_after_wraparound() -> None:
     keys, given = Keys(nothing_known), []
     keys.retires = True
     assert allot(keys, ask("a"), ask("other", scope="elsewhere"), highest=5) == {"a": 1, "other": 1}
@@ -129,7 +129,7 @@ def test_waiting_row_gets_the_next_free_key() -> None:
     assert allot(keys, highest=2) == {"e": 2}, "one was freed"
 
 
-def test_switches_come_before_routers() -> None:
+def test_switches_get_their_keys_before_routers() -> None:
     router = KeyRequest("", "a", 0, kind=ROUTER)
     assert allot(Keys(nothing_known, lowest=True), router, ask("b", scope="")) == {"b": 1, "a": 2}
 

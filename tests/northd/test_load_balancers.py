@@ -92,7 +92,7 @@ def test_vip_is_saved_before_conntrack_translates_it() -> None:
     check_among(balanced(WEB), Stage.LS_IN_PRE_STATEFUL, kept)
 
 
-def test_a_client_that_is_its_own_backend_sees_the_vip() -> None:
+def test_hairpin_traffic_gets_the_vip_as_its_source() -> None:
     check_among(balanced(WEB), Stage.LS_IN_NAT_HAIRPIN, "90 ip && reg0[12] == 1 -> ct_snat;")
 
 
@@ -104,7 +104,7 @@ def test_affinity_is_checked_used_and_learned() -> None:
     check_among(rows, Stage.LS_IN_LB_AFF_LEARN, f"100 {match} -> {learn}")
 
 
-def test_a_group_brings_its_load_balancers() -> None:
+def test_load_balancers_of_an_attached_group_are_applied() -> None:
     rows = [*balanced(WEB)[2:], *switch(port("vm"), load_balancer_group=("g",)), LoadBalancerGroup("g", name="g", load_balancer=("lb",))]
     check_among(rows, Stage.LS_IN_PRE_LB, "100 ip -> reg0[2] = 1; next;")
 
@@ -141,6 +141,6 @@ def test_router_balances_new_connections(gateway: bool, options: dict[str, str],
     check_among(on_router(gateway=gateway, **options), Stage.LR_IN_DNAT, expected)
 
 
-def test_answers_come_back_by_the_gateway_port() -> None:
+def test_backend_replies_return_through_the_gateway_port() -> None:
     match = 'ip4 && ((ip4.src == 10.0.0.2)) && outport == "end"'
     check_among(on_router(gateway=True), Stage.LR_IN_GW_REDIRECT, f'200 {match} -> outport = "cr-end"; next;')

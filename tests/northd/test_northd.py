@@ -34,7 +34,7 @@ def test_tick_without_changes_writes_nothing() -> None:
     assert pair.northd.transactions == sent
 
 
-def test_change_runs_only_its_readers_and_writes_only_differences() -> None:
+def test_change_reruns_only_dependent_queries_and_writes_only_differences() -> None:
     pair = Pair()
     pair.load(NETWORK)
     ran: set[str] = set()
@@ -108,7 +108,7 @@ def test_paused_northd_writes_nothing() -> None:
     assert pair.southbound(sb.LogicalFlow)
 
 
-def test_a_database_that_takes_no_writes_is_tried_again_later() -> None:
+def test_unwritable_database_is_retried_later() -> None:
     def full(committed: Committed) -> None:
         raise OvsdbError("I/O error", "no space left on device")
 
@@ -155,7 +155,7 @@ def test_nothing_is_written_without_a_connection_to_the_northbound_database() ->
     assert pair.southbound(sb.MulticastGroup)
 
 
-def test_the_southbound_remotes_outlast_an_empty_northbound_database() -> None:
+def test_southbound_remotes_survive_an_empty_northbound_database() -> None:
     pair = Pair()
     pair.load(NETWORK)
     pair.hear(Insert(sb.Connection, {"target": "ptcp:6642"}, uuid="remote"), Update(sb.SBGlobal, [], {"connections": ("remote",)}))
@@ -171,7 +171,7 @@ def test_flow_changed_by_another_client_is_repaired() -> None:
     assert sorted(row.actions for row in pair.southbound(sb.LogicalFlow)) == before
 
 
-def test_a_long_standby_keeps_nothing_of_rows_that_are_gone(monkeypatch) -> None:
+def test_long_running_standby_frees_the_state_of_deleted_rows(monkeypatch) -> None:
     monkeypatch.setattr("pyovn.northd.northd.MAX_BACKLOG", 1)
     pair = Pair()
     pair.load(NETWORK)

@@ -86,13 +86,13 @@ LEASE = {"server_id": "10.0.0.1", "server_mac": "00:00:00:00:00:01", "lease_time
         ([DHCPOptions("v4", cidr="10.0.0.0/24"), *switch(port("vm", dhcpv4_options="v4"))], "10.0.0.0/24", "lacks server_id, server_mac"),
     ],
 )
-def test_a_problem_names_row_and_fact(rows: Iterable[Table], row: str, fact: str) -> None:
+def test_problem_names_the_row_and_the_mistake(rows: Iterable[Table], row: str, fact: str) -> None:
     (problem,) = engine(rows).items(PROBLEMS)
     assert problem.row == row and fact in problem.fact
     assert can_be_typed(problem.remedy)
 
 
-def test_a_policy_whose_port_is_still_to_come_is_shown_but_not_logged():
+def test_policy_with_a_missing_port_is_shown_but_not_logged():
     db = engine([LogicalRouterPolicy("p", match='inport == "later"', action="drop")])
     assert not db.items(PROBLEMS)
     assert [problem.fact for problem in db.items(SHOWN)] == ['match "inport == "later"" names the port "later", which does not exist']

@@ -254,7 +254,7 @@ def test_result_is_right_after_all_changes() -> None:
         assert not differs(pair)
 
 
-def test_there_is_a_change_for_every_table_and_column() -> None:
+def test_measured_changes_cover_every_table_and_column() -> None:
     assert set(tables_of(nb).values()) == set(ROWS) | OTHERWISE
     changed = {(table, case.column) for table in ROWS for case in cases(networks()[0], table)}
     there = {(table, column) for table in ROWS for column in table.__columns__}

@@ -82,7 +82,7 @@ def test_other_rows_are_written_and_the_refused_row_is_named(caplog):
     assert not pair.northbound(nb.NBGlobal)[0].external_ids
 
 
-def test_a_row_is_tried_again_only_when_something_relevant_changes():
+def test_refused_row_is_retried_only_after_a_relevant_change():
     pair = Refusing(of(sb.DNS))
     pair.say(*NEW_RECORD)
     pair.say(*new_port(BLUE), now=5.0)
@@ -99,7 +99,7 @@ def test_fault_ends_when_its_row_is_no_longer_wanted():
     assert (pair.northd.left_out, pair.sb_cfg()) == ([], 1)
 
 
-def test_a_recompute_tries_again():
+def test_recompute_retries_refused_rows():
     pair = Refusing(of(sb.DNS))
     pair.say(*NEW_RECORD)
     pair.test = lambda change: False
@@ -108,7 +108,7 @@ def test_a_recompute_tries_again():
     assert pair.southbound(sb.DNS) and not pair.northd.left_out
 
 
-def test_a_deletion_is_tried_again_when_a_reference_goes():
+def test_refused_deletion_is_retried_when_a_reference_is_removed():
     pair = Refusing(lambda change: change.table is sb.MACBinding and change.new is None)
     red, blue = sorted(pair.southbound(sb.DatapathBinding), key=lambda row: row.nb_uuid)
     pair.hear(Insert(sb.MACBinding, {"logical_port": "gone", "datapath": blue.uuid}, uuid=NEW))
@@ -168,7 +168,7 @@ def test_an_error_that_names_no_row_holds_back_the_whole_transaction():
     pair.relent()
 
 
-def test_rows_that_need_a_refused_one_wait_with_it():
+def test_rows_that_depend_on_a_refused_row_are_left_out_too():
     pair = Refusing(of(sb.DatapathBinding))
     pair.say(Insert(nb.LogicalSwitch, {"name": "green"}, uuid=SET), *new_port(SET), *NEW_RECORD)
     sent = pair.northd.transactions
@@ -178,7 +178,7 @@ def test_rows_that_need_a_refused_one_wait_with_it():
     pair.relent()
 
 
-def test_many_faults_of_one_table_are_not_found_one_by_one(monkeypatch):
+def test_table_with_many_refused_rows_is_left_out_entirely(monkeypatch):
     monkeypatch.setattr(faults, "MAX_REPEATED", 100)
     pair = Refusing(of(sb.AddressSet))
     pair.say(*(Insert(nb.AddressSet, {"name": f"set{number}"}) for number in range(50)), *new_port(BLUE))
@@ -204,7 +204,7 @@ def test_an_operation_that_fails_is_found_by_its_position(results, culprit):
     assert [subject.uuid for subject in fault.operations] == [culprit]
 
 
-def test_a_refused_report_is_not_reported():
+def test_refused_problem_report_causes_no_retry_loop():
     pair = Refusing(lambda change: change.table is sb.DNS or (change.table is nb.NBGlobal and change.new.external_ids), '"{}"')
     pair.say(*NEW_RECORD)
     refusals = pair.refusals

@@ -50,7 +50,7 @@ def test_shadowed_drop_is_reported(others, is_shadowed):
     assert not [each for each in Finder(Local(network.nb.database)).find() if "shadowed" in each.fact]
 
 
-def test_a_group_s_acl_has_to_be_shadowed_on_all_its_switches():
+def test_port_group_acl_is_reported_only_if_shadowed_on_all_its_switches():
     acls = "acl-add g to-lport 5 'outport == @g && udp' drop", """acl-add web to-lport 9 'outport == "vm1"' allow"""
     assert shadowed(*acls)[1] == []
     (problem,) = shadowed(*acls, "acl-add db to-lport 7 udp allow")[1]

@@ -13,7 +13,7 @@ def progress(pair: Pair) -> tuple[int, int, int]:
     return row.nb_cfg, row.sb_cfg, row.hv_cfg
 
 
-def test_a_port_is_up_when_its_chassis_says_so() -> None:
+def test_port_is_up_when_its_chassis_reports_it_up() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *switch(port("vm"), port("side", type="router"))])
     ups = {row.name: row.up for row in pair.northbound(nb.LogicalSwitchPort)}
@@ -98,7 +98,7 @@ def test_a_requested_tag_displaces_an_assigned_one() -> None:
     assert tags(pair) == {"a": 3, "b": 2, "c": 1}
 
 
-def test_a_clients_own_tag_stays_unless_it_is_taken() -> None:
+def test_tag_written_by_a_client_is_kept_unless_it_is_in_use() -> None:
     pair = containers(a=0, b=0)
     for chosen, kept in ((77, 77), (2, 1)):
         pair.say(Update(nb.LogicalSwitchPort, by_uuid("a"), {"tag": chosen}))

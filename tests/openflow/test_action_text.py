@@ -14,7 +14,7 @@ from tests.openflow.samples import ACTIONS, RECORDED, Recorded
 
 
 @pytest.mark.parametrize("recorded", RECORDED, ids=lambda r: f"{r.version}-{r.actions[:40]}")
-def test_actions_print_like_the_reference(recorded: Recorded) -> None:
+def test_actions_print_like_upstream(recorded: Recorded) -> None:
     message = decode(recorded.data)[2]
     assert isinstance(message, FlowMod)
     assert parse_actions(recorded.actions) == message.actions
@@ -48,5 +48,5 @@ def test_invalid_action_text_is_refused(text: str, fact: str) -> None:
         parse_actions(text)
 
 
-def test_lists_are_cut_outside_brackets() -> None:
+def test_lists_are_split_only_outside_brackets() -> None:
     assert split_list("a(b,c),d e") == [(0, "a(b,c)"), (7, "d"), (9, "e")]

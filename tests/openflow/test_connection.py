@@ -46,7 +46,7 @@ def test_highest_common_version_is_negotiated(ours: tuple[int, ...], theirs: tup
 
 
 @pytest.mark.parametrize("size", [1, 7, 4096])
-def test_messages_arrive_however_the_stream_is_cut(size: int) -> None:
+def test_messages_are_reassembled_from_any_stream_segmentation(size: int) -> None:
     switch, agent = session((OF15,), (OF15,), size)
     xid = agent.channel.send(m.FlowMod(Match.of({"reg0": 5})))
     agent.channel.send(m.BarrierRequest(), 9)
@@ -55,7 +55,7 @@ def test_messages_arrive_however_the_stream_is_cut(size: int) -> None:
     assert switch.channel.take() == []
 
 
-def test_long_replies_come_in_parts() -> None:
+def test_long_multipart_replies_are_split() -> None:
     switch, agent = session((OF15,), (OF15,))
     flows = tuple(m.FlowStats(Match.of({"reg0": n}), (), idle_s=0) for n in range(2000))
     switch.channel.send(m.FlowStatsReply(flows), 5)
@@ -137,7 +137,7 @@ def test_a_message_shorter_than_its_header_ends_the_session() -> None:
     assert switch.due() == NEVER
 
 
-def test_packet_ins_come_in_the_form_asked_for() -> None:
+def test_packet_ins_use_the_requested_format() -> None:
     switch, agent = session((OF13,), (OF13,))
     packet = m.PacketIn(b"frame", metadata=Match.of({"in_port": 1}))
     agent.channel.send(m.SetPacketInFormat(m.PacketInFormat.NXT_PACKET_IN2))
@@ -161,7 +161,7 @@ def test_local_channel_connects_both_ends() -> None:
     assert one.connected and other.connected and one.epoch == epoch + 1
 
 
-def test_a_snooper_hears_both_directions_unless_it_is_slow() -> None:
+def test_snooper_receives_both_directions_unless_it_reads_too_slowly() -> None:
     switch, agent = session((OF13,), (OF13,))
     snooper = SnoopConnection()
     snooper.receive(None, Opened("snooper"), 0.0)

@@ -55,7 +55,7 @@ def test_undefined_enum_values_are_handled(part: int) -> None:
                 check(data[:at] + bytes([value]) + data[at + 1 :])
 
 
-def test_bad_messages_leave_nothing_behind() -> None:
+def test_malformed_messages_leak_no_objects() -> None:
     """The number of objects after many is that after few."""
     chance = random.Random(1)
 

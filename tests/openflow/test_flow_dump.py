@@ -41,14 +41,14 @@ def test_fast_printer_agrees_on_recorded_flows(version: int) -> None:
 
 
 @pytest.mark.parametrize("version", VERSIONS)
-def test_a_wrong_byte_does_not_hide_the_next_flow(version: int) -> None:
+def test_corrupt_flow_does_not_hide_the_next_flow(version: int) -> None:
     one, two = (encode(FlowStatsReply((FLOW,) * count), version, 1) for count in (1, 2))
     printer = FlowPrinter(version)
     for at, byte in ((at, byte) for at in range(26, len(one)) for byte in (0, 5, 255)):
         assert printer.lines(two[:at] + bytes([byte]) + two[at + 1 :]).splitlines(True)[1:] == [printer.lines(one)]
 
 
-def test_zeros_of_ipv6_addresses_are_shortened_as_usual() -> None:
+def test_ipv6_zero_compression_matches_the_standard_library() -> None:
     for pattern in (0, 1, *range(4, 256)):
         value = sum(0xA0 << 16 * group for group in range(8) if pattern >> group & 1)
         assert format_ipv6(value) == str(ipaddress.IPv6Address(value))

@@ -14,7 +14,7 @@ from tests.openflow.samples import RECORDED, Recorded, matches
 
 
 @pytest.mark.parametrize("recorded", RECORDED, ids=lambda r: f"{r.version}-{r.match[:40]}")
-def test_matches_print_like_the_reference(recorded: Recorded) -> None:
+def test_matches_print_like_upstream(recorded: Recorded) -> None:
     message = decode(recorded.data)[2]
     assert isinstance(message, FlowMod)
     assert format_match(message.match, message.priority) == recorded.match

@@ -225,7 +225,7 @@ def test_flow_mods_round_trip(match: Match, actions: tuple[()], command: int, ta
 
 @settings(max_examples=200)
 @given(st.sampled_from(CASES), st.data())
-def test_a_flipped_byte_is_one_error_or_another_message(case: tuple[Message, int], data: st.DataObject) -> None:
+def test_corrupted_message_decodes_or_raises_an_openflow_error(case: tuple[Message, int], data: st.DataObject) -> None:
     encoded = bytearray(encode(*case, 1))
     encoded[data.draw(st.integers(4, len(encoded) - 1))] = data.draw(st.integers(0, 255))
     try:

@@ -78,7 +78,7 @@ def test_loose_decoding_skips_unknown_fields() -> None:
 
 
 @pytest.mark.parametrize("name", [field.name for field in PLAIN if field.need is Need.NONE and field.name != "metadata"])
-def test_the_same_match_on_another_datapath(name: str) -> None:
+def test_cached_match_encoding_uses_the_metadata_of_each_datapath(name: str) -> None:
     for datapath in (1, 2):
         match = Match.of({name: 1, "metadata": datapath})
         assert encode_match(match)[4:].startswith(encode_fields(match))

@@ -31,7 +31,7 @@ def _is_recent(message: Message) -> bool:
 
 
 @pytest.mark.integration
-def test_every_message_is_understood(tmp_path: Path) -> None:
+def test_every_message_prints_like_upstream_ovs_ofctl(tmp_path: Path) -> None:
     ofctl = program("ovs-ofctl")
     cases = [case for case in CASES if not _is_private(case[0]) and (IS_REFERENCE or not _is_recent(case[0]))]
     messages = b"".join(encode(message, version, number) for number, (message, version) in enumerate(cases))
@@ -42,7 +42,7 @@ def test_every_message_is_understood(tmp_path: Path) -> None:
 
 
 @pytest.mark.integration
-def test_every_frame_has_the_same_fields() -> None:
+def test_every_frame_parses_like_upstream_ovs_ofctl() -> None:
     ofctl = program("ovs-ofctl")
     for frame in FRAMES:
         printed = subprocess.run([ofctl, "parse-packet"], input=frame, capture_output=True, timeout=PATIENCE_S).stdout.decode()

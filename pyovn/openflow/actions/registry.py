@@ -1,5 +1,5 @@
 """Registers how actions are encoded and decoded: one table from classes to encoders, one from type numbers to decoders. Modules of this
-package register their actions; `action_codec` imports them all."""
+package register their actions; `actions/codec.py` imports them all."""
 
 from __future__ import annotations
 

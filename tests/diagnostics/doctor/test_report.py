@@ -91,7 +91,7 @@ def test_check_without_its_input_is_not_reported_as_passed(system):
 
 
 @pytest.mark.parametrize(("end", "fault"), [("Dec 31", "has expired"), ("Jan 21", "expires in 20 days"), ("Mar  1", None)])
-def test_certificate_is_reported_30_days_before_its_end(system, end, fault):
+def test_certificate_is_reported_30_days_before_it_expires(system, end, fault):
     system.arguments = ["ovn-controller", "--certificate=/host.pem"]
     system.replies["openssl x509 -noout -enddate -in /host.pem"] = f"notAfter={end} 00:00:00 {2026 if 'Dec' in end else 2027} GMT\n"
     status, text = run(system)
@@ -113,7 +113,7 @@ def test_names_are_quoted_in_the_fix(system, lab):
 
 
 @pytest.mark.parametrize("word", ["--timeout=0", "--timeout=soon", "--nonsense", "host"])
-def test_bad_arguments_get_one_line(system, word):
+def test_bad_arguments_get_a_one_line_error(system, word):
     status, text = run(system, word)
     assert status == 2 and text.startswith("pyovn doctor: ") and text.count("\n") == 1
 

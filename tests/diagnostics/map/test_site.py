@@ -68,7 +68,7 @@ def test_page_and_its_files_are_served(site):
     assert browser.get("/other")[0] == 404
 
 
-def test_the_state_follows_the_databases(site, network):
+def test_state_is_updated_when_the_databases_change(site, network):
     browser = Browser(site)
     state = json.loads(browser.get("/state")[1])
     assert {port["title"]: port["state"] for port in state["ports"]} == {"vm1": "up", "vm2": "down", "vm3": "disabled"}
@@ -142,7 +142,7 @@ def test_bad_requests_end_the_connection(site, text, status):
         ("HEAD / HTTP/1.1\r\nHost: localhost\r\n\r\n\r\nGET /other", [b"200", b"404"]),
     ],
 )
-def test_a_target_may_be_absolute_and_follow_empty_lines(site, start, statuses):
+def test_absolute_request_target_and_leading_empty_lines_are_accepted(site, start, statuses):
     assert [said.split()[1] for said in Browser(site).send(f"{start} HTTP/1.1\r\nHost: localhost\r\n\r\n")] == statuses
 
 
@@ -157,7 +157,7 @@ def test_head_works_and_oversized_requests_close_the_connection(site):
     assert isinstance(watcher.send("x" * 70_000)[-1], Close)
 
 
-def test_requests_may_come_in_pieces_and_several_at_once(site):
+def test_fragmented_and_pipelined_requests_are_answered(site):
     browser, request = Browser(site), "GET /icon.svg HTTP/1.1\r\nHost: localhost\r\n\r\n"
     assert browser.send(request[:20]) == []
     answers = browser.send(request[20:] + request + request[:5])

@@ -41,7 +41,7 @@ def drawn(view, kind="title"):
     return [each.text for each in ElementTree.fromstring(view["picture"]).iter() if each.get("class") == kind]
 
 
-def test_a_cluster_opens_with_its_namespaces(cluster):
+def test_initial_view_of_a_cluster_lists_its_namespaces(cluster):
     view = content(cluster, {"by": ""})
     assert (view["by"], view["views"], view["picture"]) == ("namespace", ["router", "namespace", "all"], "")
     assert [(tile["title"], tile["counts"]["port"], tile["mistakes"]) for tile in view["tiles"]] == [("all", 1398, 1), ("few", 2, 0)]
@@ -61,7 +61,7 @@ def test_a_group_that_is_too_large_lists_its_boxes_with_problems_first(cluster, 
     assert drawn(content(cluster, tiles[0]["view"])) == ["cluster", "node9"]
 
 
-def test_a_path_lists_its_ends_and_the_deciding_row_among_many(cluster):
+def test_path_view_lists_its_endpoints_and_deciding_row_in_crowded_boxes(cluster):
     view = content(cluster, {"way": "s3", "ends": "10.0.3.7\npod-5-11", "row": "acl33"})
     assert drawn(view) == ["node3", "node5"]
     assert {"pod-3-7", "pod-5-11", "49 ACLs"} < set(drawn(view, "name")) and "tcp.dst == 33" in drawn(view, "detail")

@@ -39,7 +39,7 @@ def decoded(frames, tmp_path, *fields):
     return [line.split() for line in subprocess.run(command, check=True, capture_output=True, text=True).stdout.splitlines()]
 
 
-def test_records_have_the_acls_point_and_the_packets_fields(tmp_path):
+def test_records_have_the_acl_observation_point_and_the_packet_fields(tmp_path):
     net = sampling(settings="cache_active_timeout=5 cache_max_flows=100")
     vm1, vm2 = net.vms["vm1"], net.vms["vm2"]
     with net.capture("node2", "udp.dst == 4739") as frames:
@@ -57,7 +57,7 @@ def test_records_have_the_acls_point_and_the_packets_fields(tmp_path):
     assert "id   7: flows=2, current flows=0, sampled pkts=4, ipv4 ok=3, ipv6 ok=1" in net.must("node1", "ovs-ofctl dump-ipfix-flow br-int")
 
 
-def test_a_share_of_the_packets_is_sampled_and_counts_for_all(tmp_path):
+def test_packet_count_is_scaled_by_the_sampling_probability(tmp_path):
     net = sampling(probability=65535 // 5, settings="cache_active_timeout=4000 cache_max_flows=100")
     with net.capture("node2", "udp.dst == 4739") as frames:
         for _ in range(300):
@@ -69,6 +69,6 @@ def test_a_share_of_the_packets_is_sampled_and_counts_for_all(tmp_path):
     assert "flow_sample" not in net.must("node1", "ovs-dpctl dump-flows")
 
 
-def test_a_target_that_is_no_address_is_named():
+def test_invalid_collector_address_is_reported():
     net = sampling(settings="""'targets="collector.example:1"'""")
     assert "the IPFIX target 'collector.example:1' is not supported" in net.must("node1", "ovs-vsctl show")

@@ -86,7 +86,7 @@ DROPS = {
 
 
 @pytest.mark.parametrize("kind", DROPS)
-def test_a_drop_has_its_cause(net, kind):
+def test_drop_is_reported_with_its_cause(net, kind):
     commands, packet, to, expected = DROPS[kind]
     for command in commands:
         net.must("node1", f"ovn-nbctl {command}")
@@ -151,7 +151,7 @@ def test_filters_select_events(net):
 
 
 @pytest.mark.parametrize(("words", "problem"), [("vm9", "knows no port"), ("any any tcp/x", "tcp/x|x"), ("--drip", "drip")])
-def test_a_wrong_command_line_watches_nothing(net, words, problem):
+def test_invalid_command_line_starts_no_observer(net, words, problem):
     outcome = net.sh("node1", f"pyovn observe {words}")
     assert (outcome.status, outcome.err.count("\n")) == (2, 1)
     assert re.search(problem, outcome.err)
@@ -207,7 +207,7 @@ def test_names_of_the_cloud_system_are_shown_and_accepted(net):
     assert line.startswith("web1 → db1  tcp/5432")
 
 
-def test_observer_goes_on_after_a_restart_of_the_switch(net):
+def test_observer_continues_after_a_switch_restart(net):
     net.must("node1", f"ovn-nbctl {DROP_5432}")
 
     def restart_and_send():

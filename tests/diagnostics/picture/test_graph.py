@@ -35,7 +35,7 @@ def test_graph_draws_database_files(files, capsys):
         (["--nb=FILES/nb", "-o", "FILES/no/where"], "pyovn graph: FILES/no/where: No such file or directory"),
     ],
 )
-def test_invalid_input_gets_one_line(files, capsys, words, said):
+def test_invalid_input_gets_a_one_line_error(files, capsys, words, said):
     (files / "text").write_text("hello\n")
     assert run(["graph", *(word.replace("FILES", str(files)) for word in words)]) == 1
     out, err = capsys.readouterr()

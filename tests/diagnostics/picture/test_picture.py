@@ -56,7 +56,7 @@ ovn-nbctl pg-add g vm3 -- acl-add g to-lport 7 'outport == @g' drop -- acl-add w
     assert [line[:2] for line in lines(switch, 0)][-1] == ("1 ACL", "port group g")
 
 
-def test_names_are_text():
+def test_names_are_escaped_in_text_and_svg():
     evil = "a\x1b[31m<script>alert(1)</script>\u202e&\"'\0"
     problems = (Problem(evil, evil, evil),)
     place = Element("x" + evil, "switch", evil, (evil,), (ShownPort(evil, evil, evil, (evil,), evil, "up", problems),), problems)
@@ -71,7 +71,7 @@ def test_names_are_text():
     assert any("<script>" in (element.text or "") for element in tree.iter())
 
 
-def test_many_ports_are_counted():
+def test_long_port_lists_are_summarized_as_counts():
     problems = (Problem("Logical_Switch_Port", "p7", "wrong"),)
     ports = [ShownPort(f"p{i}", f"p{i}", "web", (), f"hv{i % 20}", "up", problems if i == 7 else ()) for i in range(2000)]
     ports += [ShownPort("q", "q", "web", (), "", "down")]

@@ -39,7 +39,7 @@ def random_match(random: Random, depth: int = 2) -> str:
     return random.choice((joined, f"({joined})", f"({joined})", f"!({joined})"))
 
 
-def test_set_is_split_like_its_single_packets() -> None:
+def test_splitting_a_set_agrees_with_matching_each_packet() -> None:
     random, network = Random(1), ReadNetwork(None, None)
     ports = dict(enumerate(map(network.port_number, ("a", "b && ip4.dst == 10.0.0.9 && c"))))
     packets = entering(None, bits_of(Tabulated(SENDER, 32, ports)), 0, [(0b11, 0b111, 1 << 6 | 1 << 17, 1, -2)])

@@ -86,7 +86,7 @@ def differences(node: Central, seed: int, packets: int) -> list[str]:
 @pytest.mark.slow
 @pytest.mark.reference
 @pytest.mark.parametrize("name", NETWORKS)
-def test_traces_are_the_reference_s(name: str) -> None:
+def test_traces_match_upstream(name: str) -> None:
     with central() as node:
         node.shell(NETWORKS[name])
         node.settle()

@@ -27,7 +27,7 @@ def test_a_datapath_is_found_by_any_of_its_names() -> None:
         network.find_datapath("nosuch")
 
 
-def test_nothing_is_read_twice() -> None:
+def test_rows_are_fetched_only_once() -> None:
     database = Recorded()
     network = Network(select_through(database))
     datapath = network.find_datapath("ls1")

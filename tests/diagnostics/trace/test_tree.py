@@ -54,6 +54,6 @@ def test_each_output_format_is_right() -> None:
     assert format_trace(a_trace(), ["minimal"]) == MINIMAL
 
 
-def test_several_forms_have_headings() -> None:
+def test_each_of_several_formats_gets_a_heading() -> None:
     expected = f"# Summary trace.\n{SUMMARY}# Minimal trace.\n{MINIMAL}"
     assert format_trace(a_trace(), ["minimal", "summary"]) == expected

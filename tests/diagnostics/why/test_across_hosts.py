@@ -152,7 +152,7 @@ def test_path_through_an_evpn_switch_is_unknown(lab):
     assert done.status == 2 and "uses EVPN" in done.out
 
 
-def test_yes_names_the_learned_mac_address_that_it_depends_on(lab):
+def test_positive_answer_names_the_learned_mac_address_that_it_depends_on(lab):
     assert lab.sh("a", "ping -c 2 172.16.0.1").status == 0
     mac = lab.must("node1", "ovn-sbctl --bare --columns=mac find MAC_Binding ip=172.16.0.1 logical_port=r1-outside").strip()
     assert f"the MAC binding of r1-outside: 172.16.0.1 has {mac}" in lab.must("node1", "pyovn why a 172.16.0.1")
@@ -165,7 +165,7 @@ def test_missing_uplink_makes_only_paths_to_the_outside_unknown(lab):
     assert "pyovn doctor" in lab.must("node1", "pyovn why a c")
 
 
-def test_no_says_that_northd_is_not_running(lab):
+def test_negative_answer_reports_that_northd_is_not_running(lab):
     change(lab, "acl-add red to-lport 1000 tcp drop")
     lab.stop("node1", "ovn-northd")
     done = lab.sh("node1", "pyovn why a c tcp/80")
@@ -203,7 +203,7 @@ def test_forwarded_port_is_named_instead_of_a_missing_nat_rule(lab):
     assert "172.16.0.23:8080" in said.splitlines()[0] and "lb-add" not in said
 
 
-def test_fix_that_publishes_a_port_goes_on_to_the_acl(lab):
+def test_fix_that_publishes_a_port_also_adds_the_needed_acl(lab):
     change(lab, """acl-add blue to-lport 1000 'outport == "b" && ip' drop""")
     said = lab.sh("node1", "pyovn why internet b tcp/80").out
     assert (said.count(" lb-add "), said.count(" acl-add ")) == (1, 1) and "the traffic passes in a test copy" in said
@@ -219,7 +219,7 @@ def test_gateway_router_behind_a_chassis_mac_is_unknown(lab):
     assert lab.sh("node1", "pyovn why a internet").status == 0
 
 
-def test_no_names_a_stale_mac_binding_of_this_host(lab):
+def test_negative_answer_names_a_stale_mac_binding_of_this_host(lab):
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- set Logical_Switch_Port outside-r2 options:nat-addresses=router")
     assert lab.sh("a", "ping -c 3 172.16.0.22").status == 0
     row = "$(ovn-sbctl --bare --columns=_uuid find MAC_Binding ip=172.16.0.22 logical_port=r1-outside)"
@@ -235,13 +235,13 @@ def test_answer_on_a_host_with_another_identity_is_unknown(lab):
     assert done.status == 2 and "system-id changed" in done.out
 
 
-def test_yes_through_a_bridge_without_flows_is_unknown(lab):
+def test_path_through_a_bridge_without_flows_is_unknown(lab):
     lab.must("node1", "ovs-ofctl del-flows br-ex")
     done = lab.sh("node1", "pyovn why a internet")
     assert done.status == 2 and "br-ex has no flows" in done.out
 
 
-def test_northd_is_not_missed_beside_a_database_of_another_directory(lab):
+def test_northd_is_not_expected_if_the_database_socket_is_in_another_directory(lab):
     lab.stop("node1", "ovn-northd")
     system = NodeSystem(lab.nodes["node1"])
     for remote, count in (("unix:/var/run/ovn/ovnnb_db.sock", 1), ("unix:/container/ovnnb_db.sock", 0)):

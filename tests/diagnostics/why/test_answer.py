@@ -62,6 +62,6 @@ def test_databases_in_this_process_are_read_without_a_server(net):
         ("vm1", "a source and a destination are required, for example: pyovn why vm1 vm2 tcp/443"),
     ],
 )
-def test_unanswerable_question_gets_one_line(net, words, message):
+def test_unanswerable_question_gets_a_one_line_error(net, words, message):
     outcome = net.sh("node1", f"pyovn why {words}")
     assert (outcome.status, outcome.out, outcome.err) == (2, "", f"pyovn why: {message}\n")

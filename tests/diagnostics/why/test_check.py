@@ -43,7 +43,7 @@ def test_a_failure_names_the_pairs_and_the_row(net):
     assert [line["targets"] for line in exposed["against"]] == [["vm2@172.16.0.5"]] and exposed["example"]["reached"]
 
 
-def test_never_is_unclear_if_it_holds_only_by_chance(net):
+def test_never_line_fails_or_is_unclear_if_it_holds_only_by_accident(net):
     type_in(net, "lr-nat-del r1 -- lsp-add db vm4 -- lsp-set-addresses vm4 '02:00:00:00:02:04 10.0.2.4' -- pg-add nobody")
     outcome = run(net, "never vm1 internet\nnever vm1 vm4\nnever vm1 vm5\nnever vm1 nobody\nnever r1-db vm1", "--json")
     assert outcome.status == 2 and [each["result"] for each in json.loads(outcome.out)["results"]] == ["failed"] * 2 + ["unclear"] * 3
@@ -128,14 +128,14 @@ def test_unknown_path_is_shown_in_text_tables_and_the_lab(net):
         ("must 'a b", "expected:1: No closing"), ("never a b tpc/22", "expected:1: tpc/22: traffic is written as"),
     ],
 )  # fmt: skip
-def test_a_wrong_file_has_one_line(net, text, message):
+def test_invalid_expectations_file_gets_a_one_line_error(net, text, message):
     outcome = run(net, text)
     assert (outcome.status, outcome.out, outcome.err.count("\n")) == (2, "", 1) and outcome.err.startswith(f"pyovn check: {message}")
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
 @pytest.mark.parametrize("end", ["\n", "\r\n", "\r"])
-def test_files_are_read_however_they_were_saved(tmp_path, encoding, end):
+def test_file_encodings_and_line_endings_are_recognized(tmp_path, encoding, end):
     (tmp_path / "saved").write_bytes(f"must\xa0vm#1\tbüro # it's so{end}{end}never 'a #b' c#2".encode(encoding))
     found = parse_expectations("", ThisHost().read(str(tmp_path / "saved")))
     assert [(each.line, each.source, each.destination) for each in found] == [(1, "vm#1", "büro"), (3, "a #b", "c#2")]

@@ -52,7 +52,7 @@ def test_group_names_select_endpoints(net, words, senders):
     assert table(net, f"{words} db") == [(senders, "vm2", "all")]
 
 
-def test_addresses_of_nat_and_load_balancers_lead_to_machines(net):
+def test_nat_addresses_and_vips_lead_to_their_vms(net):
     type_in(net, "lr-nat-add r1 dnat_and_snat 172.16.0.5 10.0.1.2 -- lb-add pool 172.16.0.6:443 10.0.2.2:80 -- lr-lb-add r1 pool")
     assert table(net, "internet any") == [("internet", "vm1@172.16.0.5", "all"), ("internet", "vm2@172.16.0.6", "tcp/443")]
 
@@ -63,7 +63,7 @@ def test_missing_backend_makes_the_answer_sometimes(net):
     assert "not always: no port has the address 10.0.2.99" in net.must("node1", "pyovn why vm1 10.0.9.9 tcp/80")
 
 
-def test_each_host_fills_in_its_own_backends(net):
+def test_template_load_balancer_is_expanded_for_each_chassis(net):
     type_in(net, "--template lb-add pool ^vip:80 ^backends tcp ipv4 -- ls-lb-add web pool")
     type_in(net, "create Chassis_Template_Var chassis=node1 variables:vip=10.0.2.9 'variables:backends=\"10.0.2.2:80\"'")
     assert table(net, "web 10.0.2.9") == [("vm1", "10.0.2.9", "tcp/80")]

@@ -48,7 +48,7 @@ def test_mistake_is_named_and_its_fix_works(net, mistake):
 
 @pytest.mark.integration
 @pytest.mark.slow
-def test_real_daemons_answer_alike():
+def test_real_daemons_give_the_same_answers():
     needs.need("unshare", "nsenter")
     names = [each.name for each in ALL_MISTAKES if each.name in SAMPLE or os.environ.get("PYOVN_MISTAKES") == "all"]
     namespaces = "unshare", "--mount", "--net", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc"

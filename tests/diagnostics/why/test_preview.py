@@ -52,7 +52,7 @@ def test_preview_shows_changes_and_commits_nothing(net, ordinary_only, commands,
     assert rows_of(net) == before
 
 
-def test_a_machine_that_moves_keeps_its_ordinary_traffic(net, ordinary_only):
+def test_moved_vm_keeps_its_ordinary_traffic(net, ordinary_only):
     found = previewed(net, "lsp-del vm3 -- lsp-add db vm3 -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.2.3'")
     assert (found["reachability"], found["verdict"]) == ([], "unknown")
     assert [each["sentence"] for each in found["dependencies"]] == [
@@ -85,7 +85,7 @@ def test_changes_for_spoofed_packets_are_reported(net, *, before, commands, chan
     assert any(sender in line["senders"] and target in line["targets"] and how in line["how"] for line in lines), lines
 
 
-def test_port_security_for_a_machine_s_own_addresses_gains_nothing(net):
+def test_port_security_for_a_vms_own_addresses_allows_no_new_traffic(net):
     found = previewed(net, "lsp-set-port-security vm3 '02:00:00:00:01:03 10.0.1.3'")
     assert not [each for each in found["reachability"] if each["change"] != "lost unusual"]
 
@@ -241,7 +241,7 @@ def test_check_is_repeated_after_a_concurrent_commit(net, monkeypatch, meanwhile
     assert bool(net.must("node1", "ovn-nbctl list Port_Group")) == bool(status) and not others
 
 
-def test_a_check_that_cannot_be_made_commits_nothing(net):
+def test_check_that_cannot_run_commits_nothing(net):
     for words, said in (
         ("--check=none", "none: open"),
         ("--check=-", "contains no expectations"),

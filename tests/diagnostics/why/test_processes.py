@@ -149,7 +149,7 @@ def test_northd_and_the_command_give_the_same_preview(central, words, status, sa
     assert central.sh("ovn-nbctl --wait=sb sync && ovn-sbctl lflow-list").stdout == before
 
 
-def test_the_compiler_previews_for_the_rows_that_the_command_has_read(central):
+def test_northd_previews_against_the_rows_that_the_command_has_read(central):
     # This server's rows differ from the compiler's, as they do if the compiler is behind.
     central.sh("ovn-nbctl --wait=sb acl-add db to-lport 9 udp drop && cp ovnnb_db.db earlier.db")
     central.sh("ovn-nbctl --wait=sb acl-del db -- acl-add db to-lport 9 tcp drop")
@@ -165,7 +165,7 @@ def test_the_compiler_previews_for_the_rows_that_the_command_has_read(central):
             central.sh("ovn-nbctl --wait=sb acl-del db")
 
 
-def test_the_compiler_declines_other_releases_and_databases(central):
+def test_northd_declines_previews_for_other_releases_and_databases(central):
     trial = {"tables": {"NB_Global": []}, "operations": [], "preview": "some", "check": "", "expected": "", "json": 0, "well_behaved": 0}
     declined = ["0.1", "", trial], [pyovn.__version__, "unix:other", trial], [pyovn.__version__, "", trial]
     assert [central.ask(json.dumps(each), "pyovn/preview") for each in declined] == [""] * 3
@@ -176,12 +176,12 @@ def test_the_compiler_declines_other_releases_and_databases(central):
     assert done.returncode == 1 and done.stderr.startswith("ovn-nbctl: wrong:1: ") and done.stderr.count("\n") == 1
 
 
-def test_other_commands_do_not_load_the_compiler(central):
+def test_other_commands_do_not_import_northd(central):
     loaded = central.sh(f"{sys.executable} -X importtime -m pyovn.programs.ovn_nbctl lr-route-list r1")
     assert "0.0.0.0/0" in loaded.stdout and not any(word in loaded.stderr for word in (".why", ".reach", ".northd"))
 
 
-def test_a_hung_database_of_the_switch_does_not_hold_up_the_answer(central):
+def test_hung_switch_database_does_not_block_the_answer(central):
     with socket.socket(socket.AF_UNIX) as hung:
         hung.bind(str(central.folder / "db.sock"))
         hung.listen()

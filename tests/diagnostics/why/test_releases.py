@@ -113,7 +113,7 @@ def test_problems_reads_the_files_of_each_release(archive, tmp_path):
     ],
 )  # fmt: skip
 @pytest.mark.parametrize("archive", [DATA / "22.03.tar.xz", RELEASES[-1]], ids=["clustered", "standalone"])
-def test_a_file_that_cannot_be_read_names_the_cause(tmp_path, archive, damage, said):
+def test_error_for_an_unreadable_file_names_the_cause(tmp_path, archive, damage, said):
     path = unpacked(archive, tmp_path)[0]
     path.write_bytes(damage(path.read_bytes()))
     with pytest.raises(CopyError, match=said):

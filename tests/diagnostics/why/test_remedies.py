@@ -28,7 +28,7 @@ def connects(net, vm, address):
     ],
     ids=["default_acl_drop", "policy", "highest priority", "stateless switch"],
 )
-def test_the_commands_open_one_port_for_one_pair(net, mistake):
+def test_fix_opens_only_one_port_for_one_pair(net, mistake):
     type_in(net, mistake)
     found = asked(net, "vm1 vm2 tcp/80")
     assert found["effect"].startswith("the traffic passes in a test copy of the network") and not connects(net, "vm1", "10.0.2.2")
@@ -49,7 +49,7 @@ def test_one_port_is_published_without_the_others(net):
     assert [net.sh("outside", command).status for command in ("nc -z -w1 172.16.0.2 80", "ping -c1 -W1 172.16.0.2")] == [0, 1]
 
 
-def test_broad_fix_shows_all_that_it_opens(net):
+def test_broad_fix_lists_all_traffic_that_it_allows(net):
     said = net.sh("node1", "pyovn why internet vm2 icmp").out
     assert "dnat_and_snat" in said and "→ 172.16.0.2  all" in said.partition("  opens:")[2]
 
@@ -61,7 +61,7 @@ def test_fix_is_verified_only_on_request_in_a_large_network(net, ordinary_only, 
     assert "effect:  the traffic passes in a test copy" in net.sh("node1", "pyovn why --preview vm1 vm2").out
 
 
-def test_neutron_s_security_groups_are_named(net):
+def test_neutron_security_groups_are_named(net):
     type_in(net, "pg-add neutron_pg_drop vm2 -- acl-add neutron_pg_drop to-lport 1001 'outport == @neutron_pg_drop && ip' drop")
     type_in(net, """set Logical_Switch_Port vm2 'external_ids:"neutron:security_group_ids"="sg1 sg2"'""")
     fact, command = asked(net, "--no-preview vm1 vm2 tcp/22")["owner"]

@@ -85,7 +85,7 @@ def test_periodic_advertisement_options_reach_the_binding(intervals: dict[str, s
 
 
 @pytest.mark.parametrize("left", ["prefix", "prefix_delegation"])
-def test_the_northbound_has_the_delegated_prefix_until_an_option_is_removed(left: str) -> None:
+def test_delegated_prefix_is_written_back_until_its_option_is_removed(left: str) -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *rows({}, options={"prefix": "true", "prefix_delegation": "true"})])
     binding = next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp")

@@ -49,7 +49,7 @@ def test_ipv6_nat_address_answers_solicitations() -> None:
     check_among(rows, Stage.LR_IN_IP_INPUT, f"90 {asks} -> nd_na {{ {answer} }};")
 
 
-def test_the_gateway_port_is_the_next_hop() -> None:
+def test_nat_address_resolves_to_the_mac_of_the_gateway_port() -> None:
     check_among(
         at_a_gateway_port(floating()),
         Stage.LR_IN_ARP_RESOLVE,

@@ -93,7 +93,7 @@ def test_router_without_dynamic_routing_learns_no_routes() -> None:
     assert not pair.southbound(sb.LearnedRoute)
 
 
-def test_a_gateway_port_learns_while_a_chassis_has_it() -> None:
+def test_gateway_port_learns_routes_only_while_it_is_bound() -> None:
     pair = Pair()
     gateway = nb.GatewayChassis("gc", name="gc", chassis_name="hv", priority=1)
     out = router_port("out", MAC, "10.0.0.1/24", gateway_chassis=("gc",))

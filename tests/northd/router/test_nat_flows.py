@@ -72,13 +72,13 @@ def test_replies_are_translated_back() -> None:
     check(at_a_gateway_port(distributed()), Stage.LR_OUT_UNDNAT, own)
 
 
-def test_a_gateway_router_tracks_everything_once_it_translates() -> None:
+def test_gateway_router_with_nat_tracks_all_connections() -> None:
     check(at_a_gateway_router(), Stage.LR_OUT_UNDNAT)
     expected = ("50 ip -> flags.loopback = 1; ct_dnat;", "100 nd || nd_rs || nd_ra -> next;")
     check(at_a_gateway_router(snat()), Stage.LR_OUT_UNDNAT, *expected)
 
 
-def test_one_translated_address_reaches_another() -> None:
+def test_traffic_between_nat_addresses_uses_egress_loopback() -> None:
     match = f'ip4.dst == 172.16.0.3 && outport == "out" && {AT_VM}'
     forget = "".join(f"reg{number} = 0; " for number in range(10))
     again = f'ct_clear; inport = outport; outport = ""; eth.dst <-> eth.src; flags = 0; flags.loopback = 1; {forget}reg9[0] = 1; '

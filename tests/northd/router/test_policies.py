@@ -57,7 +57,7 @@ def test_policy_sets_pkt_mark(mark: str, actions: str) -> None:
     check(rows(action="allow", options={"pkt_mark": mark}), Stage.LR_IN_POLICY, f"10 {WHO} -> {actions}reg8[0..15] = 0; next;")
 
 
-def test_chains_have_numbers() -> None:
+def test_policy_chains_get_numeric_ids() -> None:
     number = Stage.LR_IN_POLICY.number
     inner = LogicalRouterPolicy("inner", priority=5, match="ip4", action="drop", chain="inner")
     found = [*rows(action="jump", jump_chain="inner", options={"pkt_mark": "8"}), inner]
@@ -66,7 +66,7 @@ def test_chains_have_numbers() -> None:
     check(found, Stage.LR_IN_POLICY, jumps, "5 reg9[16..31] == 1 && (ip4) -> drop;")
 
 
-def test_one_of_several_next_hops_is_picked() -> None:
+def test_ecmp_policy_selects_one_of_its_next_hops() -> None:
     found = rows(action="reroute", nexthops=("172.16.0.8", "172.16.0.9"))
     check(found, Stage.LR_IN_POLICY, f"10 {WHO} -> reg8[0..15] = 1; reg8[16..31] = select(1, 2);")
     group = "100 reg8[0..15] == 1 && reg8[16..31]"

@@ -39,14 +39,14 @@ def test_no_table_name_aliases_the_main_table() -> None:
     assert [row.match for row in flows if row.external_ids["stage-name"] == "lr_in_ip_routing"] == ["reg7 == 2 && ip4.dst == 1.0.0.0/8"]
 
 
-def test_successor_keeps_the_table_ids() -> None:
+def test_takeover_keeps_the_table_ids() -> None:
     pair = choosing()
     successor = Northd(Local(pair.nb_database), Local(pair.sb_database))
     successor.tick(0.0)
     assert successor.transactions == 0
 
 
-def test_successor_keeps_the_id_of_a_table_with_only_ecmp_routes() -> None:
+def test_takeover_keeps_the_id_of_a_table_with_only_ecmp_routes() -> None:
     pair = Pair()
     routes = [nb.LogicalRouterStaticRoute(f"route{n}", ip_prefix="1.0.0.0/8", nexthop=f"10.0.0.{n}", route_table="z") for n in (8, 9)]
     pair.load([nb.NBGlobal("global"), *router(router_port("one", MAC, "10.0.0.1/24"), static_routes=("route8", "route9")), *routes])

@@ -38,5 +38,5 @@ def test_routing_daemon_cannot_answer_for_the_port_addresses() -> None:
 
 
 @pytest.mark.parametrize("options", [{"routing-protocols": "RIP"}, {"routing-protocols": ""}, {"routing-protocol-redirect": "nobody"}])
-def test_without_a_protocol_or_a_machine_there_are_no_flows(options: dict[str, str]) -> None:
+def test_redirect_without_a_protocol_or_a_vm_port_gets_no_flows(options: dict[str, str]) -> None:
     assert not any("== 179" in flow.match or "&& nd_ra" in flow.match for flow in flows(rows(**options)))

@@ -131,7 +131,7 @@ CASES |= {
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_routes_are_announced(case: str) -> None:
+def test_routes_are_advertised(case: str) -> None:
     rows, expected = CASES[case]
     assert announced(compiled(*rows)) == expected
 

@@ -117,7 +117,7 @@ def test_duplicate_flow_row_is_deleted() -> None:
     assert isinstance(gone, Delete) and gone.where[0].value == "twin"
 
 
-def test_a_flow_stays_while_one_of_two_rows_asks_for_it() -> None:
+def test_flow_is_kept_while_either_of_two_rows_generates_it() -> None:
     table, _ = made("a")
     second = placed("a", flow=FLOW._replace(hint="9876543210"))
     table.want(Difference(second, ()))
@@ -128,7 +128,7 @@ def test_a_flow_stays_while_one_of_two_rows_asks_for_it() -> None:
     assert [type(operation) for operation in asked(table)] == [Delete]
 
 
-def test_a_flow_that_one_row_asks_for_twice_stays_while_it_asks_once() -> None:
+def test_flow_generated_twice_by_one_row_is_kept_when_one_copy_is_withdrawn() -> None:
     table, _ = made("a", "a")
     table.want(Difference((), placed("a")))
     assert not list(table.operations())

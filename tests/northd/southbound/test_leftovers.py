@@ -10,7 +10,7 @@ from tests.northd.stores import Pair
 MAC = "00:00:00:00:00:01"
 
 
-def test_a_learned_mac_stays_while_its_port_does() -> None:
+def test_learned_mac_is_kept_while_its_port_exists() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *switch(port("any", "unknown"))])
     (datapath,), (binding,) = pair.southbound(sb.DatapathBinding), pair.southbound(sb.PortBinding)
@@ -41,7 +41,7 @@ def test_learned_rows_are_deleted_with_their_router() -> None:
     assert [len(pair.southbound(table)) for table in (sb.MACBinding, sb.LearnedRoute, sb.AdvertisedRoute)] == [0, 0, 0]
 
 
-def test_a_learned_mac_does_not_pass_to_the_next_holder_of_its_keys() -> None:
+def test_learned_mac_is_not_inherited_when_tunnel_keys_are_reused() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *switch(port("old", "unknown"))])
     pair.hear(Insert(sb.FDB, {"mac": MAC, "dp_key": 1, "port_key": 1}))

@@ -35,7 +35,7 @@ def test_ecmp_next_hops_are_written_only_if_enabled() -> None:
     assert (row.nexthop, row.mac) == ("172.16.0.9", "")
 
 
-def test_the_mac_of_a_next_hop_follows_what_was_learned() -> None:
+def test_ecmp_next_hop_gets_the_learned_mac() -> None:
     pair = compiled(ecmp_nexthop_monitor_enable="true")
     (hop,) = pair.southbound(sb.ECMPNexthop)
     learned = Insert(sb.MACBinding, {"logical_port": "out", "ip": hop.nexthop, "mac": "00:00:00:00:00:09", "datapath": hop.datapath})

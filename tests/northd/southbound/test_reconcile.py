@@ -59,7 +59,7 @@ def test_unwanted_and_duplicate_rows_are_deleted() -> None:
     assert sorted(gone) == ["old", "two"]
 
 
-def test_roles_of_operators_stay() -> None:
+def test_rbac_roles_added_by_operators_are_kept() -> None:
     own = sb.RBACRole("own", name="own")
     twin = [sb.RBACPermission(uuid, table="Load_Balancer") for uuid in ("one", "two")]
     assert not list(reconciler([], [own, *twin]).operations())
@@ -68,7 +68,7 @@ def test_roles_of_operators_stay() -> None:
     assert isinstance(gone, Delete) and gone.where[0].value == "two"
 
 
-def test_conflict_between_wanted_rows_is_resolved_in_any_order_alike() -> None:
+def test_conflict_between_wanted_rows_is_resolved_independently_of_order() -> None:
     other = wanted(sb.AddressSet, "s", name="s", addresses=("10.0.0.2",))
     for first, second in ((SET, other), (other, SET)):
         held = reconciler([first, second], [])

@@ -48,7 +48,7 @@ def ways(pair: Pair) -> tuple[bool, int]:
     return bool(routes), stages.count("lr_in_policy_ecmp")
 
 
-def test_a_session_has_a_row() -> None:
+def test_bfd_session_gets_a_southbound_row() -> None:
     (row,) = compiled(rows(min_tx=5)).southbound(sb.BFD)
     assert (row.logical_port, row.dst_ip, row.src_port, row.status) == ("out", "172.16.0.9", 49152, "down")
     assert (row.min_tx, row.min_rx, row.detect_mult) == (5, 1000, 5)
@@ -70,7 +70,7 @@ def test_unused_session_is_admin_down() -> None:
     assert pair.southbound(sb.BFD)[0].status == "admin_down"
 
 
-def test_sessions_keep_their_ports() -> None:
+def test_bfd_sessions_keep_their_udp_source_ports() -> None:
     pair = compiled([*rows(), nb.BFD("more", logical_port="out", dst_ip="172.16.0.10")])
     ports = {row.dst_ip: row.src_port for row in pair.southbound(sb.BFD)}
     assert sorted(ports.values()) == [49152, 49153]

@@ -24,7 +24,7 @@ def reply(mac: str) -> str:
     )
 
 
-def test_the_routers_mac_answers_unless_the_proxy_has_its_own() -> None:
+def test_proxy_replies_with_the_router_mac_unless_a_mac_is_configured() -> None:
     asked = "reg0[18] == 0 && arp.op == 1 && arp.tpa == {169.254.0.0/24}"
     check_among(rows("169.254.0.0/24"), Stage.LS_IN_ARP_RSP, f"30 {asked} -> {reply(MAC)}")
     check_among(rows(f"{OWN} 169.254.0.0/24"), Stage.LS_IN_ARP_RSP, f"30 {asked} -> {reply(OWN)}")

@@ -6,7 +6,7 @@ from pyovn.northd.pipeline import Stage
 from tests.northd.compiled import check, check_among, flows, port, router, router_port, switch, towards
 
 
-def test_a_packet_meets_a_flow_in_every_stage() -> None:
+def test_every_stage_has_a_default_flow() -> None:
     stages = {flow.stage for flow in flows(switch()) if flow.match == "1"}
     assert stages == {stage for stage in Stage if stage.name.startswith("LS_")}
 

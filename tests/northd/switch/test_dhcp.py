@@ -12,7 +12,7 @@ V4 = DHCPOptions("v4", cidr="10.0.0.0/24", options=SERVER)
 V6 = DHCPOptions("v6", cidr="fd00::/64", options={"dns_server": "fd00::1", "fqdn": '"vm.org"', "server_id": "c0:ff:ee:00:00:01"})
 
 
-def test_the_address_in_the_subnet_is_offered_with_the_options_by_name() -> None:
+def test_dhcp_offers_the_address_in_its_subnet_with_sorted_options() -> None:
     client = f'inport == "vm" && eth.src == {MAC}'
     rows = [V4, *switch(port("vm", f"{MAC} 10.9.0.2 10.0.0.2", dhcpv4_options="v4"))]
     check(
@@ -32,7 +32,7 @@ def test_the_address_in_the_subnet_is_offered_with_the_options_by_name() -> None
     assert {flow.hint for flow in flows(rows) if flow.stage is Stage.LS_IN_DHCP_OPTIONS and flow.priority} == {"v4"}
 
 
-def test_a_port_may_have_a_host_name_of_its_own() -> None:
+def test_dhcp_hostname_can_be_set_per_port() -> None:
     named = DHCPOptions("v4", cidr="10.0.0.0/24", options={**SERVER, "hostname": '"foo"'})
     rows = [named, *switch(port("vm", f"{MAC} 10.0.0.2", dhcpv4_options="v4", options={"hostname": '"own"'}))]
     (offer,) = (flow.actions for flow in flows(rows) if flow.stage is Stage.LS_IN_DHCP_OPTIONS and flow.priority)

@@ -21,7 +21,7 @@ def test_queries_are_looked_up_and_answers_sent_back() -> None:
     )
 
 
-def test_answers_pass_acls_on_receivers() -> None:
+def test_dns_replies_bypass_to_lport_acls() -> None:
     rows = [RECORDS, *switch(dns_records=("dns",))]
     check_among(rows, Stage.LS_OUT_ACL_EVAL, "34000 flags.from_ctrl && udp.src == 53 -> reg8[16] = 1; next;")
     stateful = ACL("acl", priority=1, direction="from-lport", match="ip4", action="allow-related")

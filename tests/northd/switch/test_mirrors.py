@@ -33,7 +33,7 @@ def test_missing_sink_gets_no_flows() -> None:
     check(rows(sink="missing"), Stage.LS_IN_MIRROR)
 
 
-def test_copies_leave_by_a_port_of_their_own() -> None:
+def test_mirrored_packets_leave_by_a_dedicated_port() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *rows()])
     bindings = {row.logical_port: row for row in pair.southbound(sb.PortBinding)}

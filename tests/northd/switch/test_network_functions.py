@@ -56,7 +56,7 @@ def found(**status: str) -> list[Table]:
         ("to-lport", Stage.LS_OUT_PRE_NETWORK_FUNCTION, f"{ANSWER} == 11", f"{REQUEST} == 11"),
     ],
 )
-def test_requests_and_answers_pass_the_member_in_use(direction: str, choose: Stage, into_first: str, into_second: str) -> None:
+def test_requests_and_replies_pass_the_active_function(direction: str, choose: Stage, into_first: str, into_second: str) -> None:
     rows = redirecting(direction)
     check(rows, choose, NO_MEMBER, f"99 {REQUEST} == 7 -> reg0[22..29] = 11; next;")
     kept = "reg5[16..31] = ct_label.tun_if_id; next;"

@@ -21,7 +21,7 @@ def test_every_switch_drops_invalid_frames() -> None:
     check(switch(), Stage.LS_IN_APPLY_PORT_SEC, "50 reg0[15] == 1 -> drop;")
 
 
-def test_a_switch_may_carry_vlans() -> None:
+def test_vlan_passthru_admits_tagged_frames() -> None:
     rows = switch(other_config={"vlan-passthru": "true"})
     assert not [flow for flow in flows(rows) if "vlan.present" in flow.match]
 

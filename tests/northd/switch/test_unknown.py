@@ -15,7 +15,7 @@ def test_unknown_macs_are_flooded_only_to_unknown_ports() -> None:
     check(switch(port("vm", "unknown", enabled=False)), Stage.LS_IN_L2_UNKNOWN, flood, '50 outport == "vm" -> drop;')
 
 
-def test_senders_are_learned_unless_port_security_names_them() -> None:
+def test_macs_are_learned_only_on_unknown_ports_without_port_security() -> None:
     lookup = '100 inport == "vm" -> reg0[11] = lookup_fdb(inport, eth.src); next;'
     check(switch(port("vm", "unknown")), Stage.LS_IN_LOOKUP_FDB, lookup)
     check(switch(port("vm", "unknown", port_security=(MAC,))), Stage.LS_IN_LOOKUP_FDB)
