@@ -75,7 +75,7 @@ def value_at(text: str, start: int = 0) -> tuple[Any, int]:
         raise ValueError(f"no JSON value at {end.value}") from None
     except SystemError:
         # The scanner can raise its own error only if `json` has been imported.
-        raise ValueError(f"no JSON value at {start}") from None
+        raise ValueError(f"invalid JSON in the value that begins at {start}") from None
     except RecursionError:
         raise ValueError("JSON nested too deep") from None
 
