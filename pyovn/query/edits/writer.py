@@ -1,5 +1,9 @@
-"""Sends transactions to a database, one at a time. If one is refused, it is split in halves until the invalid rows are found; these are
-retried alone, less and less often, and do not delay others."""
+"""Sends changes to a database, and keeps rows that it refuses from delaying the others.
+
+New changes go in one transaction, after all earlier ones have been answered. A refused transaction is split again and again until the
+invalid rows are found. All parts are sent at once, so the search takes only a few round trips, however many rows are invalid. Valid rows
+may then be committed out of order. Each invalid row is retried in its own transaction, less and less often.
+"""
 
 from __future__ import annotations
 
@@ -7,6 +11,7 @@ import logging
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass
 from itertools import chain
+from math import ceil
 from typing import Generic, NamedTuple, TypeVar
 
 from pyovn.core.machine import NEVER
@@ -14,6 +19,8 @@ from pyovn.ovsdb.operation import Delete, Insert, Mutate, Operation, Update
 from pyovn.ovsdb.store import Pending, Store
 
 RETRY_S, RETRY_MAX_S = 1.0, 8.0
+PARTS = 8
+"""The number of parts into which a refused transaction is split."""
 NOT_SENT = "not connected"
 UNREACHABLE = (NOT_SENT, "disconnected")
 """Errors that are not caused by the transaction."""
@@ -59,10 +66,8 @@ class Writer(Generic[U]):
         self._units, self._log = units, log
         self.count = 0
         """The number of transactions sent."""
-        self._pending: Pending | None = None
-        self._sent: Sequence[U] = ()
-        self._parts: list[Sequence[U]] = []
-        """Halves of refused transactions, which are sent first."""
+        self._sent: list[tuple[Pending, Sequence[U]]] = []
+        """The transactions whose results have not been read yet."""
         self._refused: dict[Key, Refusal] = {}
         self._again_at, self._retry_s = 0.0, RETRY_S
         self._reached = False
@@ -73,18 +78,18 @@ class Writer(Generic[U]):
 
     @property
     def answered(self) -> bool:
-        """Whether the latest transaction was answered."""
-        return self._pending is not None and self._pending.done
+        """Whether the latest transactions were answered."""
+        return bool(self._sent) and not self.is_waiting
 
     @property
     def idle(self) -> bool:
         """Whether no transaction is in progress."""
-        return not self._parts and not self.is_waiting
+        return not self.is_waiting
 
     @property
     def is_waiting(self) -> bool:
         """Whether a transaction has yet to be answered."""
-        return self._pending is not None and not self._pending.done
+        return not all(pending.done for pending, _ in reversed(self._sent))
 
     @property
     def left_out(self) -> list[str]:
@@ -96,24 +101,13 @@ class Writer(Generic[U]):
         if self._reached and not self.store.connected:
             self._log.info("%s commit failed: not connected; changes are written after reconnecting", self.name)
         self._reached = self.store.connected
-        if self._pending is not None:
-            if not self._pending.done:
-                return False
-            error, self._pending = self._pending.error, None
-            if error is None:
-                self._accept()
-            elif error.tag in UNREACHABLE:
-                self._wait(now)
-                self._awaits_server = error.tag == NOT_SENT and not self.store.connected
-            else:
-                self._divide(str(error), now)
+        if self.is_waiting:
+            return False
+        for part in self._read_results(now):
+            self._transact(list(filter(self._units.is_wanted, part)))
         if self._awaits_server and self.store.connected:
             self._again_at, self._awaits_server = 0.0, False
-        while self._parts:
-            if wanted := list(filter(self._units.is_wanted, self._parts.pop())):
-                self._transact(wanted)
-                return False
-        return now >= self._again_at
+        return not self._sent and now >= self._again_at
 
     def take_loss(self) -> bool:
         """Whether a transaction since the last call was not answered, or a unit was refused for the first time: another host may
@@ -124,45 +118,59 @@ class Writer(Generic[U]):
     def send(self, units: Iterable[U], now: float) -> bool:
         """Send the units as one transaction, if there are any; units that were refused are sent alone when they are due."""
         wanted = [unit for unit in units if unit]
+        retried: list[U] = []
         if self._refused:
             named = {self._units.key(unit): unit for unit in wanted}
             self._refused = {name: refusal for name, refusal in self._refused.items() if name in named}
-            self._parts += [[named[name]] for name, refusal in self._refused.items() if refusal.again_at <= now]
-            wanted = [unit for name, unit in named.items() if name not in self._refused] or [*(self._parts.pop() if self._parts else ())]
-        if wanted:
-            self._transact(wanted)
-        return bool(wanted)
+            retried = [named[name] for name, refusal in self._refused.items() if refusal.again_at <= now]
+            wanted = [unit for name, unit in named.items() if name not in self._refused]
+        self._transact(wanted)
+        for unit in retried:
+            self._transact([unit])
+        return bool(wanted or retried)
 
     def due(self, now: float) -> float:
         """When to retry."""
-        if self._pending is not None:
+        if self._sent:
             return NEVER
         times = (self._again_at, *(refusal.again_at for refusal in self._refused.values()))
         return min((at for at in times if at > now), default=NEVER)
 
     def _transact(self, units: Sequence[U]) -> None:
-        self._sent = units
-        self._pending = self.store.transact(list(self._units.operations(units)))
-        self.count += 1
+        if units:
+            self._sent.append((self.store.transact(list(self._units.operations(units))), units))
+            self.count += 1
 
-    def _accept(self) -> None:
+    def _read_results(self, now: float) -> list[Sequence[U]]:
+        """Process the answered transactions, and return the parts of those that were refused."""
+        sent, self._sent = self._sent, []
+        parts: list[Sequence[U]] = []
+        for pending, units in sent:
+            if pending.error is None:
+                self._accept(units)
+            elif pending.error.tag in UNREACHABLE:
+                self._wait(now)
+                self._awaits_server = pending.error.tag == NOT_SENT and not self.store.connected
+                return []
+            elif len(units) == 1:
+                self._note_refusal(self._units.key(units[0]), str(pending.error), now)
+            else:
+                size = ceil(len(units) / PARTS)
+                parts += [units[start : start + size] for start in range(0, len(units), size)]
+        return parts
+
+    def _accept(self, units: Sequence[U]) -> None:
         self._again_at, self._retry_s = 0.0, RETRY_S
         if self._refused:
-            for unit in self._sent:
+            for unit in units:
                 self._refused.pop(self._units.key(unit), None)
 
     def _wait(self, now: float) -> None:
         """The server was not reachable: the operations are computed again when it is."""
-        self._parts, self._is_lost = [], True
+        self._is_lost = True
         self._again_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
 
-    def _divide(self, reason: str, now: float) -> None:
-        """Halve the refused transaction."""
-        if len(self._sent) > 1:
-            middle = len(self._sent) // 2
-            self._parts += [self._sent[middle:], self._sent[:middle]]
-            return
-        key = self._units.key(self._sent[0])
+    def _note_refusal(self, key: Key, reason: str, now: float) -> None:
         before = self._refused.get(key)
         self._is_lost |= before is None
         if before is None or before.reason != reason:

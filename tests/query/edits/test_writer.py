@@ -128,3 +128,57 @@ def test_refused_column_does_not_block_other_columns(store):
                 writer.send([[Update(sb.Meter, row, {"name": "taken"})], [Update(sb.Meter, row, {"unit": unit})]], now)
         (changed,) = store.find(sb.Meter, "name", "gone")
         assert changed.unit == unit
+
+
+class Distant:
+    """A database that answers transactions only at the next `round_trip`."""
+
+    connected = True
+
+    def __init__(self, store):
+        self._store, self._waiting = store, []
+
+    def transact(self, operations):
+        self._waiting.append((pending := Pending(), operations))
+        return pending
+
+    def round_trip(self, answered=None):
+        """Answer the waiting transactions. With `answered`, the connection ends after that many."""
+        for pending, operations in self._waiting[:answered]:
+            pending.done, pending.error = True, self._store.transact(operations).error
+        for pending, _ in self._waiting:
+            if not pending.done:
+                pending.done, pending.error = True, OvsdbError("disconnected", "connection closed")
+        self._waiting.clear()
+
+
+def binding_of_deleted_router(number):
+    datapath = "00000000-0000-4000-8000-00000000dead"
+    return [Insert(sb.MACBinding, {"logical_port": f"r{number}", "ip": "192.0.2.1", "mac": "02:00:00:00:00:01", "datapath": datapath})]
+
+
+def round_trips_until_ready(writer, now):
+    for count in range(1, 2000):
+        writer.store.round_trip()
+        if writer.ready(now):
+            return count
+    raise AssertionError("the writer never becomes ready")
+
+
+def test_many_refused_rows_delay_other_writes_by_few_round_trips(store):
+    writer, refused = writer_of(Distant(store)), list(map(binding_of_deleted_router, range(500)))
+    writer.send([*refused, meter("a")], 0.0)
+    assert round_trips_until_ready(writer, 0.0) <= 4
+    assert len(writer.left_out) == 500
+    writer.send([*refused, meter("b")], 1.0)
+    assert round_trips_until_ready(writer, 1.0) == 1
+    assert names_of(store) == {"taken", "gone", "a", "b"}
+
+
+def test_disconnect_ends_the_search_for_refused_rows(store):
+    writer = writer_of(Distant(store))
+    writer.send(map(binding_of_deleted_router, range(100)), 0.0)
+    for answered in (None, 2):
+        writer.store.round_trip(answered)
+        assert not writer.ready(0.0)
+    assert (writer.idle, writer.left_out, writer.take_loss(), writer.due(0.0)) == (True, [], True, 1.0)
