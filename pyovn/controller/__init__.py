@@ -1,4 +1,4 @@
-"""The agent of one host (ovn-controller). It turns southbound rows into OpenFlow flows, binds ports, and answers packets.
+"""ovn-controller, which runs on each host. It turns southbound rows into OpenFlow flows, binds ports, and answers packets.
 
 It is one `Machine` (`controller.py`) between the southbound database, the host's database and the switch. Its desired state in all three is
 the result of queries (`pyovn.query`). When a VM is plugged in:
@@ -10,10 +10,10 @@ the result of queries (`pyovn.query`). When a VM is plugged in:
 - `ofctrl/` sends the difference to the switch in one bundle.
 - `binding/progress.py` sets `ovn-installed` when the switch has confirmed it.
 
-`host/` maintains the bridge, tunnels and the chassis rows. `pinctrl/` answers the packets that flows send to the agent, such as DHCP and
-ARP. `routing.py` and `evpn/` exchange routes with routing daemons through the kernel's tables (`kernel/`).
+`host/` maintains the bridge, tunnels and the chassis rows. `pinctrl/` answers the packets that flows send to ovn-controller, such as DHCP
+and ARP. `routing.py` and `evpn/` exchange routes with routing daemons through the kernel's tables (`kernel/`).
 
-Flows are computed and sent in slices, so that claims and failovers do not wait for them. A restarted agent reads the switch's flows and
+Flows are computed and sent in slices, so that claims and failovers do not wait for them. A restarted daemon reads the switch's flows and
 sends only the differences. It writes southbound rows only while both of its databases are connected.
 
 An exception in a query or a service loses only that result. Without a southbound connection, the installed flows stay.

@@ -1,4 +1,4 @@
-"""The host's agent as one `Machine`.
+"""The main loop of ovn-controller, as one `Machine`.
 
 It turns database changes into flows and rows, and packet-ins into replies and rows. Each tick reads the changes, updates the queries, and
 sends at most one transaction to each database and one bundle to the switch. Large numbers of flows are computed and sent over several
@@ -74,7 +74,7 @@ LARGE: tuple[Declared, ...] = (TUNNEL_PORTS, UNNUMBERED, *TUNNEL_CHANGES, UNBOUN
 CHANGES_A_TURN = 500
 """The number of units of other collections that one tick computes. A larger batch of changed rows is spread over several ticks."""
 MAX_CATCH_UPS = 3
-"""The maximum number of consecutive large batches that the agent reads before it acts on them."""
+"""The maximum number of consecutive large batches that ovn-controller reads before it acts on them."""
 MIN_REMOVED = 5000
 """The caches of parsed addresses are cleared when the removed flows outnumber the current ones by this much. So memory grows with the
 network, not with time."""
@@ -86,7 +86,9 @@ HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
 
 
 class Controller:
-    """The agent. Call `tick` whenever a store or the switch's channel has input. `wall_ms` returns the time of day for timestamps."""
+    """The state machine of ovn-controller. Call `tick` whenever a store or the switch's channel has input. `wall_ms` returns the time of
+    day for timestamps.
+    """
 
     def __init__(self, sb_store: Store, ovs_store: Store, switch: Channel, process: Process, wall_ms: Callable[[], int]) -> None:
         self.db = Engine()
@@ -144,7 +146,7 @@ class Controller:
             self._is_computing = True
             return
         is_following = not self.paused and self._follow(now)
-        # The switch keeps its flows while the agent cannot follow the network, so VMs keep their services.
+        # The switch keeps its flows while ovn-controller cannot follow the network, so VMs keep their services.
         self.desk.take_all(self.switch.take_packets(), now, has_rows=self._whole)
         self.desk.count(self.switch.take_counts())
         if is_following:
@@ -361,7 +363,7 @@ class Controller:
                 self.progress.confirm(wanted, now)
 
     def _awaits_ports(self) -> bool:
-        """Whether tunnels or patch ports are on their way to the switch. Their flows follow when they have numbers."""
+        """Whether the switch has yet to add some tunnels or patch ports. Their flows need their OpenFlow port numbers."""
         is_adding = not self.ovs.idle and any(self.db.items(missing) for missing in (MISSING_TUNNELS, MISSING_PATCHES))
         return is_adding or bool(self.db.items(UNNUMBERED))
 
@@ -388,7 +390,7 @@ class Controller:
         self.switch.adjust(self.allocators.meters.of[name] for name in adjusted & self.allocators.meters.of.keys())
         self.switch.end(self.zones.grace.flushes(*self.db.take(LET_THROUGH)))
         if not self.zones.grace.zones:
-            # The next hops of a lost gateway leave the copy a round trip after its zones are spared.
+            # The next hops of a lost gateway leave the replica one round trip after the grace period of its zones begins.
             self.switch.end(self.db.take(BY_NEXT_HOP).lost)
         return True
 
@@ -404,7 +406,7 @@ class Controller:
         return self.sb.ready(now) and self.interest.is_complete
 
     def _write_network(self, now: float) -> None:
-        """Write this host's rows in the southbound database, unless a copy is behind: a port may have left the host meanwhile."""
+        """Write this host's southbound rows, unless a database replica is out of date: a port may have left the host meanwhile."""
         if not (self._may_write_network(now) and self.sb.store.connected and self.ovs.store.connected):
             return
         units: list[Unit] = [self._unit(chassis_operations), self.ownership.operations()]
@@ -466,7 +468,7 @@ class Controller:
         return [] if self.ownership.rival else list(cleanup_operations(self.db))
 
     def _take_down(self) -> list[Operation]:
-        """Remove the tunnels and their index. Patch ports stay, because physical networks do not depend on the agent."""
+        """Remove the tunnels and their index. Patch ports stay, because physical networks do not depend on ovn-controller."""
         bridge = integration_bridge(self.db)
         tunnels = tuple(sorted({*(port for _, port in self.db.items(HELD)), *held_tunnels(self.db)}))
         removal = [Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "delete", tunnels)])] if bridge and tunnels else []

@@ -1,4 +1,4 @@
-"""Facts that only the agent knows, such as assigned numbers; queries read them like rows of a database."""
+"""Facts that only ovn-controller knows, such as assigned numbers; queries read them like rows of a database."""
 
 from __future__ import annotations
 
@@ -26,9 +26,9 @@ class Process(NamedTuple):
     """The name given on the command line; empty to use the database's."""
     hostname: str
     startup_ms: int
-    """The time at which the agent started, in milliseconds."""
+    """The time at which ovn-controller started, in milliseconds."""
     bridge_mac: str
-    """The MAC address for an integration bridge that the agent creates."""
+    """The MAC address for an integration bridge that ovn-controller creates."""
 
 
 PROCESS = "process"
@@ -45,7 +45,7 @@ HOST_DATABASE = "database"
 
 
 class Conditional(NamedTuple):
-    """The host copies only some datapaths of the southbound database: those with the fact `Copied`."""
+    """Conditional monitoring is on: the southbound replica has only the datapaths with the fact `Copied`."""
 
     is_on: bool = True
 
@@ -54,20 +54,19 @@ CONDITIONAL = "conditional"
 
 
 class Copied(NamedTuple):
-    """The copy has a datapath's ports, its flows and their sets; the reference is the datapath's."""
+    """The replica has a datapath's ports and flows, and the sets that the flows name. Keyed by the datapath's uuid."""
 
     datapath: str
 
 
 class Postponed(NamedTuple):
-    """A VM's port has arrived on this host while its datapath's changes are held, which may include its ACLs; the reference is the
-    port's."""
+    """A VM's port has arrived on this host while its datapath's changes, possibly including its ACLs, are held. Keyed by port uuid."""
 
     datapath: str
 
 
 class CtZone(NamedTuple):
-    """The conntrack zone of a port or router; the reference is its name."""
+    """The conntrack zone of a port or router. Keyed by the name of the zone's user."""
 
     name: str
     number: int
@@ -85,11 +84,11 @@ ALLOCATORS = "allocators"
 
 
 class Ready(NamedTuple):
-    """The switch has the flows of a local interface or a nested port; the reference is the interface's or the Port_Binding's."""
+    """The switch has the flows of a local interface or a nested port. Keyed by the uuid of the Interface or Port_Binding."""
 
     since_ms: int
     port: tuple[str, int]
-    """The datapath and the tunnel key that the flows are for: a port that is created again has others."""
+    """The datapath and the tunnel key that the flows are for. They may change when the port is recreated."""
 
 
 class SwitchAway(NamedTuple):
@@ -102,7 +101,7 @@ SWITCH = "switch"
 
 
 class Contested(NamedTuple):
-    """A port that this host and another claim from each other; the reference is the Port_Binding's."""
+    """A port that this host and another claim from each other. Keyed by the Port_Binding's uuid."""
 
     port: str
     chassis: str
@@ -118,7 +117,7 @@ IPSEC_MONITOR = "ipsec"
 
 
 class Expiring(NamedTuple):
-    """A sentence for each of this host's certificates that expires soon."""
+    """A warning for each of this host's certificates that expires soon."""
 
     lines: tuple[str, ...]
 
@@ -127,7 +126,7 @@ CERTIFICATES = "certificates"
 
 
 class Activated(NamedTuple):
-    """The VM of a migrating port has sent packets here; the reference is the Port_Binding's."""
+    """The VM of a migrating port has sent packets on this host. Keyed by the Port_Binding's uuid."""
 
     port: str
 
@@ -140,7 +139,7 @@ def process(db: Engine) -> Process:
 
 
 def is_copied(db: Engine, datapath: str) -> bool:
-    """Whether the copy has the rows of the datapath, without which it must not be used."""
+    """Whether the replica has the datapath's rows. The datapath must not be used before then."""
     return db.get(Copied, datapath) is not None or db.get(Conditional, CONDITIONAL) is None
 
 

@@ -87,7 +87,7 @@ def _joined_to_providers(db: Engine) -> frozenset[str]:
 
 
 class HeldChanges:
-    """The changes that the agent has not seen yet. `db` has the newest rows."""
+    """The changes that ovn-controller has not seen yet. `db` has the newest rows."""
 
     def __init__(self, db: Engine) -> None:
         self.subjects: set[str] = set()
@@ -95,7 +95,7 @@ class HeldChanges:
         self._db = db
         self._held: NetChanges = {}
         self._updates: dict[Key, list[str]] = {}
-        """For held rows, the updates that changed them, as further subjects."""
+        """For each held row, the updates that changed it. Each update counts as an additional subject."""
         self._numbers = count()
         self._postponed: dict[str, Postponed] = {}
 
@@ -131,7 +131,7 @@ class HeldChanges:
         return facts
 
     def _entangled(self, changes: NetChanges) -> dict[Key, None]:
-        """The changes that are connected to the waiting subjects, whose subjects then wait too."""
+        """The changes that share a subject with a held change, directly or indirectly. Their subjects are then held too."""
         subjects = {key: tuple(_subjects(self._db, change)) for key, change in changes.items()}
         by_subject: dict[str, list[Key]] = {}
         joined = _joined_to_providers(self._db)

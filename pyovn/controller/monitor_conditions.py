@@ -1,7 +1,7 @@
 """Conditional monitoring of the southbound database: a host copies the rows that it needs (`needs.py`), or all with `ovn-monitor-all`.
 
 A row arrives some round trips before the rows that it refers to. The needs are computed from the newest rows, in a separate engine. The
-agent's other queries get the rows with these invariants:
+other queries get the rows with these invariants:
 
 - A datapath is in use only when the copy has its ports and flows, and the sets that these name (the fact `Copied`). So no port is claimed,
   forwards packets or is reported as installed before its ACLs. Nothing else waits for a new datapath.
@@ -49,7 +49,7 @@ EVERYTHING = tuple((HOST, all_rows(table)) for table in PARTICULAR)
 
 
 class MonitorConditions:
-    """Keeps the store's conditions in line with the needs, and passes on its changes."""
+    """Updates the store's monitor conditions from the needs, and passes on the store's changes."""
 
     def __init__(self, store: Store, process: Process) -> None:
         self._store = store
@@ -61,20 +61,22 @@ class MonitorConditions:
         self._wide_until: dict[Clause, float] = {}
         self._has_host_rows = False
         self._is_conditional = False
-        """Whether the agent has the fact `Conditional`."""
+        """Whether ovn-controller has the fact `Conditional`."""
         self._facts: list[Fact] = []
         self._copied: set[str] = set()
         self._loading: dict[str, int | None] = {}
         """The datapaths that are needed and not in use yet, each with the answer that completed its own rows."""
         self._waiting_since: dict[str, int] = {}
-        """The datapaths that are held, or lack rows of a kind that can be asked for as a whole; each with the number of answers then."""
+        """The datapaths that are held, or lack rows of a kind that can be requested as a whole; each with the reply count when its wait
+        began.
+        """
         self._exploring_since: dict[str, int] = {}
-        """The datapaths that lack the other ends of their links; each with the number of answers then."""
+        """The datapaths that lack the peer ports of their links, each with the reply count when its wait began."""
         self._configurations: deque[tuple[int, int]] = deque()
-        """The values of `nb_cfg` for which rows may be missing, each with the number of answers when it came."""
+        """The values of `nb_cfg` for which rows may be missing, each with the reply count when it arrived."""
         self._nb_cfg: int | None = None
         self.reconnections = 0
-        """The number of times that the copy has come back in step with a server."""
+        """The number of times that the replica has resynchronized with a server."""
         self._is_cut_off = False
 
     @property
@@ -84,7 +86,7 @@ class MonitorConditions:
 
     @property
     def is_complete(self) -> bool:
-        """Whether the agent has got its first complete state, and the rows that name this host."""
+        """Whether ovn-controller has got its first complete state, and the rows that name this host."""
         return self._nb_cfg is not None and self._has_host_rows
 
     @property
@@ -99,15 +101,15 @@ class MonitorConditions:
 
     @property
     def nb_cfg(self) -> int | None:
-        """The latest configuration whose rows the agent has; None without a connection."""
+        """The latest configuration whose rows ovn-controller has; None without a connection."""
         return self._nb_cfg if self._store.connected else None
 
     def is_current(self, datapath: str) -> bool:
-        """Whether the agent has the datapath's newest rows."""
+        """Whether ovn-controller has the datapath's newest rows."""
         return self._store.connected and self.is_complete and datapath not in self._held.subjects
 
     def take_changes(self, host_changes: list[Change], now: float) -> list[AnyChange]:
-        """Given the changes of the host's database, ask for what is missing. Returns the changes of rows and facts for the agent."""
+        """Given the changes of the host's database, request the missing rows. Returns the changes of rows and facts to pass on."""
         changes, is_answered = self._store.take_changes(), self._subscription.take_answer()
         self.reconnections += self._is_cut_off and self._store.connected
         self._is_cut_off = self._store.synced and not self._store.connected
@@ -128,7 +130,9 @@ class MonitorConditions:
         return [*released, *facts, *self._held.postpone_ports()]
 
     def _follow_links(self, now: float) -> bool:
-        """Need all links for a while if a datapath has lacked some for longer than one link takes. Returns whether that has changed."""
+        """Temporarily request all links if a datapath has waited longer than fetching one link takes. Returns whether this mode has
+        changed.
+        """
         answers = self._subscription.answers
         exploring = {reason.datapath for reason, _ in self._subscription.missing if reason.datapath and not reason.is_essential}
         self._exploring_since = {datapath: self._exploring_since.get(datapath, answers) for datapath in exploring}
@@ -174,7 +178,7 @@ class MonitorConditions:
                 self._subscription.note([(NOBODY, clause)], ())
 
     def _release(self, changes: list[Change]) -> list[Change]:
-        """The changes that the agent may see. New datapaths whose rows are among them come into use."""
+        """The changes that ovn-controller may see. New datapaths whose rows are among them come into use."""
         reasons = {reason for reason, _ in self._subscription.missing}
         lacking = {reason.datapath for reason in reasons if reason.is_essential}
         self._has_host_rows = HOST not in reasons
@@ -216,7 +220,7 @@ class MonitorConditions:
                 self._facts.append(Fact(Copied, datapath, None, Copied(datapath)))
 
     def _follow_configuration(self, *, is_consistent: bool) -> None:
-        """Advance `nb_cfg`, whose first value ends the start."""
+        """Advance `nb_cfg`. Startup is complete when it gets its first value."""
         if not self._store.synced:
             return
         newest, queue = next((row.nb_cfg for row in self._store.rows(sb.SBGlobal).values()), 0), self._configurations

@@ -33,7 +33,7 @@ class Reason(NamedTuple):
 
 
 HOST = Reason("", True)
-"""The reason for the rows that name this host, without which the agent does nothing."""
+"""The reason for the rows that name this host, without which ovn-controller does nothing."""
 NOBODY = Reason("", False)
 """The reason for rows that no datapath waits for."""
 
@@ -86,7 +86,7 @@ OF_ANY_GROUP = Clause(sb.LogicalFlow, "logical_dp_group", "!=", None)
 
 @cache
 def all_rows(table: type[Table]) -> Clause:
-    """The clause that every row meets."""
+    """The clause that matches every row."""
     return Clause(table, "", "true", None)
 
 
@@ -150,7 +150,7 @@ CROWDED = index((LOCAL, _crowded))
 
 
 class Restless(NamedTuple):
-    """A fact: new links keep appearing before the rows of the last ones have come. The host then copies all links, too."""
+    """A fact: new links appear faster than their rows can be fetched. The host then monitors all links."""
 
     until: float
 

@@ -20,7 +20,7 @@ def _options(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 OPTIONS = index((sb.SBGlobal, _options))
-"""Each key separately, because the row changes often."""
+"""The options, indexed by key so that queries do not depend on the whole row, which changes often."""
 
 
 @query
@@ -44,7 +44,7 @@ def is_encrypted(db: Engine) -> bool:
 
 @query
 def foreign_version(db: Engine) -> str | None:
-    """The compiler's version if this host requires its own (`ovn-match-northd-version`) and they differ; else None."""
+    """The version of ovn-northd if it differs from ovn-controller's and `ovn-match-northd-version` is set; else None."""
     if not is_on(db, HostIds.ovn_match_northd_version) or not db.every(sb.SBGlobal):
         return None
     version = network_option(db, GlobalOptions.northd_internal_version) or ""

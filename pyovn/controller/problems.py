@@ -43,7 +43,9 @@ from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 KEY, REMEDIES = ChassisReports.ovn_problems, ChassisReports.ovn_remedies
 """The keys in `Chassis_Private.external_ids`; each has one line for each problem."""
 TUNNELS_DOWN = ChassisReports.ovn_tunnels_down
-"""A key there for `pyovn why`: the chassis to which BFD is down, separated by commas. That is normal during the start."""
+"""The key in `Chassis_Private.external_ids` for `pyovn why`: the chassis to which BFD is down, separated by commas. BFD is normally down
+during startup.
+"""
 
 
 class Problem(NamedTuple):
@@ -95,7 +97,7 @@ def _of_setting(db: Engine, key: str) -> Iterator[Problem]:
 
 
 def _of_version(db: Engine, _: str) -> Iterator[Problem]:
-    """A version of northd that differs from the agent's, if they must be the same."""
+    """A version of northd that differs from ovn-controller's, if they must be the same."""
     version = foreign_version(db)
     if version is not None:
         fact = f"controller version - {INTERNAL_VERSION} mismatch with northd version - {version}"
@@ -107,7 +109,7 @@ IDENTITY = ("certificate", "private_key", "ca_cert")
 
 
 def _of_encryption(db: Engine, ref: str) -> Iterator[Problem]:
-    """Missing settings for IPsec. The agent only marks tunnels; ovs-monitor-ipsec encrypts them."""
+    """Missing settings for IPsec. ovn-controller only marks tunnels; ovs-monitor-ipsec encrypts them."""
     row, monitor = db.get(vswitch.OpenvSwitch, ref), db.get(IpsecMonitor, IPSEC_MONITOR)
     if row is None or not is_encrypted(db):
         return

@@ -56,7 +56,7 @@ class KernelRoute(NamedTuple):
 
 
 class KernelTable(NamedTuple):
-    """The routes of other programs in a table; a fact, whose reference is the table's number."""
+    """The routes of other programs in a table. Stored as a fact, keyed by the table's number."""
 
     routes: tuple[KernelRoute, ...]
 

@@ -1,4 +1,4 @@
-"""An OpenFlow flow as the agent compiles, compares and sends it."""
+"""An OpenFlow flow as ovn-controller compiles, compares and sends it."""
 
 from __future__ import annotations
 

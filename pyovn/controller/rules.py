@@ -1,4 +1,4 @@
-"""The table of contents of the host's OpenFlow flows: every query that makes some."""
+"""Lists every query that produces OpenFlow flows."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The steps of the agent that `stopwatch/show` reports, by the reference's names."""
+"""The steps of ovn-controller that `stopwatch/show` reports, under upstream's names."""
 
 from __future__ import annotations
 

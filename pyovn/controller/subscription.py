@@ -1,4 +1,4 @@
-"""The conditions that the southbound server has been asked for, and the needs that they do not meet yet."""
+"""Tracks the monitor conditions sent to the southbound server, and the needs that they do not cover yet."""
 
 from __future__ import annotations
 
@@ -23,13 +23,13 @@ class Subscription:
         self.requests = 0
         self.answers = 0
         self.missing: dict[Need, None] = {}
-        """The needs whose rows are not in the copy."""
+        """The needs whose rows are not in the replica."""
         self._store = store
         self._needed: dict[type[Table], dict[Clause, int]] = {table: {} for table in PARTICULAR}
         """The number of needs for each clause."""
         self._asked: dict[type[Table], dict[Clause, None]] = {table: {} for table in PARTICULAR}
         self._awaited: set[Clause] = set()
-        """The clauses that were asked for, and whose rows have not come."""
+        """The requested clauses whose rows have not arrived."""
         self._is_asking = True
         self._changed: dict[type[Table], None] = {}
         """The tables whose needs have changed since the last request."""
@@ -38,7 +38,7 @@ class Subscription:
 
     @property
     def answers_before_next_request(self) -> int:
-        """The number of answers that will have come when a new need can be asked for."""
+        """The reply count at which the next request can be sent."""
         return self.answers + self._is_asking
 
     def note(self, gained: Iterable[Need], lost: Iterable[Need]) -> None:
@@ -61,7 +61,7 @@ class Subscription:
             self.missing.pop(need, None)
 
     def has(self, clause: Clause) -> bool:
-        """Whether the copy has all rows that meet the clause."""
+        """Whether the replica has all rows that match the clause."""
         asked = self._asked[clause.table]
         return any(each in asked and each not in self._awaited for each in (clause, wider(clause), all_rows(clause.table)))
 

@@ -26,7 +26,7 @@ class LogicalFlag(IntFlag):
     SNOOPED = 1 << 22
     LOOKED_UP_AGAIN = 1 << 24
     PHYSICAL_NETWORK_ONLY = 1 << 27
-    """Not in the reference: a broadcast of ovn-controller leaves only by the localnet port."""
+    """A pyovn extension: a broadcast from ovn-controller leaves only by the localnet port."""
 
 
 FLAGS = "reg10"

@@ -33,7 +33,7 @@ class Claims:
         return True
 
     def forget(self, now: float) -> None:
-        """Forget old claims."""
+        """Discard expired claims."""
         for port in [port for port, at in self._at.items() if at + MEMORY_S <= now]:
             del self._at[port]
             known = self._db.get(Contested, port)

@@ -75,9 +75,9 @@ def _wrong(db: Engine, ref: str) -> Iterator[Session]:
 
 
 def _is_premature(db: Engine, chassis: str) -> bool:
-    """Whether a new session would make the chassis leave gateways to this host before it has the rows of any of them.
+    """Whether a new BFD session would make the chassis hand over gateways before this host has the rows of any of them.
 
-    One group with its rows is enough, so new routers cannot delay a session for ever.
+    One group with its rows is enough, so new routers cannot delay a session forever.
     """
     ours = chassis_ref(db)
     attracting = []

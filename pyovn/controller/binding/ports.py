@@ -153,7 +153,7 @@ def _unbound(db: Engine, ref: str) -> Iterator[Binding]:
     if row is None or ours is None:
         return
     if is_main(db, ref):
-        # `up` may still be set from the previous chassis, whose flows say nothing about ours.
+        # `up` may still be set by the previous chassis, and then does not show that this host has installed its flows.
         up = ready(db, ref) or (bool(row.up) and has_port(row, ours))
         wanted = Binding(ref, ours, bound_encap(db, ref), up, row.chassis not in (None, ours) and not requested(row))
         if (row.chassis, row.encap, bool(row.up)) != (wanted.chassis, wanted.encap, up):

@@ -17,7 +17,7 @@ PATIENCE_S = 2.0
 
 @dataclass(slots=True, eq=False)
 class Progress:
-    """Waits until the switch has applied what was sent. `wall_ms` returns the time for the reported time stamps."""
+    """Tracks the updates that the switch has yet to confirm. `wall_ms` returns the time for the reported time stamps."""
 
     db: Engine
     switch: Switch
@@ -50,7 +50,7 @@ class Progress:
             self.db.feed([Fact(SwitchAway, SWITCH, known, away)])
 
     def follow(self, claimed: Iterable[Claim], released: Iterable[Claim], is_current: Callable[[str], bool]) -> None:
-        """Interfaces were added or removed. Their flows are in the latest update only if the copy of their datapath `is_current`."""
+        """Record added and removed interfaces. Their flows are in the latest update only if `is_current` holds for their datapath."""
         self._claimed |= dict.fromkeys(claimed)
         for claim in [claim for claim in self._claimed if is_current(claim.port[0])]:
             self._updates[claim] = self.switch.mark()

@@ -27,7 +27,7 @@ FIRST_CHOICE, LAST_CHOICE = 200, 20
 
 
 def _ends(db: Engine, vtep: Vtep) -> tuple[int, int] | None:
-    """The tunnel's addresses, ours first; None if this host has none for it."""
+    """The tunnel's local and remote address; None if this host has no local address for the VTEP."""
     ours, theirs = local_address(db, vtep.vni, vtep.version), ip_number(vtep.ip)
     return (ours, theirs[1]) if ours is not None and theirs else None
 
@@ -58,7 +58,7 @@ def vtep_rules(db: Engine, vtep: Vtep) -> Iterator[Rule]:
 
 
 def _learn(binding: Binding, cookie: int) -> Learn:
-    """Learn the source address as `mac_rules` would write it."""
+    """The `learn` action that adds a flow for the source MAC address, in the form that `mac_rules` uses."""
     specs = (
         LearnMatch(whole("metadata"), whole("metadata")),
         LearnMatch(whole("eth_src"), whole("eth_dst")),

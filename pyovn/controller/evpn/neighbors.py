@@ -1,7 +1,7 @@
 """Addresses exchanged with a routing daemon by way of the kernel.
 
 The daemon adds the addresses behind other VTEPs to the forwarding table (FDB) of a VXLAN device and to the neighbor table of a Linux
-bridge. The agent adds those of local ports to the FDB of another device and to the same bridge, for the daemon to advertise.
+bridge. ovn-controller adds those of local ports to the FDB of another device and to the same bridge, for the daemon to advertise.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ FLOOD = "00:00:00:00:00:00"
 
 
 class Neighbor(NamedTuple):
-    """An address that a routing daemon has added to a device's table; a fact, whose reference is any text."""
+    """An address that a routing daemon has added to a device's table. Stored as a fact under an arbitrary key."""
 
     family: Family
     device: str
@@ -150,4 +150,4 @@ def _table(db: Engine, key: tuple[Family, str]) -> Iterator[Table]:
 
 
 TABLES = each((USES, _table))
-"""The tables to read, with what they should contain."""
+"""The kernel tables to read, each with the addresses to advertise there."""

@@ -46,7 +46,7 @@ def config_of(db: Engine, vni: int) -> dict[str, str]:
 
 
 class LocalAddress(NamedTuple):
-    """An address of this host in an Ethernet VPN; without a VNI, the one for all others."""
+    """A tunnel address of this host in an Ethernet VPN. An address without a VNI is the default for all VNIs."""
 
     vni: int | None
     version: int

@@ -40,7 +40,7 @@ def _is_tunnel(row: vswitch.Port) -> bool:
 
 @query
 def held_tunnels(db: Engine) -> tuple[str, ...]:
-    """These tunnel ports on the integration bridge."""
+    """The EVPN tunnel ports on the integration bridge."""
     bridge = integration_bridge(db)
     return tuple(ref for ref in db.find(vswitch.Port, "external_ids", MARK) if bridge in db.find(vswitch.Bridge, "ports", ref))
 
@@ -56,7 +56,7 @@ def _by_udp_port(db: Engine, ref: str) -> Iterator[tuple[int, int]]:
 
 
 TUNNELS = index((some(vswitch.Port, _is_tunnel), _by_udp_port))
-"""The OpenFlow ports of these tunnels by UDP port."""
+"""The OpenFlow ports of the EVPN tunnels, keyed by UDP port."""
 
 
 @query

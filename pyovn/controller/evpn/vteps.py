@@ -20,7 +20,7 @@ FIRST_KEY = 1 << 31
 
 
 class Vtep(NamedTuple):
-    """Another VTEP of a switch."""
+    """A remote VTEP of a logical switch."""
 
     vni: int
     ip: str
@@ -59,7 +59,7 @@ REACHABLE = each((UDP_PORTS, _reachable))
 
 
 class PortKey(NamedTuple):
-    """The port key of a VTEP; the reference is its `repr`."""
+    """The port key of a VTEP. Keyed by the VTEP's `repr`."""
 
     number: int
 
@@ -127,7 +127,7 @@ def _by_mac(db: Engine, ref: str) -> Iterator[tuple[MacAddress, Vtep]]:
 
 
 MACS = index((Neighbor, _by_mac))
-"""The VTEPs behind which a MAC address is."""
+"""Maps each remote MAC address to its VTEPs."""
 
 
 @query

@@ -80,7 +80,7 @@ def _datapath(switch: vswitch.OpenvSwitch, bridge: vswitch.Bridge | None) -> Ite
 
 
 def _switch_settings(db: Engine, switch: vswitch.OpenvSwitch) -> Iterator[Operation]:
-    """Do not limit the number of VLAN tags, and set the index that distinguishes several agents on one host."""
+    """Do not limit the number of VLAN tags, and set the index that distinguishes several instances of ovn-controller on one host."""
     wanted: dict[str, str] = {} if switch.other_config.get(SwitchSettings.vlan_limit) == "0" else {SwitchSettings.vlan_limit: "0"}
     name = chassis_name(db)
     if name and f"{SwitchSettings.ovn_chassis_idx}{name}" not in switch.other_config:
@@ -95,7 +95,7 @@ def _switch_settings(db: Engine, switch: vswitch.OpenvSwitch) -> Iterator[Operat
 
 
 def free_index(switch: vswitch.OpenvSwitch) -> str:
-    """The index of this agent, which is part of its tunnels' names: empty for the first on a host, then a digit or letter."""
+    """The index of this ovn-controller, which is part of its tunnels' names: empty for the first on a host, then a digit or letter."""
     taken = {value for key, value in switch.other_config.items() if key.startswith(SwitchSettings.ovn_chassis_idx)}
     free = [index for index in ("", *"0123456789abcdefghijklmnopqrstuvwxyz") if index not in taken]
     return free[0] if free else ""
@@ -109,7 +109,7 @@ def chassis_index(db: Engine) -> str | None:
 
 
 def release_index(db: Engine) -> Iterator[Operation]:
-    """The operation that frees this agent's index for another one, if it has an index."""
+    """The operation that releases the index of this ovn-controller, if it has one."""
     ref, index = open_vswitch(db), chassis_index(db)
     if ref and index is not None:
         held = {f"{SwitchSettings.ovn_chassis_idx}{chassis_name(db)}": index}

@@ -40,7 +40,7 @@ FEATURES: dict[str, str] = {
     "ovn-sample-with-registers": "true",
     ChassisConfig.port_up_notif: "true",
 }
-"""The features of this agent; northd generates flows that need one only when every chassis has it."""
+"""The features of this ovn-controller. ovn-northd uses a feature only when every chassis has it."""
 
 _ECHOED: dict[str, str] = {
     ChassisConfig.ovn_chassis_mac_mappings: "",
@@ -58,7 +58,7 @@ _ECHOED: dict[str, str] = {
 
 @query
 def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
-    """The keys of Chassis.other_config that this agent maintains."""
+    """The keys of Chassis.other_config that ovn-controller maintains."""
     ref = open_vswitch(db)
     switch = db.get(vswitch.OpenvSwitch, ref) if ref else None
     bridge_ref = integration_bridge(db)

@@ -200,7 +200,7 @@ class CtZones:
 KEY = DatapathIds.ct_zone_limit
 MAX_LIMIT = 0xFFFFFFFF
 MADE = {"ovn-zone": "true"}
-"""The `external_ids` that mark the rows which the agent has created."""
+"""The `external_ids` that mark the rows which ovn-controller has created."""
 
 
 def _limit(options: Mapping[str, str]) -> int | None:

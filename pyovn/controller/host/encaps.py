@@ -168,7 +168,7 @@ def _misnamed(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 MISNAMED = each((vswitch.Port, _misnamed))
-"""Tunnel ports whose key has the old form, with the new one."""
+"""Tunnel ports whose key has the old format, each with its key in the new format."""
 
 
 def _missing(db: Engine, tunnel: Wanted) -> Iterator[Wanted]:
@@ -221,7 +221,7 @@ TUNNEL_CHANGES = (MISNAMED, MISSING, SURPLUS, STRAY, OUTDATED)
 
 
 def tunnel_operations(db: Engine) -> list[Operation]:
-    """The operations that make the tunnel ports as wanted. If nothing is to be done, this is cheap."""
+    """The operations that create, update and delete tunnel ports. Cheap if nothing has changed."""
     bridge = integration_bridge(db)
     if bridge is None or not chassis_ref(db):
         return []

@@ -35,16 +35,16 @@ def is_uncompiled(db: Engine) -> bool:
 
 
 class Grace:
-    """The zones and flushes that are spared."""
+    """The conntrack zones and connections whose flush is postponed."""
 
     def __init__(self, db: Engine) -> None:
         self.zones: dict[str, int] = {}
         """The zones without a user, by their last user's name."""
         self._db = db
         self._until: dict[str, float] = {}
-        """For each of them, the end of the wait for rows."""
+        """For each entry of `zones`, the deadline of the wait for rows."""
         self._suspects: set[str] = set()
-        """The users from before the last `suspect` that may be missing because of it."""
+        """The zone users at the last call of `suspect`, whose rows may be missing only temporarily."""
         self._suspects_until = NEVER
         self._awaited_northd = False
         self._flushes: dict[CtFlush, None] = {}
@@ -55,7 +55,7 @@ class Grace:
         self._suspects, self._suspects_until = set(users), now + GRACE_S
 
     def spare(self, unused: Mapping[str, int], now: float, *, is_loading: bool) -> None:
-        """Choose `zones` among the unused ones."""
+        """Choose the unused zones to keep, and store them in `zones`."""
         awaits_northd = bool(self._suspects) and is_uncompiled(self._db)
         if awaits_northd or self._awaited_northd:
             self._suspects_until = now + GRACE_S

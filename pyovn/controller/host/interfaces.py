@@ -34,7 +34,7 @@ def _by_iface_id(db: Engine, interface: str) -> Iterator[tuple[str, str]]:
     name = row.external_ids.get(InterfaceIds.iface_id) if row else None
     port_ref = port_of(db, interface) if row and name and ofport(db, interface) else None
     port = db.get(vswitch.Port, port_ref) if port_ref else None
-    # The agent's own tunnels belong to no logical port. Other tunnels may, and so may patch ports, as with os-vif's per_port_bridge.
+    # ovn-controller's own tunnels belong to no logical port. Other tunnels may, and so may patch ports, as with os-vif's per_port_bridge.
     if name and port and PortIds.ovn_chassis_id not in port.external_ids:
         yield name, interface
 

@@ -82,7 +82,7 @@ WANTED = each((sb.Mirror, _wanted))
 
 
 class Held(NamedTuple):
-    """A mirror that this agent created, and the port of its tunnel, if any."""
+    """A mirror that ovn-controller created, and the port of its tunnel, if any."""
 
     mirror: str
     tunnel: str | None
@@ -97,7 +97,7 @@ def _held(db: Engine, ref: str) -> Iterator[tuple[str, Held]]:
 
 
 HELD = index((vswitch.Mirror, _held))
-"""By name."""
+"""The mirrors that ovn-controller created, keyed by name."""
 
 
 def _name(_: Engine, wanted: Wanted) -> Iterator[tuple[str, Wanted]]:

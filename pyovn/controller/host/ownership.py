@@ -1,15 +1,15 @@
 """Decides which machine keeps a chassis name that two use, so that they do not undo each other's writes forever.
 
-A Chassis row that describes another machine is either left over, as after a change of address, or in use. To find out, an agent starts
-an election: it writes a key with its rank into `Chassis_Private.external_ids`, and every live agent of that name adds its own. An agent
-that already uses the row ranks first, and among those the one that started first. An agent that sees a better rank loses. One that
-has not lost after `ELECTION_S` wins, and deletes the keys.
+A Chassis row that describes another machine is either left over, as after a change of address, or in use. To find out, an instance of
+ovn-controller starts an election: it writes a key with its rank into `Chassis_Private.external_ids`, and every live instance of that name
+adds its own. An instance that already uses the row ranks first, and among those the one that started first. An instance that sees a better
+rank loses. One that has not lost after `ELECTION_S` wins, and deletes the keys.
 
-- An agent that has not used the row writes nothing but its key until it has won. The others go on working meanwhile.
-- The first write of each agent deletes the keys that it has seen, and live agents write theirs again. So no dead agent wins.
+- An instance that has not used the row writes nothing but its key until it has won. The others go on working meanwhile.
+- The first write of each instance deletes the keys that it has seen, and live instances write theirs again. So no dead instance wins.
 - The loser writes nothing until the Chassis row is deleted, its own name changes, or it is restarted.
 - If the holder answers too late, both use the row. Each then notices the other's writes, and a new election ends that.
-- Upstream's agent never answers. A winner whose row is overwritten right after the election therefore gives up.
+- Upstream's ovn-controller never answers. A winner whose row is overwritten right after the election therefore gives up.
 """
 
 from __future__ import annotations
@@ -79,12 +79,12 @@ def registered(db: Engine) -> Registered | None:
 
 
 class Ownership:
-    """This agent's part in elections."""
+    """The state of this ovn-controller in elections for its chassis name."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
         self.rival = ""
-        """The other machine that has, or may have, the name. Unless this is empty, the agent writes only `operations`."""
+        """The other machine that has, or may have, the name. Unless this is empty, ovn-controller writes only `operations`."""
         self._lost_row = ""
         self._name: str | None = None
         self._own: set[Machine] = set()
@@ -96,19 +96,19 @@ class Ownership:
         self._stale: set[str] = set()
         """Keys to delete: those that were there when the election began or ended."""
         self._leftover: Machine | None = None
-        """The description in a row that this agent has won, until it is overwritten."""
+        """The other machine's description in the Chassis row after a won election, until it is overwritten."""
         self._took_over_at = -NEVER
         self._releases: Counter[str] = Counter()
         self._releases_since = 0.0
 
     @property
     def has_lost(self) -> bool:
-        """Whether `rival` is certain."""
+        """Whether this host has lost the chassis name to `rival`."""
         return bool(self._lost_row)
 
     @property
     def _key(self) -> str:
-        """The MAC address is random for each process."""
+        """This process's election key. It contains a MAC address that is random for each process."""
         facts = process(self._db)
         return f"{KEY_PREFIX}{facts.startup_ms}-{facts.bridge_mac}-{self._elections}"
 
@@ -143,7 +143,7 @@ class Ownership:
             self.rival = "" if self._is_holder else str(rows.machine)
 
     def released(self, port: str, now: float) -> None:
-        """This host has released a port that was bound to its chassis."""
+        """Record that this host has released a port that was bound to its chassis."""
         if now > self._releases_since + ELECTION_S:
             self._releases, self._releases_since = Counter(), now
         self._releases[port] += 1
@@ -198,5 +198,5 @@ class Ownership:
         return [Mutate(sb.ChassisPrivate, by_uuid(rows.private), changes)] if changes else []
 
     def due(self, now: float) -> float:
-        """When the election ends. A paused agent does not end it."""
+        """When the election ends. It does not end while ovn-controller is paused."""
         return self._ends if self._ends > now else NEVER

@@ -20,7 +20,7 @@ KEYS = {"localnet": PortIds.ovn_localnet_port, "l2gateway": PortIds.ovn_l2gatewa
 
 
 MARKS = (*KEYS.values(), PortIds.ovn_l3gateway_port, PortIds.ovn_logical_patch_port)
-"""Keys in external_ids that mark an agent's patch ports; the last two are from releases with one for each router port."""
+"""Keys in external_ids that mark ovn-controller's patch ports. The last two are from releases with a patch port for each router port."""
 
 
 class Half(NamedTuple):
@@ -79,11 +79,11 @@ def _unmarked(db: Engine, half: Half) -> Iterator[tuple[str, Half]]:
 
 
 UNMARKED = each((WANTED, _unmarked))
-"""Existing patch ports that the agent has not created. It adopts and marks them."""
+"""Existing patch ports that ovn-controller has not created. It adopts and marks them."""
 
 
 def _is_of(db: Engine, port: vswitch.Port, integration: str) -> bool:
-    """Whether a patch port belongs to this integration bridge; others belong to another agent."""
+    """Whether a patch port belongs to this integration bridge, and not to another ovn-controller."""
     if integration in db.find(vswitch.Bridge, "ports", port.uuid) or port.name.endswith(f"-to-{bridge_name(db)}"):
         return True
     return any(integration in db.find(vswitch.Bridge, "ports", peer.uuid) for peer in _peers(db, port))

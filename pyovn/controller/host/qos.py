@@ -38,7 +38,7 @@ class Wanted(NamedTuple):
 
     @property
     def columns(self) -> dict[str, dict[str, str]]:
-        """The columns of its row."""
+        """The columns of the Queue row."""
         return {"other_config": dict(self.limits), "external_ids": {QueueIds.ovn_port: self.logical_port}}
 
 
@@ -109,7 +109,7 @@ def _is_ours(row: vswitch.QoS) -> bool:
 
 
 def _outdated(db: Engine, ref: str) -> Iterator[Edit]:
-    """The queues of this agent's QoS rows that are missing, changed or not needed."""
+    """The queues of ovn-controller's QoS rows that are missing, changed or not needed."""
     row, port = db.get(vswitch.QoS, ref), next(iter(db.find(vswitch.Port, "qos", ref)), "")
     if row is None:
         return

@@ -32,7 +32,7 @@ def _settings(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 SETTINGS = index((vswitch.OpenvSwitch, _settings))
-"""Each key separately, because the row changes with every command on the host."""
+"""The settings, indexed by key so that queries do not depend on the whole row, which changes with every command on the host."""
 
 
 def raw_setting(db: Engine, key: str) -> str | None:

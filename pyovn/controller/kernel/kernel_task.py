@@ -1,4 +1,4 @@
-"""A task that keeps kernel tables in sync with the agent, and reports the entries that routing daemons and other programs add."""
+"""A task that keeps kernel tables in sync with ovn-controller, and reports the entries that routing daemons and other programs add."""
 
 from __future__ import annotations
 
@@ -21,15 +21,16 @@ class Tables(Protocol[WantedTable]):
         """The file descriptor that becomes readable when the tables change."""
 
     def follow(self, wanted: Collection[WantedTable]) -> Mapping[Any, object] | None:
-        """Update the tables; returns new facts for the agent by reference, or None if nothing has changed."""
+        """Update the tables; returns new facts for ovn-controller by reference, or None if nothing has changed."""
 
     def close(self) -> None:
-        """Stop, and leave everything as it is."""
+        """Stop monitoring, and leave the kernel's entries unchanged."""
 
 
 class KernelTask(Generic[W]):
-    """Synchronizes one kind of kernel table. `make` is called when tables are first needed, and `fact` is the type of the facts for the
-    agent."""
+    """Synchronizes one kind of kernel table. `make` is called when tables are first needed, and `fact` is the type of the facts for
+    ovn-controller.
+    """
 
     def __init__(self, loop: Loop, agent: Controller, wanted: Each[W], fact: type, make: Callable[[], Tables[W]]) -> None:
         self._loop = loop
@@ -57,7 +58,7 @@ class KernelTask(Generic[W]):
         return NEVER
 
     def close(self) -> None:
-        """Remove what the agent has written if the host leaves the network; keep it if the agent only restarts."""
+        """Remove ovn-controller's entries if the host leaves the network; keep them on a restart."""
         if self._tables is not None:
             self.turn(0.0)
             self._loop.forget(self._tables.fileno())

@@ -42,12 +42,12 @@ class Entry(NamedTuple):
 
     @property
     def is_ours(self) -> bool:
-        """Whether OVN has written it. The kernel itself adds static entries for multicast addresses."""
+        """Whether OVN has written the entry. The kernel itself adds static entries for multicast addresses."""
         is_static = self.state & (_STATIC | _PERMANENT) == _STATIC and not self.flags & _LEARNED_ELSEWHERE
         return is_static and bool(self.mac) and not mac_from_text(self.mac) >> 40 & 1
 
     def as_neighbor(self, table: Table) -> Neighbor | None:
-        """The entry as the agent sees it: an address learned by a routing daemon, or a remote VTEP for BUM traffic."""
+        """The entry as ovn-controller sees it: an address learned by a routing daemon, or a remote VTEP for BUM traffic."""
         floods = table.family is Family.FDB and self.mac == FLOOD and self.state & _STATIC and self.state & _PERMANENT
         is_learned = self.flags & _LEARNED_ELSEWHERE and (table.family is Family.FDB or (self.state & _STATIC and self.mac != FLOOD))
         if not self.ip or not self.mac or not (floods or is_learned):
@@ -56,7 +56,7 @@ class Entry(NamedTuple):
 
 
 class NeighborTables:
-    """Keeps tables as wanted, and reports the entries of other programs."""
+    """Writes the desired entries to the neighbor tables, and reports the entries of other programs."""
 
     def __init__(self) -> None:
         self._netlink = Netlink(is_strict=True)
@@ -83,7 +83,7 @@ class NeighborTables:
         return changed
 
     def close(self) -> None:
-        """Stop, and leave everything as it is."""
+        """Stop monitoring, and leave the kernel's entries unchanged."""
         self._netlink.close()
         self._watch.close()
 
@@ -141,7 +141,7 @@ def _entry(state: int, flags: int, attrs: dict[int, bytes]) -> Entry:
 
 
 def _index(device: str) -> int:
-    """The number of a device; 0 if it does not exist."""
+    """The ifindex of a device; 0 if it does not exist."""
     try:
         return socket.if_nametoindex(device)
     except OSError:

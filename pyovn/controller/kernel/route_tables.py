@@ -28,7 +28,7 @@ _FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 
 
 class RouteTables:
-    """Keeps routing tables as wanted, and reports the routes of other programs."""
+    """Writes the desired routes to the routing tables, and reports the routes of other programs."""
 
     def __init__(self) -> None:
         self._netlink = Netlink(is_strict=True)
@@ -61,7 +61,7 @@ class RouteTables:
         return foreign
 
     def close(self) -> None:
-        """Stop, and leave everything as it is."""
+        """Stop monitoring, and leave the kernel's routes unchanged."""
         self._netlink.close()
         self._watch.close()
 

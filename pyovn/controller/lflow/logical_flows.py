@@ -125,7 +125,7 @@ def _present(_: Engine, kind: Kind) -> Iterator[tuple[Kind, bool]]:
 
 
 PRESENT = index((MEMBERS, _present))
-"""Whether any datapath of a group is in use here; a further one does not affect queries that read this."""
+"""Whether any datapath of a group is local. Another local datapath does not invalidate the queries that read this index."""
 
 
 def kinds(group: str | None) -> tuple[Kind, ...]:
@@ -182,7 +182,7 @@ def tunnel_port(db: Engine, logical_port: str) -> int | None:
 
 @query
 def has_own_zone(db: Engine, datapath: str) -> bool:
-    """Whether a router's SNAT must use a certain conntrack zone, which then is the common one, too."""
+    """Whether a router's SNAT must use a configured conntrack zone, which is then also its common zone."""
     row = db.get(sb.DatapathBinding, datapath)
     return row is not None and DatapathIds.snat_ct_zone in row.external_ids
 

@@ -1,7 +1,7 @@
 """The OpenFlow session with the switch. It sends the differences between installed and desired flows in atomic bundles.
 
-A new session begins with one bundle that adds the missing flows and deletes the obsolete ones (`survey.py`). So a restart of the agent or
-the switch loses no packets. A large bundle is sent over several event loop iterations.
+A new session begins with one bundle that adds the missing flows and deletes the obsolete ones (`survey.py`). So a restart of ovn-controller
+or the switch loses no packets. A large bundle is sent over several event loop iterations.
 """
 
 from __future__ import annotations
@@ -123,9 +123,9 @@ class Switch:
         """The meters that are installed in the switch."""
         self._bundle = 0
         self._sending: Iterator[None] | None = None
-        """The remaining turns of the update that is being sent."""
+        """The remaining steps of the update that is being sent."""
         self._is_first = False
-        """Whether that update is the one with all flows."""
+        """Whether the update that is being sent contains all flows."""
         self._repeats = False
         self._has_flows = False
         """Whether the switch had flows at the start of the session that have not been compared yet."""
@@ -192,7 +192,7 @@ class Switch:
             self._send_message(MeterMod(MeterCommand.DELETE, number))
 
     def take_unnamed(self) -> list[tuple[int, int]]:
-        """The groups and meters that no flow uses any more, whether installed, refused, or hidden by another flow in the same place."""
+        """The groups and meters that no flow uses any more, whether installed, refused, or hidden by another flow with the same key."""
         if not self.unnamed:
             return []
         hidden = [rule.actions for held in self.desired.shared.values() for rule in held]
@@ -377,7 +377,7 @@ class Switch:
         self, first: Sequence[FlowMod | GroupMod], changes: Iterable[Difference], is_needed: Callable[[Difference], bool],
         survey: Survey | None = None,
     ) -> Iterator[None]:  # fmt: skip
-        """Send one bundle with the changes that are needed, then a barrier; pauses after each turn's share."""
+        """Send one bundle with the needed changes, then a barrier. Yields after each batch."""
         sent_before, left = self.sent, iter(changes)
         bundled: Bundled = {}
         is_owed = self._is_first
@@ -400,7 +400,7 @@ class Switch:
             self._finish()
 
     def _send_portion(self, changes: list[Difference], needed: list[Difference], bundled: Bundled, survey: Survey | None) -> None:
-        """Some flows, after the meters and groups that they are the first to use."""
+        """Send a batch of flows, preceded by the meters and groups that they are the first to use."""
         groups, meters = self._count(changes)
         for number in meters:
             self._put_meter(number)
@@ -444,7 +444,7 @@ class Switch:
         self._barriers[self._send_message(BarrierRequest())] = self._sent
 
     def _taken(self, place: RuleKey, content: Content | None) -> Content | None:
-        """The content that the switch has for a key after this was sent. None if it was refused."""
+        """The content that the switch has for a key after `content` was sent. None if it was refused."""
         return None if self._refused and place in self._refused and self._refused[place] == content else content
 
     def _count(self, changes: list[Difference]) -> tuple[list[int], list[int]]:
@@ -511,7 +511,7 @@ _NAMING = frozenset({Group, Meter, Controller, Clone, Ct, WriteActions})
 
 
 def _numbers(actions: Actions) -> Iterator[tuple[int, int]]:
-    """(0, group) and (1, meter) for each one in the actions."""
+    """(0, number) for each group and (1, number) for each meter in the actions."""
     for action in actions:
         if isinstance(action, Group):
             yield 0, action.group_id

@@ -1,4 +1,4 @@
-"""Compares the switch's flows at the start of a session with the desired ones, so that a restarted agent sends only differences."""
+"""Compares the switch's flows at the start of a session with the desired flows, so that only differences are sent after a restart."""
 
 from __future__ import annotations
 

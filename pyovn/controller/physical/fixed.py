@@ -30,7 +30,7 @@ def _flag(flag: int, mask: int | None = None) -> Match:
 
 
 def _output() -> Iterator[Rule]:
-    """From the end of the ingress to the start of the egress pipeline, by default."""
+    """The default flows from the end of the ingress pipeline to the start of the egress pipeline."""
     yield Rule(T.OUTPUT_LARGE_PACKET_DETECT, 0, ANY, (resubmit(T.REMOTE_OUTPUT),))
     yield Rule(T.OUTPUT_LARGE_PACKET_PROCESS, 10, _flag(LogicalFlag.ALLOW_LOOPBACK), (resubmit(T.LOCAL_OUTPUT),))
     yield Rule(T.OUTPUT_LARGE_PACKET_PROCESS, 0, ANY, (resubmit(T.REMOTE_OUTPUT),))
@@ -60,7 +60,7 @@ def _conntrack() -> Iterator[Rule]:
     )
     for table, eth_type, load in loads:
         kind: dict[str, Asked] = {} if eth_type is None else {"eth_type": eth_type}
-        # OVN loads the value twice for the first packet, and flows are compared with OVN's.
+        # Upstream loads the value twice for the first packet, and tests compare these flows with upstream's.
         actions: tuple[tuple[int, Actions], ...] = ((NEW, (load, load)), (ESTABLISHED, (load,)))
         for state, actions_of_state in actions:
             yield Rule(table, 100, Match.of({**kind, "ct_state": (state | TRACKED, state | TRACKED)}), actions_of_state)

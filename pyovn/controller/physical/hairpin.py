@@ -70,7 +70,7 @@ def balanced_datapaths(db: Engine, ref: str) -> tuple[str, ...]:
 
 
 def is_balanced_here(db: Engine, row: sb.LoadBalancer) -> bool:
-    """Whether there is such a datapath; a further one does not affect queries that ask this."""
+    """Whether the load balancer applies on any local datapath. Another such datapath does not invalidate the calling queries."""
     groups = (row.datapath_group, row.ls_datapath_group, row.lr_datapath_group)
     return any(PRESENT(db, kind) for group in groups for kind in kinds(group)) or any(is_local(db, each) for each in row.datapaths)
 

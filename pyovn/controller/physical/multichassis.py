@@ -61,7 +61,7 @@ ON_SEVERAL = some(sb.PortBinding, _is_on_several)
 
 
 def multichassis_rules(db: Engine, ref: str) -> Iterator[Rule]:
-    """The flows of such a port that is plugged in here."""
+    """The flows of a multi-chassis port that is plugged in on this host."""
     row, spot = db.get(sb.PortBinding, ref), port_keys(db, ref)
     if row is None or spot is None or plug_of(db, ref) is None or localnet_of(db, row.datapath) is None:
         return
@@ -100,7 +100,7 @@ def mtu_of(db: Engine, logical_port: str) -> int:
 
 
 def _limits(spot: PortKeys, longest: int) -> Iterator[Rule]:
-    """Longer packets from and to the port are answered by an error."""
+    """The flows that answer packets longer than `longest`, from or to the port, with an ICMP error."""
     for family in FAMILIES:
         refused = (_error(family, longest - ETHERNET),)
         for register in (INPORT, OUTPORT):
@@ -111,7 +111,7 @@ def _limits(spot: PortKeys, longest: int) -> Iterator[Rule]:
 
 
 def _error(family: Family, mtu: int) -> Action:
-    """The action that makes the agent send an ICMP error with the usable MTU back to the sender."""
+    """The action that makes ovn-controller send an ICMP error with the usable MTU back to the sender."""
     loopback = int(LogicalFlag.ALLOW_LOOPBACK)
     value = Note(b"ovn\0" + NOTE_KINDS[family.note].to_bytes(2, "big") + bytes(2) + mtu.to_bytes(family.size, "big"))
     back = (*_exchanged(INPORT, OUTPORT), *_exchanged("eth_dst", "eth_src"), *_exchanged(family.destination, family.source))

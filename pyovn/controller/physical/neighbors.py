@@ -53,7 +53,7 @@ def _router_link(db: Engine, ref: str) -> RouterLink | None:
 
 
 def neighbor_rules(spot: PortKeys, mac: int, address: tuple[int, int], priority: int, cookie: int) -> Iterator[Rule]:
-    """The flows by which a router port finds a neighbor's MAC address, and notices that it knows it; `address` is IP version and number."""
+    """The flows for `get_arp` and `lookup_arp`, or their IPv6 forms, for one neighbor. `address` is (IP version, number)."""
     version, number = address
     wanted, seen = ("reg0", "reg0") if version == 4 else ("xxreg1", "xxreg0")
     yield Rule(OFTable.MAC_BINDING, priority, spot.match(OUTPORT, **{wanted: number}), (put("eth_dst", mac), FOUND), cookie)

@@ -63,7 +63,7 @@ def linked_to(db: Engine, row: sb.PortBinding) -> str | None:
 
 
 def _returned(db: Engine, spot: PortKeys, zone: int) -> Iterator[Rule]:
-    """Packets from a port return where those of their connection came from, according to the other port's conntrack zone."""
+    """The flows that return a port's packets through the tunnel stored in their connection, in the other port's conntrack zone."""
     first, second = {FLAGS: (0, AGAIN)}, {FLAGS: (AGAIN, AGAIN)}
     ask = (put(FLAGS, AGAIN, AGAIN), put(PORT_ZONE, zone, 0xFFFF), Ct(zone=bits(PORT_ZONE, 0, 16), table=OFTable.LOCAL_OUTPUT))
     yield Rule(OFTable.LOCAL_OUTPUT, 110, spot.match(INPORT, **first, eth_type=ETH_IPV4), ask, spot.cookie)

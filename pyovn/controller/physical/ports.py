@@ -146,7 +146,7 @@ class Plug(NamedTuple):
 
 @query
 def plug_of(db: Engine, ref: str) -> Plug | None:
-    """None if no interface of this host belongs to the logical port."""
+    """The OpenFlow port and VLAN tag of a logical port; None if it has no interface on this host."""
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return None
@@ -237,7 +237,7 @@ def _plugged(db: Engine, ref: str, spot: PortKeys, plug: Plug) -> Iterator[Rule]
 
 
 def _arrivals(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug) -> Iterator[Rule]:
-    """Frames from the port's interface enter its datapath."""
+    """The flows that pass frames from the port's interface into its datapath."""
     table, actions = OFTable.PHYSICAL_TO_LOGICAL, enter(db, row, spot, plug)
     wire, untag = untagged(plug)
     if plug.nested:
@@ -273,7 +273,7 @@ def enter(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug, also: Act
 
 
 def _peered(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
-    """A patch between datapaths: a packet that leaves here enters there with cleared registers."""
+    """The flows of a patch between datapaths: a packet enters the peer's datapath with cleared registers."""
     peer = peer_of(db, ref)
     other = any_port_keys(db, peer) if peer else None
     if peer is None or other is None:
@@ -287,7 +287,7 @@ def _peered(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
 
 
 def _remote(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
-    """A port on another host: reached by a common physical network, else through a tunnel."""
+    """The flows for a port on another host, which is reached by a common physical network or else through a tunnel."""
     away = remote_bindings(db, row.uuid)
     if not away and (row.chassis is None or row.type != EXTERNAL):
         return
@@ -306,7 +306,7 @@ def _remote(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
 def _tunnelled(
     db: Engine, spot: PortKeys, places: tuple[RemoteBinding, ...], *, before: Actions = (), returns: bool = False
 ) -> Iterator[Rule]:
-    """Through a tunnel to each of these hosts, then on to local ports; a packet that `returns` may leave by its input port."""
+    """The flows that tunnel a packet to each of these hosts, then deliver it locally. With `returns`, it may leave by its input port."""
     for number, sent in copies(db, places, spot.datapath, spot.port):
         match = spot.match(OUTPORT, **{PORT_ZONE: (number << 16, 0xFFFF0000)})
         actions: Actions = (*before, *sent, resubmit(OFTable.REMOTE_VTEP_OUTPUT))
@@ -396,5 +396,5 @@ def other_gateways(db: Engine, ref: str) -> Iterator[str]:
 
 @query
 def gateway_tunnels(db: Engine, ref: str) -> tuple[TunnelPath, ...]:
-    """The tunnels to these chassis."""
+    """The tunnels to the chassis in `other_gateways`."""
     return tuple(way for chassis in other_gateways(db, ref) if (way := tunnel_to(db, chassis, None)))

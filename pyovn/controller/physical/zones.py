@@ -32,7 +32,7 @@ _REMOTE = index((some(sb.Chassis, _is_remote), _remote))
 
 
 def remote_zone_output_rules(db: Engine, _: str) -> Iterator[Rule]:
-    """Send a copy through a tunnel to each of them, unless the packet came from a tunnel."""
+    """Tunnel a copy to each gateway of another availability zone, unless the packet came from a tunnel."""
     ways = [way for ref in _REMOTE(db, "") if (way := tunnel_to(db, ref, None))]
     copies: Actions = ()
     for before, way in zip((None, *ways), ways):
@@ -52,7 +52,7 @@ def _written(kind: str) -> Actions:
 
 
 def remote_zone_input_rules(db: Engine, tunnel: Tunnel) -> Iterator[Rule]:
-    """Such packets from another availability zone enter the ingress pipeline, as if the neighbor were here."""
+    """Neighbor advertisements from another availability zone enter the ingress pipeline, as if the neighbor were local."""
     for ref in db.find(sb.Chassis, "name", tunnel.chassis):
         row = db.get(sb.Chassis, ref)
         if row is None or not _is_remote(row):

@@ -17,7 +17,7 @@ _SEVERITIES = {code: name for name, code in SEVERITY_CODES.items()}
 
 
 def line(request: Request) -> str | None:
-    """The line for a packet; None for a request without verdict and severity."""
+    """The log line for a packet; None for a request without verdict and severity."""
     payload = request.payload
     if len(payload) < 2:
         return None
@@ -29,7 +29,7 @@ def line(request: Request) -> str | None:
 
 
 def write(request: Request) -> bool:
-    """Write the line."""
+    """Log the packet."""
     text = line(request)
     if text is not None:
         log.info("%s", text)

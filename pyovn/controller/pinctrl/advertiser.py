@@ -110,7 +110,7 @@ class Advertiser:
                 yield packet
 
     def due(self) -> float:
-        """When the next one is due."""
+        """When the next advertisement is due."""
         return self._timers.due()
 
 

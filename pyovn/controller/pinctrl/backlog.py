@@ -42,7 +42,7 @@ class Backlog:
         return len(self._urgent) + len(self._ordinary)
 
     def add(self, packet: PacketIn, now: float, *, is_urgent: bool = False, is_early: bool = False) -> None:
-        """Queue a packet. An early one waits for `release_early`."""
+        """Queue a packet. A packet that arrives before the southbound rows that it needs waits for `release_early`."""
         values = {at: value for at, value, _ in packet.metadata.terms}
         sender = values.get(slot.IN_PORT), values.get(METADATA.slot), values.get(INPORT.slot)
         queue = self._early if is_early else self._urgent if is_urgent else self._ordinary
@@ -53,7 +53,7 @@ class Backlog:
                 self._warn(now)
 
     def release_early(self, now: float) -> None:
-        """The packets that have waited for the southbound rows can be served."""
+        """Release the packets that have waited for the southbound rows."""
         while self._early:
             self.add(self._early.popleft(), now)
 

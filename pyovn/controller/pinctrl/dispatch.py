@@ -112,7 +112,7 @@ class Dispatcher:
         self._backlog = Backlog(db)
 
     def take_all(self, packets: Iterable[PacketIn], now: float, *, has_rows: bool) -> None:
-        """Queue packets, and serve a turn's share. Until the southbound rows have arrived, those that need them wait."""
+        """Queue packets, and serve one batch. Packets that need southbound rows wait until the rows have arrived."""
         if has_rows:
             self._backlog.release_early(now)
         for packet in packets:
@@ -222,7 +222,7 @@ class Dispatcher:
         return reply is not None
 
     def _resume(self, request: Request, frame: bytes | None) -> bool:
-        """A paused packet continues as `frame`, or unchanged."""
+        """Resume a paused packet, replaced by `frame` or unchanged."""
         self._out.append(Resume(replace(request.packet, data=frame or request.frame)))
         return frame is not None
 
@@ -279,7 +279,7 @@ PAUSED: dict[Opcode, Callable[[bytes, bytes], bytes | None]] = {
 """Services that replace a paused packet by a reply."""
 
 WITHOUT_ROWS = frozenset({*MADE, *PAUSED, Opcode.LOG, Opcode.PUT_ICMP4_INNER_IP4_SRC}) - {Opcode.PUT_ND_RA_OPTS}
-"""Services that get all they need from the flow."""
+"""Services that need no southbound rows."""
 
 LEARNED: dict[Opcode, Callable[[Request], LearnedEntry | None]] = {
     Opcode.PUT_ARP: neighbor4,

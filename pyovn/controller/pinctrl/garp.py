@@ -188,7 +188,7 @@ class GarpSender:
         self._again = self._last_learned
 
     def due(self) -> float:
-        """When the next one is due."""
+        """When the next announcement is due."""
         return self._timers.due()
 
 

@@ -82,7 +82,7 @@ def may_be_answered(frame: bytes, ip: Ip) -> bool:
 
 
 def _is_error(frame: bytes, ip: Ip) -> bool:
-    """No error is sent for an error (RFC 1122 3.2.2, RFC 4443 2.4); ICMPv6 type 0 is not one."""
+    """Whether the packet is an ICMP error, which gets no error in reply (RFC 1122 3.2.2, RFC 4443 2.4). ICMPv6 type 0 does not count."""
     if ip.version == 4:
         return ip.protocol == ICMP and ip.data < ip.end and frame[ip.data] in (3, 4, 5, 11, 12)
     return ip.protocol == ICMPV6 and ip.data < ip.end and 0 < frame[ip.data] < 128

@@ -40,7 +40,7 @@ HEARD, SENT_TO, STATIONS = OFTable.MAC_CACHE_USE, OFTable.MAC_BINDING, OFTable.L
 
 
 class Ageing(NamedTuple):
-    """A row that ages."""
+    """A MAC_Binding or FDB row that expires when unused."""
 
     table: type[sb.MACBinding] | type[sb.FDB]
     row: str

@@ -96,7 +96,7 @@ class GroupMembers:
 
 @dataclass(slots=True)
 class Table:
-    """The groups of a switch, most recently heard last; the multicast routers' ports are a group with a name of its own."""
+    """The groups of a switch, most recently reported last. The multicast routers' ports form the group `ROUTERS_ADDRESS`."""
 
     of: Snooped
     groups: dict[str, GroupMembers] = field(default_factory=dict)
@@ -109,7 +109,7 @@ class Snooper:
 
     db: Engine
     tables: dict[int, Table] = field(default_factory=dict)
-    """By the switch's key."""
+    """The snooping tables, keyed by the switch's tunnel key."""
     asking: dict[Querier, float] = field(default_factory=dict)
     """When each querier sends next."""
     changed: bool = True

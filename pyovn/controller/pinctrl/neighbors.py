@@ -52,7 +52,7 @@ def _solicit(mac: bytes, target: int) -> bytes:
 
 
 def ask(mac: int, source: tuple[int, int], target: tuple[int, int]) -> bytes:
-    """A request to all for `target`, from `mac` with address `source`. Addresses are (version, number)."""
+    """A broadcast ARP request or multicast solicitation for `target`, from `mac` with address `source`. Addresses are (version, number)."""
     own = mac.to_bytes(6, "big")
     if target[0] == 4:
         return arp_question(BROADCAST.to_bytes(6, "big"), own, source[1], target[1])

@@ -52,7 +52,7 @@ ASKED = each((sb.ECMPNexthop, _asked))
 
 
 class NextHopResolver:
-    """Sends the requests."""
+    """Sends ARP and ND requests for next hops."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
@@ -67,5 +67,5 @@ class NextHopResolver:
                 self._timers.schedule(question, now + min(FIRST_S * 2 ** min(times - 1, DOUBLINGS), longest_s or MAX_S))
 
     def due(self) -> float:
-        """When the next one is due."""
+        """When the next request is due."""
         return self._timers.due()

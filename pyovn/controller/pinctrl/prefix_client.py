@@ -40,7 +40,7 @@ class Prefix(NamedTuple):
     length: int
 
     def __str__(self) -> str:
-        """In the usual notation."""
+        """The prefix in CIDR notation."""
         return f"{IPv6Address(self.address)}/{self.length}"
 
 

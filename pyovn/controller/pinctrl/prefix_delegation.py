@@ -62,7 +62,7 @@ def _uplink(db: Engine, ref: str) -> Iterator[tuple[str, Uplink]]:
 
 
 UPLINKS = index((sb.PortBinding, _uplink))
-"""By router: where this chassis sends requests."""
+"""The uplinks on which this chassis sends requests, keyed by router."""
 
 
 def _wish(db: Engine, ref: str) -> Iterator[PrefixRequest]:
@@ -96,7 +96,7 @@ class Delegations:
                 yield enter(frame_of(wish.uplink, message), wish.uplink.datapath, wish.uplink.port)
 
     def due(self) -> float:
-        """When the next one is due."""
+        """When the next DHCPv6 message is due."""
         return self._timers.due()
 
     def receive(self, request: Request, now: float) -> bool:

@@ -48,7 +48,7 @@ class Target(NamedTuple):
     port: int
     """The port from which replies come."""
     entry: int
-    """The port to which checks are sent: the same, except for network functions."""
+    """The port to which checks are sent. Equal to `port`, except for network functions."""
     protocol: int
     version: int
     ip: int
@@ -195,7 +195,7 @@ class Prober:
         return True
 
     def _receive_tcp(self, probe: Probe, data: bytes, now: float) -> bool:
-        """An opened connection is reset."""
+        """Handle the reply to a TCP check, and reset the connection if the target accepted it."""
         try:
             segment = tcp.parse(data)
         except Malformed:

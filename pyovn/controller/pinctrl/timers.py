@@ -45,5 +45,5 @@ class Timers(Generic[Key]):
             self.schedule(key, now)
 
     def due(self) -> float:
-        """When the next one is due."""
+        """When the next timer expires."""
         return self._queue.earliest()
