@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from pyovn.ovsdb.engine.database import Committed
 from pyovn.ovsdb.errors import OvsdbError
-from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Update, by_uuid
+from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Named, Update, by_uuid
 from pyovn.schemas import nb, sb
 from tests.northd.compiled import port, router, router_port, switch, towards
 from tests.northd.differential import dump_of
@@ -184,3 +184,26 @@ def test_long_running_standby_frees_the_state_of_deleted_rows(monkeypatch) -> No
     assert first.db.looks == looks
     pair.hand_over(first)
     assert first.transactions == sent
+
+
+def test_replaced_switch_and_its_port_bindings_change_in_one_transaction() -> None:
+    """A restore of the northbound database replaces all rows. A host that saw a state without the port would flush its connections."""
+    pair = Pair()
+    pair.load([*switch(port("vm", f"{MAC} 10.0.0.2")), nb.NBGlobal("global")])
+    (old,), counts, transact = pair.southbound(sb.PortBinding), [], pair.northd.sb.transact
+
+    def transact_and_count(operations):
+        pending = transact(operations)
+        counts.append(len(pair.southbound(sb.PortBinding)))
+        return pending
+
+    pair.northd.sb.transact = transact_and_count
+    pair.say(
+        Delete(nb.LogicalSwitch, by_uuid("sw")),
+        Insert(nb.LogicalSwitchPort, {"name": "vm"}, uuid_name="vm"),
+        Insert(nb.LogicalSwitch, {"name": "sw", "ports": (Named("vm"),)}),
+    )
+    (new,) = pair.southbound(sb.PortBinding)
+    assert set(counts) == {1}
+    assert new.datapath != old.datapath
+    assert {group.ports for group in pair.southbound(sb.MulticastGroup)} == {(new.uuid,)}

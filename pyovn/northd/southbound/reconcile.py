@@ -90,7 +90,7 @@ class Reconciler:
         self._keys: dict[str, Key] = {}
         """The key of each row, by uuid."""
         self.spare: dict[str, Table] = {}
-        """Duplicates: rows with the key of another row, by uuid."""
+        """Duplicates and replaced rows, which have the key of another row, by uuid."""
         self._datapaths: dict[Hashable, str] = {}
         """Maps the uuids of switches and routers to the uuids of their datapaths."""
         self._unsettled: dict[Key, None] = {}
@@ -101,7 +101,7 @@ class Reconciler:
         self._missed: set[Key] = set()
         """Rows that are not wanted, though sets of references name them."""
         self.is_replacing = False
-        """Whether the latest operations delete bindings whose replacements the next transaction inserts."""
+        """Whether the latest operations replace bindings. The next transaction may have to restore weak references to them."""
         self._holders: dict[str, str] = {}
         """While the rows are read: the parent's name for rows without a key of their own (see `_members`), by uuid."""
         for row in sorted(rows, key=lambda row: (ORDER[type(row)], row.uuid)):
@@ -260,16 +260,16 @@ class Reconciler:
         unsettled.update((Key(want.table, want.key), None) for want, _ in self._sent.values())
         self._sent.clear()
         self._made.clear()
+        # A binding is replaced in one transaction, because a host that saw a state without it would flush the port's connections.
+        for key in self._leaving(unsettled):
+            unsettled[key] = None
+            if (old := self._existing.pop(key, None)) is not None:
+                del self._keys[old.uuid]
+                self.spare[old.uuid] = old
+        self.is_replacing = any(type(row) is sb.PortBinding for row in self.spare.values())
         writes: list[Operation] = [Delete(type(row), by_uuid(row.uuid)) for row in self.spare.values() if self._is_surplus(row)]
-        leaving = self._leaving(unsettled)
-        self.is_replacing = bool(leaving)
-        if leaving:
-            # This round deletes the old bindings, so that chassis release them; the next round inserts the new rows.
-            self._unsettled |= unsettled | leaving
-            writes += (Delete(key.table, by_uuid(self._existing[key].uuid)) for key in leaving if key in self._existing)
         for key in unsettled:
-            if key not in leaving:
-                self._compare(key, writes)
+            self._compare(key, writes)
         writes += [self._insert(key, self._wanted[key]) for key in tuple(self._made) if key.table in CHILDREN and key in self._wanted]
         return writes
 
