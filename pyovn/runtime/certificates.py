@@ -34,7 +34,10 @@ def read_certificate(file: str | Path) -> Certificate:
     """The first certificate of a PEM file; `OSError` if there is none."""
     # The standard library's only reader of certificate files. Daemons cannot wait for `openssl`.
     module: Any = ssl
-    return certificate_of(module._ssl._test_decode_cert(str(file)))
+    try:
+        return certificate_of(module._ssl._test_decode_cert(str(file)))
+    except ssl.SSLError:
+        raise OSError(f"{file}: no certificate can be read from this file") from None
 
 
 class Revocation(NamedTuple):

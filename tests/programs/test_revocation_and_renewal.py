@@ -115,3 +115,9 @@ def test_a_damaged_list_of_revocations_lets_no_revoked_host_in(tmp_path):
         file.write_text(text)
         assert [bool(tls.refusal(each)) for each in (old, kept, later, other)] == [True, False, False, False]
     assert "cannot be read" in Tls(settings).refusal(other)
+
+
+def test_error_for_an_empty_certificate_names_the_file(tmp_path):
+    (file := tmp_path / "host-cert.pem").touch()
+    with pytest.raises(OSError, match=r"host-cert\.pem: no certificate can be read from this file$"):
+        read_certificate(file)

@@ -9,6 +9,7 @@ from contextlib import suppress
 from datetime import datetime
 from functools import partial
 
+from pyovn.core.management import CHASSIS_STATUS, CHASSIS_UNREGISTERED
 from pyovn.core.tls_settings import EXPIRY_WARNING_S
 from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer
@@ -83,8 +84,17 @@ def controller(node: Node) -> Iterator[Finding]:
             "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE  # if the address is wrong; else check the server and the network"
         )
         yield Finding(f"ovn-controller is not connected to the southbound database {remote}", evidence, fix)
+    elif reason := _registration_failure(node):
+        yield Finding("ovn-controller cannot register this host as a chassis", reason, "ovn-ctl join  # with the corrected settings")
     else:
         yield from _late_hosts(node, [HostIds.system_id(node.settings)])
+
+
+def _registration_failure(node: Node) -> str:
+    """The reason that pyovn's `ovn-controller` gives, such as a second machine with its name. Upstream's does not have the command."""
+    with suppress(CannotCheck):
+        return node.system.ask("ovn-controller", CHASSIS_STATUS).partition(CHASSIS_UNREGISTERED)[2].strip()
+    return ""
 
 
 def _is_paused(node: Node) -> bool:

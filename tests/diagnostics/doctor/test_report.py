@@ -178,3 +178,14 @@ def test_daemons_that_are_behind_share_one_wait():
     text = run(system, "--nb=tcp:192.168.0.1:6641")[1]
     assert "ovn-northd has not compiled" in text and "node1 has not applied" in text
     assert sum(waits) == SETTLING_S
+
+
+def test_second_machine_with_a_chassis_name_is_reported(system):
+    system.replies["chassis-status"] = "failed: not registered: another machine uses the chassis name node2\n"
+    status, text = run(system)
+    assert status == 1 and "another machine uses the chassis name node2" in text
+
+
+def test_upstream_controller_needs_no_chassis_status(system):
+    system.replies["chassis-status"] = CannotCheck('"chassis-status" is not a valid command')
+    assert run(system)[0] == 0
