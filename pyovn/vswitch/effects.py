@@ -261,7 +261,7 @@ class Datagram(NamedTuple):
     ttl: int = 0
     size: int = 0
     device: int = 0
-    """The index of the device by which it came."""
+    """The ifindex of the receiving device."""
 
 
 make_transmit, make_offloaded_frame = maker(Transmit), maker(OffloadedFrame)

@@ -295,7 +295,7 @@ class Switch:
             self._macs_at = min(self._macs_at, mac_learning.next_expiry(bridge.macs))
 
     def _expire_rules(self, now: float) -> None:
-        """Timeouts depend on packets that only the datapath knows of. With many megaflows, flows expire after the next round."""
+        """Expire flows. Timeouts depend on the datapath's counters, so with many megaflows, flows expire after the next round."""
         ofproto = self.ofproto
         if rounds.has_few_megaflows(ofproto):
             rounds.refresh(ofproto, now)
@@ -313,7 +313,7 @@ class Switch:
             observers.forget(name, ofproto.changes)
 
     def _count(self, now: float) -> None:
-        """Bring the counters of ports and mirrors up to date, as far as the last round has those of megaflows."""
+        """Update the counters of ports and mirrors from the megaflow counters of the last revalidator round."""
         settle(self.ofproto)
         self.ofproto.datapath.count_ports()
 

@@ -93,7 +93,7 @@ def _filtered(ofproto: Ofproto, megaflows: Iterable[Megaflow], text: str) -> lis
 
 
 def _lines(switch: Switch, megaflows: Iterable[Megaflow], options: Sequence[str], now: float, separator: str) -> Iterator[str]:
-    """`separator` follows the identifier. Megaflows that are removed during a long dump are left out."""
+    """The lines of a megaflow dump, with `separator` after the UFID. Megaflows that are removed during a long dump are left out."""
     more = bool({"-m", "--more"} & set(options))
     words = Words(switch.ofproto, "--names" in options or (more and "--no-names" not in options))
     for each in filter(switch.ofproto.changes.every.__contains__, megaflows):

@@ -15,7 +15,7 @@ MAX_S, STEP_S = 60, 5
 
 
 def _without_threads(heading: str, switch: Switch, words: list[str], now: float) -> str:
-    """Only the heading is left, and not even that if one thread is asked for."""
+    """Print only the heading, or nothing if the arguments select one thread."""
     if not datapaths(switch):
         raise CommandRefused("please specify an existing datapath")
     asked_s = whole_number(dict(pairwise(words)).get("-secs", "")) or MAX_S

@@ -77,7 +77,7 @@ class BridgeState:
     logged: set[str] = field(default_factory=set)
     """The configuration warnings that have been logged."""
     is_offered: bool = False
-    """Whether it accepts OpenFlow connections."""
+    """Whether the bridge accepts OpenFlow connections."""
     names: dict[str, list[str]] = field(default_factory=dict)
     """The interfaces by the uuid of their row in `Port`."""
     aggregators: dict[str, Aggregator] = field(default_factory=dict)
@@ -124,7 +124,7 @@ class AppliedConfig:
     is_outdated: bool = False
     """Whether the configuration must be applied again."""
     outdated_ports: set[str] = field(default_factory=set)
-    """The rows of `Port` that must be read again then."""
+    """The `Port` rows that the next reconfiguration must read again."""
     steps: Iterator[int] | None = None
     """The remaining steps of the current reconfiguration. Each yields its cost."""
     cfg: int | None = None

@@ -70,7 +70,7 @@ def _configure_tree(state: BridgeState, entries: Mapping[str, PortState], now: f
 
 
 def _numbers(state: BridgeState, entries: Mapping[str, PortState], kept: Mapping[str, TreeMember]) -> dict[str, int]:
-    """Each port's number in the tree: the configured one, else its present one, else that in OpenFlow, else the lowest that is free."""
+    """Each port's number in the tree: the configured number, else the current one, else its OpenFlow number, else the lowest free."""
     protocol = state.wanted.spanning_tree
     setting = PortConfig.rstp_port_num if protocol == "RSTP" else PortConfig.stp_port_num
     wishes = [(name, setting(entry.wanted.owner.other_config)) for name, entry in entries.items()]

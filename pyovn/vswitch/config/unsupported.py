@@ -1,6 +1,6 @@
 """Features of Open vSwitch that OVN does not use and this switch lacks.
 
-Each gets a sentence in the log and in `Interface.error`, which `ovs-vsctl show` prints; the rest of the configuration is applied.
+Each is reported in the log and in `Interface.error`, which `ovs-vsctl show` prints. The rest of the configuration is applied.
 """
 
 from __future__ import annotations

@@ -93,7 +93,7 @@ class WantedBridge(NamedTuple):
 
     @property
     def is_controlled(self) -> bool:
-        """Whether it has a primary controller; one that connects to the bridge is a service controller unless its row says otherwise."""
+        """Whether the bridge has a primary controller. A controller that connects to the bridge is a service controller by default."""
         return any(each.row.type == "primary" if each.row.type else not each.target.startswith("p") for each in self.controllers)
 
 

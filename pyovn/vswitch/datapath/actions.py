@@ -213,9 +213,9 @@ class Observed(NamedTuple):
     in_port: str
     out_port: str
     trail: tuple[tuple[int, int, int], ...]
-    """The table, cookie and metadata of the last flows."""
+    """The table, cookie and metadata of the last OpenFlow flows that the packets matched."""
     zones: tuple[int, ...]
-    """The conntrack zones that might refuse their connections."""
+    """The conntrack zones that might refuse the packets' connections."""
 
 
 class Sample(NamedTuple):

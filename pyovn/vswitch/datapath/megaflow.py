@@ -94,7 +94,7 @@ class Megaflow:
     version: int = 0
     """The `Changes.version` for which it is known to be correct."""
     drops: Counter | None = None
-    """The counter of its packets, if it drops them."""
+    """The drop counter, if the megaflow drops its packets."""
     origin: BridgePort | None = None
     """The port against whose share of the flow limit it counts."""
     packets: int = 0
@@ -102,7 +102,7 @@ class Megaflow:
     """Hits that have not been added to other counters yet."""
     settled_packets: int = 0
     settled_bytes: int = 0
-    """Hits that have been added to them."""
+    """Hits that have been added to the other counters."""
     first_bytes: int = 0
     """The length of the first packet."""
     used: float = 0.0

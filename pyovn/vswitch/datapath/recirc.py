@@ -22,4 +22,4 @@ class RecircPoint:
     is_packet_out: bool = False
     """Whether the packets come from a controller. The datapath gets only their actions, not their megaflows."""
     cache: Cache[Any] = field(default_factory=Cache)
-    """Its `Megaflow`s."""
+    """The megaflows of this recirculation point."""

@@ -90,7 +90,7 @@ def refresh_in_slices(ofproto: Ofproto, now: float) -> Steps:
 
 
 def in_effect(ofproto: Ofproto, now: float) -> list[Megaflow]:
-    """The datapath's megaflows. Few are counted first, and those that the next round would remove are left out."""
+    """The datapath's megaflows. If there are few, their counters are updated first, and expired megaflows are omitted."""
     refresh_if_cheap(ofproto, now)
     oldest = now - ofproto.rounds.max_idle_s if has_few_megaflows(ofproto) else -NEVER
     return [megaflow for megaflow in ofproto.changes.every if megaflow.used >= oldest and not megaflow.point.is_packet_out]

@@ -17,7 +17,7 @@ class Collectors:
         self._sockets: dict[int, socket.socket] = {}
 
     def send(self, export: Export) -> None:
-        """Send a message, or count it."""
+        """Send a message, and count a failure."""
         family = socket.AF_INET6 if ":" in export.address else socket.AF_INET
         try:
             if family not in self._sockets:

@@ -29,7 +29,7 @@ from pyovn.vswitch.host.shaping import priority_of
 MAX_FRAME = 65536 + 64 + HEADER_SIZE
 BATCH = 64
 FEW = 8
-"""Fewer frames are sent faster one by one."""
+"""Batches smaller than this are faster to send one frame at a time."""
 SHORT = 2048
 """Copying a frame of up to this length costs less than a system call."""
 QUEUE_SIZE = 1 << 20

@@ -1,4 +1,4 @@
-"""The devices of ports where the module is not used. The eBPF and the Python datapath have the same, so either takes over the other's."""
+"""The devices of ports for the eBPF and Python datapaths. Both use the same devices, so each can take over from the other."""
 
 from __future__ import annotations
 

@@ -8,7 +8,7 @@ from pathlib import Path
 
 
 def host_statistics(meminfo: Path = Path("/proc/meminfo")) -> dict[str, str]:
-    """A key that cannot be read is left out."""
+    """The host's statistics, without the keys that cannot be read."""
     statistics = {"cpu": str(os.sysconf("SC_NPROCESSORS_ONLN"))}
     with suppress(OSError):
         statistics["load_average"] = ",".join(f"{load:.2f}" for load in os.getloadavg())

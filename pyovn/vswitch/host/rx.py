@@ -58,7 +58,7 @@ class Source(Protocol):
         """The descriptor to watch."""
 
     def read(self) -> Sequence[bytes | OffloadedFrame | Datagram]:
-        """Some received packets; `NetdevError` if the device has disappeared."""
+        """Read a batch of packets. Raises `NetdevError` if the device has disappeared."""
 
     def dropped(self) -> int:
         """How many packets the kernel has dropped so far instead of queueing them for `read`."""
@@ -157,7 +157,7 @@ class Intake:
         self._held.append((self._loop.now() + HOLD_S, release))
 
     def drop_waiting(self, port: int | None = None) -> None:
-        """Forget the upcalls of a port, or of all, and then also those that are held."""
+        """Drop the queued upcalls of a port. Without a port, drop all upcalls, including held ones."""
         if port is None:
             self._held.clear()
         for number in list(self._upcalls) if port is None else self._upcalls.keys() & {port}:
@@ -246,7 +246,7 @@ class Intake:
         self._waiting.add(queue)
 
     def _read_timely(self, source: Source, queue: Queue) -> Sequence[bytes | OffloadedFrame | Datagram]:
-        """Some packets of a source. After `MAX_LATE` late ones, further late ones are dropped, for at most one slice at a time."""
+        """Read a batch of packets. After `MAX_LATE` late packets, further late packets are dropped, for at most one slice at a time."""
         packets, began = source.read(), None
         while len(packets) >= MANY and packet_age(source.fileno()) > LATE_S:
             queue.late += len(packets)

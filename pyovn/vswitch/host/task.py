@@ -60,7 +60,7 @@ class _Device:
 
     kind: str
     queued: str
-    """The device that has its queues."""
+    """The name of the device that has the port's QoS queues."""
     link: LinkState
     qos: Qos | None = None
 
@@ -210,7 +210,9 @@ class SwitchTask:
         self._provider = None
 
     def _move(self, name: str, device: _Device) -> None:
-        """Give a port's device to the new provider. One that the module has or needs is made again, without the host's addresses."""
+        """Move a port's device to the new provider. A move to or from the kernel module recreates an internal device, without its IP
+        addresses.
+        """
         link = device.link
         self._open(OpenDevice(name, device.kind, mac_number(link.mac), link.mtu))
         if name in self._devices:

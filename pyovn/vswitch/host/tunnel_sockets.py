@@ -26,14 +26,14 @@ class Receiver(NamedTuple):
     number: int
     version: int
     is_urgent: bool = False
-    """Whether it gets the packets of BFD."""
+    """Whether this socket receives the BFD packets."""
 
     def fileno(self) -> int:
         """The descriptor to watch."""
         return self.port.fileno()
 
     def read(self) -> list[Datagram]:
-        """Some received datagrams."""
+        """Read a batch of datagrams."""
         port, number, version, _ = self
         return [
             Datagram(_number(source), _number(destination), version, number, payload, tos, ttl, size, device)

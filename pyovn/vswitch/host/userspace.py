@@ -27,9 +27,9 @@ BATCHES = counter("netdev_sent")
 log = logging.getLogger("bridge")
 
 RETRY_S = 1.0
-"""The interval of attempts to open a tunnels' port that is taken."""
+"""The retry interval for opening a tunnel's UDP port that is in use."""
 CHECK_S = 1.0
-"""The interval of checks which ports run a link protocol; the protocol's own timers cause the turns."""
+"""The interval for checking which ports run a link protocol. It needs no timer, because the protocols' timers wake the event loop."""
 
 
 class UserspaceProvider:

@@ -87,7 +87,7 @@ def _marked(mark: str) -> Section:
 
 
 def _dropped(children: Mapping[str, Section]) -> Section:
-    """A connection only for its policies; its address keeps it from being chosen for a peer."""
+    """A connection that only installs drop policies. Its address keeps it from being chosen for a peer."""
     drop: Section = {"mode": "drop", "start_action": "trap"}
     return {"remote_addrs": "127.0.0.1", "children": {name: child | drop for name, child in children.items()}}
 

@@ -93,7 +93,7 @@ def _is_looped_back(port: AggregationPort) -> bool:
 
 
 def _rank(port: AggregationPort) -> tuple[bool, tuple[int, ...]]:
-    """The priorities of the system with the lower identifier count, so that both ends choose alike."""
+    """A link's rank for selection. It uses the priorities of the system with the lower id, so that both ends choose the same links."""
     ends = ((end.system_priority, end.system, end.port_priority, end.port) for end in (port.admin, port.partner))
     return not port.is_current, min(ends)
 

@@ -78,7 +78,7 @@ class AggregationPort:
         return self.receive_state is Receive.CURRENT
 
     def configure(self, admin: PortInfo, *, port_enabled: bool, now: float) -> None:
-        """Follow the settings and the link."""
+        """Apply the settings and the link state."""
         before, self.admin = self.admin, admin
         if not _is_same_port(before, admin):
             self._set_partner_state(clear=SYNCHRONIZATION)
@@ -95,7 +95,7 @@ class AggregationPort:
             self._record_default(Receive.PORT_DISABLED)
 
     def receive(self, frame: bytes, now: float) -> None:
-        """Take a frame of the slow protocols."""
+        """Receive a Slow Protocols frame."""
         try:
             pdu = lacp.parse(frame)
         except Malformed:

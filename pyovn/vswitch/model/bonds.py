@@ -89,7 +89,7 @@ class Bond:
 
     @property
     def is_negotiated(self) -> bool:
-        """Whether the partner treats the links as one, too."""
+        """Whether LACP has negotiated the aggregation with the partner."""
         return self.config.has_lacp and self.has_partner
 
     @property
@@ -99,7 +99,7 @@ class Bond:
 
     @property
     def spreads(self) -> Mode:
-        """The mode in effect: a bond that needs LACP only fails over without it."""
+        """The mode in effect. A mode that needs LACP falls back to active-backup without it."""
         needs_lacp = self.config.has_lacp or self.config.mode is Mode.BALANCE_TCP
         return Mode.ACTIVE_BACKUP if needs_lacp and not self.is_negotiated else self.config.mode
 

@@ -29,14 +29,14 @@ class GroupEntry:
     created: float = 0.0
     tally: Tally = field(default_factory=Tally)
     buckets: defaultdict[int | None, Tally] = field(default_factory=lambda: defaultdict(Tally))
-    """By bucket id."""
+    """The counters of each bucket, keyed by bucket id."""
 
 
 class FragmentMode(Enum):
     """How flow tables treat IP fragments (ovs-ofctl(8), set-frags)."""
 
     NORMAL = 0
-    """Their transport ports are taken for 0, until connection tracking has seen the whole packet."""
+    """The transport ports of fragments match as 0, until connection tracking has reassembled the packet."""
     DROP = 1
     NX_MATCH = 3
     """The first fragment has its ports."""
@@ -77,7 +77,7 @@ class Bridge:
     """Whether the bridge forwards like an ordinary switch, because no controller is connected."""
     ports: dict[int, BridgePort] = field(default_factory=dict)
     bonds: dict[BridgePort, Bond] = field(default_factory=dict)
-    """By member."""
+    """The bonds, keyed by member port."""
     tables: dict[int, OpenFlowTable] = field(default_factory=dict)
     """Only the tables that are in use."""
     by_cookie: dict[int, dict[Rule, None]] = field(default_factory=dict)

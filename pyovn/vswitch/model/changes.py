@@ -49,7 +49,7 @@ class FlowChanges:
     matches: dict[Classifier, dict[int | None, list[Match]]] = field(default_factory=dict)
     """By table and `metadata`."""
     version: int = 0
-    """`Changes.version` after the last of them."""
+    """`Changes.version` after the last of these changes."""
     by_route: dict[Any, Any] = field(default_factory=dict)
     """A cache for `datapath/overlap.py`."""
 
@@ -71,13 +71,13 @@ class Changes(Generic[Follower]):
     followers: dict[Dependency, dict[Follower, None]] = field(default_factory=dict)
     routes: dict[tuple[Partition, ...], Route[Follower]] = field(default_factory=dict)
     routes_by_table: dict[Classifier, dict[int | None, dict[Route[Follower], None]]] = field(default_factory=dict)
-    """By the table and `metadata` of each partition."""
+    """The routes, keyed by the table and `metadata` of each of their partitions."""
     invalidated: dict[Follower, None] = field(default_factory=dict)
     """The megaflows that must be translated again."""
     obsolete: dict[Follower, None] = field(default_factory=dict)
     """The megaflows that must be deleted, because their key or a port number may mean something else now."""
     flows: list[FlowChanges] = field(default_factory=lambda: [FlowChanges()])
-    """The last one collects new changes. The revalidator works on the one before, if there is one."""
+    """Batches of flow changes. The last batch collects new changes; the revalidator works on the preceding batch, if any."""
     version: int = 0
     """Grows with each change that concerns a megaflow."""
     revalidated: int = 0

@@ -1,4 +1,4 @@
-"""A flow table: its flows, what happens without a match, its limit and its counters."""
+"""A flow table: its flows, table-miss behavior, limit and counters."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class OpenFlowTable(Classifier):
 
 
 def to_evict(table: OpenFlowTable, may_go: Callable[[Rule], bool]) -> Rule | None:
-    """The flow that makes room: of the largest group, the least important one that expires first. Flows without a timeout stay."""
+    """The flow to evict: in the largest group, the least important flow that expires first. Flows without a timeout are never evicted."""
     groups: dict[tuple[int, ...], list[Rule]] = {}
     for rule in filter(None, within(table, Match())) if table.may_evict or table.settings.evicts else ():
         if rule.expires != NEVER and may_go(rule):

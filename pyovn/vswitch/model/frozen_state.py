@@ -31,7 +31,7 @@ class Todo(NamedTuple):
     cookie: int = 0
     depth: int = 0
     reason: int = PacketInReason.ACTION
-    """Of packet-ins by these actions."""
+    """The reason for the packet-ins that these actions send."""
 
 
 class FrozenState(NamedTuple):

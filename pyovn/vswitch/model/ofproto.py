@@ -63,7 +63,7 @@ class Rounds:
     sweep_began: float = 0.0
     max_idle_s: float = 10.0
     flow_limit: int = 200_000
-    """As configured."""
+    """The configured `other_config:flow-limit`."""
     bearable: int = 1 << 32
     """The highest number of megaflows that the rounds can keep up with."""
     most: int = 0
@@ -88,7 +88,7 @@ class Ofproto:
 
     datapath: Datapath = field(init=False)
     bridges: dict[str, Bridge] = field(default_factory=dict)
-    """By name."""
+    """Keyed by bridge name."""
     liveness: Liveness = field(default_factory=Liveness)
     bonds: Bonds = field(default_factory=Bonds)
     changes: Changes[Megaflow] = field(default_factory=Changes)
@@ -121,7 +121,7 @@ class Ofproto:
     link_frames: dict[tuple[BridgePort, str], deque[bytes]] = field(default_factory=dict)
     """The frames that ports have received for LACP or a spanning tree in this turn."""
     exporters: dict[tuple[str, int], Exporter] = field(default_factory=dict)
-    """By bridge and collector set."""
+    """The IPFIX exporters, keyed by bridge and collector set."""
     observers: Observers = field(default_factory=Observers)
     chance: int = 0
     """The state of the random number generator for samples that the daemon takes itself."""

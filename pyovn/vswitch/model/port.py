@@ -92,11 +92,11 @@ class VlanConfig(NamedTuple):
     outer_type: int = ETH_VLAN
     """The Ethernet type of the tag that its packets get on trunks."""
     protected: bool = False
-    """Whether its packets are kept from all protected ports."""
+    """Whether the port is protected. Protected ports cannot forward to each other."""
 
     @property
     def is_qinq(self) -> bool:
-        """Whether the tags of its packets are a customer's, and stay behind that of its VLAN (IEEE 802.1ad)."""
+        """Whether the port uses QinQ: customer tags are kept inside the tag of the port's VLAN (IEEE 802.1ad)."""
         return self.mode == "dot1q-tunnel"
 
     def vlan_of(self, tci: int) -> int | None:

@@ -90,7 +90,7 @@ class Rule:
 
     @property
     def expires(self) -> float:
-        """When a timeout ends it. Modifying it or learning it again restarts both."""
+        """When the flow expires. Modifying or relearning it restarts both the idle and the hard timeout."""
         hard = self.modified + self.hard_timeout if self.hard_timeout else NEVER
         return min(hard, max(self.used, self.modified) + self.idle_timeout) if self.idle_timeout else hard
 

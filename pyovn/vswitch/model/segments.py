@@ -28,10 +28,10 @@ class Segments:
 
     partition: Partition
     read: dict[int, int] = field(default_factory=dict)
-    """All bits that any of them depends on, by slot."""
+    """All bits that any of the segments depends on, by slot."""
     key_of: Callable[[Flow], Any] = field(default_factory=lambda: extractor(()))
     known: dict[Any, Any] = field(default_factory=dict)
-    """By the values of these bits."""
+    """The segments, keyed by the values of the bits in `read`."""
     tables: set[Classifier] = field(default_factory=set)
 
 
@@ -41,7 +41,7 @@ class SegmentCache:
 
     by_start: dict[Partition, Segments] = field(default_factory=dict)
     by_table: dict[Classifier, dict[int | None, dict[Segments, None]]] = field(default_factory=dict)
-    """By each table that they pass, and `metadata`."""
+    """The segments, keyed by each table that they pass, and by `metadata`."""
     count: int = 0
 
     def add(self, partition: Partition, flow: Flow, read: Mapping[int, int], tables: Iterable[Classifier], segment: object) -> None:

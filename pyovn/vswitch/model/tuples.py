@@ -1,4 +1,4 @@
-"""Creates named tuples in half the time, for those of which each packet needs one."""
+"""Fast constructors for the named tuples that are created for every packet."""
 
 from __future__ import annotations
 

@@ -83,7 +83,7 @@ def send_packet_ins(agent: Agent, port: str | None = None) -> None:
 
 
 def _sender_of(agent: Agent, port: str | None, punt: Punt) -> str | None:
-    """Tunnels share a port of the datapath, so for them the pipeline's input port counts."""
+    """The port to charge for a packet-in. Tunnels share a datapath port, so they are told apart by the pipeline's input port."""
     in_pipeline = punt.action.bridge.ports.get(punt.action.state.head[slot.IN_PORT])
     return port if port in agent.ofproto.ingress_ports or in_pipeline is None else in_pipeline.name
 
@@ -173,7 +173,7 @@ def _send_removed(session: Session, rule: Rule, reason: of.RemovedReason, now: f
 
 
 def _send_vacancy_event(agent: Agent, bridge: Bridge, number: int) -> None:
-    """The two events alternate (OpenFlow 1.4, 7.3.3)."""
+    """Send a vacancy event if one is due. VACANCY_DOWN and VACANCY_UP alternate (OpenFlow 1.4, 7.3.3)."""
     table = bridge.tables[number]
     assert table.thresholds is not None
     event, is_down = table.next_event, table.next_event is of.TableReason.VACANCY_DOWN

@@ -28,7 +28,7 @@ class OpenBundle:
 
     flags: int
     xid: int
-    """Of the message that opened it."""
+    """The transaction id of the message that opened the bundle."""
     used: float
     messages: deque[tuple[int, Any]] = field(default_factory=deque)
     closed: bool = False
@@ -70,7 +70,7 @@ class Session:
     round: int = 0
     """The first round of the revalidator after its last request for counters."""
     is_blocked: Callable[[], bool] | None = None
-    """Whether the first waiting message still has to wait for the revalidator; None if it has not begun to."""
+    """Whether the first queued message must still wait for the revalidator; None until its wait begins."""
     peer: str = "local"
     flow_mods: FlowModLog = field(default_factory=FlowModLog)
 
@@ -96,7 +96,7 @@ class Agent:
     ofproto: Ofproto
     sessions: list[Session] = field(default_factory=list)
     generation_ids: dict[str, int] = field(default_factory=dict)
-    """By bridge."""
+    """The generation ids of role requests, keyed by bridge."""
     bundle_idle_s: float = 10.0
     now: float = 0.0
     request: tuple[Session, Steps] | None = None

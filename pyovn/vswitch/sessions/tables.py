@@ -63,7 +63,7 @@ def _statistics(call: Call, message: object) -> Message:
 
 
 def _features(call: Call, message: of.TableFeaturesRequest) -> Message | None:
-    """Of the features, only names can be changed."""
+    """Handle a table features request. Only table names can be changed."""
     wanted = call.session.table_features | {features.table: features for features in message.tables}
     call.session.table_features = wanted if message.more else {}
     if message.more:

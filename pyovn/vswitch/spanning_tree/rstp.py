@@ -80,7 +80,7 @@ class Rstp(RstpBridge):
         return effects
 
     def _run(self) -> None:
-        """Information settles first, so that the other machines see `selected && !updtInfo` on all ports."""
+        """Run the state machines. Port Information settles first, so that the others see `selected && !updtInfo` on all ports."""
         ports = self.ports.values()
         while sum(port_information(self, port) for port in ports) or self.reselect:
             if self.reselect:

@@ -23,11 +23,11 @@ METERS_SET, METERS_DELETED = counter("dpif_meter_set"), counter("dpif_meter_del"
 T = TypeVar("T")
 
 Steps: TypeAlias = Iterator[None]
-"""Work that may pause at each None, which comes after about as much time as one flow takes."""
+"""A generator that may be paused at each yield. One step takes about as long as changing one flow."""
 
 
 def finish(steps: Iterable[None]) -> None:
-    """Do all of some work without a pause."""
+    """Run all steps without pausing."""
     deque(steps, 0)
 
 

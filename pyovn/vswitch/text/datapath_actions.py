@@ -95,7 +95,7 @@ class _Writer:
     out: list[str] = field(default_factory=list)
 
     def text(self, actions: Sequence[DpAction]) -> str:
-        """The operations, after which nothing follows."""
+        """Format a list of actions that no further action follows."""
         self._add(actions)
         if self.out and self.out[-1].startswith(("clone(tnl_push(", "clone(drop")):
             self.out[-1] = self.out[-1][len("clone(") : -1]

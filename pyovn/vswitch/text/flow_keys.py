@@ -141,7 +141,7 @@ def parse_flow_key(text: str, ports: Mapping[str, int] | None = None) -> FlowKey
 
 
 def _read(text: str, parsed: FlowKey, ports: Mapping[str, int], depth: int = 0) -> None:
-    """`depth`: the number of VLAN tags around these keys."""
+    """Parse keys into `parsed`. `depth` is the number of enclosing VLAN tags."""
     for name, inside in _keys(text):
         if name in ("encap", "vlan") and depth > 1:
             raise ValueError("more than 2 VLAN tags")
@@ -163,7 +163,7 @@ def _read(text: str, parsed: FlowKey, ports: Mapping[str, int], depth: int = 0) 
 
 
 def _read_parts(name: str, text: str, parsed: FlowKey, place: int = 0) -> None:
-    """`place`: which of several tags or labels it is."""
+    """Parse the values of one key. `place` is the index of the VLAN tag or MPLS label."""
     parts = {part.name: part._replace(at=part.at + place) for part in KEYS[name]}
     for word in split_outside(text):
         label, equals, value = word.partition("=")

@@ -17,7 +17,7 @@ from pyovn.vswitch.text.flow_keys import format_key, label_text, option_text, pa
 
 
 def ufid(megaflow: Megaflow) -> UUID:
-    """Its unique flow identifier."""
+    """A megaflow's unique flow identifier (UFID)."""
     point, match = megaflow.point, [(at, megaflow.key[at] & mask, mask) for at, mask in megaflow.mask]
     where = point.recirc_id or (point.state.bridge, point.state.head)
     return UUID(bytes=blake2b(repr((where, match)).encode(), digest_size=16).digest(), version=4)
@@ -66,7 +66,7 @@ def _join(parts: Iterable[str]) -> str:
 
 
 def _tunnel(megaflow: Megaflow, bridge: Bridge, *, whole: bool) -> str:
-    """The key and the addresses are always there, because they choose the tunnel's port."""
+    """Format the tunnel match. It always includes the key and the addresses, because they select the tunnel port."""
     flow, masks = megaflow.key, dict(megaflow.mask)
     shown = [slot.TUN_ID, slot.TUN_SRC, slot.TUN_DST, slot.TUN_IPV6_SRC, slot.TUN_IPV6_DST, slot.TUN_TOS, *[slot.TUN_TTL] * whole]
     ends = format_key("tunnel", dict(enumerate(flow)), {at: -1 for at in shown if flow[at] or at == slot.TUN_ID})

@@ -103,7 +103,7 @@ def decode(kind: Kind, payload: bytes) -> Decapsulated:
 
 
 def outer_of(config: TunnelConfig, tos: int, ttl: int) -> tuple[int, int]:
-    """The outer type of service and TTL for a packet with these."""
+    """The outer type of service and TTL, given the inner packet's."""
     return (tos if config.tos is None else config.tos) & ~ECN | tos & ECN, config.ttl or ttl or DEFAULT_TTL
 
 

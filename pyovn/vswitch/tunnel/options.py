@@ -81,7 +81,7 @@ def _whole(name: str, text: str, limit: int, problem: str) -> int:
 
 
 def _inherited(text: str, default: int) -> int | None:
-    """None if it is copied from the inner packet."""
+    """Parse a numeric option; None if the value is inherited from the inner packet."""
     if text == "inherit":
         return None
     try:

@@ -32,11 +32,11 @@ _Subject: TypeAlias = dp.Output | dp.TunnelOutput | MeterState
 
 
 class UnsupportedError(Exception):
-    """The kernel has no such action."""
+    """The eBPF program does not support the action."""
 
 
 class Step(NamedTuple):
-    """An action of the kernel."""
+    """An action in the encoding of the eBPF program."""
 
     kind: Kind
     number: int
@@ -56,7 +56,9 @@ def _before(
 
 
 def encode(actions: Sequence[DpAction], eth_type: int, ports: Mapping[str, int]) -> Steps:
-    """For packets of an Ethernet type, with the numbers of devices; `UnsupportedError` if the kernel lacks an action."""
+    """Encode actions for packets of one Ethernet type. `ports` has the datapath port numbers. Raises `UnsupportedError` for an action that
+    the eBPF program lacks.
+    """
     rest: Steps = ()
     for action in reversed(actions):
         if isinstance(action, dp.Clone):

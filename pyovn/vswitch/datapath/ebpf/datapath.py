@@ -133,7 +133,7 @@ class EbpfDatapath:
             self._tunnels.remove(port)
 
     def count_ports(self) -> None:
-        """See `Datapath`. Ports count the packets of the megaflows that name them; of very many, as of the last `dump`."""
+        """See `Datapath`. Port counters are summed from the megaflows. With very many megaflows, they date from the last `dump`."""
         for installed in self._installed.values() if len(self._installed) <= _COUNTED_AT_ONCE else ():
             self._collect(installed)
 
@@ -264,7 +264,7 @@ class EbpfDatapath:
         return True
 
     def take(self, upcall: Upcall, now: float) -> Iterator[DpPacket]:
-        """The packets for the switch; none if the kernel only needed help with an action."""
+        """Convert an upcall to packets for the switch. There are none if the upcall only asks the daemon to execute an action."""
         key, step, port = upcall.key, self._actions.steps.get(upcall.action), self._kernel.names.get(upcall.port)
         is_stale = upcall.action and (step is None or time.monotonic_ns() - upcall.sent_ns > REST_S * 1e9)
         if is_stale or not upcall.frame or port is None or key & keys.GENERATION.bits != self._generation:

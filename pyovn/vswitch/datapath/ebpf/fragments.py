@@ -1,4 +1,4 @@
-"""The daemon's view of the fragments that the kernel gathers."""
+"""The daemon's access to the eBPF program's fragment reassembly."""
 
 from __future__ import annotations
 
@@ -19,9 +19,10 @@ class KernelFragments:
         self._datagrams, self._contents, self._fates = maps.array(DATAGRAMS), maps.array(CONTENTS), maps.array(FATES)
 
     def whole(self, frame: bytes, number: int, rest: int, sent_ns: int) -> bytes | None:
-        """An upcall's frame with the rest of its payload, from a slot that is returned. None if the slot may have another datagram by now.
+        """Complete an upcall's frame with the payload in a reassembly slot, and release the slot. None if the slot may have been reused.
 
-        If all the payload is the rest, only the frame's Ethernet header counts."""
+        If the slot holds the whole payload, only the frame's Ethernet header is used.
+        """
         datagram, memory, at = self._datagrams[number], self._contents.memory, number * self._contents.stride
         if rest == datagram.size:
             frame = frame[: datagram.link_size] + memory[at + _HEADER_AT : at + _HEADER_AT + datagram.header_size]

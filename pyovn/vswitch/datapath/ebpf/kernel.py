@@ -1,5 +1,6 @@
-"""The programs and maps in the kernel, the devices that they know, and the uplink. All of it stays when the daemon ends, and the next one
-takes it over if its layout is the same."""
+"""The eBPF programs and maps, their devices, and the uplink. They stay in the kernel when the daemon exits, and the next daemon takes them
+over if it uses the same map layout.
+"""
 
 from __future__ import annotations
 
@@ -80,7 +81,7 @@ class Upcall(NamedTuple):
 
 
 class Kernel:
-    """`OSError` or `NetdevError` if the kernel does not take the programs."""
+    """The loaded eBPF programs and their maps. Raises `OSError` or `NetdevError` if the kernel rejects the programs."""
 
     def __init__(self, connection_slots: int, flow_slots: int) -> None:
         """Load the programs. Existing maps are reused, unless their table of connections or of flows is too small."""
@@ -197,7 +198,7 @@ class Kernel:
         port.ifindex, port.name[:] = 0, [0] * len(port.name)
 
     def read(self) -> Iterator[Upcall]:
-        """Some upcalls; `NetdevError` if the uplink is gone."""
+        """Read a batch of upcalls. Raises `NetdevError` if the uplink was deleted."""
         for data in self.uplink.read_raw(_READ_AT_ONCE):
             tag_type, number = _TAG.unpack_from(data, HEADER_SIZE + 12)
             # The kernel sends packets of its own on a TAP device.
@@ -216,7 +217,7 @@ class Kernel:
             yield Upcall(frame, unfinished, Reason(reason), action, mru, key, keys.IN_PORT.of(key), destination, sent_ns, cost)
 
     def refund(self, reason: int, port: int, destination: int, cost: int) -> None:
-        """Give an upcall's cost back to its budgets; a negative one is charged."""
+        """Refund an upcall's cost to its budgets. A negative cost charges them."""
         for backlog in (self._urgent if reason == Reason.UPCALL_PROTOCOL else self.ports[port].backlog, self._destinations[destination]):
             backlog.served = min(backlog.served + cost, backlog.sent.value)
 

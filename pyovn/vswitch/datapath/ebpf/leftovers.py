@@ -31,7 +31,7 @@ _TUNNEL_DEVICE = re.compile(r"(genev|vxlan)_sys_\d+")
 
 
 class Leftovers:
-    """The remains in this network namespace. There are none while another switch has the uplink open."""
+    """The eBPF datapath state left in this network namespace. Empty while another switch has the uplink open."""
 
     def __init__(self, now: float) -> None:
         self._uplinks = [name for name in UPLINKS if _is_abandoned(name)]
@@ -53,7 +53,7 @@ class Leftovers:
                 os.close(kernel_map.descriptor)
 
     def _note_limits(self, name: str, limit_map: bpf.Map) -> None:
-        """Since layout 5, `Zone` is the same and `Settings` has only grown at its end."""
+        """Read the conntrack limits from an old map. Since layout 5, `Zone` is unchanged and `Settings` has only grown at its end."""
         layout, declared = re.findall(rf"^(?:{ingress_programs.FAMILY}(\d+))?(.*)", name)[0]
         if int(layout or 0) >= 5 and declared == ZONES.name:
             zones = SharedArray(limit_map, Zone)
@@ -68,7 +68,7 @@ class Leftovers:
         return bool(self._uplinks)
 
     def take_connections(self, *, is_wanted: bool = True) -> bytes:
-        """A copy of the connections, as slots of the table; only once."""
+        """A copy of the connection table's slots. Only the first call returns them."""
         slots = b"".join(starmap(self._slots_of, self._tables.items())) if is_wanted else b""
         while self._tables:
             os.close(self._tables.popitem()[1].descriptor)

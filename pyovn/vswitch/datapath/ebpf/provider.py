@@ -1,4 +1,4 @@
-"""The eBPF datapath as a provider: its start, its upcalls, and its work at intervals."""
+"""The provider of the eBPF datapath: startup, upcalls and periodic work."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ _MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
 """One connection for about 64 KB of the host's memory, and at most one for each KB. Each takes 264 bytes."""
 MIN_FLOW_SLOTS, MAX_FLOW_SLOTS = 1 << 16, min(_MEMORY >> 13, 1 << 22)
-"""Each takes about 550 bytes, with its counters and one action."""
+"""A flow slot takes about 550 bytes, with its counters and one action."""
 _FIRST_WARNINGS = {
     Reason.DROP_CONNTRACK_FULL: "the conntrack table is full, so new connections are dropped; dpctl/ct-set-maxconns enlarges it",
     Reason.CONNTRACK_EVICTED: entry.FIRST_EVICTION,
@@ -54,7 +54,7 @@ _FIRST_WARNINGS = {
 
 
 class EbpfProvider:
-    """See `Provider`. `OSError` or `NetdevError` if the kernel does not take the programs."""
+    """See `Provider`. Raises `OSError` or `NetdevError` if the kernel rejects the programs."""
 
     def __init__(self, context: ProviderContext, leftovers: Leftovers) -> None:
         self._loop, self._switch, self._intake, *_ = context

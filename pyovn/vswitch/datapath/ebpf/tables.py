@@ -41,7 +41,7 @@ class MasksFullError(Exception):
 
 
 class Numbers:
-    """Hands out the numbers of slots, from 1."""
+    """Allocates slot numbers, starting at 1."""
 
     def __init__(self, length: int) -> None:
         self._fresh, self._length = 1, length
@@ -67,7 +67,7 @@ class Numbers:
 
 @dataclass(slots=True, eq=False)
 class Actions:
-    """Actions in the kernel, which all flows and packets that have them share."""
+    """An action list in the kernel, shared by all flows and packets with the same actions."""
 
     first: int
     slots: list[int]
@@ -160,7 +160,7 @@ class ActionTable:
                 numbers.give_back(number)
 
     def recirc_ids(self, at: int) -> Iterator[int]:
-        """The recirculation ids in a list of actions. Clones and longer packets come first."""
+        """The recirculation ids in an action list. The branches for clones and for packets that exceed `check_pkt_len` come first."""
         while at:
             action = self.array[at]
             if action.kind in (Kind.CLONE, Kind.CHECK_PKT_LEN):

@@ -1,7 +1,7 @@
-"""The tunnels of the eBPF datapath: by a device of the kernel for each UDP port, or where it has none by the program and sockets.
+"""The tunnels of the eBPF datapath. Each UDP port uses a kernel tunnel device if possible, or else the eBPF program and sockets.
 
-The daemon's sockets send what the kernel cannot: GRE, the first packet on a path whose MTU it has to know, and packets that are too long,
-whose senders they tell. Without a device they also receive the first packet from each host.
+The daemon's sockets handle GRE, the first packet on a path with unknown MTU, and oversized packets, whose senders get an error. Without a
+tunnel device, the sockets also receive the first packet from each host.
 """
 
 from __future__ import annotations
@@ -152,7 +152,7 @@ class Tunnels:
         return None
 
     def send(self, action: TunnelOutput, frames: list[bytes], now: float) -> None:
-        """Send the frames of a packet that the program could not, and has counted as sent."""
+        """Send the frames of a packet that the eBPF program could not send, but has already counted."""
         port, counted = action.port, (action.port.tx_packets, action.port.tx_bytes)
         datagrams = encap.datagrams(action, frames, now)
         port.tx_packets, port.tx_bytes = counted
@@ -165,7 +165,7 @@ class Tunnels:
             self.underlay.enter_path(ends)
 
     def close(self, *, is_final: bool) -> None:
-        """Close the sockets; unless it is final, the devices stay."""
+        """Close the sockets. The tunnel devices stay unless the exit is final."""
         self._sockets.close(self._intake.remove)
         self.underlay.close()
         for name in list(self._devices) if is_final else ():

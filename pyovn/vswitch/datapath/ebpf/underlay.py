@@ -36,7 +36,7 @@ class Underlay:
         self._check()
 
     def enter_path(self, ends: Tuple) -> None:
-        """Let the program send between these ends."""
+        """Add a `PATHS` entry, so that the eBPF program can send between these tunnel endpoints."""
         if self._is_new(ends) and (path := self._path_for(ends)) is not None:
             with suppress(OSError):
                 self._paths.put(ends, path)
@@ -56,7 +56,9 @@ class Underlay:
             return None
 
     def enter_peer(self, datagram: Datagram, peer: Peer) -> None:
-        """Let the program take datagrams like one that the host has accepted, at the device by which it came."""
+        """Add a `PEERS` entry for a datagram that the host has accepted, so that the eBPF program receives similar datagrams on the same
+        device.
+        """
         ends = Tuple(address(datagram.remote), address(datagram.local), 0, datagram.port, 0, datagram.family)
         if self._is_new(ends, datagram.device) and self._is_plain(ends):
             with suppress(OSError):

@@ -52,7 +52,7 @@ class Kernel:
 
 @dataclass(slots=True)
 class Encoder:
-    """Encodes the actions for one packet, whose fields it follows; raises `Unsupported`."""
+    """Encodes the actions for one packet, and tracks their changes to its fields. Raises `Unsupported`."""
 
     kernel: Kernel
     flow: Flow

@@ -30,7 +30,7 @@ _CT_STATISTICS, _STATISTICS_ENTRIES, _MARK_MASK, _FILTER = 0x105, 1, 21, 25
 _IP_FLAGS, _PROTO_FLAGS = {1: 1 << 0, 2: 1 << 1}, {1: 1 << 3, 2: 1 << 4, 3: 1 << 5}
 """The flags of `_FILTER`, by the attribute that is to be compared."""
 _ENDS = {ICMP: (4, 5), ICMPV6: (7, 8)}
-"""The attributes of identifier and type, which that of the code follows; those of ports are 2 and 3."""
+"""The netlink attributes for the ICMP identifier and type. The code's attribute follows the type's. Ports use attributes 2 and 3."""
 _TIMEOUT_NAME, _TIMEOUT_L3PROTO, _TIMEOUT_L4PROTO, _TIMEOUT_DATA = range(1, 5)
 _TCP_STATES = ("CLOSED", "SYN_SENT", "SYN_RECV", "ESTABLISHED", "FIN_WAIT_1", "CLOSE_WAIT", "LAST_ACK", "TIME_WAIT", "CLOSING", "SYN_SENT")
 _TCP_TIMEOUTS = "syn_sent syn_recv established fin_wait close_wait last_ack time_wait close syn_sent2 retransmit unack"

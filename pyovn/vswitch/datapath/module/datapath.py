@@ -47,7 +47,7 @@ UNSENT = counter("datapath_execute_refused", "dpif_execute_error")
 
 
 class Received(NamedTuple):
-    """`DpPacket.handle`: the kernel's key, and the attributes that it wants back with the packet."""
+    """`DpPacket.handle`: the kernel's flow key, and the attributes that must be passed back to execute the packet."""
 
     key: bytes
     mark: int
@@ -91,7 +91,7 @@ class ModuleDatapath:
     # Ports
 
     def attach(self, name: str, *, is_internal: bool, is_shared: bool = False) -> Port:
-        """Make a device a vport, or take that over; raises `OSError`."""
+        """Create a vport for a device, or take over its existing vport. Raises `OSError`."""
         existing = vports.find(self._families, name)
         if existing is not None and number_in(existing[Vport.PORT_NO]) in self._names:
             # Another port's device was renamed.
@@ -108,7 +108,7 @@ class ModuleDatapath:
         return port
 
     def _new_number(self) -> int:
-        """Numbers are used in rotation. The kernel would reuse that of a deleted device at once, while flows still refer to it."""
+        """Allocate a port number in rotation. The kernel would reuse a deleted device's number at once, while flows still refer to it."""
         for number in islice(self._numbers, MAX_PORTS):
             if number not in self._names and number not in self._inherited:
                 return number
@@ -210,7 +210,7 @@ class ModuleDatapath:
         return Encoder(self._kernel, packet.flow.copy(), upcalls.pid)
 
     def _encode(self, megaflow: Megaflow, packet: DpPacket) -> tuple[KernelMask, bytes] | None:
-        """The mask and actions of a flow; None if the kernel cannot have it."""
+        """The mask and actions of a flow; None if the kernel does not support them."""
         encoder, key = self._encoder(packet), packet.handle.key
         if megaflow.point.recirc_id and any(isinstance(action, Controller) for action in flattened(megaflow.actions)):
             # The packets of all ports share this flow, and the port of the first one may be deleted. Hashing the state separates most

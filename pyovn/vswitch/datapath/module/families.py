@@ -34,7 +34,7 @@ def datapath_of(reply: bytes) -> int:
 
 
 class Families:
-    """`OSError` if the kernel has no such module."""
+    """The generic netlink families of the openvswitch module. Raises `OSError` if the kernel lacks the module."""
 
     def __init__(self) -> None:
         self.channel = Channel()

@@ -29,7 +29,9 @@ def check_actions(families: Families) -> None:
 
 
 def best_hash_algorithm(families: Families) -> int:
-    """A symmetric hash is computed from the headers. The other may be the sending socket's, which changes at retransmissions."""
+    """Prefer the symmetric hash, which is computed from the headers. The other algorithm may use the sending socket's hash, which changes
+    at retransmissions.
+    """
     is_symmetric = _takes(families, attribute(Action.HASH, struct.pack("=II", uapi.HASH_ALG_SYM_L4, 0)))
     return uapi.HASH_ALG_SYM_L4 if is_symmetric else uapi.HASH_ALG_L4
 

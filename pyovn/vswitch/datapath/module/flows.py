@@ -33,7 +33,7 @@ _TEMPORARY = (errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN, errno.EINTR)
 
 @dataclass(slots=True, eq=False)
 class KernelFlow:
-    """A flow; `Megaflow.handle` has those of a megaflow by their identifiers. There are several where the kernel matches on more."""
+    """A kernel flow. `Megaflow.handle` maps UFIDs to these. A megaflow has several if the kernel matches on more bits than the megaflow."""
 
     megaflow: Megaflow
     first: DpPacket
@@ -107,7 +107,7 @@ class FlowTable:
         return {at: at - 1 in puts and at - 1 in errors for at in errors if at not in puts}
 
     def change(self, modified: Sequence[tuple[bytes, bytes, bytes]], deleted: Sequence[bytes]) -> list[Usage]:
-        """Set the actions of flows, given as (identifier, key, actions), and delete others; their usage so far."""
+        """Modify the flows given as (UFID, key, actions), and delete the flows in `deleted`. Returns their usage so far."""
         requests = [self._flow(Cmd.SET, ufid, _match(key, self.flows[ufid].mask, actions), ECHO) for ufid, key, actions in modified]
         requests += (self._flow(Cmd.DEL, ufid, b"", ECHO) for ufid in deleted)
         replies = self._families.channel.send(requests)
@@ -144,7 +144,7 @@ class FlowTable:
                 yield named, found[FlowAttr.KEY], ids, _USED.unpack(found[FlowAttr.USED])[0] / 1000
 
     def delete_at_flush(self, named: bytes) -> None:
-        """Delete an inherited flow just before its successor is put. `delete_inherited` makes sure of it."""
+        """Delete an inherited flow just before its replacement is installed. `delete_inherited` repeats the deletion."""
         self.waiting.append(self._families.message(self._families.flow, Cmd.DEL, named))
 
     def delete_inherited(self) -> None:
@@ -154,7 +154,7 @@ class FlowTable:
         self.delete_again()
 
     def delete_again(self) -> None:
-        """Delete the flows that should be gone. One that has been put again meanwhile returns with its next packet."""
+        """Retry failed deletions. A flow that was reinstalled meanwhile is deleted too, and its next packet installs it again."""
         replies = self._families.channel.send([self._families.message(self._families.flow, Cmd.DEL, named) for named in self._undeleted])
         self._undeleted = [named for at, named in enumerate(self._undeleted) if _is_temporary(replies.get(at))]
 

@@ -81,7 +81,7 @@ def _options(data: bytes) -> Iterator[tuple[int, int, bytes]]:
 
 
 def with_recirc_id(key: bytes, number: int) -> bytes:
-    """The same key in another pass."""
+    """The key with another recirculation id."""
     others = (attribute(kind, data) for kind, data in attributes(key) if kind != Key.RECIRC_ID)
     return attribute(Key.RECIRC_ID, number.to_bytes(4, NATIVE)) + b"".join(others)
 

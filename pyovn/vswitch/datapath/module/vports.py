@@ -31,7 +31,7 @@ class Port:
     is_internal: bool
     upcalls: UpcallSocket
     users: int = 0
-    """The number of OpenFlow ports that share a tunnel's."""
+    """The number of OpenFlow tunnel ports that share this vport."""
 
 
 def _named(name: str) -> bytes:

@@ -35,7 +35,7 @@ class Kind(IntEnum):
     """The kinds of actions. The text below each says what its `Action.number` is."""
 
     SET = 1
-    """How many changes there are."""
+    """The number of changes to the key."""
     RECIRC = auto()
     """The recirculation id."""
     CT = auto()
@@ -223,7 +223,7 @@ def _upcall(skb: Skb, packet: Packet, reason: int, index: int) -> int:
 
 @separate
 def _reassemble(skb: Skb, packet: Packet, zone: int, index: int) -> int:
-    """AGAIN if the fragment has become the whole packet, or has to try once more."""
+    """Add a fragment to its datagram. Returns AGAIN if the packet is now reassembled, or if the action must be retried."""
     if not _finish_frame(skb, packet):
         return drop(Reason.DROP_REWRITE_FAILED)
     outcome = fragments.gather(skb, packet, zone)
@@ -299,7 +299,7 @@ def _send(skb: Skb, packet: Packet, ifindex: int) -> int:
 
 @separate
 def _tunnel(skb: Skb, packet: Packet, how: Encap, device: int) -> int:
-    """AGAIN if the daemon has to send the frame, or to tell its sender that it is too long."""
+    """Output to a tunnel. Returns AGAIN if the daemon must send the frame, or report to its sender that it is too long."""
     length = _longest(skb, packet) + encap.overhead(how) - sizeof(Ethernet)
     if device and how.ends.family and (length <= _MIN_MTU or how.may_fragment):
         return _by_device(skb, packet, how, device)
@@ -317,7 +317,7 @@ def _by_device(skb: Skb, packet: Packet, how: Encap, device: int) -> int:
 
 
 def _encapsulate(skb: Skb, packet: Packet, how: Encap, path: Path) -> bool:
-    """The kernel finds the next hop only for the frame itself, not for a copy."""
+    """Encapsulate and send a frame. The kernel resolves the next hop only for the original frame, not for a clone."""
     key = packet.current.key
     if how.needs_host or not path.ifindex or not _is_last(packet):
         return False

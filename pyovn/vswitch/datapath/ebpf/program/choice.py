@@ -29,7 +29,7 @@ _S0, _S1, _S2, _S3, _S4, _S5, _S6, _S7, _S8, _S9 = map(wrap, (
 
 
 class Place(Struct):
-    """Some bytes of the key, at most 16."""
+    """A byte range of the flow key, at most 16 bytes long."""
 
     offset: u8
     size: u8
@@ -62,11 +62,11 @@ class Scratch(Struct):
 
     crc: i64
     best: i64
-    """The highest draw so far."""
+    """The highest rendezvous hash so far."""
     limbs: Annotated[list[u32], _LIMBS]
-    """A number of 128 bits, the lowest first."""
+    """A 128-bit number, least significant word first."""
     digits: Annotated[list[u8], _MAX_DIGITS]
-    """That number in decimal, the lowest first."""
+    """The decimal digits of `limbs`, least significant first."""
     length: i64
     message: _Block
     state: _Block
@@ -77,7 +77,7 @@ SCRATCH = PerCpu("choice", Scratch, 1)
 
 @separate
 def hash_fields(scratch: Scratch, key: Key, fields: Fields, count: int) -> None:
-    """Begin a choice."""
+    """Hash the selected fields of the key, as the first step of choosing a bucket."""
     scratch.crc = fields.crc ^ NUMBER
     for position in range(MAX_FIELDS):
         if position >= count:
@@ -115,7 +115,7 @@ def _load(scratch: Scratch, number: int) -> None:
 
 @separate
 def _to_decimal(scratch: Scratch) -> int:
-    """Returns the number of digits."""
+    """Convert `limbs` to `digits`. Returns the number of digits."""
     limbs = scratch.limbs
     for position in range(_MAX_DIGITS):
         scratch.digits[position] = _ZERO + _divide_by_ten(scratch)

@@ -63,19 +63,19 @@ class Connection(Struct):
     """The NAT bits of `ct_state` in the original direction."""
     is_assured: u8
     is_listed: u8
-    """Whether `SOURCE_INDEX` may lead to it."""
+    """Whether `SOURCE_INDEX` may have an entry for this slot."""
     is_spared: u8
     client: u16
-    """Its counter in `CLIENTS`; 0 for a connection of release 26.3.5, which did not count clients."""
+    """The index of the client's counter in `CLIENTS`; 0 for a connection of release 26.3.5, which did not count clients."""
     tcp: Conversation
 
 
 class Zone(Struct):
-    """A zone of connections."""
+    """The connection count and limit of a conntrack zone."""
 
     count: Atomic
     limit: u32
-    """0: the default; otherwise one more than the limit, where a limit of 0 is none."""
+    """The limit plus one. So 1 means unlimited, and 0 selects the default limit."""
     policy: u32
 
 
@@ -86,7 +86,7 @@ class Policy(Struct):
 
 
 class Hand(Struct):
-    """Where a processor looks for a free slot next."""
+    """A per-CPU cursor for the search for a free slot."""
 
     slot: i64
 
@@ -132,7 +132,7 @@ _HAND = PerCpu("ct_hand", Hand, 1)
 
 
 def digest_of(ends: Tuple, secret: int) -> int:
-    """Chooses a tuple's bucket, and is part of its entry there."""
+    """The hash of a tuple. It selects the index bucket, and is part of the entry there."""
     at = view(ends, _TupleWords).at
     return mix(mix(mix(mix(mix(secret, at[0]), at[2]), at[1]), at[3]), at[4])
 
@@ -260,7 +260,7 @@ def _unlist_source(slot: int) -> None:
 
 
 def lock(connection: Connection) -> bool:
-    """False if another processor keeps the lock for long."""
+    """Lock a connection. Returns False if another CPU holds the lock for too long."""
     return connection.lock.change(0, 1) or _wait_for(connection.lock)
 
 
@@ -297,7 +297,7 @@ def has_share(zone: int, client: int) -> bool:
 
 @separate
 def take_slot(now: int) -> int:
-    """Own a slot that is free or has expired; NOWHERE if none is found soon."""
+    """Take ownership of a free or expired slot. Returns NOWHERE if a bounded search finds none."""
     hand = _HAND[0]
     usable = SETTINGS[0].usable_slots
     for attempt in range(_SLOT_TRIES):
@@ -328,7 +328,7 @@ def evict(zone: int, client: int, now: int) -> int:
 
 @separate
 def _consider_random_slot(victim: _Victim, now: int) -> bool:
-    """Whether the search may end."""
+    """Examine a random slot as a candidate for eviction. Returns whether the search may end."""
     usable = SETTINGS[0].usable_slots
     slot = random32() * usable >> 32
     connection = CONNECTIONS[slot]
@@ -379,7 +379,7 @@ def end(slot: int, state: int) -> bool:
 
 
 def expire(slot: int, now: int) -> bool:
-    """End a connection if its time is over."""
+    """Delete a connection if it has expired."""
     connection = CONNECTIONS[slot]
     state = connection.state.value
     return state <= now and connection.exists != 0 and end(slot, state)

@@ -20,7 +20,7 @@ from pyovn.vswitch.datapath.ebpf.program.validation import VALID
 NEW, ESTABLISHED, RELATED, IS_REPLY, INVALID, TRACKED = (1 << bit for bit in range(6))
 """Bits of `ct_state`."""
 _END = -1
-"""In place of an outcome: the connection has to end before the packet tries again."""
+"""A special outcome: delete the connection, then retry the action."""
 _SEARCHES = 8
 
 
@@ -70,7 +70,9 @@ def track(packet: Packet, ct: Ct) -> int:
 
 @separate
 def _set_wanted(packet: Packet, zone: int, is_inverted: int) -> bool:
-    """The tuple of the packet, or its inverse; False if it cannot be tracked. An ICMP error has the inverse of what it quotes."""
+    """Set the lookup tuple to the packet's tuple or its inverse; False if the packet cannot be tracked. An ICMP error uses the inverse of
+    the quoted packet's tuple.
+    """
     headers = packet.current.key.headers
     quote = packet.current.quote
     wanted = packet.wanted
@@ -103,7 +105,9 @@ def _set_wanted(packet: Packet, zone: int, is_inverted: int) -> bool:
 
 @separate
 def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int, earlier: int) -> int:
-    """Under the connection's lock. `earlier` is the `ct_state` from a pass in the same zone, or 0."""
+    """Track a packet of an existing connection, whose lock the caller holds. `earlier` is the `ct_state` from a pass in the same zone, or
+    0.
+    """
     if not connection.exists or connection.tuples[direction] != packet.wanted:
         return AGAIN
     translated = earlier & (SNAT | DNAT)
@@ -238,7 +242,7 @@ def _commit(packet: Packet, ct: Ct, slot: int, stage: int) -> int:
 
 @separate
 def _fill(packet: Packet, ct: Ct, slot: int, stage: int) -> None:
-    """Complete a slot that has its tuples, and give it up."""
+    """Initialize the rest of a slot whose tuples are set, and release its ownership."""
     connection = CONNECTIONS[slot]
     clear(connection.label)
     connection.mark = 0

@@ -65,7 +65,7 @@ class Path(Struct):
 
 
 class Peer(Struct):
-    """The port at which datagrams with some ends arrive."""
+    """The datapath port that receives the datagrams between two tunnel endpoints."""
 
     port: u32
     is_geneve: u32
@@ -76,7 +76,7 @@ PEERS = Hash("peers", Tuple, Peer, MAX_PATHS)
 
 
 def overhead(encap: Encap) -> int:
-    """The bytes that a frame gains."""
+    """The encapsulation overhead in bytes."""
     return sizeof(Ethernet) + (sizeof(Ipv4) if encap.ends.family == 4 else sizeof(Ipv6)) + sizeof(Udp) + _FIXED + encap.option_bytes
 
 
@@ -92,8 +92,9 @@ def outer_ttl(packet: Packet, encap: Encap) -> int:
 
 @separate
 def encapsulate(skb: Skb, packet: Packet, encap: Encap, src: Address, source_port: int) -> bool:
-    """Put the headers before a frame that agrees with its key, or in the place of those that it came with. False, with the frame as it
-    was, if the kernel refuses: it does not encapsulate twice."""
+    """Add tunnel headers to a frame that agrees with its key, or replace the tunnel headers that it arrived with. Returns False and leaves
+    the frame unchanged if the kernel refuses, as it does for double encapsulation.
+    """
     size = overhead(encap)
     is_ipv4 = encap.ends.family == 4
     if packet.layers.l2 != size or encap.ends.family != packet.current.key.tunnel.family:
@@ -222,7 +223,7 @@ def _can_decapsulate(skb: Skb, packet: Packet) -> bool:
 
 
 def _take_congestion(packet: Packet) -> bool:
-    """RFC 6040, 4.2. False if the packet has to be dropped."""
+    """Propagate the outer ECN bits to the inner packet (RFC 6040, 4.2). Returns False if the packet must be dropped."""
     headers = packet.current.key.headers
     outer = packet.current.key.tunnel.tos & _ECN
     if not headers.tos & _ECN:

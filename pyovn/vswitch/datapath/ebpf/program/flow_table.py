@@ -36,7 +36,7 @@ class Mask(Struct):
 
 
 class MaskList(Struct):
-    """The numbers of some masks. Pairs with the same digest share a list."""
+    """The mask numbers for an input port and recirculation id. Pairs with the same hash share a list."""
 
     count: u16
     masks: Annotated[list[u16], MAX_LISTED_MASKS]
@@ -74,7 +74,7 @@ def list_of(first_word: int) -> int:
 
 @separate
 def look_up(packet: Packet) -> bool:
-    """Go to the actions of the packet's flow, and count it there. False if it has none."""
+    """Look up the packet's megaflow, update its counters, and select its first action. Returns False on a miss."""
     listed = MASK_LISTS[list_of(view(packet.current.key, Words).at[0])]
     for position in range(MAX_LISTED_MASKS):
         if position >= listed.count:

@@ -96,13 +96,13 @@ class Contents(Struct):
     """The bytes of one reassembly slot."""
 
     seen: _Seen
-    """A bit for each unit."""
+    """A bitmap of the 8-byte units that have been received."""
     header: _Header
     payload: Annotated[list[_Unit], _UNITS + _CHUNK // _UNIT]
 
 
 class _Part(Struct):
-    """The fragment at hand, and the slots that it might take."""
+    """The current fragment, and its candidate reassembly slots."""
 
     name: Name
     in_port: i64
@@ -117,7 +117,7 @@ class _Part(Struct):
     oldest: i64
     oldest_own: i64
     own: i64
-    """How many slots of the shelf its port has."""
+    """The number of the shelf's slots that the fragment's input port occupies."""
 
 
 DATAGRAMS = Array("ipf_slots", Datagram, SHELVES * SHELF)
@@ -134,7 +134,9 @@ def tally_of(family: int, fate: int) -> int:
 
 @separate
 def gather(skb: Skb, packet: Packet, zone: int) -> int:
-    """Keep a fragment whose frame agrees with its key. GO_ON if that completes its datagram, which the packet then has until `release`."""
+    """Store a fragment whose frame agrees with its key. Returns GO_ON if the datagram is now complete; the packet then holds the slot until
+    `release`.
+    """
     part = _PART[0]
     if packet.datagram != NOWHERE or not _read(skb, packet, part):
         return drop(Reason.DROP_FRAGMENT_INVALID)
@@ -156,7 +158,7 @@ def gather(skb: Skb, packet: Packet, zone: int) -> int:
 
 @separate
 def _read(skb: Skb, packet: Packet, part: _Part) -> bool:
-    """False if no datagram can have this fragment."""
+    """Parse a fragment into `part`. Returns False if the fragment is invalid."""
     ends = packet.wire.ends
     l3 = packet.layers.l3
     clear(part)
@@ -199,8 +201,9 @@ def _read_ipv6(skb: Skb, packet: Packet, part: _Part) -> bool:
 
 @separate
 def _slot_for(part: _Part, first: int, now: int) -> int:
-    """The slot of the fragment's datagram, or an empty one; NOWHERE if all have complete datagrams. On a full shelf the oldest datagram
-    gives way; for a port that has half of them, its own oldest."""
+    """The slot of the fragment's datagram, or an empty slot; NOWHERE if all hold complete datagrams. A full shelf evicts its oldest
+    datagram, or the input port's oldest if that port occupies half of the slots.
+    """
     part.free = NOWHERE
     part.oldest = NOWHERE
     part.oldest_own = NOWHERE
@@ -357,7 +360,7 @@ def keep_head(skb: Skb, packet: Packet) -> bool:
 
 @separate
 def become_fragment(skb: Skb, packet: Packet) -> bool:
-    """Make the frame the fragment that begins at `cut_at`, which then is the next one's start, or 0. False if the kernel refuses."""
+    """Turn the frame into the fragment at `cut_at`, and advance `cut_at` (to 0 after the last fragment). False if the kernel refuses."""
     datagram = DATAGRAMS[packet.datagram]
     headers = datagram.header_size + sizeof(FragmentHeader) * (datagram.name.ends.family == 6)
     start = packet.cut_at

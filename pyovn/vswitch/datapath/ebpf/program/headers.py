@@ -30,7 +30,7 @@ class Snap(Struct):
 
 
 class Number(Struct):
-    """An MPLS label stack entry, an IPv4 address."""
+    """A 32-bit value, such as an MPLS label stack entry or an IPv4 address."""
 
     value: be32
 
@@ -138,6 +138,6 @@ class NdOption(Struct):
 
 
 class Short(Struct):
-    """16 bits in the order of the wire, in which checksums add up."""
+    """A 16-bit word in network byte order, for checksum arithmetic."""
 
     value: u16

@@ -19,7 +19,7 @@ class Bucket(Struct):
 
 
 def mix(state: int, word: int) -> int:
-    """One step of a digest."""
+    """Mix one word into a hash."""
     product = wrap((state ^ word) * 0x2545F4914F6CDD1D)
     return product ^ (product >> 32 & NUMBER)
 

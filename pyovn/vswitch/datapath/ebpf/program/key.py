@@ -21,7 +21,7 @@ class Mac(Struct):
 
 
 class Address(Struct):
-    """An IPv6 address, or in `low` one of IPv4."""
+    """An IPv6 address, or an IPv4 address in `low`."""
 
     high: i64
     middle: u32
@@ -29,7 +29,7 @@ class Address(Struct):
 
 
 class Tuple(Struct):
-    """The ends of a packet, or one direction of a connection."""
+    """The addresses, ports and protocol of a packet, or of one direction of a connection."""
 
     src: Address
     dst: Address
@@ -131,7 +131,7 @@ WORDS = sizeof(Key) // 8
 
 
 class Words(Struct):
-    """A key as masks see it."""
+    """A flow key as an array of words, for masking."""
 
     at: Annotated[list[i64], WORDS]
 
@@ -145,7 +145,7 @@ class Branch(Struct):
     """For a reassembled packet, the length of its longest fragment."""
     key: Key
     quote: Tuple
-    """The ends of the packet in an ICMP error, as in a connection."""
+    """The conntrack tuple of the packet that an ICMP error quotes."""
 
 
 class Segment(Struct):
@@ -157,32 +157,32 @@ class Segment(Struct):
     window: u16
     sequence: u32
     end: u32
-    """The sequence number behind it. SYN and FIN count."""
+    """The sequence number after the segment's last byte. SYN and FIN count as one byte each."""
     acknowledgment: u32
     highest: u32
-    """The highest number that it acknowledges, also selectively."""
+    """The highest sequence number that the segment acknowledges, including SACK blocks."""
     options: u8
     """The bits for a SYN's options, as `tcp` defines them."""
 
 
 class Layers(Struct):
-    """Where a frame's headers are."""
+    """The offsets of a frame's headers."""
 
     l2: i64
     """The size of a tunnel's headers that are still before the frame."""
     l3: i64
-    """From `l2`; the following offsets are from `l3`."""
+    """The offset of the network header from `l2`. The following offsets are relative to `l3`."""
     l4: i64
     payload: i64
     """0 without a valid transport header."""
     end: i64
     quote_l4: i64
     rest: i64
-    """The last bytes of a reassembled packet, which are not in the frame."""
+    """The number of final bytes of a reassembled packet that are not in the frame."""
 
 
 class Packet(Struct):
-    """The packet that a processor works on."""
+    """The per-CPU state of the current packet."""
 
     now: i64
     length: i64

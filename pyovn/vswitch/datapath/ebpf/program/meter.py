@@ -1,4 +1,4 @@
-"""Meters. A band is a token bucket, kept as the time until which its packets have paid (the generic cell rate algorithm)."""
+"""Meters. A band is a token bucket, stored as a theoretical arrival time (the generic cell rate algorithm)."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ class Band(Struct):
 
 
 class Meter(Struct):
-    """Its bands are in the order of falling rates; the first that a packet exceeds counts it."""
+    """A meter, with its bands sorted by descending rate. A packet is counted by the first band that it exceeds."""
 
     is_by_packets: i64
     count: i64
     step_ns: i64
-    """If not 0, its time advances in such steps, so that a flood passes in bursts."""
+    """If not 0, the interval at which tokens are added, so that a flood passes in bursts."""
     packets: Atomic
     octets: Atomic
     settled_packets: i64

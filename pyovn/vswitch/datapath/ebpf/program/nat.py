@@ -190,7 +190,7 @@ def nat_bits(connection: Connection) -> int:
 
 @separate
 def translate(branch: Branch, connection: Connection, direction: int) -> None:
-    """Make the packet look like the inverse of the other direction."""
+    """Apply NAT: rewrite the packet's tuple to the inverse of the other direction's tuple."""
     other = connection.tuples[1 - direction]
     headers = branch.key.headers
     bits = (connection.nat & SNAT) << 1 | (connection.nat & DNAT) >> 1 if direction else connection.nat

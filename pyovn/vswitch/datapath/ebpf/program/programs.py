@@ -1,4 +1,4 @@
-"""The program that takes the frames of devices."""
+"""The entry point of the eBPF program, which receives frames from devices."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ def _begin(skb: Skb, packet: Packet) -> int:
 
 @separate
 def _resume(skb: Skb, packet: Packet) -> int:
-    """Take a frame from the daemon."""
+    """Start processing a frame that the daemon has injected."""
     ticket = EXECUTIONS[skb.vlan_tci]
     if not skb.vlan_present or skb.vlan_pop() or not parse(skb, packet):
         return STOP

@@ -25,7 +25,7 @@ class _Parts(Struct):
 
 
 def fold(total: int) -> int:
-    """A sum below 2**47 as 16 bits."""
+    """Fold a ones' complement sum below 2**47 to 16 bits."""
     total = (total & 0xFFFF) + (total >> 16)
     total = (total & 0xFFFF) + (total >> 16)
     return (total & 0xFFFF) + (total >> 16)
@@ -61,19 +61,19 @@ def update_header_checksum(ip: Ipv4, before: int) -> None:
 
 
 def checksum_at(protocol: int) -> int:
-    """The offset in the transport header of a checksum that is a sum; 0 for none."""
+    """The offset of the Internet checksum in the transport header; 0 if the protocol has none."""
     return 16 if protocol == TCP else 6 if protocol == UDP else _ICMP_CHECKSUM_AT if is_icmp(protocol) else 0
 
 
 def lacks_sctp_ports(packet: Packet) -> bool:
-    """Whether the frame cannot be made to agree with the key here, because its checksum is a CRC."""
+    """Whether actions have changed SCTP ports. The program cannot write these to the frame, because SCTP's checksum is a CRC."""
     new = packet.current.key.headers.ends
     return new.protocol == SCTP and (new.sport != packet.wire.ends.sport or new.dport != packet.wire.ends.dport)
 
 
 @separate
 def rewrite(skb: Skb, packet: Packet) -> bool:
-    """Make the frame agree with the current key, but for tags and the ports of SCTP. False if the kernel has no memory for that."""
+    """Write the current key to the frame, except VLAN tags and SCTP ports. Returns False if the kernel is out of memory."""
     old = packet.wire
     new = packet.current.key.headers
     if old.eth_dst != new.eth_dst or old.eth_src != new.eth_src:

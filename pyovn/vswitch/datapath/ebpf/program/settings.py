@@ -14,7 +14,7 @@ class Settings(Struct):
     """The settings of the whole datapath."""
 
     secret: i64
-    """Seeds all digests, so that an attacker cannot aim at a bucket."""
+    """The seed of all hashes, so that an attacker cannot provoke collisions."""
     uplink: i64
     """The index of the TAP device by which frames reach the daemon."""
     generation: i64
@@ -22,7 +22,7 @@ class Settings(Struct):
     inherited_generation: i64
     """The generation of a previous daemon's flows, which take precedence until they are deleted; 0 if there are none."""
     can_change_family: i64
-    """Whether the kernel can take IPv6 out of IPv4 and the other way round (Linux 6.3)."""
+    """Whether the kernel can decapsulate IPv6 from IPv4 and vice versa (Linux 6.3)."""
     vlan_limit: i64
     connection_buckets: i64
     usable_slots: i64
@@ -44,13 +44,13 @@ class Settings(Struct):
 
 
 class Tally(Struct):
-    """A number that programs add to."""
+    """A counter that eBPF programs increment."""
 
     total: Atomic
     reported: i64
 
     def take(self) -> int:
-        """The increase since the last call; not for programs."""
+        """The increase since the last call. Only the daemon calls this."""
         before, self.reported = self.reported, self.total.value
         return self.reported - before
 
@@ -60,7 +60,7 @@ class Backlog(Struct):
 
     sent: Atomic
     served: i64
-    """How many of them the daemon has processed."""
+    """The number of upcalls that the daemon has processed."""
 
 
 class Port(Struct):
@@ -73,7 +73,7 @@ class Port(Struct):
     lost: Tally
     too_long: Tally
     too_long_octets: Tally
-    """The frames that it was to send, but that exceeded its MTU."""
+    """Counters of the outgoing frames that exceeded the port's MTU."""
     name: Annotated[list[u8], 32]
     """The port's name, by which the next daemon finds the number that the inherited flows use."""
 

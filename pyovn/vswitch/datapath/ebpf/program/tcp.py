@@ -62,13 +62,13 @@ class Side(Struct):
     """The state of one end of a connection."""
 
     end: u32
-    """The sequence number behind all that it has sent."""
+    """The sequence number after the last byte that this side has sent."""
     limit: u32
-    """The highest sequence number that the other end has allowed it."""
+    """The highest sequence number that the peer's window allows this side to send."""
     window: u32
-    """The largest window that it has announced; 0 until it has sent a segment."""
+    """The largest window that this side has announced; 0 until it has sent a segment."""
     acknowledged: u32
-    """The highest number that it has acknowledged, if `has_acknowledged`."""
+    """The highest sequence number that this side has acknowledged, if `has_acknowledged`."""
     has_acknowledged: u8
     is_waiting: u8
     """Whether this side is waiting for the acknowledgment of `end`."""
@@ -154,7 +154,7 @@ def take_over(tcp: Conversation) -> None:
 
 @separate
 def advance(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
-    """The outcome of a segment of a valid kind. `status` is the one before it."""
+    """The outcome of a segment with valid flags. `status` is the connection's status before the segment."""
     kind = segment.kind
     mode = status & _ASSURED_AND_STRICT
     if stage == _ESTABLISHED and mode == ASSURED:
@@ -190,7 +190,7 @@ def _make_liberal(tcp: Conversation) -> None:
 
 
 def _accept(tcp: Conversation, segment: Segment, stage: int, direction: int) -> int:
-    """A connection whose peer may have vanished expires early."""
+    """The outcome of an accepted segment. The timeout is shortened if the peer may have vanished."""
     tcp.last_kind = segment.kind
     tcp.last_direction = direction
     if stage == _FIN_WAIT:
@@ -203,7 +203,7 @@ def _accept(tcp: Conversation, segment: Segment, stage: int, direction: int) -> 
 
 
 def _reject(tcp: Conversation, kind: int, direction: int, status: int) -> int:
-    """If both ends have tried to close a connection, it expires early even though their numbers are wrong."""
+    """The outcome of an invalid segment. If both ends have tried to close the connection, it expires early despite their wrong numbers."""
     if not status & ASSURED or kind not in (FIN, RST):
         return REJECTS
     if tcp.last_direction != direction and tcp.last_kind in (FIN, RST):
@@ -353,7 +353,7 @@ def _start(side: Side, syn: Segment) -> None:
 
 @separate
 def _introduce(tcp: Conversation, segment: Segment, direction: int, highest: int) -> None:
-    """Take the numbers of an end from its SYN, or from the first segment that is seen of it."""
+    """Initialize one side's sequence numbers from its SYN, or from its first observed segment."""
     sender = tcp.sides[direction]
     receiver = tcp.sides[1 - direction]
     if segment.flags & SYN:
@@ -375,7 +375,9 @@ def _introduce(tcp: Conversation, segment: Segment, direction: int, highest: int
 
 @separate
 def _check_windows(tcp: Conversation, segment: Segment, stage: int, direction: int, is_strict: int) -> int:
-    """_FITS, and then the segment has moved the windows; _STALE for a segment that a real endpoint may send; or _IMPOSSIBLE."""
+    """Check a segment against the windows. Returns _FITS after updating them, _STALE for a segment outside them that a real endpoint may
+    send, or _IMPOSSIBLE.
+    """
     sender = tcp.sides[direction]
     receiver = tcp.sides[1 - direction]
     sequence = segment.sequence

@@ -18,7 +18,7 @@ _ENOENT = 2
 
 @separate
 def read_outer(skb: Skb, packet: Packet) -> bool:
-    """Fill in the key's tunnel for a frame from such a device. False if its options are too long."""
+    """Fill in the key's tunnel fields for a frame from a tunnel device. Returns False if its options are too long."""
     tunnel = packet.current.key.tunnel
     outer = TunnelKey()
     if not skb.get_tunnel_key(outer, sizeof(outer), _WITH_FLAGS):

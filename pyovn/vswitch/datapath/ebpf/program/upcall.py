@@ -30,14 +30,14 @@ class Ticket(Struct):
     taken: Atomic
     """The time since which the ticket is in use; the daemon clears it."""
     reason: i64
-    """On the way up, a `Reason`. On the way down, whether to stop after one action."""
+    """In an upcall, a `Reason`. For an injected frame, whether to stop after one action."""
     datagram: u32
     rest: u32
     """In an upcall, the number of final bytes of the packet that are in the reassembly slot, which is lent to the daemon."""
     destination: i64
-    """On the way up, its place in `DESTINATIONS`."""
+    """In an upcall, the index into `DESTINATIONS`."""
     branch: Branch
-    """On the way up, its action is the one that has sent it. On the way down, it is the first one, or 0 for a look-up."""
+    """In an upcall, `branch.action` is the action that caused it. For an injected frame, it is the first action, or 0 for a flow lookup."""
 
 
 class Sender(Struct):
@@ -58,13 +58,15 @@ _NEXT = Array("next_upcall", Atomic, 2)
 
 
 def has_room(of_port: int, of_destination: int) -> bool:
-    """Whether another upcall may wait. A destination may have as many as its port has left, so n busy ones leave 1 / (n + 1) free."""
+    """Whether another upcall fits the budget. A destination may use as much as its port has left, so n busy destinations leave 1 / (n + 1)
+    free.
+    """
     return of_destination < 2 * BUDGET - of_port
 
 
 @separate
 def send_up(skb: Skb, packet: Packet, reason: int, action: int) -> None:
-    """Send a copy of a frame that agrees with its key."""
+    """Send a copy of the frame to the daemon as an upcall. The frame must agree with its key."""
     is_urgent = reason == Reason.UPCALL_PROTOCOL
     backlog = URGENT[0] if is_urgent else PORTS[packet.current.key.in_port].backlog
     destination = _destination_of(packet.current.key)
@@ -106,7 +108,7 @@ def _waiting(backlog: Backlog) -> int:
 
 @separate
 def _destination_of(key: Key) -> int:
-    """In a tunnel, the sending host and OVN's logical ports. Otherwise the addresses, as in `packet.destination`."""
+    """Identify an upcall's destination: in a tunnel by the sending host and OVN's logical ports, otherwise as in `packet.destination`."""
     mac = key.headers.eth_dst.parts
     digest = mix(SETTINGS[0].secret ^ key.in_port, mac[0] << 32 | mac[1] << 16 | mac[2])
     address = key.headers.ends.dst

@@ -14,7 +14,7 @@ _ROW = 64
 SLOTS_AT_ONCE = _ROW * _ROW
 WORDS = sizeof(Connection) // 8
 FIND, END, ADOPT = range(3)
-"""To list the slots of connections; to end them too; to enter slots in the index, after the daemon has written them."""
+"""FIND lists the slots of matching connections. END also deletes them. ADOPT indexes slots that the daemon has written."""
 
 
 class Term(Struct):
