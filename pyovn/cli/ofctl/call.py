@@ -58,7 +58,7 @@ class OfctlWorld(Value, frozen=True):
 
 
 class _AskedNames(dict[int, str]):
-    """Names for parsing: the switch is asked for them only if a text has one."""
+    """Port and table names for parsing. They are requested from the switch only if the input uses a name."""
 
     def __init__(self, fetch: Callable[[], dict[int, str]]) -> None:
         super().__init__()
@@ -147,7 +147,7 @@ class OfctlCall:
         return self._fetch_names() if self.shows_names and self.clients else None
 
     def format(self, data: bytes, verbosity: int) -> str:
-        """A message at this verbosity, plus one for each -m."""
+        """Format a message at this verbosity, plus one for each -m."""
         return format_bytes(data, Printing(self.verbosity + verbosity, self.shown_names, self.log))
 
     def dump(self, request: Message, client: OpenFlowClient | None = None) -> None:

@@ -51,7 +51,7 @@ def read_lines(call: OfctlCall, name: str, parse: Callable[[str], tuple[Parsed, 
 
 
 def first_word(line: str, meanings: Mapping[str, Kind], otherwise: Kind) -> tuple[str, Kind]:
-    """If a line begins with one of these words: the line with spaces in its place, and its meaning."""
+    """Look up a line's first word in `meanings`. Returns the line with that keyword blanked out, and the keyword's meaning."""
     word = (line.replace(",", " ").split(None, 1) or [""])[0]
     return (line.replace(word, " " * len(word), 1), meanings[word]) if word in meanings else (line, otherwise)
 

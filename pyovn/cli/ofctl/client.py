@@ -26,7 +26,7 @@ if TYPE_CHECKING:
             """Send bytes."""
 
         def recv(self, size: int, /) -> bytes:
-            """Wait for bytes; none at the end."""
+            """Wait for bytes. The result is empty at the end of the stream."""
 
         def close(self) -> None:
             """End the stream."""
@@ -64,7 +64,7 @@ class OpenFlowClient:
     ) -> None:  # fmt: skip
         self.stream, self.remote, self.version = stream, remote, max(versions)
         self.prefer: tuple[str, ...] = ()
-        """The names of the forms in which to send."""
+        """The names of the preferred message encodings."""
         self._xids, self._tap, self._bytes = xids or iter(range(1, ONES32)), tap, bytearray()
         self.unasked: list[bytes] = []
         """Messages that came while the client waited for others."""
@@ -120,7 +120,7 @@ class OpenFlowClient:
         return []
 
     def take_errors(self) -> list[bytes]:
-        """The errors among the unasked messages."""
+        """The errors among the unsolicited messages."""
         errors = [data for data in self.unasked if data[1] == ERROR_TYPE]
         self.unasked = [data for data in self.unasked if data[1] != ERROR_TYPE]
         return errors

@@ -23,11 +23,11 @@ if TYPE_CHECKING:
     from pyovn.openflow.ports import Names
 
     FlowSet = dict[tuple[int, int, str], tuple[str, FlowMod]]
-    """Flows by table, descending priority and match, each with the text of all else that is compared."""
+    """Flows by table, descending priority and match, each with its other compared attributes as text."""
 
 
 def _flow_set(flows: Iterable[FlowMod], version: int | None) -> FlowSet:
-    """With a version, the flows are compared as a switch would report them in it."""
+    """Index flows for comparison. With a version, they are normalized as a switch would report them in that OpenFlow version."""
     found = {}
     for flow in (replace(each, table=0) if each.table == ALL_TABLES else each for each in flows):
         seen = decode(encode(flow, version, 0))[2] if version else flow
@@ -49,8 +49,9 @@ def _on_switch(client: OpenFlowClient, chosen: int) -> list[FlowMod]:
 
 
 def _without_equals(wanted: list[FlowMod], here: list[FlowMod]) -> tuple[list[FlowMod], list[FlowMod]]:
-    """Leave out the flows that are equal as values, which is much faster than comparing their texts. Of several wanted flows for one
-    place, the last counts."""
+    """Omit the flows that are equal as values, which is much faster than comparing their texts. Of several wanted flows with the same
+    table, priority and match, the last counts.
+    """
     places = [{(each.table % ALL_TABLES, each.priority, each.match): each for each in flows} for flows in (wanted, here)]
     equal = {place for place, flow in places[0].items() if place in places[1] and _compared(flow) == _compared(places[1][place])}
     left, right = ([flow for place, flow in flows.items() if place not in equal] for flows in places)

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 def message_from_hex(text: str) -> bytes:
-    """A whole message in hexadecimal digits."""
+    """Parse a complete message from hexadecimal digits."""
     data = parse_hex(text, "Trailing garbage in hex data")
     require(len(data) >= HEAD.size, "Message too short for OpenFlow")
     require(len(data) == HEAD.unpack_from(data)[2], "Message size does not match length in OpenFlow header")
@@ -27,7 +27,7 @@ def message_from_hex(text: str) -> bytes:
 
 
 def digits_of(data: bytes) -> str:
-    """The dump of bytes that a command has made."""
+    """A hex dump of a command's encoded output."""
     return hex_dump(data, letters=False).replace("-\n", "\n")
 
 

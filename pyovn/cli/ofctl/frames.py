@@ -90,7 +90,7 @@ def ofp_parse_pcap(call: OfctlCall) -> None:
 
 
 def _continued(streams: dict[str, tuple[int, bytearray]], ends: str, segment: bytes) -> bytearray:
-    """The unread bytes of a connection's direction, with what is new in a segment. One that leaves a gap is ignored."""
+    """Append a TCP segment's new data to the unread bytes of its direction, and return them. A segment that leaves a gap is ignored."""
     is_first = bool(segment[13] & _SYN)
     number, payload = int.from_bytes(segment[4:8]) + is_first, segment[(segment[12] >> 4) * 4 :]
     expected, stream = (number, bytearray()) if is_first or ends not in streams else streams[ends]

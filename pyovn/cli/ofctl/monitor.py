@@ -33,7 +33,7 @@ _PACKET_IN_FORMATS = {
 
 
 class SwitchWatcher:
-    """Prints the messages of a session. One that is not `passive` answers echo requests, and with `resumes` paused packets."""
+    """Prints the messages of a session. Unless `passive`, it answers echo requests. With `resumes`, it resumes paused packets."""
 
     def __init__(self, call: OfctlCall, client: OpenFlowClient, *, passive: bool = False, resumes: bool = False) -> None:
         self.client, self._call, self._passive, self._resumes = client, call, passive, resumes
@@ -108,7 +108,7 @@ def _guarded(handler: management.Handler) -> management.Handler:
 
 
 def _flow_monitor(call: OfctlCall, text: str, monitor_id: int) -> tuple[FlowMonitor, int]:
-    """Parse what follows `watch:`: a flow as for `dump-flows`, and flags to turn off, such as `!initial`."""
+    """Parse the argument of `watch:`: a flow as for `dump-flows`, and flags to turn off, such as `!initial`."""
     flags = {f"!{name}": 1 << bit for bit, name in enumerate(MONITOR_FLAGS)}
     parts = [part for _, part in split_list(text)]
     flow, formats = flow_of(call, ",".join(part for part in parts if part not in flags), FlowCommand.DELETE)

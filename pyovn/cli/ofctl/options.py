@@ -106,7 +106,9 @@ class OfctlOptions:
         return wanted & formats_of(versions)
 
     def formats_for(self, usable: int) -> int:
-        """The allowed ones among some flow formats. Without -O and -F, another version is taken if the usual one has none of them."""
+        """The flow formats in `usable` that the options allow. Without -O and -F, another OpenFlow version is used if the default has
+        none.
+        """
         for formats in (self.formats, *(formats_of([version]) for version in _FALLBACKS if not self.is_pinned)):
             if usable & formats:
                 return usable & formats

@@ -78,7 +78,7 @@ def _levels(text: str) -> tuple[int, int, int]:
 
 
 def _switch(client: OpenFlowClient, table: int, bit: int, is_on: bool, levels: tuple[int, int, int] | None) -> None:
-    """A message sets all of a table's configuration, so the rest is read first."""
+    """Set or clear one configuration bit of a table. The message replaces all bits, so the others are read first."""
     found = [each for reply in client.ask(TableDescRequest(), TableDescReply) for each in reply.tables if table in (_ALL, each.table)]
     changes = []
     for old in found or [TableDesc(table)]:
@@ -89,7 +89,7 @@ def _switch(client: OpenFlowClient, table: int, bit: int, is_on: bool, levels: t
 
 
 def _rename(client: OpenFlowClient, table: int, name: str) -> None:
-    """Before OpenFlow 1.5, the features of all tables must be sent."""
+    """Rename a table. Before OpenFlow 1.5, the features of all tables must be sent."""
     tables = {each.table: each for each in _features(client)}
     require(table in tables, f"switch does not have table {table}")
     tables[table] = replace(tables[table], name=name)

@@ -99,7 +99,7 @@ def _local_faults(call: QuestionRun, *, as_host: bool) -> Callable[[Answer], Ans
 
 
 def _interfaces(call: QuestionRun) -> list[Row]:
-    """The interfaces of this host's switch, if there is one; a tunnel with the MTU of the device by which its packets leave."""
+    """The interfaces of this host's switch, if there is one. A tunnel is given the MTU of its egress device."""
     from pyovn.cli.vsctl import default_remote
 
     if call.host.is_hung(default_remote(call.env)):

@@ -79,7 +79,7 @@ def _check(call: QuestionRun) -> int:
 
 
 class WatchedNetwork(ReadNetwork):
-    """A network that follows its databases."""
+    """A network model that is kept up to date with its databases."""
 
     def __init__(self, northbound: ServedDatabase, southbound: ServedDatabase) -> None:
         super().__init__(northbound.fetch, southbound.fetch, watching=True)
@@ -132,6 +132,6 @@ class CheckReport:
 
 
 def _gist(result: CheckResult) -> object:
-    """The parts of a result that make it new; the example is not one of them."""
+    """The parts of a result that are compared to detect a change. The example packet is excluded."""
     lines = *result.against, *result.unknown, *result.only_ipv4, *result.only_ipv6
     return result.error, [(line.senders, line.targets, line.traffic) for line in lines]

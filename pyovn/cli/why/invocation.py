@@ -111,7 +111,7 @@ class QuestionRun:
         return seconds
 
     def remote(self, database: str) -> str:
-        """Where the northbound or the southbound database is."""
+        """The remote of the northbound or the southbound database."""
         short, folder = "nb" if database == NORTHBOUND else "sb", self.env.get("OVN_RUNDIR") or "/var/run/ovn"
         return self.options.get(short) or self.env.get(f"OVN_{short.upper()}_DB") or f"unix:{folder}/ovn{short}_db.sock"
 
@@ -178,5 +178,5 @@ class QuestionRun:
 
 
 def is_file(remote: str) -> bool:
-    """Whether this names a database's file, and not servers."""
+    """Whether a remote names a database file instead of servers."""
     return not remote.startswith(("unix:", "tcp:", "ssl:", "punix:", "ptcp:"))

@@ -36,7 +36,7 @@ NO_HOSTS = "the southbound database (OVN_SB_DB) is unreachable, so all ports are
 
 
 class Trial(NamedTuple):
-    """A transaction, the rows that it is for as their server sends them, and the options of `ovn-nbctl`."""
+    """A transaction to preview, the rows that it applies to in the server's format, and the options of `ovn-nbctl`."""
 
     tables: dict[str, list[Any]]
     operations: list[Any]
@@ -139,7 +139,7 @@ def _lines(rows: list[str], effects: Consequences, more: str) -> Iterator[str]:
 
 
 def _by_kind(changes: Sequence[TrafficChange]) -> dict[str, list[TrafficLine]]:
-    """Lines of traffic by the words that stand before them."""
+    """Group the lines of changed traffic by their label."""
     kinds: dict[str, list[TrafficLine]] = {}
     for each in changes:
         kind = f"{SIGNS[each.change]} {each.receiver}" if each.receiver else each.change + " (IPv6)" * each.ipv6

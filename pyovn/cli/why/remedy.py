@@ -41,8 +41,9 @@ class _PreviewClient(ReadOnlyClient):
 
 
 def tried(original: Answer, preview: Preview, source: str, destination: str, *, thoroughly: bool = False, on_hosts: bool = True) -> Answer:
-    """A no whose remedy `is_complete`, with the further commands that it needs, and with their effect: on some ordinary
-    traffic, or `thoroughly` as by `ovn-nbctl --preview`."""
+    """Try the remedy of a negative answer, which must be `is_complete`. Returns the answer with any further commands needed, and with their
+    effect on some ordinary traffic or, if `thoroughly`, as `ovn-nbctl --preview` reports it.
+    """
     # The copy is compiled afresh, so it has the changes that ovn-northd has not compiled.
     if answer(*preview.fetches, source, destination, original.traffic, on_hosts=on_hosts).reached:
         sentence = f"the northbound database allows it, but {NOT_COMPILED}"
@@ -76,7 +77,7 @@ def tried(original: Answer, preview: Preview, source: str, destination: str, *, 
 
 
 def _is_asked(change: TrafficChange, before: Answer, after: Answer) -> bool:
-    """Whether a change is just the traffic of the question."""
+    """Whether a change affects only the traffic that the question is about."""
     line, targets = change.line, {before.destination, after.destination.rpartition("@")[2]}
     is_pair = line.senders_briefly == (before.source,) and line.pairs == 1 and line.targets_briefly[0] in targets
     return change.change == "gained" and is_pair and line.traffic == before.traffic

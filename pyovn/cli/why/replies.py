@@ -1,4 +1,4 @@
-"""From the words of a question to the exit status and the text of its answer."""
+"""Computes the exit status and output of `pyovn why` from its arguments."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ SMALL = {"Datapath_Binding": 40, "Port_Binding": 200}
 
 
 def is_small(network: ReadNetwork) -> bool:
-    """Whether a network is compiled so quickly that remedies are tried unasked."""
+    """Whether a network compiles quickly enough to try remedies by default."""
     return all(len(network.southbound.where(table, columns="")) <= limit for table, limit in SMALL.items())
 
 
@@ -38,7 +38,7 @@ def about_pair(
     *,
     amend: Callable[[Answer], Answer] = lambda decision: decision,
 ) -> tuple[int, str] | None:
-    """The answer about one packet between two ends. None if the question is about more, or if a remedy is to be tried without `copy`."""
+    """The answer about one packet between two endpoints. None if the question is broader, or if a remedy must be tried without `copy`."""
     traffic = traffic_of(words[2:] or ["icmp"])
     start = single_end(network, words[0]) if is_one_kind(traffic) and "packets" not in options else None
     goal = single_end(network, words[1], start) if start else None

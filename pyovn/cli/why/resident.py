@@ -1,5 +1,6 @@
-"""`pyovn/why` of ovn-northd: it has both databases in memory, so it answers for two machines sooner than their flows can be
-fetched."""
+"""The command `pyovn/why` of ovn-northd. With both databases in memory, it answers for a pair of VMs faster than a client can fetch their
+flows.
+"""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ class ServedDatabase:
     def __init__(self, client: Client, name: str) -> None:
         self.client, self._name = client, name
         self._schema: dict[str, Any] | None = None
-        """The server's tables, once they are needed."""
+        """The server's table schemas, fetched on first use."""
         self._watched: Mapping[str, str] = {}
         self._updates: list[Any] = []
 
@@ -58,13 +58,13 @@ class ServedDatabase:
             self._updates += [params[1] for method, params in notifications if method == "update"]
 
     def transactions(self, seconds: float) -> list[list[RowChange]]:
-        """The changes of each transaction that has been reported; waits that long for the first."""
+        """The changes of each transaction that the server has reported. Waits up to `seconds` for the first."""
         self.listen(seconds)
         taken, self._updates = self._updates, []
         return [[self._change(table, *update) for table, rows in updates.items() for update in rows.items()] for updates in taken]
 
     def _change(self, table: str, uuid: str, update: dict[str, Row]) -> RowChange:
-        """An update's `old` has only the columns that have changed."""
+        """Convert a row update to a change. The update's `old` has only the columns that have changed."""
         old, new = update.get("old", {}), update.get("new", {})
         before, after = _plain_rows([{"_uuid": uuid, **new, **old}, {"_uuid": uuid, **old, **new}], self._watched[table].split())
         return table, before if "old" in update else None, after if "new" in update else None

@@ -20,12 +20,12 @@ NOT_TRIED = "not tested; pyovn preview shows the other traffic that it opens"
 
 
 def as_text(lines: Iterable[str]) -> str:
-    """Lines with users' control characters written out."""
+    """Join lines, and escape the control characters in user-supplied text."""
     return "".join(f"{printable(line.rstrip(' '))}\n" for line in lines)
 
 
 def as_json(answer: object, indent: int | None = 2) -> str:
-    """Values for programs."""
+    """Format an answer as JSON."""
     return json.dumps(answer, indent=indent, default=fields_of) + "\n"
 
 
@@ -35,7 +35,7 @@ def fields_of(value: Any) -> dict[str, Any]:
 
 
 def answer_lines(answer: Answer) -> Iterator[str]:
-    """One screen about one packet."""
+    """The output lines of an answer about one packet."""
     verdicts = ("no", "yes") if answer.certain else ("unknown", "unknown, but according to the databases")
     yield f"{verdicts[answer.reached]}: {answer.sentence}"
     yield ""
@@ -97,7 +97,9 @@ def limit_lines(title: str, limits: Collection[str]) -> list[str]:
 
 
 def traffic_lines(kinds: Mapping[str, Sequence[TrafficLine]], more: str, *, packets: bool = False) -> Iterator[str]:
-    """Lines of several kinds in columns. Unless `more`, the option that shows all, is empty, long lists are cut short."""
+    """Format several kinds of traffic in columns. `more` names the option that shows everything; if it is not empty, long lists are
+    truncated.
+    """
     cells = {kind: [_cells(kind, line, more) for line in lines[: MAX_LINES if more else None]] for kind, lines in kinds.items()}
     widths = [min(max(map(len, column)), WIDEST_COLUMN) for column in zip(*(row for rows in cells.values() for row in rows))]
     for kind, rows in cells.items():

@@ -21,7 +21,7 @@ Samples = Iterable[tuple[Labels, float]]
 
 
 class Metric(NamedTuple):
-    """A figure with its samples."""
+    """A Prometheus metric with its samples."""
 
     name: str
     kind: str
@@ -33,11 +33,11 @@ TRAFFIC = {
     "rx_bytes": "receive_bytes", "tx_bytes": "transmit_bytes", "rx_packets": "receive_packets", "tx_packets": "transmit_packets",
     "rx_dropped": "receive_drop", "tx_dropped": "transmit_drop", "rx_errors": "receive_errs", "tx_errors": "transmit_errs",
 }  # fmt: skip
-"""The counters of interfaces, and how the node exporter calls the same of the kernel's devices."""
+"""Interface counters, with the node exporter's names for the same counters of kernel devices."""
 
 
 def metrics(stores: Mapping[str, Store], network: Picture) -> str:
-    """All figures; `stores` are databases by name: the northbound, the southbound, and that of this host."""
+    """All metrics. `stores` has the northbound, the southbound and this host's database, keyed by name."""
     found = [connections({name: store.connected for name, store in stores.items()})]
     readers = {"OVN_Northbound": _northbound, "OVN_Southbound": _southbound, "Open_vSwitch": _traffic}
     for name, store in stores.items():
@@ -66,20 +66,20 @@ def _traffic(store: Store) -> Iterator[Metric]:
 
 
 def connections(is_connected: Mapping[str, bool]) -> Metric:
-    """From the names of databases."""
+    """The connection state of each database. `is_connected` is keyed by database name."""
     samples = [({"database": name}, value) for name, value in is_connected.items()]
     return Metric("ovn_database_connected", "gauge", "Whether the database can be reached.", samples)
 
 
 def configuration_numbers(nb_cfg: int, sb_cfg: int, hv_cfg: int) -> Metric:
-    """From the columns of NB_Global."""
+    """Metrics for the sequence numbers in NB_Global."""
     samples = [({"at": place}, number) for place, number in (("northbound", nb_cfg), ("southbound", sb_cfg), ("hosts", hv_cfg))]
     text = "The latest configuration number at that stage; see ovn-nbctl --wait=hv sync."
     return Metric("ovn_configuration_number", "gauge", text, samples)
 
 
 def host_progress(reports: Mapping[str, tuple[int, int]]) -> Iterator[Metric]:
-    """From `nb_cfg` and `nb_cfg_timestamp` of each chassis."""
+    """Metrics for `nb_cfg` and `nb_cfg_timestamp` of each chassis."""
     hosts = [({"chassis": name}, *report) for name, report in sorted(reports.items())]
     text = "The number of the configuration that the host has applied."
     yield Metric("ovn_chassis_configuration_number", "gauge", text, [(labels, number) for labels, number, _ in hosts])
@@ -88,7 +88,7 @@ def host_progress(reports: Mapping[str, tuple[int, int]]) -> Iterator[Metric]:
 
 
 def traffic(interfaces: Mapping[str, tuple[Mapping[str, str], Mapping[str, int]]]) -> Iterator[Metric]:
-    """From `external_ids` and `statistics` of each interface. The label `port` is the logical port, if there is one."""
+    """Traffic metrics from `external_ids` and `statistics` of each interface. The label `port` is the logical port, if there is one."""
     rows = [({"device": name, "port": ids.get("iface-id", "")}, counted) for name, (ids, counted) in sorted(interfaces.items())]
     for counter, name in TRAFFIC.items():
         samples = [(labels, counted[counter]) for labels, counted in rows if counter in counted]
@@ -111,7 +111,7 @@ def _problems(problems: Sequence[Problem]) -> Metric:
 
 
 def exposition(found: Iterable[Metric]) -> str:
-    """The text that Prometheus reads."""
+    """Format metrics in the Prometheus text exposition format."""
     return "".join(line for metric in found for line in _lines(metric))
 
 

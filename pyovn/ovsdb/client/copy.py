@@ -35,7 +35,7 @@ class Interest:
     where: tuple[Condition, ...] | None = None
 
     def where_for(self, theirs: TableSchema) -> tuple[Condition, ...] | None:
-        """The conditions for a server's table: if that lacks one of their columns, all rows are asked for."""
+        """The conditions to send for the server's table. If the table lacks a column that they use, all rows are requested."""
         named = {condition.column for condition in self.where or ()} - {""}
         return self.where if all(column_of(theirs, name) for name in named) else None
 
@@ -82,7 +82,7 @@ class Copying(Protocol):
 
 
 ReadRow = Callable[[str, Mapping[str, Any]], Table]
-"""Makes a row from its uuid and the update about it."""
+"""Builds a row from its uuid and its row update."""
 
 
 class Copy:
@@ -126,7 +126,7 @@ class Copy:
         return self._all_or_none(self._replacing(_of_tables(updates) if isinstance(updates, msgspec.Raw) else updates, form))
 
     def _all_or_none(self, made: Iterator[Change]) -> list[Change]:
-        """The changes that an iterator makes as it goes; if it fails, they are undone."""
+        """Collect the changes that an iterator applies. If the iterator raises an exception, they are rolled back."""
         changes: list[Change] = []
         try:
             for change in made:
@@ -253,7 +253,7 @@ def _copied_columns(table: type[Table]) -> dict[str, CopiedColumn]:
 
 @lru_cache(maxsize=512)
 def _copied(type_: Type) -> CopiedColumn:
-    """Ranges and enumerations are not checked: a newer server may allow more than this schema."""
+    """The `CopiedColumn` for a column type. Ranges and enumerations are not checked: a newer server may allow more than this schema."""
     value = None if type_.value is None else BaseType(type_.value.kind)
     free = with_fields(type_, key=BaseType(type_.key.kind), value=value, min=min(type_.min, 1))
     is_as_is = type_.max == 1 and not type_.is_map and type_.key.kind in AS_IS and type_.key.enum is None

@@ -103,7 +103,7 @@ class Replica:
         self._next_id = 0
         self._now = 0.0
 
-    # The store
+    # The `Store` interface
 
     @property
     def connected(self) -> bool:
@@ -137,7 +137,7 @@ class Replica:
         return taken
 
     def transact(self, operations: Sequence[Operation]) -> Pending:
-        """See `Store`; without a connection the transaction has failed at once."""
+        """See `Store`. Without a connection, the transaction fails immediately."""
         pending = Pending()
         if not self._watching:
             pending.done, pending.error = True, OvsdbError("not connected", f"no connection to the {self.name} database")
@@ -202,7 +202,7 @@ class Replica:
                 self._effects.append(Close("other remotes"))
             self.reconnect = Reconnect(list(remotes), old.probe_interval_s, old.min_backoff_s, old.max_backoff_s)
 
-    # The machine
+    # The `Machine` interface
 
     def receive(self, port: object, data: object, now: float) -> None:
         """See `Machine`; `data` is `Opened`, bytes, `Progress` or `Closed`."""
@@ -270,7 +270,7 @@ class Replica:
             self._disconnect(self.refusal)
 
     def _on_server(self, reply: Reply) -> None:
-        """Follow `_Server`; older servers have none, and no clusters either."""
+        """Handle the reply to the monitor request for `_Server`. Older servers have no such database, and no clustering either."""
         if reply.error is None:
             self._apply_server_updates(reply.result)
         if self.reconnect.connected:
@@ -378,7 +378,7 @@ class Replica:
         self._owns_lock = reply.error is None and bool(reply.result.get("locked"))
 
     def _lose(self, reason: str) -> None:
-        """The connection ended: transactions in flight have failed."""
+        """Handle a lost connection: fail the transactions in flight."""
         if reason:
             what = "dropped" if self.reconnect.connected else "attempt failed"
             connection_log.info("%s: connection %s (%s)", self.reconnect.remote, what, reason)
