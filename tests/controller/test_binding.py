@@ -55,7 +55,7 @@ def test_port_is_local_if_an_interface_names_it(columns: dict[str, object], here
     assert is_here(db, PORT) is here
 
 
-def test_a_container_is_where_its_parent_is() -> None:
+def test_container_port_is_local_if_its_parent_is() -> None:
     db = host()
     plugged(db, "parent")
     port(db, logical_port="parent")
@@ -105,7 +105,7 @@ def test_a_port_is_claimed_then_set_up_then_left_alone() -> None:
     assert not db.items(UNBOUND)
 
 
-def test_a_port_that_is_created_again_is_not_up_by_the_flows_of_the_old_one() -> None:
+def test_recreated_port_is_not_up_until_its_new_flows_are_installed() -> None:
     db = host()
     plugged(db, "p")
     db.feed([Fact(Ready, TAP, None, Ready(5, (SWITCH, 1)))])

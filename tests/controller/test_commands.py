@@ -78,7 +78,7 @@ def test_interface_with_wrong_iface_id_ver_binds_only_a_localport(kind: str, bou
     assert f"name: [p1], OVS interface name : [tap1], num binding lports : [{bound}]" in answer
 
 
-def test_a_paused_agent_does_nothing_until_resumed() -> None:
+def test_paused_controller_does_nothing_until_resumed() -> None:
     host = running()
     commands = asked(host, [])
     commands.call("debug/pause", [])
@@ -139,6 +139,6 @@ def test_exit_removes_the_chassis_unless_restart_is_given() -> None:
     assert host.agent.left
 
 
-def test_too_many_words_are_refused() -> None:
+def test_too_many_arguments_are_refused() -> None:
     with pytest.raises(CommandError):
         asked(running(), []).call("connection-status", ["now"])

@@ -408,7 +408,7 @@ def test_meter_id_is_reused():
     assert host.agent.allocators.meters.of == {"second": 1}
 
 
-def test_a_tunnel_to_every_other_host() -> None:
+def test_tunnel_is_created_to_every_other_host() -> None:
     host = Host()
     host.run()
     host.network(
@@ -502,7 +502,7 @@ def gateway(host: Host) -> sb.PortBinding:
     return port(host, "cr")
 
 
-def test_backup_gateway_takes_over_and_gives_back() -> None:
+def test_backup_gateway_fails_over_and_back() -> None:
     host = Host()
     host.run()
     ours = next(iter(host.sb.rows(sb.Chassis)))

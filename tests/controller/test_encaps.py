@@ -51,7 +51,7 @@ def test_tunnel_has_the_expected_options() -> None:
     }  # fmt: skip
 
 
-def test_a_tunnel_that_is_right_is_left_alone() -> None:
+def test_correct_tunnel_is_not_modified() -> None:
     db = host()
     chassis(db, 0x10, "hv2", "192.0.2.2")
     tunnel(db, 0x20, "hv2", "192.0.2.2", 5)

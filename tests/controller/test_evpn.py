@@ -49,7 +49,7 @@ def receive(db: Engine, *vteps: str, mac: str = FLOOD, port: int = 0) -> None:
     db.feed(Fact(Neighbor, repr(neighbor), None, neighbor) for neighbor in heard)
 
 
-def test_a_tunnel_port_for_each_udp_port() -> None:
+def test_tunnel_port_is_created_for_each_udp_port() -> None:
     db = host(ovn_evpn_vxlan_ports="4789,wrong")
     interface, port, added = evpn_tunnel_operations(db)
     assert isinstance(interface, Insert) and isinstance(port, Insert) and isinstance(added, Mutate)
@@ -107,7 +107,7 @@ def test_local_ports_get_one_copy_of_a_broadcast_to_vteps_of_both_ip_versions() 
     )
 
 
-def test_a_vtep_that_cannot_be_reached_is_a_problem() -> None:
+def test_unreachable_vtep_is_reported() -> None:
     db = fabric()
     receive(db, "192.0.2.10", port=4790)
     assert sorted(problem.text for problem in db.take(PROBLEMS).gained if "VTEP" in problem.text) == [

@@ -35,13 +35,13 @@ def host(external_ids: dict[str, str], name: str = "") -> Engine:
     return db
 
 
-def test_the_command_line_names_the_chassis_first() -> None:
+def test_chassis_name_on_the_command_line_takes_precedence() -> None:
     assert chassis_name(host({"system-id": "a"})) == "a"
     assert chassis_name(host({"system-id": "a"}, "b")) == "b"
     assert chassis_name(host({})) is None
 
 
-def test_a_chassis_s_own_setting_wins() -> None:
+def test_per_chassis_setting_takes_precedence() -> None:
     db = host({"system-id": "a", "ovn-bridge": "br0", "ovn-bridge-a": "br1"})
     assert setting(db, "ovn-bridge") == "br1"
     assert bridge_name(host({"system-id": "b", "ovn-bridge-a": "br1"})) == "br-int"
@@ -74,7 +74,7 @@ def test_boolean_settings_are_parsed(text: str | None, value: bool) -> None:
     assert is_true(text) is value
 
 
-def test_the_daemon_copies_every_table_of_the_host_that_the_agent_reads():
+def test_daemon_monitors_every_host_table_that_the_controller_reads():
     source = "\n".join(path.read_text() for path in Path(controller.__file__).parent.rglob("*.py"))
     read = {name for name in re.findall(r"\bvswitch\.(\w+)", source) if isinstance(getattr(vswitch, name, None), type)}
     assert read <= {table.__name__ for table in interests()}

@@ -133,7 +133,7 @@ def test_refused_flow_is_skipped_and_the_rest_is_resent() -> None:
     assert flows(bench.step()) == [(FlowCommand.DELETE, 0), (FlowCommand.ADD, 2)]
 
 
-def test_groups_come_before_and_go_after_their_rules() -> None:
+def test_groups_are_added_before_and_deleted_after_their_flows() -> None:
     bench = synced(rule(1))
     bench.switch.want([rule(2, Group(5)), rule(3, Group(5))], ())
     told = bench.step()
@@ -148,7 +148,7 @@ def test_groups_come_before_and_go_after_their_rules() -> None:
     "action",
     [Controller(meter_id=4), Meter(4), Clone((Meter(4),)), Ct(actions=(Controller(meter_id=4),)), WriteActions((Meter(4),))],
 )
-def test_meters_come_before_and_go_after_the_bundle(action):
+def test_meters_are_added_before_and_deleted_after_the_bundle(action):
     bench = synced(rule(1))
     bench.switch.want([rule(2, action)], ())
     assert bench.step()[0] == bench.meter(4)
@@ -156,7 +156,7 @@ def test_meters_come_before_and_go_after_the_bundle(action):
     assert any(isinstance(message, MeterMod) and message.command is MeterCommand.DELETE for message in bench.step())
 
 
-def test_a_meter_that_is_gone_leaves_the_switch_though_rules_name_it():
+def test_deleted_meter_is_removed_although_flows_refer_to_it():
     bench = synced(rule(1, Controller(meter_id=4)))
     told = []
     for bench.bands in ((), (), (Band(7),), (Band(8),)):

@@ -40,7 +40,7 @@ def mirror(name: str, kind: str, sink: str, filter: str = "both", index: int = 0
     return {"name": name, "type": kind, "sink": sink, "filter": filter, "index": index}
 
 
-def test_copies_leave_through_a_tunnel() -> None:
+def test_mirrored_packets_are_sent_through_a_tunnel() -> None:
     made, _, _ = host(
         mirror("probe", "gre", "192.0.2.99", index=7), mirror("span", "erspan", "192.0.2.98", "to-lport", 5),
         mirror("six", "gre", "fd00::9"), mirror("logical", "lport", "q"),

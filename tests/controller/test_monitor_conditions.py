@@ -189,7 +189,7 @@ def test_a_port_is_installed_only_with_the_flows_of_its_address_sets(far):
 
 
 @pytest.mark.parametrize("cut_at", [None, 0, 1])
-def test_a_flow_stays_until_the_set_of_the_one_that_replaces_it_has_come(far, cut_at):
+def test_flow_stays_until_the_address_set_of_its_replacement_arrives(far, cut_at):
     far.sb.transact(guard(far, "vm-a", "old", ("10.0.0.1",)))
     far.near.plug("tap1", "vm-a", 5)
     far.run()
@@ -280,7 +280,7 @@ def test_an_acl_and_a_port_take_effect_while_changes_go_on(far, change):
 
 
 @pytest.mark.parametrize("change", CHANGES)
-def test_an_agent_starts_and_acknowledges_while_changes_go_on(far, change):
+def test_controller_starts_and_acknowledges_during_continuous_changes(far, change):
     far.near.plug("tap1", "vm-a", 5)
     far.start()
     commit(far, Update(sb.SBGlobal, [], {"nb_cfg": 8}))
@@ -526,7 +526,7 @@ def test_a_host_copies_its_igmp_groups_on_any_datapath(far):
     assert not far.sb.rows(sb.IGMPGroup)
 
 
-def test_a_host_that_needs_very_many_sets_copies_all(far):
+def test_host_that_needs_many_sets_monitors_the_whole_table(far):
     far.near.plug("tap1", "vm-a", 5)
     far.sb.transact([each for number in range(MAX_CLAUSES + 1) for each in guard(far, "vm-a", f"a{number}", ("10.0.0.1",))])
     far.sb.transact(guard(far, "vm-b", "b", ()))

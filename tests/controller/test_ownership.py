@@ -55,7 +55,7 @@ def twin_of(first, ip, started_ms=1):
 
 
 @pytest.mark.parametrize(("ip", "started_ms"), [(SECOND, 1), (SECOND, -1), (FIRST, 1)], ids=["other", "other, earlier clock", "clone"])
-def test_the_second_machine_stops_and_says_why(first, ip, started_ms, caplog):
+def test_second_host_with_the_same_chassis_name_stops_and_reports_the_conflict(first, ip, started_ms, caplog):
     second = twin_of(first, ip, started_ms)
     run(2 * ELECTION_S, second, first)
     reason = f"another machine uses the chassis name hv1 (host.example at {FIRST})"
@@ -88,13 +88,13 @@ def test_a_machine_that_was_cut_off_gets_its_chassis_back(first):
     assert status(second).startswith("failed: ") and (status(first), ips(first), is_bound(first)) == ("ready", [FIRST], True)
 
 
-def test_election_key_of_a_dead_agent_is_ignored(first):
+def test_election_key_of_a_dead_controller_is_ignored(first):
     first.network(Update(sb.ChassisPrivate, [], {"external_ids": {"ovn-candidate-1": "0-0 gone"}}))
     run(2 * ELECTION_S, first)
     assert (status(first), keys(first)) == ("ready", [])
 
 
-def test_an_agent_that_holds_no_elections_keeps_its_chassis(first):
+def test_controller_without_election_support_keeps_its_chassis(first):
     second = twin_of(first, SECOND)
     run(ELECTION_S + 1, second)
     first.network(Update(sb.Encap, [], {"ip": FIRST}))

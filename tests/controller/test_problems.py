@@ -149,7 +149,7 @@ def test_a_host_that_has_no_chassis_row_yet_does_not_refuse_its_own_ports(wanted
     assert [line for line in caplog.messages if line.startswith("Not claiming")] == lines
 
 
-def test_the_version_of_an_interface_counts_only_when_the_switch_has_opened_it():
+def test_iface_id_ver_is_checked_only_after_the_switch_has_opened_the_interface():
     one = Host()
     one.run()
     port = {"logical_port": "p", "datapath": Named("d"), "tunnel_key": 1, "options": {"iface-id-ver": "2"}}

@@ -29,7 +29,7 @@ def test_a_release_that_arrives_late_leaves_the_port_to_its_new_host(monkeypatch
     assert (port(old).chassis, port(old).up) == (chassis.uuid, True)
 
 
-def test_no_port_is_claimed_while_the_hosts_own_database_is_away():
+def test_no_port_is_claimed_while_the_host_database_is_disconnected():
     host = Host()
     host.run()
     host.plug("tap1", "p1", 5)

@@ -88,7 +88,7 @@ def test_a_gateway_keeps_its_connections_while_ovn_northd_is_away(gateway, evide
     assert not gateway.agent.zones.of
 
 
-def test_a_former_gateway_releases_its_connections_in_the_end(gateway):
+def test_former_gateway_eventually_flushes_its_connections(gateway):
     lose_chassis(gateway, restarts=False)
     gateway.run(GRACE_S)
     assert not gateway.agent.zones.of and {type(message) for message in flushes(gateway)} == {CtFlush, CtFlushZone}
@@ -160,7 +160,7 @@ def test_a_zone_is_kept_only_for_a_limited_time_while_datapaths_load(far):
         assert not far.agent.zones.of
 
 
-def test_a_spared_zone_does_not_delay_other_flushes(far):
+def test_zone_in_its_grace_period_does_not_delay_other_flushes(far):
     far.near.plug("tap2", "vm-a", 2)
     far.run()
     far.wire.cut()

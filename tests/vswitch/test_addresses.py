@@ -86,7 +86,7 @@ def test_hwaddr_takes_effect_later(hwaddr, expected):
     assert host.mac() == LOW
 
 
-def test_bond_counts_by_its_first_member_or_its_mac_column():
+def test_bond_offers_the_address_of_its_first_member_or_its_mac_column():
     host = Host(a=HIGH, b=LOW)
     host.transact(Mutate(db.Bridge, EVERY, [Mutation("ports", "delete", (host.row(db.Port, "b").uuid,))]))
     bond = {"name": "b", "interfaces": (Named("b"), host.row(db.Interface, "a").uuid)}
@@ -100,7 +100,7 @@ def test_bond_counts_by_its_first_member_or_its_mac_column():
     assert host.mac() == "00:11:22:33:44:55"
 
 
-def test_mirror_output_does_not_count():
+def test_bridge_does_not_take_the_address_of_a_mirror_output():
     host = Host(a=LOW, b=HIGH)
     mirror = Insert(db.Mirror, {"name": "m", "select_all": True, "output_port": host.row(db.Port, "a").uuid}, "m")
     host.transact(mirror, Update(db.Bridge, EVERY, {"mirrors": (Named("m"),)}))

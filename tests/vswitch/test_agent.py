@@ -121,7 +121,7 @@ ERRORS = [
 
 
 @pytest.mark.parametrize(("message", "error"), ERRORS)
-def test_errors_leave_everything_as_it_was(message: Message, error: Error) -> None:
+def test_failed_requests_change_nothing(message: Message, error: Error) -> None:
     board = make_board("p1", "p2")
     board.ask(*START)
     assert board.ask(message) == [error]
@@ -157,7 +157,7 @@ def check_rollback(steps: list[FlowMod | GroupMod], at: int) -> None:
 
 
 @pytest.mark.parametrize("at", range(len(STEPS) + 1))
-def test_a_bundle_fails_whole_wherever_it_fails(at: int) -> None:
+def test_bundle_is_rolled_back_whichever_message_fails(at: int) -> None:
     check_rollback(STEPS, at)
     check_rollback(STEPS[::-1], at)
 
@@ -191,7 +191,7 @@ def test_expired_flows_send_flow_removed() -> None:
     assert rules(board) == []
 
 
-def test_a_paused_packet_goes_on_where_it_stopped() -> None:
+def test_paused_packet_resumes_where_it_stopped() -> None:
     board = make_board("p1", "p2")
     punt = Controller(userdata=b"\0\0\0\2", pause=True)
     board.ask(
@@ -296,7 +296,7 @@ def test_a_group_hashes_the_ports_of_the_packets_own_protocol(names, ways):
     assert len({board.send("p1", udp("10.0.0.1", "10.0.0.2", port, 53))[0][0] for port in range(1, 40)}) == ways
 
 
-def test_deleting_a_group_deletes_the_rules_that_lead_to_it() -> None:
+def test_deleting_a_group_deletes_the_flows_that_refer_to_it() -> None:
     board = make_board("p1", "p2")
     board.ask(GroupMod(GroupCommand.ADD, 7, buckets=(Bucket((Output(2),)),)), FlowMod(actions=(Group(7),)), rule("arp"))
     assert board.send("p1", FRAME) == [("p2", FRAME)]

@@ -38,7 +38,7 @@ def test_a_frame_is_a_valid_bpdu_or_refused():
 
 
 @pytest.mark.parametrize("valid", VALID, ids=("configuration", "rst", "tcn"))
-def test_only_the_stated_length_counts(valid):
+def test_bytes_beyond_the_length_field_are_ignored(valid):
     length = int.from_bytes(valid[LENGTH])
     assert bpdu.parse(valid[: HEADER + length] + b"\xff" * 65000) == bpdu.parse(valid)
     for size in range(length):

@@ -95,7 +95,7 @@ def test_duplicate_tunnel_is_refused():
     assert (interface(board, "y").ofport, interface(board, "y").error) == refused
 
 
-def test_a_device_that_is_not_there_is_tried_again() -> None:
+def test_missing_device_is_retried() -> None:
     board = make_board()
     pending = board.store.transact(bridge_operations("br1", [("eth9", "system", {})]))
     assert pending.error is None
@@ -121,7 +121,7 @@ def test_cur_cfg_waits_for_devices() -> None:
     assert interface(board, "t1").link_state == "down"
 
 
-def test_numbers_stay_and_requests_are_kept() -> None:
+def test_port_numbers_are_stable_and_ofport_request_is_honored() -> None:
     board = make_board("p1", "p2", "p3")
     board.transact(Update(db.Interface, named("p3"), {"ofport_request": 42}))
     assert board.numbers() == {"p1": 1, "p2": 2, "p3": 42}

@@ -69,7 +69,7 @@ def test_the_highest_priority_wins(packet: str, expected: str) -> None:
     assert found is rules[expected]
 
 
-def test_a_failed_stage_reads_no_further() -> None:
+def test_staged_lookup_reads_no_fields_after_a_failed_stage() -> None:
     # No rule of this network: its layer 4 is of no interest.
     _, wildcards = find(table(rule("tcp,metadata=7,tcp_dst=80", 30)), "tcp,metadata=8,tcp_dst=80")
     assert slot.TP_DST not in wildcards

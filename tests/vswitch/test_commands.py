@@ -64,7 +64,7 @@ def test_only_matching_connections_are_flushed(board: Board, words: tuple[str, .
     assert ask(board, "dpctl/ct-get-nconns") == [str(left)]
 
 
-def test_a_flush_by_port_leaves_pings(board: Board) -> None:
+def test_flush_by_port_keeps_icmp_connections(board: Board) -> None:
     board.send("p1", icmp("10.0.0.1", "10.0.0.2", 8))
     ask(board, "dpctl/flush-conntrack", "ct_tp_dst=53")
     assert ask(board, "dpctl/ct-stats-show")[2:] == ["  TCP: 2", "  ICMP: 1"]
@@ -143,7 +143,7 @@ def test_fdb_show_supports_json(board: Board) -> None:
     assert ANSWERS["fdb/show"].answer(board.switch, ["br0"], 7.0).value == [{"port": 1, "vlan": 0, "mac": "00:00:00:00:00:02", "age": 7}]
 
 
-def test_the_counters_that_exporters_read_follow_the_work() -> None:
+def test_counters_for_exporters_are_updated() -> None:
     names = ("bridge_reconfigure", "ofproto_recv_openflow", "xlate_actions")
     before = [counter(name).count for name in names]
     board = make_board("p1", "p2")

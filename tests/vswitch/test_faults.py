@@ -89,7 +89,7 @@ def test_truncated_packets_match_no_transport_ports(what: str) -> None:
 
 
 @pytest.mark.parametrize("labels", [1, 2, 3, 4, 100])
-def test_three_labels_are_read_and_the_rest_is_left_alone(labels: int) -> None:
+def test_only_three_mpls_labels_are_parsed(labels: int) -> None:
     frame = stack(labels)
     flow = parse_flow(frame)
     read = [flow[at] >> 12 for at in (slot.MPLS_LSE, slot.MPLS_LSE1, slot.MPLS_LSE2)]

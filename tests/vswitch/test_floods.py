@@ -31,7 +31,7 @@ def test_floods_within_floods_are_dropped():
     assert board.send("p1", FRAME) == []
 
 
-def test_a_limit_behind_a_patch_port_ends_only_that_bridge():
+def test_translation_limit_behind_a_patch_port_affects_only_that_bridge():
     board = make_board("p1", "p2", "p3", ("there", "patch", {"peer": "back"}))
     board.transact(*bridge_operations("br1", [("q1", "dummy", {}), ("back", "patch", {"peer": "there"})], fail_mode="secure"))
     numbers = board.numbers()

@@ -235,7 +235,7 @@ def peer(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reference]:
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_forwarding_equals_that_of_the_reference(name: str, peer: Reference) -> None:
+def test_forwarding_matches_upstream(name: str, peer: Reference) -> None:
     case = CASES[name]
     if name == "translated, then turned round by force":
         need_reference()

@@ -47,12 +47,12 @@ def test_packets_round_trip(config: GreConfig, key: int, frame: bytes, number: i
     assert decode(made) == Carried(key, frame, config.version)
 
 
-def test_erspan_has_no_session_of_more_than_ten_bits() -> None:
+def test_erspan_session_id_is_limited_to_ten_bits() -> None:
     assert encode(GreConfig(version=1), 1024, FRAME, 0, 0.0) is None
 
 
 @given(st.binary(max_size=64))
-def test_any_bytes_are_read_or_refused(payload: bytes) -> None:
+def test_arbitrary_bytes_are_decoded_or_rejected(payload: bytes) -> None:
     try:
         decode(payload)
     except Malformed as fault:
@@ -90,6 +90,6 @@ def test_gre_ports_send_and_receive() -> None:
     assert board.switch.take() == []
 
 
-def test_gre_is_listened_for_as_long_as_there_is_such_a_port() -> None:
+def test_gre_socket_is_open_while_a_gre_port_exists() -> None:
     board = make_board("p1", ("g1", "gre", {"remote_ip": "192.0.2.2"}))
     assert board.switch.userspace.udp_ports[0]

@@ -49,7 +49,7 @@ RULES = {
 
 @pytest.mark.parametrize("rules", RULES)
 @pytest.mark.parametrize("seed", range(2))
-def test_no_frame_ends_the_switch(seed, rules):
+def test_no_frame_crashes_the_switch(seed, rules):
     chance = random.Random(seed)
     board = make_board("p2", "p3", ("tunnel", "geneve", {"remote_ip": "192.0.2.1", "key": "5"}))
     assert board.ask(*map(parse_rule, RULES[rules])) == []

@@ -71,7 +71,7 @@ CHANGES = st.lists(st.tuples(st.integers(1, 4000), st.integers(0, 255)), max_siz
     st.sampled_from(VERSIONS), st.lists(st.tuples(st.sampled_from(ENCODED), CHANGES, st.booleans()), max_size=8),
 )  # fmt: skip
 @settings(max_examples=150, deadline=None, suppress_health_check=list(HealthCheck))
-def test_no_message_ends_the_switch(version: int, sent: list[tuple[bytearray, list[tuple[int, int]], bool]]) -> None:
+def test_no_message_crashes_the_switch(version: int, sent: list[tuple[bytearray, list[tuple[int, int]], bool]]) -> None:
     board, connection = session(version)
     for original, changes, keep_length in sent:
         data = bytearray(original)
@@ -97,7 +97,7 @@ HANDLING = (
 )
 
 
-def test_a_frame_cut_at_any_byte_is_forwarded_or_dropped() -> None:
+def test_truncated_frame_is_forwarded_or_dropped() -> None:
     board = make_board("p1", "p2", ("g1", "geneve", {"remote_ip": "flow", "key": "flow"}))
     assert board.ask(*(parse_rule(rule) for rule in HANDLING)) == []
     for frame in FRAMES:

@@ -48,7 +48,7 @@ def spread(fabric, connections=120):
 
 @pytest.mark.parametrize("far", ["active", "passive"])
 @pytest.mark.parametrize("mode", ["balance-tcp", "balance-slb", "active-backup"])
-def test_two_ends_agree_and_the_bond_is_one_link(far, mode):
+def test_negotiated_bond_acts_as_one_link(far, mode):
     fabric = two_bridges(far, mode)
     assert (enabled(fabric), enabled(fabric, "b")) == (list(OURS), list(THEIRS))
     assert "lacp_status: negotiated" in fabric.ask("bond/show", "a")
@@ -67,7 +67,7 @@ def test_connections_are_divided_by_a_few_megaflows():
     assert "select a member of bond a by dp_hash" in trace and "bundle(dp_hash" in trace
 
 
-def test_tags_and_mirrors_are_as_for_one_port():
+def test_vlan_tags_and_mirrors_treat_a_bond_as_one_port():
     fabric = two_bridges()
     fabric.bond("A", "watcher", "watcher")
     mirror = Insert(
@@ -96,7 +96,7 @@ def test_unidirectional_link_is_disabled_by_both_ends():
     assert len(spread(fabric)) == 3
 
 
-def test_a_link_that_goes_down_is_left_at_once_and_the_others_go_on():
+def test_failed_link_is_disabled_at_once_and_other_links_keep_forwarding():
     fabric = two_bridges()
     fabric.link(False, "a1", "b1")
     assert spread(fabric).keys() == {"a2", "a3"}
@@ -106,7 +106,7 @@ def test_a_link_that_goes_down_is_left_at_once_and_the_others_go_on():
 
 
 @pytest.mark.parametrize(("time", "pdus"), [("fast", 120), ("slow", 4)])
-def test_the_partner_sends_as_often_as_it_is_asked_to(time, pdus):
+def test_partner_sends_lacpdus_at_the_requested_rate(time, pdus):
     fabric = two_bridges()
     fabric.board.set(db.Port, "a", other_config={"lacp-time": time})
     fabric.wait(2)

@@ -164,7 +164,7 @@ def test_bfd_accepts_only_packets_from_a_direct_neighbor(ttl: int, state: str) -
 
 
 @pytest.mark.parametrize("cut_at", range(14, len(control())))
-def test_a_frame_cut_anywhere_does_no_harm(cut_at: int) -> None:
+def test_truncated_bfd_frames_are_harmless(cut_at: int) -> None:
     board = make_board("p1")
     configure(board, {"enable": "true"}, "p1")
     board.switch.receive("p1", control()[:cut_at], 1.0)
@@ -188,7 +188,7 @@ def test_bfd_settings_are_parsed(column: dict[str, str], config: Config | None) 
     assert read_config(column) == config
 
 
-def test_a_path_that_is_down_behind_one_end_stops_the_other_from_sending() -> None:
+def test_cpath_down_stops_the_peer_from_forwarding() -> None:
     pair = Pair((end(0), end(1, cpath_down="true")))
     pair.run(5)
     assert pair.status(0).items() >= {"state": "up", "forwarding": "false", "remote_diagnostic": "Concatenated Path Down"}.items()

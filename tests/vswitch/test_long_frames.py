@@ -27,7 +27,7 @@ def effects_of(rules, frame=LONG, offload=OFFLOAD):
     return board, board.switch.take()
 
 
-def test_a_long_frame_leaves_whole_and_counts_once():
+def test_gso_frame_is_sent_unsegmented_and_counted_once():
     board, effects = effects_of("actions=output:{p2}")
     assert effects == [Transmit("p2", LONG, OFFLOAD)]
     _, port = board.switch.ofproto.by_device["p2"]
@@ -40,7 +40,7 @@ def test_offload_offsets_follow_header_changes():
     assert [parse_flow(each)[slot.NW_DST] for each in whole_frames(effect.frame, effect.offload)] == [0xC0000209] * 3
 
 
-def test_connections_are_tracked_and_translated_whole():
+def test_gso_frames_pass_conntrack_and_nat_unsegmented():
     _, (effect,) = effects_of("table=0,ip,actions=ct(commit,table=1,nat(src=192.0.2.1))\ntable=1,ct_state=+new,actions=output:{p2}")
     assert effect.offload == OFFLOAD and parse_flow(effect.frame)[slot.NW_SRC] == 0xC0000201
 

@@ -50,7 +50,7 @@ def test_dumped_megaflow_traces_to_its_actions(board: Board, options: tuple[str,
         assert first_actions(ask(board, "ofproto/trace", *options[-1:], line)) == line.partition("actions:")[2]
 
 
-def test_megaflow_text_is_interchangeable_with_the_reference(board: Board, tmp_path: Path) -> None:
+def test_megaflow_text_is_interchangeable_with_upstream(board: Board, tmp_path: Path) -> None:
     with contextmanager(reference)(tmp_path) as other:
         other.appctl("time/stop")
         other.run("ovs-vsctl", "add-br", "br0", "--", "set", "bridge", "br0", "datapath_type=dummy", "fail_mode=secure")

@@ -107,7 +107,7 @@ def test_mirror_copies_the_selected_frames(name: str) -> None:
     assert ours(CASES[name]) == CASES[name].expected
 
 
-def test_copies_are_counted_and_a_mirror_can_go() -> None:
+def test_mirrored_packets_are_counted_and_a_mirror_can_be_removed() -> None:
     board = watched(CASES["only the beginning"])
     board.send("p1", OUT)
     board.now = 10.0
@@ -139,7 +139,7 @@ def words(case: Case) -> list[str]:
 
 
 @pytest.mark.parametrize("name", CASES)
-def test_mirroring_equals_that_of_the_reference(name: str, peer: Reference) -> None:
+def test_mirroring_matches_upstream(name: str, peer: Reference) -> None:
     case = CASES[name]
     if any(word.startswith("filter=") for word in words(case)):
         need_reference()

@@ -43,7 +43,7 @@ def test_a_packet_is_shown_with_its_outer_headers_and_the_port_that_it_leaves_by
     assert actions(board, "output:{t5},output:{p2}") == f"clone({PUSHED}),p2"
 
 
-def test_without_a_neighbor_nothing_leaves(board: Board) -> None:
+def test_tunnel_packet_is_not_sent_without_a_neighbor_entry(board: Board) -> None:
     assert board.switch.ofproto.underlay is not None
     board.switch.ofproto.underlay.neighbors.clear()
     assert actions(board, "output:{t5}") == "drop"

@@ -143,7 +143,7 @@ def test_a_loop_is_dropped_and_logged_once(board: Board, caplog: pytest.LogCaptu
 
 
 @pytest.mark.parametrize("damage", [0, 1])
-def test_swapped_sctp_ports_leave_the_checksum_as_right_or_wrong_as_it_was(board: Board, damage: int) -> None:
+def test_swapping_sctp_ports_preserves_checksum_validity(board: Board, damage: int) -> None:
     def sctp(ports: bytes) -> bytes:
         return ipv4("10.0.0.1", "10.0.0.2", 132, ports + bytes(4) + (crc32c(ports + bytes(8)) ^ damage).to_bytes(4, "little"))
 
@@ -151,7 +151,7 @@ def test_swapped_sctp_ports_leave_the_checksum_as_right_or_wrong_as_it_was(board
     assert board.send("p1", sctp(b"\0\1\0\2")) == [("p2", sctp(b"\0\2\0\1"))]
 
 
-def test_all_bridges_forget_the_addresses_of_a_port_that_goes(board: Board) -> None:
+def test_all_bridges_flush_the_mac_addresses_of_a_deleted_port(board: Board) -> None:
     for bridge in ("br0", "br1"):
         board.add("actions=NORMAL", bridge=bridge)
     board.send("p1", FRAME)
@@ -160,7 +160,7 @@ def test_all_bridges_forget_the_addresses_of_a_port_that_goes(board: Board) -> N
     assert len(ask(board, "fdb/show", "br1")) == 1
 
 
-def test_a_long_frame_is_segmented_within_its_label(board: Board) -> None:
+def test_gso_frame_is_segmented_with_its_mpls_label(board: Board) -> None:
     board.add("actions=encap(mpls),encap(ethernet),2")
     frame, offload = udp("10.0.0.1", "10.0.0.2", 1, 2, bytes(2500)), Offload(34, 6, UDP_SEGMENTS, 1000)
     board.switch.receive("p1", OffloadedFrame(frame, offload), 0.0)

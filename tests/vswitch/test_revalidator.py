@@ -31,7 +31,7 @@ def megaflows(board):
     return list(board.switch.ofproto.changes.every)
 
 
-def test_a_change_reaches_only_the_megaflows_that_read_it():
+def test_change_revalidates_only_dependent_megaflows():
     board = make_board("p1", "p2", "p3")
     board.add("in_port=1 actions=resubmit(,1)", "in_port=2 actions=resubmit(,2)", "table=1 actions=2", "table=2 actions=1")
     for port in ("p1", "p2"):
@@ -65,7 +65,7 @@ def test_a_change_does_not_wait_for_a_single_dropped_packet_to_be_translated_aga
     assert board.send("p1", FRAME) == [("p3", FRAME)]
 
 
-def test_a_new_port_leaves_the_megaflows_of_others():
+def test_new_port_keeps_the_megaflows_of_other_ports():
     board = make_board("p1", "p2")
     board.add("actions=2")
     board.send("p1", FRAME)
@@ -78,7 +78,7 @@ def test_a_new_port_leaves_the_megaflows_of_others():
     assert board.numbers()["p3"] == 3 and megaflows(board) == before
 
 
-def test_idle_megaflows_go_and_used_ones_stay():
+def test_only_idle_megaflows_expire():
     board = make_board("p1", "p2")
     board.add("in_port=1 actions=2", "in_port=2 actions=1")
     board.send("p2", FRAME)
@@ -196,7 +196,7 @@ def test_the_reply_to_a_bundle_waits_for_the_megaflows():
     assert not any(megaflow.actions for megaflow in megaflows(board))
 
 
-def test_a_long_sweep_deletes_the_rest():
+def test_overlong_sweep_deletes_the_remaining_affected_megaflows():
     board = board_with_megaflows(500)
     board.channel().send(parse_rule("table=1,priority=40000,metadata=7 actions=3"))
     board.switch.tick(board.now)
@@ -207,7 +207,7 @@ def test_a_long_sweep_deletes_the_rest():
 
 
 @pytest.mark.parametrize("name", ["p1", "p2"])
-def test_megaflows_of_a_deleted_port_go_in_slices_before_another_port_is_opened(name):
+def test_megaflows_of_a_deleted_port_are_removed_in_slices_before_another_port_is_opened(name):
     board = board_with_megaflows(2000)
     port = next(row.uuid for row in board.store.rows(db.Port).values() if row.name == name)
     operations = [

@@ -106,7 +106,7 @@ def test_vacancy_events_alternate(board: Board) -> None:
     assert [(each.reason.name, each.table.vacancy[2]) for each in heard(board, controller)] == [("VACANCY_DOWN", 25), ("VACANCY_UP", 100)]
 
 
-def test_the_database_names_a_table_before_controllers_do(board: Board) -> None:
+def test_table_name_in_the_database_takes_precedence(board: Board) -> None:
     rename = of.TableFeaturesRequest((of.TableFeatures(0, "mine"),))
     assert board.ask(rename)[0].tables[0].name == "mine"
     limit(board, name="main")
@@ -149,7 +149,7 @@ def test_groups_count_by_bucket_and_other_controllers_see_them(board: Board) -> 
     assert heard(board, controller) == [of.RequestForward(group)]
 
 
-def test_a_packet_in_a_bundle_meets_the_flows_before_it(board: Board) -> None:
+def test_packet_out_in_a_bundle_sees_earlier_flow_mods(board: Board) -> None:
     steps = parse_rule("actions=2"), of.PacketOut(FRAME, parse_actions("table")), of.FlowMod(command=of.FlowCommand.DELETE)
     board.other_effects.clear()
     commit(board, *steps, parse_rule("actions=group:9"))
@@ -196,7 +196,7 @@ def test_fin_timeout_ends_a_flow_early(board: Board) -> None:
         assert len(flows(board)) == left
 
 
-def test_an_option_in_use_stays_mapped(board: Board) -> None:
+def test_tunnel_option_in_use_cannot_be_unmapped(board: Board) -> None:
     board.ask(of.TlvTableMod(of.TlvCommand.ADD, (of.TlvMapping(1, 1, 4, 0),)))
     board.add("actions=clone(move:tun_metadata0[0..31]->reg0[])")
     assert board.ask(of.TlvTableMod(of.TlvCommand.CLEAR)) == [of.Error.of(Fault.NXTTMFC_INVALID_TLV_DEL)]
@@ -227,7 +227,7 @@ def test_the_log_sums_up_flow_commands(board: Board, caplog: pytest.LogCaptureFi
     assert caplog.messages == ["br0<->local: 3 flow_mods in the last 10 s (2 adds, 1 deletes)"]
 
 
-def test_a_long_dump_takes_turns_with_others_and_shows_the_flows_at_its_start(board: Board) -> None:
+def test_long_dump_is_a_snapshot_and_does_not_block_other_sessions(board: Board) -> None:
     board.ask(*(of.FlowMod(priority=number) for number in range(2000)))
     reader = listener(board)
     reader.send(of.FlowStatsRequest())

@@ -61,7 +61,7 @@ def test_rstp_makes_no_loop_while_a_lost_root_ages_out(seed):
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_a_ring_is_cut_and_heals(protocol):
+def test_ring_is_loop_free_and_reconverges_after_a_link_failure(protocol):
     fabric = ring(protocol)
     assert fabric.send("a", frame(2)) == []
     fabric.wait(SETTLED_S[protocol] + 40)
@@ -127,7 +127,7 @@ def test_priorities_and_costs_move_the_tree(protocol):
 
 
 @pytest.mark.parametrize("protocol", PROTOCOLS)
-def test_a_topology_change_on_command_empties_the_tables(protocol):
+def test_tcn_command_flushes_the_mac_tables(protocol):
     fabric = ring(protocol)
     fabric.wait(80)
     fabric.send("a", frame(2))
@@ -138,7 +138,7 @@ def test_a_topology_change_on_command_empties_the_tables(protocol):
     assert "00:00:00:00:00:02" not in fabric.ask("fdb/show", "C")
 
 
-def test_edge_ports_forward_without_a_bridge_to_agree():
+def test_edge_ports_forward_without_an_agreement():
     fabric = ring("rstp")
     fabric.board.set(db.Port, "a", other_config={"rstp-port-admin-edge": "true"})
     fabric.board.set(db.Port, "c", other_config={"rstp-port-auto-edge": "false"})
@@ -150,7 +150,7 @@ def test_edge_ports_forward_without_a_bridge_to_agree():
     assert blocked(fabric) == ["cb"]
 
 
-def test_rstp_cuts_a_cable_that_works_in_one_direction():
+def test_rstp_blocks_a_unidirectional_link():
     fabric = ring("rstp")
     fabric.wait(5)
     del fabric.cables["bc"]

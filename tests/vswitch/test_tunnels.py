@@ -41,7 +41,7 @@ def test_vxlan_round_trips(key: int, frame: bytes) -> None:
 
 
 @given(st.binary(max_size=64))
-def test_any_bytes_are_read_or_refused(payload: bytes) -> None:
+def test_arbitrary_bytes_are_decoded_or_rejected(payload: bytes) -> None:
     for decode in (decode_geneve, decode_vxlan):
         try:
             decode(payload)

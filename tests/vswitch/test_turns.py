@@ -106,14 +106,14 @@ def test_packets_never_see_a_long_bundle_that_fails(board, change):
     assert [(flow.match, flow.actions) for flow in after] == [(flow.match, flow.actions) for flow in before]
 
 
-def test_deleting_many_flows_takes_turns_too(board):
+def test_deleting_many_flows_spans_several_iterations(board):
     board.channel().send(DELETE_ALL)
     seen = [exits(board) for _ in turns(board)]
     assert seen == sorted(seen, reverse=True) and set(seen) == {"b", "-"} and seen.count("b") > 1
 
 
 @pytest.mark.parametrize("delay", range(14))
-def test_a_dump_never_has_half_a_commit(board, delay):
+def test_dump_never_shows_a_partial_commit(board, delay):
     reader = board.switch.open_channel("br0")
     commit(board, DELETE_ALL, *TO_C)
     for _ in range(delay):
@@ -148,7 +148,7 @@ def test_flows_are_learned_during_a_commit_unless_it_changes_them(board):
     assert sorted(len(flow.actions) for flow in dumped(board.ask(of.FlowStatsRequest(table=1)))) == [0, 1]
 
 
-def test_the_requests_of_a_peer_that_has_gone_come_before_those_of_the_next(board):
+def test_requests_of_a_disconnected_peer_run_before_those_of_a_new_peer(board):
     commit(board, *TO_C)
     board.switch.tick(board.now)
     board.switch.detach(board.switch.agent.sessions[0])
@@ -221,7 +221,7 @@ def test_a_bond_of_many_members_begins_with_the_one_that_was_active():
     assert board.switch.ofproto.bonds.every["bond"].active.name == "z"
 
 
-def test_an_interface_that_two_ports_have_stays_when_one_goes():
+def test_interface_shared_by_two_ports_stays_when_one_port_is_deleted():
     board = make_board("a")
     (first,) = board.store.rows(db.Port).values()
     second = Insert(db.Port, {"name": "twin", "interfaces": first.interfaces}, "p")
@@ -248,7 +248,7 @@ def calls_of(work):
     return events.count("call") + events.count("c_call")
 
 
-def test_the_work_for_one_more_port_does_not_grow_with_their_number():
+def test_cost_of_adding_a_port_is_independent_of_the_port_count():
     def calls(ports):
         board = make_board(*(f"p{number}" for number in range(ports)))
         rows = Insert(db.Interface, {"name": "new"}, "i"), Insert(db.Port, {"name": "new", "interfaces": (Named("i"),)}, "p")

@@ -95,7 +95,7 @@ def test_addresses_of_local_ports_are_installed_and_removed(kernel):
     tables.close()
 
 
-def test_a_device_may_come_later(kernel, caplog):
+def test_table_is_synchronized_when_its_device_appears_later(kernel, caplog):
     tables = NeighborTables()
     wanted = Table(Family.FDB, "late", (Address(LOCAL),)), Table(Family.FDB, "lo-10p", (Address(LOCAL),))
     tables.follow(wanted)

@@ -83,7 +83,7 @@ def test_refused_route_is_logged_and_others_are_installed(kernel, caplog):
     tables.close()
 
 
-def test_an_agent_exchanges_routes_until_its_host_leaves_the_network(kernel):
+def test_controller_exchanges_routes_until_its_host_leaves_the_network(kernel):
     lab = Lab()
     lab.nb("--wait=hv set Logical_Router_Port internet-phys options:dynamic-routing-maintain-vrf=false")
     task = KernelTask(Loop(), lab.agent, TABLES, KernelTable, RouteTables)

@@ -102,7 +102,7 @@ def test_truncated_request_gets_no_reply() -> None:
 
 
 @given(st.binary(max_size=400), st.integers(0, 300))
-def test_no_message_raises(noise: bytes, at: int) -> None:
+def test_arbitrary_messages_raise_no_exception(noise: bytes, at: int) -> None:
     frame = dhcp(1)
     parse_message(frame[:at] + noise)
     parse_message(noise)

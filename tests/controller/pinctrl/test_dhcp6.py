@@ -46,7 +46,7 @@ def message(kind: int, options: bytes) -> bytes:
     ],
     ids=["solicit", "rapid", "request", "confirm", "decline", "information", "release", "renew", "rebind"],
 )
-def test_replies_are_the_reference_s(kind: int, options: bytes, answered: str | None) -> None:
+def test_replies_match_upstream(kind: int, options: bytes, answered: str | None) -> None:
     frame = message(kind, CLIENT_ID + options)
     made = reply(frame, OFFERED)
     assert (made[62:].hex() if made else None) == answered
@@ -95,7 +95,7 @@ def test_truncated_options_give_no_reply() -> None:
 
 
 @given(st.binary(max_size=120), st.binary(max_size=40))
-def test_no_frame_raises(frame: bytes, payload: bytes) -> None:
+def test_arbitrary_frames_raise_no_exception(frame: bytes, payload: bytes) -> None:
     reply(frame, payload)
     reply(message(1, frame), payload)
 

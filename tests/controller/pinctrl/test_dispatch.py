@@ -45,7 +45,7 @@ def packet(opcode: int, frame: bytes, payload: bytes = b"", continuation: bytes 
     return PacketIn(frame, metadata=metadata, userdata=opcode.to_bytes(4, "big") + bytes(4) + payload, continuation=continuation)
 
 
-def test_a_neighbor_learned_becomes_a_row() -> None:
+def test_learned_neighbor_is_written_as_a_mac_binding() -> None:
     desk = Dispatcher(network())
     desk.take(packet(Opcode.PUT_ARP, udp4()), 0.0)
     (operation,) = desk.operations(5)
@@ -57,7 +57,7 @@ def test_a_neighbor_learned_becomes_a_row() -> None:
 
 
 @pytest.mark.parametrize("outport", [1, 2])
-def test_a_packet_waits_for_its_next_hop_and_goes_on(outport: int) -> None:
+def test_packet_is_buffered_until_its_next_hop_is_resolved(outport: int) -> None:
     db = network()
     desk = Dispatcher(db)
     metadata = Match.of({"metadata": 3, "reg14": 1, "reg15": outport, "reg0": 0x0A000001})
@@ -104,7 +104,7 @@ def test_an_unknown_service_is_counted_and_dropped() -> None:
 
 
 @given(st.integers(0, 40), st.binary(max_size=90), st.binary(max_size=60))
-def test_no_packet_raises(opcode: int, frame: bytes, payload: bytes) -> None:
+def test_arbitrary_packets_raise_no_exception(opcode: int, frame: bytes, payload: bytes) -> None:
     desk = Dispatcher(network())
     desk.take(packet(opcode, frame, payload), 0.0)
     desk.take(packet(opcode, solicit6()[: len(frame)], payload), 0.0)

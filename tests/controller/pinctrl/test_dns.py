@@ -60,7 +60,7 @@ def question(text: str, *, flags: str = "0100", counts: str = "0001000000000000"
     ],
     ids=["A", "AAAA, in capitals", "ANY", "with an option", "another name", "another type", "an answer", "another pointer"],
 )
-def test_answers_are_the_reference_s(frame: bytes, answered: str | None) -> None:
+def test_answers_match_upstream(frame: bytes, answered: str | None) -> None:
     made = answer(network(), 1, frame)
     assert (made[42:].hex() if made else None) == answered
     if made:
@@ -110,7 +110,7 @@ def test_records_apply_only_to_their_switch() -> None:
 
 
 @given(st.binary(max_size=60))
-def test_no_question_raises(text: bytes) -> None:
+def test_arbitrary_queries_raise_no_exception(text: bytes) -> None:
     answer(host(), 1, question(text.hex()))
 
 

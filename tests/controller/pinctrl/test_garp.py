@@ -146,7 +146,7 @@ def test_gateway_announces_again_when_it_claims_its_port_back() -> None:
     assert [now for now in range(31, 60) for _ in announcer.tick(now)] == [31, 32, 34, 38, 46]
 
 
-def test_gateway_announces_again_when_it_hears_its_backup_again() -> None:
+def test_gateway_announces_again_when_bfd_to_its_backup_recovers() -> None:
     """This needs no southbound database."""
     db = physical()
     backup, compute = chassis(db, 0x10, "hv2", "192.0.2.2"), chassis(db, 0x20, "hv3", "192.0.2.3")

@@ -39,7 +39,7 @@ def test_a_long_packet_is_quoted_in_part() -> None:
 
 
 @pytest.mark.parametrize("kind", [3, 4, 5, 11, 12])
-def test_no_error_about_an_error(kind: int) -> None:
+def test_icmp_error_triggers_no_icmp_error(kind: int) -> None:
     assert icmp_error(icmp4(kind)) is None
     assert icmp_error(icmp4(8)) is not None
 
@@ -51,7 +51,7 @@ def test_ipv6_error_has_the_expected_type_and_code() -> None:
 
 
 @given(st.binary(max_size=200))
-def test_no_frame_raises(frame: bytes) -> None:
+def test_arbitrary_frames_raise_no_exception(frame: bytes) -> None:
     icmp_error(frame)
 
 

@@ -76,7 +76,7 @@ def test_used_binding_gets_a_new_timestamp(flow, wall_ms, row):
 
 
 @pytest.mark.parametrize("packets", [0, 5])
-def test_a_neighbor_that_only_receives_is_asked_by_unicast_and_then_by_broadcast(packets):
+def test_silent_neighbor_is_probed_by_unicast_and_then_by_broadcast(packets):
     db = network()
     refresher = Refresher(db)
 
@@ -94,7 +94,7 @@ def test_a_neighbor_that_only_receives_is_asked_by_unicast_and_then_by_broadcast
     assert request() == unicast
 
 
-def test_an_ipv6_neighbor_is_asked_at_its_own_addresses():
+def test_ipv6_neighbor_is_probed_by_unicast():
     db = network()
     feed(db, sb.MACBinding, NEIGHBOR, logical_port="r-s", ip="fd00::9", mac="02:00:00:00:00:09", datapath=ROUTER, timestamp=1000)
     refresher = Refresher(db)
@@ -105,7 +105,7 @@ def test_an_ipv6_neighbor_is_asked_at_its_own_addresses():
     assert (question.data[:6].hex(), parse_ip(question.data).dst, solicited_target(question.data)) == ("020000000009", neighbor, neighbor)
 
 
-def test_a_port_asks_from_its_address_in_the_neighbor_s_network():
+def test_probe_source_address_is_in_the_subnet_of_the_neighbor():
     port = sb.PortBinding(PORT, logical_port="r", mac=("02:00:00:00:00:01 10.0.0.1/24 10.1.0.1/16 fd00::1/64",))
     neighbors = ((4, 0x0A010909), (4, 0x0B000001), (6, 0xFD << 120 | 9))
     own = {number: (found := own_address(port, number)) and found[1][1] for number in neighbors}

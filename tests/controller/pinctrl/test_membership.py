@@ -74,7 +74,7 @@ def test_truncated_packet_yields_no_false_report(frame: bytes) -> None:
 
 
 @given(st.binary(max_size=80))
-def test_no_packet_raises(data: bytes) -> None:
+def test_arbitrary_packets_raise_no_exception(data: bytes) -> None:
     for frame in (data, bytes(12) + b"\x08\x00" + data, bytes(12) + b"\x86\xdd" + data):
         read(frame)
 

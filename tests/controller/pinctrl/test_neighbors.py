@@ -41,7 +41,7 @@ def test_host_advertisement_has_no_router_flag() -> None:
     assert made[58] == 0x60
 
 
-def test_a_solicitation_goes_to_the_target_s_group() -> None:
+def test_solicitation_is_sent_to_the_solicited_node_address() -> None:
     target = 0xFE80 << 112 | 0x123456
     made = solicitation(solicit6(), target)
     assert made is not None
@@ -57,7 +57,7 @@ def test_invalid_solicitation_gets_no_answer() -> None:
 
 
 @given(st.binary(max_size=120))
-def test_no_frame_raises(frame: bytes) -> None:
+def test_arbitrary_frames_raise_no_exception(frame: bytes) -> None:
     arp_request(frame)
     advertisement(frame, router=True)
     solicitation(frame, 1)

@@ -31,7 +31,7 @@ def gateway(hop="172.16.0.9", chassis="hv1", **settings):
         ("fd00::9", "3333ff000009 000000000001 86dd 6000000000203aff"),
     ],
 )
-def test_the_gateway_asks_in_the_next_hops_family(hop, frame):
+def test_gateway_resolves_a_next_hop_in_its_address_family(hop, frame):
     (asked,) = NextHopResolver(gateway(hop)).tick(0.0)
     assert asked.data.startswith(bytes.fromhex(frame))
     assert not list(NextHopResolver(gateway(hop, chassis="hv2")).tick(0.0))

@@ -126,6 +126,6 @@ def test_granted_prefixes_are_parsed(option, grant):
 
 
 @given(st.binary(max_size=60))
-def test_no_option_raises(noise):
+def test_arbitrary_options_raise_no_exception(noise):
     read_grant(noise, 0)
     read_grant(bytes(12) + noise, 0)

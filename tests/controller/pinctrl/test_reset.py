@@ -71,7 +71,7 @@ NO_ERROR = bytes.fromhex(
 )
 
 
-def test_odd_packets_are_refused_as_ovn_does() -> None:
+def test_unusual_packets_are_rejected_like_upstream() -> None:
     """The answers are those of OVN 26.03."""
     aborted, unreachable = refusal(CUT), refusal(NO_ERROR)
     assert aborted is not None and unreachable is not None
@@ -106,7 +106,7 @@ def test_forbidden_ipv4_packets_get_no_reject(frame: bytes, at: int, text: str) 
     assert refusal(changed(frame, at, text)) is None
 
 
-def test_the_first_fragment_is_refused() -> None:
+def test_first_fragment_gets_a_reject_reply() -> None:
     assert refusal(changed(udp4(), 20, "2000")) is not None
 
 
@@ -118,5 +118,5 @@ def test_forbidden_ipv6_packets_get_no_reject() -> None:
 
 
 @given(st.binary(max_size=120))
-def test_no_frame_raises(frame: bytes) -> None:
+def test_arbitrary_frames_raise_no_exception(frame: bytes) -> None:
     refusal(frame)

@@ -30,7 +30,7 @@ def test_invalid_solicitation_gets_no_answer() -> None:
 
 
 @given(st.binary(max_size=100), st.binary(max_size=40))
-def test_no_frame_raises(frame: bytes, message: bytes) -> None:
+def test_arbitrary_frames_raise_no_exception(frame: bytes, message: bytes) -> None:
     advertise(frame, message)
 
 

@@ -76,7 +76,7 @@ def test_no_fragment_leaves_if_the_commit_fails():
 
 @pytest.mark.parametrize("flag", ["", ",random", ",hash"])
 @pytest.mark.parametrize(("addresses", "tuples"), [("10.0.0.9", 300), ("10.0.0.8-10.0.0.9", 600)])
-def test_a_range_is_used_to_its_last_tuple(addresses, tuples, flag):
+def test_nat_uses_every_tuple_of_its_range(addresses, tuples, flag):
     board = make(f"udp actions=ct(commit,zone=1,nat(src={addresses}:10000-10299{flag}),table=1)", "table=1 actions=2")
     before = coverage.ALL["conntrack_nat_exhausted"].count
     left = sources(board, datagrams(range(2000, 2020 + tuples)))

@@ -179,7 +179,7 @@ def test_two_clients_behind_one_address_get_two_ports() -> None:
     assert ends(pass_through(tracker, udp(B, C, 53, second[1]), Nat(""))) == (B, 53, "10.0.0.7", 1000)
 
 
-def test_an_error_belongs_to_the_connection_that_it_is_about() -> None:
+def test_icmp_error_is_related_to_the_quoted_connection() -> None:
     tracker = Conntrack()
     sent = pass_through(tracker, OUT, Nat("src", number(C)))
     error = icmp("10.9.9.9", C, 3, 3, bytes(4) + sent.frame[14:42])
@@ -243,7 +243,7 @@ def test_a_policy_sets_the_timeout_of_unanswered_udp(key: str) -> None:
     assert [each.expires for each in entry.connections(tracker)] == [600]
 
 
-def test_a_zone_takes_no_more_than_its_limit() -> None:
+def test_zone_limit_is_enforced() -> None:
     tracker = Conntrack(limits={5: 2})
     for port in (1, 2):
         ct.track(tracker, Packet(udp(A, B, port, 53)), Ct(5, True), 0.0)
@@ -274,7 +274,7 @@ def test_a_sweep_takes_several_turns(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @pytest.mark.parametrize("frame", [OUT, segment(SYN), PING, icmp(C, A, 3, 3, bytes(4) + OUT[14:42])])
-def test_a_packet_cut_anywhere_is_harmless(frame: bytes) -> None:
+def test_truncated_packets_raise_no_exception(frame: bytes) -> None:
     tracker = Conntrack()
     ct.track(tracker, Packet(OUT), Ct(5, True, nat=Nat("src", number(C))), 0.0)
     for end in range(14, len(frame)):

@@ -48,7 +48,7 @@ def put(table):
 
 
 @pytest.mark.parametrize(("error", "is_slow"), [(errno.ENOBUFS, False), (errno.ENOMEM, False), (errno.EMSGSIZE, True)])
-def test_only_a_lasting_refusal_makes_a_megaflow_slow(kernel, error, is_slow):
+def test_only_a_permanent_error_moves_a_megaflow_to_the_slow_path(kernel, error, is_slow):
     kernel.error = error
     assert put(FlowTable(Families())).is_slow is is_slow
 

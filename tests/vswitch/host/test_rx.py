@@ -157,21 +157,21 @@ def host():
         yield Host(stack)
 
 
-def test_guests_behind_one_port_take_turns(host):
+def test_guests_behind_one_port_are_served_round_robin(host):
     host.put(1, "flooded", 200)
     host.serve(20)
     host.put(1, "quiet", 3)
     assert host.serve(6).count("quiet") == 3
 
 
-def test_a_port_gains_nothing_by_many_destinations(host):
+def test_many_destinations_do_not_increase_the_share_of_a_port(host):
     for destination in range(200):
         host.put(1, destination, 1)
     host.put(2, "other", 200)
     assert host.serve(100).count("other") == pytest.approx(50, abs=2)
 
 
-def test_link_protocols_come_first_but_starve_nobody(host):
+def test_link_protocols_have_priority_but_do_not_starve_ports(host):
     for port in range(50):
         host.put(port, "flood", 100)
     host.serve(20)

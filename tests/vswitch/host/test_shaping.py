@@ -18,7 +18,7 @@ def test_a_queue_s_rates_are_within_those_of_its_device():
     assert class_of(Queue(2 * 10**6, 10**6), 10 * mbit, 1500) == Class(2 * mbit, 2 * mbit, 1564)
 
 
-def test_priorities_name_classes():
+def test_packet_priorities_map_to_htb_classes():
     assert [priority_of(queue) for queue in (0, 1, 9, 0xEFFF, 0xF000, 2**32 - 1)] == [0, 0x10002, 0x1000A, 0x1F000, 0, 0]
 
 
@@ -51,5 +51,5 @@ def test_a_device_has_the_queues_asked_for_and_no_others(device):
     assert shape(device, None) == ""
 
 
-def test_a_device_that_is_gone_is_no_error():
+def test_shaping_a_missing_device_is_not_an_error():
     assert shape("nosuchdevice", Qos()) == ""

@@ -23,7 +23,7 @@ SLOTS = {ETH_IPV4: (slot.NW_SRC, slot.NW_DST, *COMMON), ETH_IPV6: (slot.IPV6_SRC
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_the_program_chooses_the_daemons_bucket(seed):
+def test_ebpf_program_and_daemon_select_the_same_bucket(seed):
     random = Random(seed)
     eth_type = random.choice(list(SLOTS))
     fields, slots = keys.fields_for(eth_type), random.sample(SLOTS[eth_type], random.randint(0, 6))

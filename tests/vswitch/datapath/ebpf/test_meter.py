@@ -24,6 +24,6 @@ def test_a_flood_passes_steadily_after_its_burst(monkeypatch):
     assert [now for now in flood(monkeypatch, 0) if now >= 100] == [*range(100, 4000, 20)]
 
 
-def test_with_steps_it_passes_in_bursts_at_the_same_rate(monkeypatch):
+def test_stepped_meter_passes_bursts_at_the_same_average_rate(monkeypatch):
     passed = flood(monkeypatch, 500 * MS)
     assert Counter(now // 50 for now in passed) == {0: 50, **dict.fromkeys(range(10, 80, 10), 25)}
