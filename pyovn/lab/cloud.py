@@ -24,7 +24,7 @@ NAME = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,12}")
 OUTSIDE = "outside"
 """The physical network that routers with an `outside` address are connected to, and the machine there."""
 RESERVED = ("all", "default", "lo", "ens3", "eth0", "eth1", "br-int", "br-ex", "br-phy", OUTSIDE)
-"""Names that the lab uses itself, or that mean something to the kernel."""
+"""Names that the lab or the kernel reserves."""
 
 
 class Cloud(LabSite):
@@ -45,7 +45,7 @@ class Cloud(LabSite):
         raise Mistake(f"{name} is not simulated; run the system's tools there")
 
     def where(self, name: str, line: str) -> tuple[str, str]:
-        """The host and its command line that run a line on a host or in a VM."""
+        """Translate a command line for a host or VM into the host to run it on, and the command line to run there."""
         vm = self.vms.get(name)
         return (vm.host, f"ip netns exec {name} sh -c {shlex.quote(line)}") if vm else (name, line)
 
@@ -199,7 +199,7 @@ class Cloud(LabSite):
                     self._route(vm)
 
     def _outside(self, router: str, address: str) -> LabSwitch:
-        """The switch of the physical network, which need not have been made yet."""
+        """The logical switch of the physical network. It may not have been created yet."""
         switch = self.switches.get(OUTSIDE) or LabSwitch(OUTSIDE, (parse_subnet(address, strict=False),))
         if parse_address(address.partition("/")[0]) in switch.numbered(1):
             raise Mistake(f"{switch.numbered(1)[0]} is the address of the machine outside; give router {router} another one")

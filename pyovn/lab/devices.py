@@ -116,6 +116,6 @@ class Devices:
 
 
 def _rank(guest: Guest, destination: Address) -> tuple[int, int]:
-    """Greater for a better route: by the length of the prefix, then by the metric."""
+    """A sort key that is greater for a better route: by prefix length, then by metric."""
     way = guest.stack.way(destination) if guest.up else None
     return (way.route.network.prefixlen, -way.route.metric) if way else (-1, 0)

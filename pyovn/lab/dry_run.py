@@ -1,4 +1,4 @@
-"""A dry run of a network: nothing runs, and the command lines are only written down, to find mistakes and to show what would run."""
+"""A dry run of a network. It records the command lines without running them, to find mistakes and to preview them."""
 
 from __future__ import annotations
 

@@ -25,7 +25,7 @@ class FileError(ValueError):
 
 @dataclass(slots=True)
 class Files:
-    """Texts by path, the directories, and the current directory."""
+    """File contents by path, the directories, and the current directory."""
 
     texts: dict[str, str] = field(default_factory=dict)
     folders: set[str] = field(default_factory=lambda: set(FOLDERS))
@@ -57,7 +57,7 @@ class Files:
         self.texts[path] = text
 
     def read_bytes(self, name: str) -> bytes:
-        """A file that need not be text, such as a capture."""
+        """Read a binary file, such as a capture."""
         return self.read(name).encode(errors="surrogateescape")
 
     def write_bytes(self, name: str, data: bytes, *, append: bool = False) -> None:

@@ -1,4 +1,4 @@
-"""Frames for tests: composed, selected and looked at in OVN's language of matches (ovn-sb(5)), the one of ACLs."""
+"""Builds, filters and inspects frames for tests, using OVN's match language (ovn-sb(5))."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def matcher(match: str) -> Callable[[bytes], bool]:
 
 
 def composed(match: str, defaults: Mapping[str, int], payload: bytes) -> bytes:
-    """The frame that a match describes. `defaults` are for fields that such a frame has, and that the match does not name."""
+    """Build the frame that a match describes. `defaults` supplies the fields that the match does not set."""
     try:
         flow = parse_microflow(match, NO_SCOPE, lambda port: None)
     except LogicalError as error:
@@ -62,7 +62,7 @@ class CapturedFrame:
         return Printer().frame(self.data)
 
     def __getitem__(self, name: str) -> int | str:
-        """Addresses as text, other fields as numbers; KeyError if the frame has no such field."""
+        """A field's value: text for an address, otherwise a number. Raises KeyError if the frame has no such field."""
         symbol = SYMBOLS[name]
         if symbol.source is None or not self.matches(symbol.needs or "1"):
             raise KeyError(name)

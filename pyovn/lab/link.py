@@ -1,4 +1,4 @@
-"""Cables with their faults: loss, delay, rate and MTU, the same in every run."""
+"""Simulated cables with reproducible faults: loss, delay, rate limit and MTU."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Link:
 
     world: World
     name: str
-    """With the world's seed, it determines which frames are lost."""
+    """The cable's name. Together with the world's seed, it determines which frames are lost."""
     up: bool = True
     """Whether the cable is plugged in."""
     loss: float = 0.0
@@ -34,11 +34,11 @@ class Link:
     rate: float = 0.0
     """Bits per second; 0 for no limit."""
     mtu: int = 0
-    """The longest frame without its header, in bytes, which a switch on the way lets through; 0 for no limit."""
+    """The MTU of the cable in bytes, excluding the Ethernet header; 0 for no limit."""
     dropped: int = 0
     """How many frames were lost, for whatever reason."""
     _free: dict[bool, float] = field(default_factory=lambda: {False: 0.0, True: 0.0})
-    """When the cable has sent everything that waits, by direction."""
+    """The time at which the transmit queue is empty, for each direction."""
     _drawn: int = 0
 
     def carry(self, size: int, arrive: Callable[[], None], *, outwards: bool) -> None:

@@ -6,4 +6,4 @@ class Mistake(ValueError):
 
 
 class Failed(RuntimeError):
-    """A command line that had to succeed did not; the text shows it with its message."""
+    """A required command line has failed. The message has the command and its error output."""

@@ -1,4 +1,4 @@
-"""The words of a line at the prompt: which stand for addresses, which change something, and which Tab offers."""
+"""Analyzes lines typed at the prompt: replaces names by addresses, detects configuration changes, and offers Tab completions."""
 
 from __future__ import annotations
 

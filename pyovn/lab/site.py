@@ -106,7 +106,7 @@ class LabSite(ABC):
             self.join(name, name)
 
     def join(self, host: str, chassis: str = "") -> None:
-        """Make a node a chassis; without a name, it keeps the uuid that it has at first."""
+        """Make a node a chassis. Without a chassis name, it keeps its initial uuid."""
         settings = {
             "ovn-remote": f"tcp:{self.addresses[self.hosts()[0]]}:{SOUTHBOUND_PORT}", "ovn-encap-type": "geneve",
             "ovn-encap-ip": self.addresses[host], **({"system-id": chassis} if chassis else {}),

@@ -203,7 +203,7 @@ def build(topology: Topology, cloud: Cloud, progress: Progress = lambda text: No
 
 
 def _add_vms(topology: Topology, cloud: Cloud, progress: Progress) -> None:
-    """Addresses that the file names are set aside before the others are given out."""
+    """Add the VMs. Addresses given in the file are reserved before the others are allocated."""
     lines, switches = topology.lines, _switch_of_each_vm(topology)
     for name, part in topology.vms.items():
         with _at(lines, "vm", name, "switch"):

@@ -103,7 +103,7 @@ def _merged(node: Any, path: tuple[str, ...], made: Iterator[int]) -> dict[str, 
 
 
 def _plain(text: str, path: tuple[str, ...]) -> Any:
-    """A scalar without quotes. `null`, `on` and `off` can be names, so they are YAML's words only where no name can stand."""
+    """Convert an unquoted scalar. `null`, `on` and `off` are valid names, so they are YAML keywords only where a name is not allowed."""
     known: dict[str, Any] = {"true": True, "yes": True, "false": False, "no": False, "": ""}
     if path[-1:] == ("dhcp",) and len(path) == DEPTH:
         known |= {"on": True, "off": False}
@@ -113,7 +113,7 @@ def _plain(text: str, path: tuple[str, ...]) -> Any:
 
 
 def written(content: Mapping[str, Any], *, as_yaml: bool) -> str:
-    """The text of a file. Texts and lists as JSON writes them are valid in both formats."""
+    """Format a topology file. Strings and lists use JSON syntax, which is valid in both TOML and YAML."""
     return "".join(f"{line}\n" for line in (_yaml_lines(content, "") if as_yaml else _toml_lines(content, ())))
 
 

@@ -18,7 +18,7 @@ from pyovn.packet.ipv4 import Ipv4
 
 GRE = 47
 HEADERS = {True: 42, False: 34}
-"""Bytes of Ethernet, IPv4 and UDP or GRE."""
+"""The size of the Ethernet and IPv4 headers, with UDP (True) or without it, for GRE (False)."""
 UPLINK = "ens3"
 """The device that connects a node to the underlay."""
 JUMBO = 9000
@@ -74,7 +74,7 @@ class Underlay:
     cut: set[frozenset[int]] = field(default_factory=set)
     """Pairs of addresses that cannot reach each other."""
     filtered: set[tuple[int, int]] = field(default_factory=set)
-    """Addresses, each with a TCP port to which its connections do not get through."""
+    """Blocked TCP connections, as (source address, destination port)."""
     latency: Callable[[], float] = lambda: 0.0
     """The delay of a segment between two daemons, in seconds. Streams that are open keep the function that they began with."""
     packets: int = 0

@@ -41,7 +41,7 @@ class VmSurroundings(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Pinged:
-    """The result of a ping; true if anything came back."""
+    """The result of a ping; true if any reply arrived."""
 
     sent: int
     received: int

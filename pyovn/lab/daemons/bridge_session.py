@@ -27,7 +27,7 @@ class BridgeSession:
         loop.add(self)
 
     def set_remotes(self, remotes: Sequence[str]) -> None:
-        """Use the bridge whose management socket this is."""
+        """Select the bridge by its management socket."""
         bridge = basename(remotes[0].removeprefix("unix:")).removesuffix(".mgmt") if remotes else ""
         if bridge != self._bridge:
             self._bridge = bridge

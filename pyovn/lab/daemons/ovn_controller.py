@@ -11,7 +11,9 @@ from pyovn.schemas.vswitch_settings import HostIds
 
 
 class OvnController(LabDaemon[Controller]):
-    """The agent. It starts with its host, but is held until `ovn-remote` is set: pages create `br-int` before they start it."""
+    """A simulated ovn-controller. It starts with its host, but waits until `ovn-remote` is set: tutorials create `br-int` before they start
+    it.
+    """
 
     def __init__(self, host: Host, databases: Databases) -> None:
         super().__init__(host, "ovn-controller", ovn_controller.setup, ovn_controller.OPTIONS)

@@ -74,7 +74,7 @@ class Vswitchd(LabDaemon[Switch]):
             self._end_session(bridge)
 
     def has_bridge(self, name: str) -> bool:
-        """Whether a bridge takes sessions."""
+        """Whether a bridge accepts OpenFlow sessions."""
         return self.running and name in self.switch.applied.bridges and self.switch.applied.bridges[name].is_offered
 
     def attach_agent(self, bridge: str, end: LocalChannel, channel: Channel) -> None:

@@ -45,7 +45,7 @@ class Host(Protocol):
         """A session with a bridge of this host."""
 
     def announce_listener(self) -> None:
-        """A process has begun to listen."""
+        """Announce that a process has begun to listen."""
 
 
 def stored_world(host: Host) -> database_file.World:
@@ -63,14 +63,14 @@ class LabLoop:
         self.loop, self.tls = self, Identity()
         self.streams: dict[LabStream, None] = {}
         self.listeners: dict[str | int, LabListener] = {}
-        """By the name of the socket's file without its directory, or by port."""
+        """The listening sockets, keyed by TCP port or by the base name of the socket file."""
         self.is_frozen = False
         """While true, the process does not run, as after SIGSTOP. Its sockets still accept data."""
         self._host = host
         self._tasks: tuple[Task, ...] = ()
         self._posted: list[Callable[[], None]] = []
         self.ring = host.world.join(self, lambda effects: None)
-        """Call it to schedule an iteration."""
+        """A callback that schedules a loop iteration."""
 
     def now(self) -> float:
         return self._host.world.now
@@ -172,7 +172,7 @@ class LabProcess(DaemonProcess):
             raise OSError(0, str(error)) from None
 
     def is_running(self, name: str) -> bool:
-        """Simulated hosts have only the daemons of this package."""
+        """Whether a daemon is running. Simulated hosts have only the daemons of this package."""
         return False
 
     def trim(self) -> None:

@@ -44,7 +44,7 @@ class LabListener:
     close: Callable[[], None]
 
     def connect(self, near: LabStream, peer: str, certified_name: str = "") -> None:
-        """Give a client's stream its other end, which knows the client as `peer`."""
+        """Create the server's end of a client's stream. `peer` is the client's name as the server sees it."""
         far = LabStream(self.owner, near.way, peer)
         near.peer, far.peer, far.certified_name = far, near, certified_name
         self.owner.post(lambda: far.call_if_open(partial(self.accept, far)))

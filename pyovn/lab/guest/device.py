@@ -40,9 +40,9 @@ class Device:
         self.is_virtual = False
         """Whether a switch has created it."""
         self.index = 0
-        """The kernel's number of the device."""
+        """The device's ifindex."""
         self.peer: Device | None = None
-        """The other end of a pair of virtual devices."""
+        """The other end of a veth pair."""
         self.vlans: dict[int, Device] = {}
         """The devices that get the frames of each VLAN."""
         self.sent, self.received = Counter(), Counter()

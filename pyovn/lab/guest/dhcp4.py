@@ -53,7 +53,7 @@ class Dhcp4Client:
     state: State = State.SELECTING
     lease: Lease | None = None
     log: list[str] = field(default_factory=list)
-    """Messages sent and received, in dhclient's words, with `{device}` for the device."""
+    """Messages sent and received, in dhclient's format, with `{device}` for the device."""
     _offer: Dhcp4 | None = None
     _due: float = field(init=False)
 

@@ -24,7 +24,7 @@ from pyovn.lab.guest.routing import Lifetime
 
 SERVER_PORT, CLIENT_PORT = 547, 546
 SERVERS = IPv6Address("ff02::1:2")
-"""The group of all servers and relays."""
+"""The multicast address of all DHCPv6 servers and relays."""
 OPTION_REQUEST, ELAPSED, NAME_SERVERS = 6, 8, 23
 FIRST_S, MAX_S = 1.0, 120.0
 FOR_EVER = 0xFFFFFFFF
@@ -44,10 +44,10 @@ class Dhcp6Client:
     lifetime: Lifetime | None = None
     name_servers: tuple[IPv6Address, ...] = ()
     log: list[str] = field(default_factory=list)
-    """Messages sent and received, in dhclient's words, with `{device}` for the device."""
+    """Messages sent and received, in dhclient's format, with `{device}` for the device."""
     _server: bytes = b""
     _offered: bytes = b""
-    """The association that the server has offered."""
+    """The identity association that the server has offered."""
     _interval: float = FIRST_S
     _due: float = field(init=False)
 

@@ -48,7 +48,7 @@ class Ping:
     answers: list[Answer] = field(default_factory=list)
     finished: float | None = None
     source: Address | None = None
-    """The address to send from, if the route is not to decide."""
+    """The source address; None lets routing choose it."""
     whole: bool = True
     """IPv4's "don't fragment" bit."""
 

@@ -1,4 +1,4 @@
-"""ICMP errors of both families, described in the words of ping(8) and traceroute(8)."""
+"""ICMP and ICMPv6 errors, with the messages that ping(8) and traceroute(8) print for them."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ WORDS = {
         (3, 1): Words("Time exceeded: Defragmentation failure"),
     },
 }  # fmt: skip
-"""By IP version, type and code."""
+"""The texts for each error, keyed by IP version, ICMP type and code."""
 
 
 SYSTEM = {"": "Connection refused", "!N": "Network is unreachable"}
@@ -78,7 +78,7 @@ class Failure(NamedTuple):
 
     @property
     def expired(self) -> bool:
-        """Whether the packet's time to live ended on its way."""
+        """Whether the packet's TTL expired in transit."""
         return self.kind == EXPIRED[self.version]
 
     @property
@@ -99,7 +99,7 @@ def read(packet: Packet, message: Icmp4 | Icmp6) -> Failure | None:
 
 
 def _quoted(version: int, data: bytes, packet: Packet) -> Packet | None:
-    """The quoted packet, whose length and checksum no longer fit."""
+    """Parse the quoted packet, whose length and checksum fields do not match its truncated data."""
     size = HEADER[version] if version == 6 or not data else (data[0] & 15) * 4
     if len(data) < size + 8 or data[0] >> 4 != version:
         return None
@@ -113,7 +113,7 @@ def _quoted(version: int, data: bytes, packet: Packet) -> Packet | None:
 
 
 def is_error(packet: Packet) -> bool:
-    """Whether it is an ICMP error, about which no other is sent (RFC 1122, 3.2.2)."""
+    """Whether the packet is an ICMP error, which must not trigger another error (RFC 1122, 3.2.2)."""
     types = {kind[packet.src.version][0] for kind in (NET_UNREACHABLE, TOO_BIG, EXPIRED)}
     return packet.proto in (ICMP, ICMP6) and bool(types.intersection(packet.payload[:1]))
 

@@ -14,7 +14,7 @@ Key = tuple[Address, Address, int, int]
 
 @dataclass(slots=True)
 class Incomplete:
-    """The parts of one packet by offset; `length` is known once the last part is here."""
+    """The fragments of one packet, keyed by offset. `length` is known once the last fragment has arrived."""
 
     since: float
     parts: dict[int, bytes] = field(default_factory=dict)
@@ -31,7 +31,7 @@ class Incomplete:
 
 @dataclass(slots=True)
 class Fragments:
-    """The packets of which only a part has arrived."""
+    """The packets that are being reassembled."""
 
     incomplete: dict[Key, Incomplete] = field(default_factory=dict)
 

@@ -21,7 +21,7 @@ NOWHERE, BROADCAST = IPv4Address(0), IPv4Address(0xFFFFFFFF)
 
 @dataclass(slots=True)
 class Leases:
-    """The clients that run; each one's address follows its lease."""
+    """The running DHCP clients. The device's addresses are updated as their leases change."""
 
     routing: Routing
     v4: Dhcp4Client | None = None
@@ -51,7 +51,7 @@ class Leases:
                 self.routing.assign(self.v6.address, self.v6.lifetime)
 
     def release(self) -> None:
-        """End the clients, and give their addresses back."""
+        """Stop the clients, and release their addresses."""
         self._follow(None)
         if self.v6 is not None and self.v6.address in self.routing.addresses:
             self.routing.withdraw(self.v6.address)
@@ -68,7 +68,7 @@ class Leases:
         return self._lease.mtu if self._lease else 0
 
     def _follow(self, lease: Lease | None) -> None:
-        """Give the device the leased address and its route, or take them back."""
+        """Add the leased address and its route to the device, or remove them."""
         before, self._lease = self._lease, lease
         if before is not None and (lease is None or lease.interface != before.interface) and before.interface in self.routing.addresses:
             self.routing.withdraw(before.interface)

@@ -1,4 +1,4 @@
-"""The bridge of Linux: a switch that learns MAC addresses, between some devices of a namespace and one of its own."""
+"""A Linux bridge: a MAC-learning switch between devices of a namespace and its own bridge device."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ LATENCY_S = 0.000_005
 
 
 class LinuxBridge:
-    """The ports, and where each address was seen."""
+    """A bridge with its ports and MAC table."""
 
     def __init__(self, own: Device) -> None:
         self.own = own

@@ -72,7 +72,7 @@ class Neighbors:
         return self.known.get(IPv4Address(address), Neighbor()).mac
 
     def probe(self, address: Address, now: float) -> None:
-        """Ask for an address at once."""
+        """Send an ARP or ND request for an address immediately."""
         entry = self.known.setdefault(address, Neighbor())
         if entry.due == NEVER:
             self._ask(address, entry, now)

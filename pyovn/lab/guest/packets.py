@@ -1,4 +1,4 @@
-"""IP packets of both families as guests send and receive them: one form, with fragmentation."""
+"""A common representation of guests' IPv4 and IPv6 packets, with fragmentation."""
 
 from __future__ import annotations
 
@@ -19,11 +19,11 @@ SMALLEST_MTU = {4: 576, 6: 1280}
 _MORE, _WHOLE = 0x2000, 0x4000
 _FRAGMENT = Struct("!BBHI")
 _SUMMED = (tcp.PROTOCOL, udp.PROTOCOL, ICMP6)
-"""Protocols whose checksum includes the addresses."""
+"""Protocols whose checksum covers a pseudo-header."""
 
 
 class Part(NamedTuple):
-    """Where a fragment's payload begins in the whole one, and whether more follow."""
+    """A fragment's offset and its "more fragments" flag."""
 
     offset: int
     more: bool
@@ -53,7 +53,7 @@ class TooLong(Exception):
 
 
 def is_bound(bound: Address | None, destination: Address) -> bool:
-    """Whether a socket gets packets for an address: it is bound to none, to that one, or to all of its family."""
+    """Whether a socket receives packets for `destination`: it is unbound, or bound to that address or to its family's wildcard address."""
     return bound in (None, destination) or (bound is not None and bound.is_unspecified and bound.version == destination.version)
 
 
@@ -95,7 +95,7 @@ def _parse6(data: bytes) -> Packet:
 
 
 def build(packet: Packet, mtu: int, *, must_fit: bool = False) -> list[bytes]:
-    """The bytes of a packet, in fragments if it exceeds the MTU; then `TooLong` if it `must_fit`."""
+    """Encode a packet, and fragment it if it exceeds the MTU. With `must_fit`, raises `TooLong` instead of fragmenting."""
     version = packet.dst.version
     room = mtu - HEADER[version]
     if len(packet.payload) <= room:

@@ -36,7 +36,7 @@ class Lookup:
     finished: bool = field(default=False)
 
     def tick(self, now: float) -> tuple[Address, bytes] | None:
-        """The next query with the server to ask, if it is due; ends the lookup when all were asked often enough."""
+        """The next query and its server, if one is due. Ends the lookup when the retries for all servers are used up."""
         if self.finished or now < self.due:
             return None
         if self.asked == ATTEMPTS * len(self.servers):

@@ -15,7 +15,7 @@ Interface: TypeAlias = IPv4Interface | IPv6Interface
 Network: TypeAlias = IPv4Network | IPv6Network
 
 CONNECTED_METRIC = 256
-"""The metric of the IPv6 networks that addresses are in."""
+"""The metric of directly connected IPv6 routes."""
 EVERYWHERE = {4: ip_network("0.0.0.0/0"), 6: ip_network("::/0")}
 LINK_LOCAL = IPv6Network("fe80::/64")
 
@@ -144,5 +144,5 @@ def _same_scope(own: Address, destination: Address) -> bool:
 
 
 def link_local(mac: int) -> IPv6Interface:
-    """The address that a device gives itself, made from its MAC address (RFC 4291, appendix A)."""
+    """The IPv6 link-local address derived from a MAC address (RFC 4291, appendix A)."""
     return IPv6Interface((int(LINK_LOCAL.network_address) | interface_id(mac), 64))

@@ -186,7 +186,7 @@ class Stack:
             self._frames.append(ethernet.build(Ethernet(mac, self.mac, kind, data)))
 
     def _ask(self, now: float) -> None:
-        """Send the requests for MAC addresses."""
+        """Send the pending ARP and ND requests."""
         for question in self.neighbors.take():
             self._ask_for(question, now)
 
@@ -313,13 +313,13 @@ class Stack:
             self.send(request, now)
 
     def _answered(self, rest: int, packet: Packet, error: str | None, now: float) -> None:
-        """A reply or an error for a ping's request."""
+        """Handle an echo reply, or an ICMP error about an echo request."""
         ping, sequence = self.pings.get(rest >> 16), rest & 0xFFFF
         if ping is not None and sequence in ping.sent:
             ping.answered(Answer(sequence, str(packet.src), packet.ttl, now - ping.sent[sequence], error, len(packet.payload)), now)
 
     def _failed(self, failure: Failure, now: float) -> None:
-        """An error about a packet that this guest sent."""
+        """Handle an ICMP error about a packet that this guest sent."""
         about = failure.about
         if failure.too_big and failure.mtu:
             self.paths[about.dst] = max(failure.mtu, SMALLEST_MTU[about.dst.version]), now + PATH_S

@@ -17,7 +17,7 @@ WINDOW = 65535
 FIRST_SEGMENTS = 10
 """How many segments are sent before the first acknowledgment (RFC 6928)."""
 DUPLICATES = 3
-"""After this many equal acknowledgments, a segment counts as lost."""
+"""The number of duplicate acknowledgments after which a segment counts as lost."""
 NOWHERE = -1
 _WRAP = 1 << 32
 _MSS = b"\2\4"
@@ -25,7 +25,7 @@ _MSS = b"\2\4"
 
 
 class Ends(NamedTuple):
-    """Addresses and ports of a connection, own ones first."""
+    """Addresses and ports of a connection, the local end first."""
 
     local: Address
     local_port: int
@@ -201,7 +201,7 @@ class TcpSocket:
             self.mss = min(self.mss, int.from_bytes(segment.options[at + 2 : at + 4], "big") or self.mss)
 
     def fit(self, mss: int, now: float) -> None:
-        """A segment was too big for the path: send smaller ones from there."""
+        """Lower the MSS after a segment exceeded the path MTU, and retransmit."""
         if mss < self.mss:
             self.mss, self._next = mss, self.acked
             self.push(now)
@@ -293,5 +293,4 @@ class TcpSocket:
             self._rtt, self._deviation = rtt, rtt / 2
 
     def _retransmission_timeout(self) -> float:
-        """The retransmission time-out."""
         return max(self._rtt + 4 * self._deviation, MIN_RETRY_S) if self._rtt else FIRST_RETRY_S

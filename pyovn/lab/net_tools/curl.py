@@ -70,7 +70,7 @@ def _request(url: http.Url, options: ToolArguments) -> bytes:
 
 
 def wget(call: Call) -> Outcome:
-    """wget(1), by curl."""
+    """wget(1), implemented with curl."""
     options = parse(call.words, "q46", "OTt", {"quiet": "q", "timeout": "T", "tries": "t", "no-check-certificate": "k"})
     if options.given.get("t", "1") != "1":
         raise unsupported("more than one try")

@@ -1,4 +1,4 @@
-"""dig(1), host(1) and nslookup(1): questions to DNS servers."""
+"""dig(1), host(1) and nslookup(1): DNS queries."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def _record(record: dns.Record) -> str:
 
 
 def _column(text: str, column: int) -> str:
-    """Tabs up to a column."""
+    """Pad text with tabs up to a column."""
     return text + "\t" * max((column - len(text) + 7) // 8, 1)
 
 
@@ -121,7 +121,7 @@ def nslookup(call: Call) -> Outcome:
 
 
 def _ask(call: Call, name: str, kind: int, server: str) -> Lookup:
-    """Ask from the first device that reaches a server."""
+    """Send a DNS query from the first device that has a route to a server."""
     servers = [call.names.address(server, call.namespace)] if server else call.names.servers(call.namespace)
     lookup = None
     for guest in call.devices:

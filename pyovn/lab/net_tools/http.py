@@ -30,7 +30,7 @@ class UrlError(ValueError):
 
 
 def parse_url(text: str) -> Url:
-    """`[http://]HOST[:PORT][/PATH]`, or UrlError with curl's words."""
+    """Parse `[http://]HOST[:PORT][/PATH]`. Raises UrlError with curl's error message."""
     scheme, colons, _ = text.partition("://")
     if colons and scheme != "http":
         raise UrlError(f'Protocol "{scheme}" not supported or disabled in libcurl')

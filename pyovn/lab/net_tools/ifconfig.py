@@ -54,7 +54,7 @@ def _change(guest: Guest, words: list[str]) -> None:
 
 
 def _set_address(guest: Guest, text: str) -> None:
-    """An IPv4 address replaces the one before; 0 only removes that."""
+    """Set an address. An IPv4 address replaces the previous one, and 0 removes it."""
     for own in guest.addresses:
         if own.version == 4 and ":" not in text:
             guest.stack.routing.withdraw(own)

@@ -1,4 +1,4 @@
-"""ip(8): network namespaces, and the objects of the other modules `ip_…` in them."""
+"""ip(8): implements `ip netns`, and dispatches other objects to the `ip_…` modules."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`ip neighbor`: the MAC addresses that devices know."""
+"""`ip neighbor`: the ARP and ND caches of devices."""
 
 from __future__ import annotations
 

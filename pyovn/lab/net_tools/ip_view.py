@@ -19,7 +19,7 @@ SHOW = ("show", "list", "lst")
 
 
 class IpError(ToolError):
-    """An error message of ip(8), which does not begin with its name."""
+    """An error message of ip(8), printed without the program's name."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ class View:
 def settings(
     words: Sequence[str], names: Iterable[str], *, flags: Iterable[str] = (), operands: int = 1
 ) -> tuple[list[str], dict[str, str]]:
-    """The words that are no keywords, and the values of the keywords. More such words than `operands` are refused."""
+    """Split arguments into operands and keyword values. More than `operands` operands are an error."""
     alone: list[str] = []
     values: dict[str, str] = {}
     rest = list(words)

@@ -54,7 +54,7 @@ def _connect(call: Call, options: ToolArguments, target: Target) -> TcpSocket:
 
 
 def _amount(options: ToolArguments) -> int:
-    """How many bytes a test may have."""
+    """The maximum number of bytes that a test transfers."""
     return int(min(_number(options, "n", MAX_BYTES), 100 * MAX_BYTES))
 
 
@@ -98,7 +98,7 @@ def _tcp(call: Call, options: ToolArguments, target: Target) -> list[str]:
 
 
 def _watch(call: Call, options: ToolArguments, connection: TcpSocket, lines: list[str]) -> tuple[float, int]:
-    """Let the test run, and add a line for each interval; returns how long it took, and how much has passed."""
+    """Run the test, and add a report line for each interval. Returns the duration and the amount transferred."""
     reverse, amount, begin = "R" in options, _amount(options), call.world.now
     end = begin + (options.number("t", 10.0) if "n" not in options else 3600.0)
 

@@ -16,7 +16,7 @@ from pyovn.lab.shell.arguments import ToolError
 from pyovn.lab.shell.jobs import Job
 
 SENT_AT = Struct("!d")
-"""The time at which a datagram was sent, at its beginning."""
+"""The send timestamp at the start of each datagram."""
 UNITS = ("", "K", "M", "G", "T")
 
 

@@ -18,7 +18,7 @@ from pyovn.packet.malformed import Malformed
 PATIENCE_S = 10.0
 """How long `-c` waits for its frames before the capture goes to the background."""
 TUNNEL_DEVICES = {"genev_sys_6081": 6081, "vxlan_sys_4789": 4789}
-"""Where Linux shows the frames inside tunnels, with their UDP ports."""
+"""The Linux tunnel devices, on which inner frames can be captured, with their UDP ports."""
 DAY_S = 86400
 MIN_SNAPSHOT = 65535
 LINK = "link-type EN10MB (Ethernet), snapshot length 262144"

@@ -1,4 +1,4 @@
-"""ICMP and ICMPv6 in the words of tcpdump(8)."""
+"""Formats ICMP and ICMPv6 as tcpdump(8) does."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Frames as text in the words of tcpdump(8) with `-n`."""
+"""Formats frames as `tcpdump -n` does."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ ETHER_TYPES = {
     ethernet.TYPE_IPV4: ("IPv4", "IP"), ethernet.TYPE_IPV6: ("IPv6", "IP6"), ethernet.TYPE_ARP: ("ARP", "ARP"), LLDP: ("LLDP", ""),
     ethernet.TYPE_VLAN: ("802.1Q", ""), 0x88A8: ("802.1Q-QinQ", ""), 0x8847: ("MPLS unicast", ""),
 }  # fmt: skip
-"""By EtherType: the name in the link-level header, and before a packet without one."""
+"""For each EtherType, its name in the link-level header, and the prefix printed when that header is omitted."""
 NAMED = (ethernet.TYPE_IPV4, ethernet.TYPE_IPV6, ethernet.TYPE_ARP, LLDP)
 """Frames of all other types are always shown with their MAC addresses."""
 PROTOCOLS = {ICMP: "ICMP", 2: "IGMP", tcp.PROTOCOL: "TCP", udp.PROTOCOL: "UDP", 47: "GRE", 50: "ESP", 51: "AH", ICMP6: "ICMPv6", 89: "OSPF",

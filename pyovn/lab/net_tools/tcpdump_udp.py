@@ -1,4 +1,4 @@
-"""UDP and the protocols over it in the words of tcpdump(8)."""
+"""Formats UDP and the protocols over it as tcpdump(8) does."""
 
 from __future__ import annotations
 

@@ -22,7 +22,7 @@ NO_PROCESS = "simulated daemons have no logs, counters or clusters of their own"
 
 
 def appctl(run: NodeRun) -> int:
-    """Run a command in a daemon, which is named as such, or by the path of its socket or pid file."""
+    """Run a management command. The target daemon is given by name, or by the path of its socket or pid file."""
     options = parse_options(run.words, OPTIONS, stop_at_operand=True)
     if "help" in options:
         run.out.write(USAGE.format(run.name))

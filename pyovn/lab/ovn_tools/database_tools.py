@@ -105,7 +105,7 @@ def graph(run: NodeRun) -> int:
 
 
 def undo(run: NodeRun) -> int:
-    """List commits, or take some back."""
+    """List or revert commits."""
     from pyovn.cli import undo as command
 
     options = parse_options(run.words, (*COMMON, *command.OPTIONS))

@@ -1,4 +1,4 @@
-"""`pyovn observe` on a node: it goes on in the background."""
+"""`pyovn observe` on a node, as a background job."""
 
 from __future__ import annotations
 

@@ -73,7 +73,7 @@ def _pyovn(run: NodeRun) -> int:
 
 
 def _vtep_ctl(run: NodeRun) -> int:
-    """Few hosts need this database, so it is created when it is first used."""
+    """Run vtep-ctl. Few hosts need the VTEP database, so it is created on first use."""
     run.node.databases.add(vtep)
     return _connected(vtepctl.run, run)
 

@@ -39,7 +39,7 @@ NEEDLESS = re.compile(
 
 
 def daemon(run: NodeRun) -> int:
-    """A daemon by its own name; it goes to the background. `ovsdb-server` is that of the host's database."""
+    """Start a daemon in the background from its own command line. `ovsdb-server` means the server of the host's database."""
     _check_options(run)
     if run.name == "ovsdb-server":
         run.node.databases.start()
@@ -144,7 +144,7 @@ def _start(run: NodeRun, name: str) -> None:
 
 
 def _central(node: Node) -> Central:
-    """Any node becomes a central one when its databases are started."""
+    """Make a node a central node, because its databases are being started."""
     node.central = node.central or Central(node)
     node.central.databases.start()
     return node.central

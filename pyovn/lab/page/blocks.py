@@ -98,7 +98,7 @@ class _Reader:
         self._add(lines, (fence["language"] or fence["other"] or "").lower())
 
     def _begins_indented(self, line: str) -> bool:
-        """Whether an indented line after an empty one begins a block: it, or the first after comments, is a command for certain."""
+        """Whether an indented line after an empty line begins a block: its first line that is not a comment must certainly be a command."""
         if self.at and self.lines[self.at - 1][1].strip() and not self.lines[self.at - 1][1].rstrip().endswith("::"):
             return False
         for _, following in takewhile(lambda each: not each[1] or _indentation(each[1]) >= _indentation(line), self.lines[self.at :]):

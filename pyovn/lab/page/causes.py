@@ -1,4 +1,4 @@
-"""Guesses why a command's output differs from the page, or why it is refused. They help a reader, and decide nothing."""
+"""Guesses why a command's output differs from the page, or why the command is refused. The guesses do not affect the verdict."""
 
 from __future__ import annotations
 

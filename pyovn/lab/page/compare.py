@@ -45,7 +45,7 @@ class Difference:
     missing: tuple[str, ...] = ()
     added: tuple[str, ...] = ()
     why: str = ""
-    """A reason that is checked: the lab prints all that the page shows, and only more columns."""
+    """A verified explanation: the lab prints everything that the page shows, plus additional columns."""
     guess: str = ""
     """A possible but unverified cause; the difference still counts as a failure."""
     rest: tuple[tuple[str, ...], tuple[str, ...]] = ((), ())

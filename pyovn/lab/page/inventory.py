@@ -1,4 +1,4 @@
-"""The hosts, addresses and network cards that a page speaks of."""
+"""The hosts, addresses and network cards that a page mentions."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ class Inventory:
     """Whether it connects availability zones, each of which has its own databases."""
 
     def network_of(self, address: str) -> IPv4Network:
-        """The network of an address, as the page writes it, or one of 24 bits."""
+        """An address's subnet as the page gives it, or else its /24."""
         own = IPv4Address(address)
         return next((prefix for prefix in self.prefixes if own in prefix), IPv4Network((address, 24), strict=False))
 

@@ -206,7 +206,7 @@ def _has_succeeded(step: Step, outcome: Outcome) -> bool:
 
 
 def _shows_failure(step: Step, outcome: Outcome) -> bool:
-    """Whether a page whose lines were all printed shows that the command fails, and does not just leave that out."""
+    """Whether the page, whose expected lines were all printed, explicitly shows the command failing."""
     shown = "\n".join(step.expected)
     if outcome.answered is False:
         return _UNANSWERED.search(shown) is not None or "icmp_seq" in shown or "local error" in shown

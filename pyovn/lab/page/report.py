@@ -19,7 +19,7 @@ RED, YELLOW, BOLD, PLAIN = "\x1b[31m", "\x1b[33m", "\x1b[1m", "\x1b[0m"
 
 @dataclass(slots=True)
 class Report:
-    """A page, its name, and how its commands went."""
+    """A page with its name and the results of its commands."""
 
     name: str
     page: Page
@@ -28,7 +28,7 @@ class Report:
     examples: list[int] = field(default_factory=list)
     """The first line of each example that has a network of its own."""
     stopped: str = ""
-    """Where and why the page was given up."""
+    """Where and why the run was aborted."""
 
     @property
     def fine(self) -> bool:

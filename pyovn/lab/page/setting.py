@@ -1,4 +1,4 @@
-"""Builds the hosts, addresses and network cards that a page speaks of."""
+"""Builds the hosts, addresses and network cards that a page mentions."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ LAN = "outside"
 
 
 def build_setting(cast: Inventory, site: LabSite) -> None:
-    """The databases are on the host whose address the page connects to, even if it types their commands on another."""
+    """Build a page's hosts. The databases run on the host whose address the page connects to, even if it runs their commands elsewhere."""
     free = _free_addresses(cast)
     nodes = {cast.central: cast.hosts[cast.central] or _remote(cast) or next(free)}
     nodes |= {name: address or next(free) for name, address in cast.hosts.items() if name not in (*cast.machines, cast.central)}

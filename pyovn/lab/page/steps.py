@@ -141,7 +141,7 @@ class _Reader:
 
 
 def _trim(lines: tuple[str, ...]) -> tuple[str, ...]:
-    """Without empty lines at the end, which only separate commands; nothing, if there are only comments."""
+    """Remove trailing empty lines, which only separate commands. The result is empty if there are only comments."""
     while lines and not lines[-1].strip():
         lines = lines[:-1]
     return lines if any(line.strip() and not re.match(r"\s*#+\s", line) for line in lines) else ()

@@ -1,4 +1,4 @@
-"""Limits on processor time and memory, for work on input that may never end."""
+"""CPU time and memory limits, for input whose processing may not terminate."""
 
 from __future__ import annotations
 

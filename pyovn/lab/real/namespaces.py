@@ -21,11 +21,11 @@ from pyovn.lab.shell import Outcome
 NEEDED = ("unshare", "nsenter", "ip", "mount")
 ENGINES = ("podman", "docker")
 STAY = "echo ready; cat > /dev/null; exit"
-"""While the shell waits for `cat`, it also collects the orphans of its namespace."""
+"""While the shell waits for `cat`, it also reaps the orphaned processes of its namespace."""
 
 
 def check_machine() -> None:
-    """`Failed` unless namespaces can be made here."""
+    """Raise `Failed` unless this machine allows creating namespaces."""
     if os.geteuid():
         raise Failed("a real network needs root; leave out --real to simulate it")
     if missing := [name for name in NEEDED if shutil.which(name) is None]:

@@ -49,7 +49,7 @@ for folder in $(cut -d ' ' -f 2 /proc/mounts | grep -v '^/proc$'); do mount -o r
 FOLDERS = {f"{program}_{kind}DIR": f"/run/{folder}" for program, folder in (("OVS", "openvswitch"), ("OVN", "ovn"))
            for kind in ("RUN", "DB", "LOG", "SYSCONF")}  # fmt: skip
 OUTWARD = re.compile(r"OV[NS]_|(?i:.*_proxy$)")
-"""Environment variables that would lead out of the lab, such as OVN_NB_DB."""
+"""Environment variables that would point programs outside the lab, such as OVN_NB_DB."""
 UNDERLAY = "underlay"
 ETHERNET_MTU = 1500
 SETTLING_S = 1.0
@@ -138,7 +138,9 @@ class RealNetwork(Cloud):
             raise Failed(f"{line}: {outcome.err.strip()}")
 
     def join(self, host: str, chassis: str = "") -> None:
-        """Open vSwitch without its kernel module has the datapath `netdev`: then tunnels leave through a bridge, too."""
+        """Make a node a chassis. Without its kernel module, Open vSwitch uses the `netdev` datapath, whose tunnels need an underlay
+        bridge.
+        """
         self.must(host, "ovs-vsctl --no-wait --may-exist add-br br-int -- set bridge br-int fail-mode=secure")
         self.sh(host, f"ovs-vsctl --timeout={SYNC_S} set bridge br-int external_ids:lab=true")
         if self.sh(host, "ip link show br-int").status:
@@ -266,7 +268,7 @@ def _shaping(device: str, cable: Link, mtu: int) -> str:
 
 
 def _queue(cable: Link) -> str:
-    """Many kernels lack netem, so it is used only where nothing else will do."""
+    """The qdisc for a cable's faults. Many kernels lack netem, so it is used only if no other qdisc suffices."""
     if not cable.up:
         return "pfifo limit 0"
     if cable.loss or cable.delay or cable.jitter:

@@ -37,7 +37,7 @@ _SERVER = re.compile(r"python|tcpdump|(?:nc|ncat|netcat) .*-\w*l|iperf3? .*-s|ov
 
 
 class RealShell:
-    """`central` is where the programs for the northbound and southbound databases run."""
+    """The shell of one real host. `central` is the host that runs the programs for the northbound and southbound databases."""
 
     def __init__(self, name: str, host: KernelHost, environment: Mapping[str, str]) -> None:
         self.host = self.central = host
@@ -86,7 +86,7 @@ class RealShell:
         return [name, *count, *(COPY + word if word in files.texts or word.startswith(("/tmp/", "/root/")) else word for word in words)]
 
     def _copy_files(self) -> None:
-        """Files are written from inside, so that links which the page has made cannot lead out of the host."""
+        """Copy the lab's files to the host. They are written inside its namespaces, so that a page's symbolic links cannot escape."""
         files = self.shell.files
         wanted = {**dict.fromkeys((f"{files.here}/.here", "/tmp/.here"), ""), **files.texts}
         for path, text in wanted.items() - self._copied.items():

@@ -1,4 +1,4 @@
-"""`$((…))`: whole numbers of 64 bits, variables, and the operators of C."""
+"""`$((…))`: 64-bit integers, variables, and the operators of C."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ OPERATORS: dict[str, Callable[[int, int], int]] = {
 
 
 def calculate(text: str, variables: dict[str, str]) -> int:
-    """The last value of expressions or assignments that commas separate; ValueError if one is wrong."""
+    """Evaluate comma-separated expressions or assignments, and return the last value. Raises ValueError if one is invalid."""
     value = 0
     for part in map(str.strip, text.split(",")):
         if found := _ASSIGNMENT.fullmatch(part):
@@ -84,7 +84,7 @@ class _Reader:
         return self.rest.pop() if self.rest and self.rest[-1] in words else ""
 
     def choice(self) -> int:
-        """`a ? b : c`, or anything simpler."""
+        """Parse `a ? b : c`, or an expression of higher precedence."""
         condition = self._binary(0)
         if not self._accept("?"):
             return condition
@@ -128,5 +128,5 @@ class _Reader:
 
 
 def _wrap(value: int) -> int:
-    """The value in 64 bits, with a sign."""
+    """Wrap a value to a signed 64-bit integer."""
     return (value + 2**63) % 2**64 - 2**63

@@ -175,7 +175,7 @@ def time(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def xargs(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """xargs(1): run a program with the words of the input. With `-P`, too, one runs after the other."""
+    """xargs(1): run a program with the words of the input. The runs are sequential, even with `-P`."""
     options = leading(words, "0r", "dILnP", {"no-run-if-empty": "r", "null": "0"})
     program, mark = options.operands or ["echo"], options.given.get("I")
     status, inner = 0, replace(streams, stdin=[])
@@ -204,7 +204,7 @@ def watch(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def finder(form: str) -> Builtin:
-    """`which`, `type` or `hash`, which print this for each program that there is."""
+    """`which`, `type` or `hash`. `form` is the output format for each program that exists."""
 
     def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
         known, wanted = {*shell.programs, *BUILTINS, *shell.functions}, leading(words, "" if form else "r").operands
@@ -215,7 +215,7 @@ def finder(form: str) -> Builtin:
 
 
 def command(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`command -v PROGRAM`, or `command PROGRAM…`, which passes over functions."""
+    """`command -v PROGRAM`, or `command PROGRAM…`, which bypasses shell functions."""
     options = leading(words, "vV")
     if options.every:
         return BUILTINS["which" if "v" in options else "type"](shell, options.operands, streams)
@@ -227,7 +227,7 @@ def command(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def print_help(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`help`: the programs that there are."""
+    """`help`: list the available programs."""
     names = sorted(name for name in {*shell.programs, *BUILTINS} if name[0].isalpha())
     lines = [""]
     for name in names:

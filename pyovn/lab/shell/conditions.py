@@ -22,7 +22,7 @@ _NUMBERS: dict[str, Callable[[int, int], bool]] = {
 
 
 def holds(words: list[str], shell: Interpreter, *, patterns: bool) -> bool:
-    """Whether a condition holds; ValueError if it is malformed. With `patterns`, the right side of `=` is one."""
+    """Whether a condition holds; ValueError if it is malformed. With `patterns`, the right side of `=` is a glob pattern."""
     depths = list(accumulate((word == "(") - (word == ")") for word in words))
     for joining, answer in ((("||", "-o"), any), (("&&", "-a"), all)):
         for position, word in enumerate(words):

@@ -15,7 +15,9 @@ from pyovn.lab.shell.tokens import skip, tokens
 from pyovn.lab.shell.variables import Variables
 
 QUOTED, TYPED, FOUND = "quoted", "typed", "found"
-"""A piece of a word: kept as it is; typed without quotes, may match file names; a value without quotes, is also split at blanks."""
+"""The kinds of pieces in a word. QUOTED is literal. TYPED is unquoted text, subject to globbing. FOUND is an unquoted expansion, also
+subject to field splitting.
+"""
 
 HOME = "/root"
 MAX_WORDS = 10_000
@@ -99,7 +101,7 @@ class Expansion:
     # Arrays: each element is a variable `NAME[KEY]`.
 
     def _variable(self, typed: str) -> str:
-        """A name with its key expanded; in an array that is numbered, the key is calculated."""
+        """A variable name with its subscript expanded. The subscript of an indexed array is evaluated arithmetically."""
         name, bracket, rest = typed.partition("[")
         if not bracket:
             return name
@@ -110,7 +112,7 @@ class Expansion:
         return {key[len(name) + 1 : -1]: value for key, value in self.variables.items() if key.startswith(f"{name}[")}
 
     def _whole(self, array: re.Match[str]) -> list[str]:
-        """All values, with `!` the keys, with `#` their number."""
+        """Expand a whole array: its values, its keys with `!`, or its length with `#`."""
         elements = self._elements(array["name"])
         return {"": list(elements.values()), "!": list(elements), "#": [str(len(elements))]}[array["what"]]
 
@@ -250,7 +252,7 @@ class Expansion:
         return text
 
     def _trimmed(self, value: str, rest: str) -> str:
-        """Without the shortest (`#`, `%`) or longest (`##`, `%%`) match at the beginning or end."""
+        """Remove the shortest (`#`, `%`) or longest (`##`, `%%`) matching prefix or suffix."""
         if len(value) > MAX_TRIMMED:
             raise TooMuch(f"a pattern is tried on more than {MAX_TRIMMED} characters")
         longest = rest[1:2] == rest[0]
@@ -282,7 +284,7 @@ def _home(word: str) -> str:
 
 
 def braces(word: str) -> list[str]:
-    """The words that `{a,b}` and `{1..3}` stand for. A list with `=` is one of a database's maps and stays."""
+    """Brace expansion of `{a,b}` and `{1..3}`. A list with `=` is an OVSDB map, and is not expanded."""
     parts = [[word[begin:end]] for begin, end in _between(word)]
     if "=" in word or any(mark in word for mark in "'\"\\"):
         return [word]

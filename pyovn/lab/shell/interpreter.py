@@ -81,7 +81,9 @@ class Interpreter:
         return self._collect(partial(self._typed, line), namespace, stdin)
 
     def _typed(self, line: str, streams: Streams) -> int:
-        """Options last until the shell exits; the next line is for a new one, which has the variables and functions of this one."""
+        """Run a typed line. Options last until the shell exits. The next line then runs in a new shell with the same variables and
+        functions.
+        """
         try:
             return self.execute(parse(line), streams)
         except Left as left:
@@ -152,7 +154,7 @@ class Interpreter:
         return status
 
     def _tested(self, node: Node, streams: Streams) -> int:
-        """Run a command whose failure the script deals with."""
+        """Run a command as a condition, so that `set -e` does not apply."""
         outer, self._is_tested = self._is_tested, True
         try:
             return self.execute(node, streams)
@@ -436,5 +438,7 @@ class Interpreter:
 
 
 def _can_fail(node: Node) -> bool:
-    """Whether the failure of a node ends a shell under `set -e`. That of other compound commands comes from a part that was tested."""
+    """Whether a node's failure exits the shell under `set -e`. Other compound commands can fail only through a part that was a
+    condition.
+    """
     return isinstance(node, Simple) or (isinstance(node, Pipeline) and not node.negated) or (isinstance(node, CommandGroup) and node.apart)

@@ -11,7 +11,7 @@ from pyovn.lab.shell.streams import Streams
 _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)(?:=(.*))?", re.DOTALL)
 OPTIONS = {"e": "errexit", "f": "noglob", "u": "nounset", "x": "xtrace"}
 SIGNALS = ("HUP", "INT", "QUIT", "TERM", "1", "2", "3", "15")
-"""Nothing sends these to a simulated shell, so their traps never run."""
+"""Signals that a simulated shell never receives, so their traps never run."""
 
 
 def declarer(flags: str, implied: str = "") -> Builtin:

@@ -1,4 +1,4 @@
-"""Where commands read and write: each other, or files."""
+"""The standard streams of commands, with pipes and redirections."""
 
 from __future__ import annotations
 

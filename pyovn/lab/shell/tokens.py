@@ -122,7 +122,7 @@ def _find(text: str, mark: str, at: int) -> int:
 
 
 def _until(text: str, at: int, last: str, opens: str) -> int:
-    """The end of a construct that ends with `last`, in which the marks of `opens` begin others."""
+    """The end of a construct that `last` closes. The characters in `opens` begin nested constructs."""
     while at < len(text) and text[at] != last:
         at = skip(text, at) if text[at] in opens or text[at] == "\\" else at + 1
     if at >= len(text):

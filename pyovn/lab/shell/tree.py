@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class Redirect:
-    """`>`, `<` or alike. `target` is a word, or the text of a here-document."""
+    """A redirection such as `>` or `<`. `target` is a word, or the text of a here-document."""
 
     number: int
     kind: str

@@ -108,7 +108,7 @@ def _accepted(words: list[str], namespace: str, stdin: str) -> Outcome:
 
 
 def _installer(release: str) -> Program:
-    """A program that installs packages: those of Open vSwitch and OVN are there."""
+    """A simulated package manager. The packages of Open vSwitch and OVN count as installed."""
 
     def program(words: list[str], namespace: str, stdin: str) -> Outcome:
         action, *names = [word for word in words if not word.startswith("-")] or [""]

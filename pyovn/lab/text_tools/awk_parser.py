@@ -1,4 +1,4 @@
-"""The grammar of awk(1). Everything is turned into functions of the running program."""
+"""Parses awk(1), and compiles each construct to a function that takes the running `Program`."""
 
 from __future__ import annotations
 

@@ -151,7 +151,7 @@ class Program:
         self.variables["NF"] = len(parts)
 
     def cut(self, line: str, pattern: str) -> list[str]:
-        """The parts of a line between matches."""
+        """Split a line at the matches of a pattern."""
         parts: list[str] = []
         at = 0
         while (found := self._regex(pattern).search(line, at)) and found.end() > found.start():
@@ -219,7 +219,7 @@ class Program:
         return len(parts)
 
     def find(self, values: list[Any]) -> int:
-        """`match`: where a pattern begins, from 1 on."""
+        """`match`: the 1-based position of the first match."""
         found = self._regex(text(values[1])).search(text(values[0]))
         self.variables |= {"RSTART": found.start() + 1 if found else 0, "RLENGTH": found.end() - found.start() if found else -1}
         return found.start() + 1 if found else 0

@@ -46,7 +46,7 @@ class Regex:
     groups: int
     fold: bool
     plain: str | None = None
-    """The text that is looked for, if the pattern is nothing else."""
+    """The string to search for, if the pattern is a plain literal."""
     steps: int = field(default=0)
 
     def search(self, text: str, at: int = 0) -> Match | None:
@@ -126,7 +126,7 @@ class _Compiler:
         return len(self.code) - 1
 
     def sequence(self, nodes: tuple[Node, ...]) -> None:
-        """Code for nodes in order; each goes on at the place after it."""
+        """Compile nodes in order; each falls through to the next."""
         for node in nodes:
             self.node(node)
 
@@ -185,7 +185,7 @@ class _NegatedClass:
 
 
 def _lower(text: str) -> str:
-    """Lower case, with every character where it was."""
+    """Convert to lower case without changing any character's position."""
     lower = text.lower()
     return lower if len(lower) == len(text) else text
 

@@ -68,7 +68,7 @@ class _Parser:
         self.groups = self.depth = 0
 
     def _operator(self) -> str:
-        """The special character that stands here, however it is written; empty for others."""
+        """The operator at the current position, in either syntax; empty for an ordinary character."""
         escaped = self.text.startswith("\\", self.at)
         character = self.text[self.at + escaped : self.at + escaped + 1]
         return character if character in _SPECIAL and escaped != self.extended else ""
