@@ -87,3 +87,9 @@ def test_options_of_a_unit_replace_earlier_ones_and_keep_their_spaces():
 )
 def test_options_of_a_unit_are_read(text, options):
     assert options_in(text, "ovn-central") == options
+
+
+def test_podman_restarts_containers_only_after_the_daemons_have_started():
+    texts = dict(units("/opt/bin"))
+    for group in ("ovn-central", "ovn-host"):
+        assert "\nBefore=podman-restart.service\n" in texts[f"{group}.service"]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyovn.controller.host.ownership import ELECTION_S
+from pyovn.controller.host.ownership import ELECTION_S, VACANCY_S
 from pyovn.controller.registration import chassis_status
 from pyovn.ovsdb.operation import Delete, Insert, Named, Update
 from pyovn.schemas import sb, vswitch
@@ -112,5 +112,18 @@ def test_the_second_machine_registers_when_the_conflict_ends(first, remedy):
         second.configure(Update(vswitch.OpenvSwitch, [], {"external_ids": settings}))
     else:
         first.network(Delete(sb.Chassis, []), Delete(sb.ChassisPrivate, []))
+        run(1, second)
+        second.run(VACANCY_S)
     run(1, second)
     assert status(second) == "ready" and SECOND in ips(second)
+
+
+def test_first_machine_keeps_its_name_across_a_reboot(first):
+    second = twin_of(first, SECOND)
+    run(2, second, first)
+    first.network(Delete(sb.Chassis, []), Delete(sb.ChassisPrivate, []))
+    run(60, second)
+    first.start(STARTUP_MS + 2)
+    run(2 * ELECTION_S, first, second)
+    second.run(VACANCY_S)
+    assert status(second).startswith("failed: ") and (status(first), ips(first), is_bound(first)) == ("ready", [FIRST], True)

@@ -77,7 +77,7 @@ class Plugin:
         wiring, here = self._wiring(), self._host.namespace()
         bridge.check_joined(wiring.chassis)
         # After a crash of the host, a container can be added again without a DEL.
-        wiring.detach(attachment)
+        wiring.remove_earlier(attachment)
         wiring.reclaim(but=gateway_of(wishes.switch) if wishes.host_gateway else None)
         switch = northbound.find_switch(self._northbound, wishes.switch)
         mtu, routes = wishes.mtu or tunnel_mtu(here, wiring.chassis, switch), routes_for(switch, wishes.routes)

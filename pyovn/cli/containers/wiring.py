@@ -119,7 +119,7 @@ class Wiring:
             gateway = gateway_of(switch.name)
             port = gateway.port(self.chassis.name)
             earlier = tuple(map(ip_address, self._addresses(port, switch).values()))
-            self.detach(gateway)
+            self.remove_earlier(gateway)
             with self.undoing(gateway):
                 lease = self.attach(gateway, "", switch, AddParameters(switch.name, derived_mac(port), earlier, mtu, None, {}, ""), mtu)
             return {address.version: str(address.ip) for address in lease.addresses}
@@ -138,11 +138,37 @@ class Wiring:
         words = northbound.addresses_of(self._northbound, port)
         return {subnet.version: word for subnet in switch.subnets for word in words if northbound.is_in(word, subnet)}
 
+    def remove_earlier(self, attachment: Attachment) -> None:
+        """Remove the remains of an attachment that is about to be added again, once no other machine can be using its logical port."""
+        if uuids := self._up_without_device(attachment):
+            bridge.delete_port(self._local, attachment.device)
+            try:
+                northbound.await_release(self._northbound, uuids, self._timeout_s)
+            except ConditionUnmet:
+                causes = f"ovn-controller or ovn-northd is not running, or another machine has the chassis name {self.chassis.name}"
+                raise CniError(errors.TRY_AGAIN_LATER, f"logical port {attachment.port(self.chassis.name)} is still up: {causes}") from None
+        self.detach(attachment)
+
     def detach(self, attachment: Attachment) -> None:
-        """Remove the parts that exist."""
+        """Remove the parts that exist, except a logical port that another machine with this chassis name is using."""
         bridge.delete_port(self._local, attachment.device)
+        is_foreign = self._up_without_device(attachment) and self._is_unregistered()
         self._host.namespace().delete(attachment.device)
-        northbound.delete_port(self._northbound, attachment.port(self.chassis.name))
+        if not is_foreign:
+            northbound.delete_port(self._northbound, attachment.port(self.chassis.name))
+
+    def _up_without_device(self, attachment: Attachment) -> list[list[str]]:
+        """The uuid of the attachment's logical port, if the port is up although this host has no device for it."""
+        if self._host.namespace().link(attachment.device):
+            return []
+        name = named(attachment.port(self.chassis.name))
+        return [row["_uuid"] for row in self._northbound.rows(northbound.PORTS, "_uuid", name, northbound.IS_UP)]
+
+    def _is_unregistered(self) -> bool:
+        # Imported here, because it is slow and most commands do not need it.
+        from pyovn.core.management import CHASSIS_STATUS, CHASSIS_UNREGISTERED
+
+        return (self._host.ask("ovn-controller", CHASSIS_STATUS) or "").startswith(CHASSIS_UNREGISTERED)
 
     def try_to_detach(self, attachment: Attachment) -> list[CniError]:
         """Returns the failure, if there is one. It has a time limit of its own."""

@@ -63,6 +63,11 @@ Before=network.target networking.service shutdown.target
 Conflicts=shutdown.target"""
 """The switch starts before the network and stops after it, because a bridge may have the host's address."""
 
+BEFORE_CONTAINERS = """\
+After=network.target
+Before=podman-restart.service"""
+"""At boot, podman tries only once to start each container, and the CNI plugin needs OVN's daemons for that."""
+
 
 class Group(NamedTuple):
     """A unit that stands for several daemons."""
@@ -88,8 +93,8 @@ class Member(NamedTuple):
 GROUPS = {
     "openvswitch-switch": Group("Open vSwitch", "ovs-ctl", "{}", "OVS_CTL_OPTS", BEFORE_NETWORK),
     "openvswitch-ipsec": Group("Open vSwitch IPsec", "ovs-ctl", "{}-ovs-ipsec", "OVS_CTL_OPTS", "After=network.target"),
-    "ovn-central": Group("Open Virtual Network central node", "ovn-ctl", "{}_northd", "OVN_CTL_OPTS", "After=network.target"),
-    "ovn-host": Group("Open Virtual Network host", "ovn-ctl", "{}_controller", "OVN_CTL_OPTS", "After=network.target"),
+    "ovn-central": Group("Open Virtual Network central node", "ovn-ctl", "{}_northd", "OVN_CTL_OPTS", BEFORE_CONTAINERS),
+    "ovn-host": Group("Open Virtual Network host", "ovn-ctl", "{}_controller", "OVN_CTL_OPTS", BEFORE_CONTAINERS),
 }
 
 MEMBERS = {

@@ -7,7 +7,7 @@ rank loses. One that has not lost after `ELECTION_S` wins, and deletes the keys.
 
 - An instance that has not used the row writes nothing but its key until it has won. The others go on working meanwhile.
 - The first write of each instance deletes the keys that it has seen, and live instances write theirs again. So no dead instance wins.
-- The loser writes nothing until the Chassis row is deleted, its own name changes, or it is restarted.
+- The loser writes nothing until the Chassis row has been missing for `VACANCY_S`, its own name changes, or it is restarted.
 - If the holder answers too late, both use the row. Each then notices the other's writes, and a new election ends that.
 - Upstream's ovn-controller never answers. A winner whose row is overwritten right after the election therefore gives up.
 """
@@ -29,6 +29,8 @@ from pyovn.schemas import sb
 log = logging.getLogger("chassis")
 
 ELECTION_S = 5.0
+VACANCY_S = 600.0
+"""Long enough for a reboot of the winner, during which it has no Chassis row."""
 KEY_PREFIX = "ovn-candidate-"
 MAX_RELEASES = 3
 """A cloned machine has the same hostname and addresses. It is detected when this host must release one port this often within
@@ -52,7 +54,6 @@ class Machine(NamedTuple):
 class Registered(NamedTuple):
     """The rows of this host's chassis name."""
 
-    chassis: str
     machine: Machine
     private: str | None
     candidates: dict[str, str]
@@ -75,7 +76,7 @@ def registered(db: Engine) -> Registered | None:
         return None
     ips = frozenset(encap.ip for encap in (db.get(sb.Encap, ref) for ref in row.encaps) if encap)
     keys = {key: value for key, value in private.external_ids.items() if key.startswith(KEY_PREFIX)} if private else {}
-    return Registered(row.uuid, Machine(row.hostname, ips), private.uuid if private else None, keys)
+    return Registered(Machine(row.hostname, ips), private.uuid if private else None, keys)
 
 
 class Ownership:
@@ -85,7 +86,10 @@ class Ownership:
         self._db = db
         self.rival = ""
         """The other machine that has, or may have, the name. Unless this is empty, ovn-controller writes only `operations`."""
-        self._lost_row = ""
+        self.has_lost = False
+        """Whether this host has lost the chassis name to `rival`."""
+        self._vacant_at = NEVER
+        """When a loser may take the name, if the Chassis row stays missing."""
         self._name: str | None = None
         self._own: set[Machine] = set()
         """The descriptions that this machine has had."""
@@ -102,11 +106,6 @@ class Ownership:
         self._releases_since = 0.0
 
     @property
-    def has_lost(self) -> bool:
-        """Whether this host has lost the chassis name to `rival`."""
-        return bool(self._lost_row)
-
-    @property
     def _key(self) -> str:
         """This process's election key. It contains a MAC address that is random for each process."""
         facts = process(self._db)
@@ -115,14 +114,17 @@ class Ownership:
     def follow(self, now: float, *, is_connected: bool) -> None:
         """Update the election from the rows. Without a connection no rival can answer, so the election restarts afterwards."""
         rows, name = registered(self._db), chassis_name(self._db)
-        if name != self._name or (self._lost_row and (rows is None or rows.chassis != self._lost_row)):
-            self._name, self._own, self._is_holder, self._lost_row, self._ends = name, set(), False, "", NEVER
+        self._vacant_at = min(self._vacant_at, now + VACANCY_S) if self.has_lost and rows is None and is_connected else NEVER
+        if name != self._name or now >= self._vacant_at:
+            self._name, self._own, self._is_holder, self.has_lost, self._ends = name, set(), False, False, NEVER
         self._own.add(this_machine(self._db))
         if rows is None or not is_connected:
             self._ends = NEVER
+        if self.has_lost:
+            return
         if rows is None:
             self.rival = ""
-        elif not self._lost_row:
+        else:
             self._follow_rows(rows, now, is_connected=is_connected)
 
     def _follow_rows(self, rows: Registered, now: float, *, is_connected: bool) -> None:
@@ -131,7 +133,7 @@ class Ownership:
         if is_own and self._leftover:
             self._leftover, self._took_over_at = None, now
         if not is_own and now < self._took_over_at + ELECTION_S:
-            self._lose(rows, str(rows.machine))
+            self._lose(str(rows.machine))
             return
         self._is_holder |= is_own
         self._stale &= rows.candidates.keys()
@@ -139,7 +141,7 @@ class Ownership:
             self._begin(rows, now)
         if self._ends != NEVER:
             self._count(rows, now)
-        if not self._lost_row:
+        if not self.has_lost:
             self.rival = "" if self._is_holder else str(rows.machine)
 
     def released(self, port: str, now: float) -> None:
@@ -159,7 +161,7 @@ class Ownership:
         if self._key in rows.candidates:
             self._stale = set()
             if (best := min(rows.candidates.values())) < rows.candidates[self._key]:
-                self._lose(rows, best.partition(" ")[2])
+                self._lose(best.partition(" ")[2])
         elif rows.private:
             # Start the election timeout only when the other machines can see our key.
             self._ends = now + ELECTION_S
@@ -172,8 +174,8 @@ class Ownership:
             self._leftover = rows.machine
         self._is_holder, self._ends, self._stale = True, NEVER, set(rows.candidates)
 
-    def _lose(self, rows: Registered, winner: str) -> None:
-        self.rival, self._lost_row, self._ends, self._stale, self._took_over_at = winner, rows.chassis, NEVER, set(), -NEVER
+    def _lose(self, winner: str) -> None:
+        self.rival, self.has_lost, self._ends, self._stale, self._took_over_at = winner, True, NEVER, set(), -NEVER
         log.error("%s", self.explanation())
 
     def explanation(self) -> str:
@@ -198,5 +200,5 @@ class Ownership:
         return [Mutate(sb.ChassisPrivate, by_uuid(rows.private), changes)] if changes else []
 
     def due(self, now: float) -> float:
-        """When the election ends. It does not end while ovn-controller is paused."""
-        return self._ends if self._ends > now else NEVER
+        """When the election or the wait for a vacant name ends. Neither ends while ovn-controller is paused."""
+        return min((at for at in (self._ends, self._vacant_at) if at > now), default=NEVER)

@@ -118,3 +118,15 @@ def test_bad_input_to_the_command_gets_one_line_and_changes_nothing(host, tmp_pa
         out, err = capsys.readouterr()
         assert out == "" and err.count("\n") == 1 and message in err, err
         assert remains(host) == before
+
+
+def test_cloned_host_leaves_the_ports_of_the_original(reclaim):
+    original, clone = network(2)
+    running = cni(original, "ADD", "a")
+    before = remains(original)
+    name = original.sh("ovs-vsctl get Open_vSwitch . external_ids:system-id").strip()
+    clone.sh(f"ovs-vsctl set Open_vSwitch . external_ids:system-id={name}")
+    assert "is still up" in cni(clone, "ADD", "a", timeout=2, **remote(clone))["msg"]
+    assert cni(clone, "DEL", "a", **remote(clone)) == {}
+    assert reclaim(clone, **remote(clone)) == []
+    assert remains(original) == before and cni(original, "CHECK", "a", prevResult=running) == {}
