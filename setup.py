@@ -39,6 +39,10 @@ COMPILED = [
         "query": ("cell", "engine", "live"),
         "northd": ("addresses", "keys"),
         "northd/southbound": ("flow_table", "reconcile"),
+        "vswitch/model": ("bits", "frozen_state", "subtable"),
+        "vswitch/xlate": ("actions", "context", "pipeline", "shortcuts", "tracking"),
+        "vswitch/conntrack": ("entry", "repetition", "validation"),
+        "vswitch/datapath/python": ("exact_match", "headers", "rewriting"),
         "daemons": ("endpoints", "link"),
         "runtime/io": ("loop", "storage", "stream"),
     }.items()
@@ -153,7 +157,7 @@ def extensions() -> list[Extension]:
         return []
     from mypyc.build import mypycify
 
-    return mypycify(COMPILED, opt_level="2", group_name="pyovn.compiled")
+    return mypycify(COMPILED, opt_level="2", debug_level="0", group_name="pyovn.compiled")
 
 
 setup(

@@ -2,39 +2,97 @@
 
 As in Open vSwitch, fields that never occur together share a slot: ARP's addresses and operation are in IPv4's slots, ICMP's type and
 code in the transport ports', ND's link-layer addresses in ARP's.
+
+The positions are `Final` literals, so that mypyc can put them into the code of the compiled modules.
 """
 
 from __future__ import annotations
 
-(
-    # Where the packet came from, and the pipeline's metadata.
-    IN_PORT, METADATA, PKT_MARK, CONJ_ID, SKB_PRIORITY, DP_HASH, RECIRC_ID, ACTSET_OUTPUT, PACKET_TYPE,
-    # The tunnel it arrived through or will leave through.
-    TUN_ID, TUN_SRC, TUN_DST, TUN_IPV6_SRC, TUN_IPV6_DST, TUN_FLAGS, TUN_TTL, TUN_TOS, TUN_GBP_ID, TUN_GBP_FLAGS,
-    # Connection tracking state.
-    CT_STATE, CT_ZONE, CT_MARK, CT_LABEL, CT_NW_PROTO, CT_NW_SRC, CT_NW_DST, CT_IPV6_SRC, CT_IPV6_DST, CT_TP_SRC, CT_TP_DST,
-    # Layer 2. An MPLS slot holds a label stack entry, a VLAN slot the TCI with 0x1000 set if the tag is present.
-    ETH_SRC, ETH_DST, ETH_TYPE, VLAN_TCI, VLAN_TCI1, MPLS_LSE, MPLS_LSE1, MPLS_LSE2,
-    # Layer 3.
-    NW_SRC, NW_DST, IPV6_SRC, IPV6_DST, IPV6_LABEL, NW_PROTO, NW_TOS, NW_TTL, NW_FRAG,
-    # Layer 4, and link-layer addresses in ARP and ND.
-    TP_SRC, TP_DST, TCP_FLAGS, ARP_SHA, ARP_THA, ND_TARGET, ND_RESERVED, ND_OPTIONS_TYPE,
-) = range(55)  # fmt: skip
+TYPE_CHECKING = False
+if TYPE_CHECKING:
+    from typing import Final
 
-REG0 = 55
+# Where the packet came from, and the pipeline's metadata.
+IN_PORT: Final = 0
+METADATA: Final = 1
+PKT_MARK: Final = 2
+CONJ_ID: Final = 3
+SKB_PRIORITY: Final = 4
+DP_HASH: Final = 5
+RECIRC_ID: Final = 6
+ACTSET_OUTPUT: Final = 7
+PACKET_TYPE: Final = 8
+
+# The tunnel it arrived through or will leave through.
+TUN_ID: Final = 9
+TUN_SRC: Final = 10
+TUN_DST: Final = 11
+TUN_IPV6_SRC: Final = 12
+TUN_IPV6_DST: Final = 13
+TUN_FLAGS: Final = 14
+TUN_TTL: Final = 15
+TUN_TOS: Final = 16
+TUN_GBP_ID: Final = 17
+TUN_GBP_FLAGS: Final = 18
+
+# Connection tracking state.
+CT_STATE: Final = 19
+CT_ZONE: Final = 20
+CT_MARK: Final = 21
+CT_LABEL: Final = 22
+CT_NW_PROTO: Final = 23
+CT_NW_SRC: Final = 24
+CT_NW_DST: Final = 25
+CT_IPV6_SRC: Final = 26
+CT_IPV6_DST: Final = 27
+CT_TP_SRC: Final = 28
+CT_TP_DST: Final = 29
+
+# Layer 2. An MPLS slot holds a label stack entry, a VLAN slot the TCI with 0x1000 set if the tag is present.
+ETH_SRC: Final = 30
+ETH_DST: Final = 31
+ETH_TYPE: Final = 32
+VLAN_TCI: Final = 33
+VLAN_TCI1: Final = 34
+MPLS_LSE: Final = 35
+MPLS_LSE1: Final = 36
+MPLS_LSE2: Final = 37
+
+# Layer 3.
+NW_SRC: Final = 38
+NW_DST: Final = 39
+IPV6_SRC: Final = 40
+IPV6_DST: Final = 41
+IPV6_LABEL: Final = 42
+NW_PROTO: Final = 43
+NW_TOS: Final = 44
+NW_TTL: Final = 45
+NW_FRAG: Final = 46
+
+# Layer 4, and link-layer addresses in ARP and ND.
+TP_SRC: Final = 47
+TP_DST: Final = 48
+TCP_FLAGS: Final = 49
+ARP_SHA: Final = 50
+ARP_THA: Final = 51
+ND_TARGET: Final = 52
+ND_RESERVED: Final = 53
+ND_OPTIONS_TYPE: Final = 54
+
+REG0: Final = 55
 """The first of 32 registers of 32 bits; a wide register is a run of two or four, most significant first."""
-REGISTERS = 32
+REGISTERS: Final = 32
 
-TUN_METADATA0 = REG0 + REGISTERS
+TUN_METADATA0: Final = REG0 + REGISTERS
 """The first of 64 tunnel options."""
-TUN_OPTIONS = 64
+TUN_OPTIONS: Final = 64
 
-SLOTS = TUN_METADATA0 + TUN_OPTIONS
+SLOTS: Final = TUN_METADATA0 + TUN_OPTIONS
 """The length of a `Flow`."""
 
 # Bits of NW_FRAG.
-FRAG_ANY = 1
-FRAG_LATER = 2
+FRAG_ANY: Final = 1
+FRAG_LATER: Final = 2
 
-VLAN_PRESENT = 0x1000
+VLAN_PRESENT: Final = 0x1000
 """Set in the VLAN slot of a tagged packet, to distinguish untagged (0) from priority-tagged."""

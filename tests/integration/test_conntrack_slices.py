@@ -49,7 +49,9 @@ def connections(now):
         family, protocol = random.choice([(4, TCP), (4, UDP), (4, ICMP), (6, TCP), (6, UDP)])
         ports = (1030 + number % 2, 8) if protocol == ICMP else (1024 + number, random.choice((80, 81, 8)))
         key = Key(number % 3, family, protocol, SERVERS[family] + 256 + number, SERVERS[family] + random.randrange(2), *ports)
-        yield CtEntry(key, reversed_key(key), Stage.UDP_MULTIPLE, now, now + 900, True, random.randrange(4), 0)
+        connection = CtEntry(key, reversed_key(key), Stage.UDP_MULTIPLE, now, now + 900)
+        connection.replied, connection.mark = True, random.randrange(4)
+        yield connection
 
 
 @pytest.fixture

@@ -11,7 +11,7 @@ from pyovn.vswitch.xlate.pipeline import PERFORM
 
 
 def test_every_action_that_can_be_received_is_performed() -> None:
-    assert actions.__doc__
+    assert actions.__name__
     # `nat` only stands inside `ct`.
     assert {kind.__name__ for kind in ENCODERS.keys() - PERFORM.keys()} <= {Nat.__name__}
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import logging
 from collections import OrderedDict
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cache
 from itertools import chain, islice
@@ -74,8 +74,8 @@ def new_conversation() -> Conversation:
     return _Conversation([_Side(), _Side()])
 
 
-def copy_conversation(source: Conversation) -> Conversation:
-    """A copy for this table. The source may be in a slot of the eBPF datapath."""
+def copy_conversation(source: Any) -> Conversation:
+    """A copy for this table. The source may be in a slot of the eBPF datapath, where `sides` is a ctypes array and not a list."""
     return _Conversation([_Side(*_read_side(side)) for side in source.sides], *_read_conversation(source))
 
 
@@ -83,36 +83,31 @@ class CommitError(Exception):
     """A connection cannot be created. Its packet must be dropped, because it is neither translated nor can its replies be recognized."""
 
 
-@dataclass(slots=True, eq=False)
 class CtEntry:
     """A committed connection, with its tuples in both directions."""
 
-    original: Key
-    """The key of its first packet, as it arrived."""
-    reply: Key
-    """The key of reply packets, as they arrive: the translated key, reversed."""
-    state: int
-    began: float
-    expires: float
-    replied: bool = False
-    mark: int = 0
-    label: int = 0
-    assured: bool = False
-    tcp: Conversation | None = None
-    version: int = 0
-    """Grows whenever its packets may get another answer than before: at its first reply, a new mark or label, and its end."""
-    is_spared: bool = False
-    twin: CtEntry | None = None
-    """The same TCP connection in another zone, while both have had the same segments. They then have one `tcp`, which saves half of the
-    work. The first segment that passes only one of them, or passes the megaflows, separates them. A cached segment that the first
-    zone rejects leaves the same traces in both, although it does not reach the second."""
-    translated: bool = field(init=False)
+    __slots__ = (
+        "assured", "began", "expires", "is_spared", "label", "mark", "original", "replied", "reply", "state", "tcp", "translated", "twin",
+        "version",
+    )  # fmt: skip
 
-    def __post_init__(self) -> None:
-        _, _, protocol, src, dst, sport, dport = self.original
-        self.translated = (
-            self.reply[3:] != (dst, src, dport, sport) if protocol in WITH_PORTS else reversed_key(self.reply) != self.original
-        )
+    def __init__(self, original: Key, reply: Key, state: int, began: float, expires: float) -> None:
+        self.original = original
+        """The key of its first packet, as it arrived."""
+        self.reply = reply
+        """The key of reply packets, as they arrive: the translated key, reversed."""
+        self.state, self.began, self.expires = state, began, expires
+        self.replied = self.assured = self.is_spared = False
+        self.mark = self.label = 0
+        self.tcp: Conversation | None = None
+        self.version = 0
+        """Grows whenever its packets may get another result than before: at its first reply, a new mark or label, and its end."""
+        self.twin: CtEntry | None = None
+        """The same TCP connection in another zone, while both have had the same segments. They then have one `tcp`, which saves half of
+        the work. The first segment that passes only one of them, or passes the megaflows, separates them. A cached segment that the
+        first zone rejects leaves the same traces in both, although it does not reach the second."""
+        _, _, protocol, src, dst, sport, dport = original
+        self.translated = reply[3:] != (dst, src, dport, sport) if protocol in WITH_PORTS else reversed_key(reply) != original
 
 
 @dataclass(slots=True, eq=False)
@@ -199,7 +194,9 @@ def new_entry(tracker: Conntrack, key: Key, answer: Key, segment: Segment, now: 
         stage, limit, conversation = _first_stage(key.protocol, key.dport if key.protocol not in WITH_PORTS else 0), 0, None
     seconds = tracker.policies.get(key.zone, TIMEOUTS)
     expires = now + (min(seconds[stage], seconds[limit]) if limit else seconds[stage])
-    return CtEntry(key, answer, stage, now, expires, False, 0, 0, False, conversation)
+    connection = CtEntry(key, answer, stage, now, expires)
+    connection.tcp = conversation
+    return connection
 
 
 @cache
@@ -209,7 +206,8 @@ def _first_stage(protocol: int, icmp_type: int) -> int:
 
 def new_twin(first: CtEntry, key: Key, answer: Key) -> CtEntry:
     """Like `new_entry`, for the packet that has created `first`, if both zones have the same time-outs."""
-    second = first.twin = CtEntry(key, answer, first.state, first.began, first.expires, False, 0, 0, False, first.tcp, 0, False, first)
+    second = first.twin = CtEntry(key, answer, first.state, first.began, first.expires)
+    second.tcp, second.twin = first.tcp, first
     return second
 
 
@@ -374,7 +372,7 @@ def _parts_of(outcome: int) -> tuple[int, int, bool, bool]:
     return outcome & STAGE, outcome >> LIMIT_SHIFT & STAGE, bool(outcome & RENEWS), bool(outcome & ENDS)
 
 
-def advance_all(tracker: Conntrack, passes: Sequence[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
+def advance_all(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
     """For a cached segment: whether it continues all its connections, of which it has at least one. If not, it has to pass the megaflows.
     `advanced` then keeps the outcomes so far, so that no connection sees the segment twice; the caller clears it afterwards."""
     first, is_reply, _ = passes[0]
@@ -439,7 +437,9 @@ def _unlist(lists: dict[Any, Any], name: object, connection: CtEntry) -> None:
 
 def connections(tracker: Conntrack) -> Iterator[CtEntry]:
     """All connections, each once, the oldest first."""
-    return (connection for key, connection in tracker.by_key.items() if key is connection.original)
+    for key, connection in tracker.by_key.items():
+        if key is connection.original:
+            yield connection
 
 
 def flush(tracker: Conntrack, meant: Callable[[CtEntry], bool], zone: int | None = None) -> int:

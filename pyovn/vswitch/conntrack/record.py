@@ -22,7 +22,10 @@ def read_record(record: bytes, now: float) -> CtEntry:
     is_assured, conversation = protocol == TCP or stages.is_lasting(stage), new_conversation() if protocol == TCP else None
     if conversation is not None:
         tcp.take_over(conversation)
-    return CtEntry(key, answer, stage, now, now + TIMEOUTS[stage], True, mark, int.from_bytes(label), is_assured, conversation)
+    connection = CtEntry(key, answer, stage, now, now + TIMEOUTS[stage])
+    connection.replied, connection.assured, connection.tcp = True, bool(is_assured), conversation
+    connection.mark, connection.label = mark, int.from_bytes(label)
+    return connection
 
 
 def _read_ends(zone: int, family: int, protocol: int, part: bytes) -> Key:

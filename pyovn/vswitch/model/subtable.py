@@ -57,7 +57,8 @@ class Prefixes:
         """The shortest prefix of the mask in which a value differs from all others. Its neighbors share the longest prefix with it."""
         values = self._sorted
         place = bisect(values, absent)
-        first_difference = min(absent ^ values[place - 1], absent ^ values[place % len(values)]).bit_length() - 1
+        below, above = absent ^ values[place - 1], absent ^ values[place % len(values)]
+        first_difference = (below if below < above else above).bit_length() - 1
         unread = first_difference - first_difference % self._step
         return self._mask >> unread << unread
 

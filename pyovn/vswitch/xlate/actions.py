@@ -23,6 +23,7 @@ from pyovn.vswitch.xlate.context import (
     MAX_PUSHES,
     ActionFrame,
     Excess,
+    OnCopy,
     Xlate,
     caution,
     commit,
@@ -31,7 +32,6 @@ from pyovn.vswitch.xlate.context import (
     exceed,
     freeze,
     frozen,
-    on_a_copy,
     peek,
     put,
     read,
@@ -87,7 +87,7 @@ def _controller(xlate: Xlate, action: act.Controller, frame: ActionFrame) -> Non
 def _send_to_controller(xlate: Xlate, frame: ActionFrame, action: act.Controller, reason: int) -> None:
     """Send the packet to controllers. A pause ends the walk, and the remaining actions run when the packet is resumed."""
     commit(xlate)
-    resume = freeze(xlate, xlate.frames) if action.pause else None
+    resume = freeze(xlate) if action.pause else None
     meter_id = action.meter_id or CONTROLLER_METER
     meter = xlate.bridge.meters.get(meter_id)
     depend(xlate, meter_of(xlate.bridge, meter_id))
@@ -249,7 +249,7 @@ def _ct_clear(xlate: Xlate, action: act.CtClear, frame: ActionFrame) -> None:
 
 @performs(act.Clone)
 def _clone(xlate: Xlate, action: act.Clone, frame: ActionFrame) -> None:
-    with on_a_copy(xlate):
+    with OnCopy(xlate):
         run_apart(xlate, frame.nested(action.actions))
 
 
@@ -271,9 +271,9 @@ def _check_pkt_larger(xlate: Xlate, action: act.CheckPktLarger, frame: ActionFra
     """The length is not a field, so the packet continues in one of two ways."""
     kept = read_bits(xlate.flow, action.target)
     write(xlate, action.target, 1)
-    longer = freeze(xlate, xlate.frames)
+    longer = freeze(xlate)
     write(xlate, action.target, 0)
-    other = freeze(xlate, xlate.frames)
+    other = freeze(xlate)
     write(xlate, action.target, kept)
     xlate.actions.append(CheckPktLen(action.length, longer, other))
     stop(xlate)

@@ -5,12 +5,10 @@ Every read of a field is recorded here, except for bits that the pipeline has wr
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import contextmanager
-from dataclasses import dataclass, field
+from collections.abc import Callable, Iterable
 from enum import Enum
 from functools import cache
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple, TypeAlias
 
 from pyovn.openflow import ports
 from pyovn.openflow.action import Action, Actions
@@ -40,12 +38,14 @@ from pyovn.vswitch.model.ofproto import Ofproto, recirc_point, with_userdata
 from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.model.rule import Rule, Tally
 
-MAX_DEPTH = 64
-MAX_RESUBMITS = 4096
+MAX_DEPTH: Final = 64
+MAX_RESUBMITS: Final = 4096
 """Maximum depth and number of look-ups for one packet; it is dropped if it exceeds them. These limits are against loops."""
 WIDE, RESUBMITS_PER_COPY, MAX_COPIES = 32, 32, 8192
 """A flow with more than `WIDE` actions, or a group with that many buckets, copies packets to many ports. On a packet's first visit, each
 action or bucket raises the look-up limit, for at most `MAX_COPIES` actions and buckets in total."""
+
+_BY_ACTION: Final[int] = PacketInReason.ACTION
 
 MAX_PUSHES = 65536 // 5
 """The number of registers that fit on Open vSwitch's stack."""
@@ -63,25 +63,31 @@ Step: TypeAlias = tuple[Callable[["Xlate", Any, "ActionFrame"], None], Any, int]
 """A function, its argument, and the index of the action that follows it."""
 
 
-@dataclass(slots=True, eq=False)
 class ActionFrame:
-    """An action list being carried out."""
+    """An action list that is being executed."""
 
-    actions: Actions
-    at: int = 0
-    table: int = 0
-    cookie: int = 0
-    depth: int = 0
-    explain_depth: int = 0
-    reason: int = PacketInReason.ACTION
-    rule: Rule | None = None
-    """The flow that has these actions."""
-    steps: Sequence[Step] = ()
-    """The actions in their prepared form, if they have one (`shortcuts.py`)."""
+    def __init__(
+        self, actions: Actions, table: int = 0, cookie: int = 0, depth: int = 0, *, explain_depth: int = 0, reason: int = _BY_ACTION
+    ) -> None:
+        self.actions = actions
+        self.at = 0
+        """The index of the next action."""
+        self.table = table
+        self.cookie = cookie
+        self.depth = depth
+        self.explain_depth = explain_depth
+        self.reason = reason
+        """The `PacketInReason` of packets that these actions send to a controller."""
+        self.rule: Rule | None = None
+        """The flow that has these actions."""
+        self.steps: list[Step] | None = None
+        """The actions in their prepared form, if they have one (`shortcuts.py`)."""
 
     def nested(self, actions: Actions) -> ActionFrame:
         """The frame for an action list within one of these actions."""
-        return ActionFrame(actions, 0, self.table, self.cookie, self.depth + 1, self.explain_depth, self.reason, self.rule)
+        frame = ActionFrame(actions, self.table, self.cookie, self.depth + 1, explain_depth=self.explain_depth, reason=self.reason)
+        frame.rule = self.rule
+        return frame
 
 
 class Hit(NamedTuple):
@@ -118,81 +124,71 @@ class Branch(NamedTuple):
 TraceEvent: TypeAlias = Hit | Did | Remark | Branch
 
 
-@dataclass(slots=True, eq=False)
 class Xlate:
-    """The state of a packet in the pipeline."""
+    """The state of a packet in the pipeline. It starts at a recirculation point, with a copy of the packet's fields."""
 
-    ofproto: Ofproto
-    bridge: Bridge
-    flow: Flow
-    known: Masks
-    wildcards: Masks
-    frames: list[ActionFrame] = field(default_factory=list)
-    pending: dict[int, int] = field(default_factory=dict)
-    """Written bits that are not yet part of an action, by slot."""
-    tunnel: dict[int, int] = field(default_factory=dict)
-    """The written bits of tunnel fields, by slot."""
-    actions: list[DpAction] = field(default_factory=list)
-    learning: list[Learning] = field(default_factory=list)
-    rules: list[Rule] = field(default_factory=list)
-    dependencies: set[Dependency] = field(default_factory=set)
-    partitions: list[Partition] = field(default_factory=list)
-    missed: list[Classifier] = field(default_factory=list)
-    writes: list[int] = field(default_factory=list)
-    """See `Megaflow`."""
-    stack: list[tuple[int, int]] = field(default_factory=list)
-    """The (value, bits) of `push`."""
-    action_set: list[Action] = field(default_factory=list)
-    tracked: bool = False
-    was_tracked: bool = False
-    """Whether the packet came from connection tracking to this pass."""
-    tunnelled: bool = False
-    mirrored: set[str] = field(default_factory=set)
-    """The mirrors of this bridge that already have the packet."""
-    hashed: bool = False
-    is_new: bool = False
-    """See `FrozenState`."""
-    is_slow: bool = False
-    budget: int = MAX_RESUBMITS
-    """The number of look-ups that are still allowed."""
-    copiers: dict[object, int] = field(default_factory=dict)
-    """The wide flows and groups that have added to the budget, with their numbers of copies."""
-    may_be_translated: bool = False
-    """Whether NAT in this pass may have given the packet other addresses and ports than `flow` has."""
-    failed: Excess | None = None
-    """The limit that was exceeded: the packet is dropped."""
-    warning: str = ""
-    """A mistake in the flows, for the log."""
-    is_unparsed: bool = False
-    """Whether the last MPLS label was removed, so that the headers behind it are unknown."""
-    origin: BridgePort | None = None
-    """The port that received the packet."""
-    tallies: list[Tally | Mirror] = field(default_factory=list)
-    patches: list[tuple[BridgePort, BridgePort]] = field(default_factory=list)
-    events: list[TraceEvent] | None = None
-    explain_depth: int = 0
+    def __init__(self, ofproto: Ofproto, state: FrozenState, packet_flow: Flow, *, explain: bool = False) -> None:
+        self.ofproto = ofproto
+        self.bridge = ofproto.bridges[state.bridge]
+        self.flow = packet_flow.copy()
+        thaw(self.flow, state)
+        self.known = _constant_bits(state)
+        """The bits that are the same for all packets of the megaflow, so that reading them does not narrow it."""
+        self.wildcards = _always_matched(self.flow)
+        self.frames = [ActionFrame(todo.actions, todo.table, todo.cookie, todo.depth, reason=todo.reason) for todo in state.todo]
+        self.pending: dict[int, int] = {}
+        """Written bits that are not yet part of an action, by slot."""
+        self.tunnel = {at: mask for at, _, mask in state.tunnel}
+        """The written bits of tunnel fields, by slot."""
+        self.stack = list(state.stack)
+        """The (value, bits) of `push`."""
+        self.action_set = list(state.action_set)
+        self.tracked = self.was_tracked = state.tracked
+        self.tunnelled, self.hashed, self.is_new = state.tunnelled, state.hashed, state.is_new
+        self.mirrored = set(state.mirrored)
+        self.budget = MAX_RESUBMITS
+        """The number of look-ups that are still allowed."""
+        self.copiers: dict[object, int] = {}
+        """The wide flows and groups that have added to the budget, with their numbers of copies."""
+        self.may_be_translated = False
+        """Whether NAT in this pass may have given the packet other addresses and ports than `flow` has."""
+        self.failed: Excess | None = None
+        """The limit that was exceeded: the packet is dropped."""
+        self.warning = ""
+        """A mistake in the flows, for the log."""
+        self.is_unparsed = False
+        """Whether the last MPLS label was removed, so that the headers behind it are unknown."""
+        self.origin: BridgePort | None = None
+        """The port that received the packet."""
+        self.events: list[TraceEvent] | None = [] if explain else None
+        self.explain_depth = 0
+        # The remaining attributes become the fields of `Megaflow` with the same names.
+        self.actions: list[DpAction] = []
+        self.is_slow = False
+        self.learning: list[Learning] = []
+        self.rules: list[Rule] = []
+        self.dependencies: set[Dependency] = set()
+        self.partitions: list[Partition] = []
+        self.missed: list[Classifier] = []
+        self.writes: list[int] = []
+        self.tallies: list[Tally | Mirror] = []
+        self.patches: list[tuple[BridgePort, BridgePort]] = []
 
 
-def begin(ofproto: Ofproto, state: FrozenState, packet_flow: Flow, *, explain: bool = False) -> Xlate:
-    """Start at a recirculation point; `packet_flow` is copied."""
-    flow = packet_flow.copy()
-    thaw(flow, state)
-    known = _constants(state.tracked or state.from_host, state.tunnelled).copy()
-    xlate = Xlate(ofproto, ofproto.bridges[state.bridge], flow, known, [0] * slot.SLOTS)
-    # The meaning of other slots depends on these.
-    xlate.wildcards[slot.ETH_TYPE] = 0xFFFF
+def _always_matched(flow: Flow) -> Masks:
+    """The bits that every megaflow matches, because the meaning of other slots depends on them."""
+    masks = [0] * slot.SLOTS
+    masks[slot.ETH_TYPE] = 0xFFFF
     if flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
-        xlate.wildcards[slot.NW_FRAG] = -1
-    xlate.stack.extend(state.stack)
-    xlate.action_set.extend(state.action_set)
-    xlate.tracked, xlate.tunnelled, xlate.mirrored = state.tracked, state.tunnelled, set(state.mirrored)
-    xlate.was_tracked, xlate.hashed, xlate.is_new = state.tracked, state.hashed, state.is_new
+        masks[slot.NW_FRAG] = -1
+    return masks
+
+
+def _constant_bits(state: FrozenState) -> Masks:
+    known = _constants(state.tracked or state.from_host, state.tunnelled).copy()
     for at, _, mask in state.tunnel:
-        xlate.tunnel[at] = mask
         known[at] |= mask
-    xlate.frames.extend(ActionFrame(todo.actions, 0, todo.table, todo.cookie, todo.depth, 0, todo.reason) for todo in state.todo)
-    xlate.events = [] if explain else None
-    return xlate
+    return known
 
 
 @cache
@@ -224,16 +220,20 @@ def peek(xlate: Xlate, at: int) -> int:
 
 def read(xlate: Xlate, source: Subfield) -> int:
     """Read some bits of a field."""
-    for at, mask in slots_of(source):
-        consult(xlate, at, mask)
-    if source.field.slot in _PORTS and source.field.bits == 32:
-        return (ports.to_wide(xlate.flow[source.field.slot]) & source.mask) >> source.offset
-    return read_bits(xlate.flow, source)
+    entry, offset = source.field, source.offset
+    at, ones = entry.slot, (1 << source.bits) - 1
+    if entry.parts > 1:
+        # Only registers have several slots, and reading them narrows no megaflow.
+        return read_bits(xlate.flow, source)
+    consult(xlate, at, (ones << offset & entry.full) << entry.shift)
+    value = xlate.flow[at]
+    return (ports.to_wide(value) if at in _PORTS and entry.bits == 32 else value >> entry.shift & entry.full) >> offset & ones
 
 
 def write(xlate: Xlate, target: Subfield, value: int) -> None:
     """Set some bits of a field to a constant."""
-    put(xlate, target.field, value << target.offset, target.mask)
+    offset = target.offset
+    put(xlate, target.field, value << offset, (1 << target.bits) - 1 << offset)
 
 
 def put(xlate: Xlate, entry: Field, value: int, mask: int) -> None:
@@ -244,15 +244,20 @@ def put(xlate: Xlate, entry: Field, value: int, mask: int) -> None:
         store(xlate, slot.VLAN_TCI, slot.VLAN_PRESENT, slot.VLAN_PRESENT)
 
 
-def parts_of(entry: Field, value: int, mask: int) -> Iterable[tuple[int, int, int]]:
+def parts_of(entry: Field, value: int, mask: int) -> list[tuple[int, int, int]]:
     """The (slot, value, mask) for some bits of a field. A value may have further bits."""
-    if entry.slot in _PORTS:
+    first, count = entry.slot, entry.parts
+    if first in _PORTS:
         value &= 0xFFFF
     mask &= entry.full
-    if entry.parts == 1:
-        return ((entry.slot, value << entry.shift, mask << entry.shift),) if mask else ()
-    shifts = range(32 * (entry.parts - 1), -1, -32)
-    return [(at, value >> shift, bits) for at, shift in enumerate(shifts, entry.slot) if (bits := mask >> shift & 0xFFFFFFFF)]
+    if count == 1:
+        return [(first, value << entry.shift, mask << entry.shift)] if mask else []
+    parts = []
+    for index in range(count):
+        shift = 32 * (count - 1 - index)
+        if bits := mask >> shift & 0xFFFFFFFF:
+            parts.append((first + index, value >> shift, bits))
+    return parts
 
 
 def store(xlate: Xlate, at: int, value: int, mask: int) -> None:
@@ -268,21 +273,11 @@ def store(xlate: Xlate, at: int, value: int, mask: int) -> None:
         xlate.pending[at] = xlate.pending.get(at, 0) | mask
 
 
-def slots_of(bits: Subfield) -> Iterable[tuple[int, int]]:
-    """The slots, with masks, that some bits of a field are in."""
-    entry = bits.field
-    mask = bits.mask & entry.full
-    if entry.parts == 1:
-        return ((entry.slot, mask << entry.shift),)
-    parts = ((entry.slot + part, mask >> 32 * (entry.parts - 1 - part) & 0xFFFFFFFF) for part in range(entry.parts))
-    return tuple((at, part) for at, part in parts if part)
-
-
 def commit(xlate: Xlate) -> None:
     """Make an action of the bits written so far."""
     if not xlate.pending:
         return
-    slots = tuple((at, ~mask, xlate.flow[at] & mask) for at, mask in sorted(xlate.pending.items()))
+    slots = tuple([(at, ~mask, xlate.flow[at] & mask) for at, mask in sorted(xlate.pending.items())])
     xlate.actions.append(SetFields(slots))
     xlate.pending.clear()
 
@@ -298,31 +293,37 @@ def depend(xlate: Xlate, what: Dependency) -> None:
     xlate.dependencies.add(what)
 
 
-def frozen(xlate: Xlate, frames: Iterable[ActionFrame | Todo]) -> FrozenState:
-    """The pipeline's state, with these actions left to do."""
+def frozen(xlate: Xlate, todo: tuple[Todo, ...], *, tracked: bool = False, was_committed: bool = False) -> FrozenState:
+    """The pipeline's state, with these actions left to do. `tracked` says that the packet passes connection tracking first."""
     flow = xlate.flow
-    todo = (entry if isinstance(entry, Todo) else _rest(entry) for entry in frames)
     return FrozenState(
         xlate.bridge.name,
         head_of(flow),
         tuple(flow[slot.REG0 : REGISTERS_END]),
-        tuple(entry for entry in todo if entry.actions),
+        todo,
         tuple(xlate.stack),
         tuple(xlate.action_set),
-        is_tracked(xlate),
+        is_tracked(xlate) or tracked,
         xlate.tunnelled,
         frozenset(xlate.mirrored),
-        tuple((at, flow[at] & mask, mask) for at, mask in sorted(xlate.tunnel.items())),
-        is_new=xlate.is_new,
+        tuple([(at, flow[at] & mask, mask) for at, mask in sorted(xlate.tunnel.items())]) if xlate.tunnel else (),
+        False,
+        xlate.is_new,
+        was_committed,
     )
 
 
-def freeze(xlate: Xlate, frames: Iterable[ActionFrame | Todo], **changed: Any) -> RecircPoint:
-    """The point at which a packet continues with these actions after recirculation; `changed` are fields of its `FrozenState`."""
+def point_for(xlate: Xlate, state: FrozenState) -> RecircPoint:
+    """End the pass, and return the recirculation point at which the packet continues in this state."""
     commit(xlate)
-    point = recirc_point(xlate.ofproto, frozen(xlate, frames)._replace(**changed))
+    point = recirc_point(xlate.ofproto, state)
     point.origin = point.origin or xlate.origin
     return point
+
+
+def freeze(xlate: Xlate) -> RecircPoint:
+    """The recirculation point at which the packet continues with all its remaining actions."""
+    return point_for(xlate, frozen(xlate, tuple([_rest(frame) for frame in xlate.frames if frame.at < len(frame.actions)])))
 
 
 def stop(xlate: Xlate) -> None:
@@ -333,30 +334,38 @@ def stop(xlate: Xlate) -> None:
 
 def recirculate(xlate: Xlate) -> None:
     """Leave the remaining actions to another pass, for which the packet is parsed again."""
-    then = freeze(xlate, xlate.frames)
+    then = freeze(xlate)
     xlate.actions.append(Recirc(then))
     stop(xlate)
 
 
-@contextmanager
-def on_a_copy(xlate: Xlate) -> Iterator[None]:
-    """Run the enclosed actions on a copy, without effect on the packet itself."""
-    commit(xlate)
-    fields = xlate.flow.copy(), xlate.known.copy(), xlate.stack.copy(), xlate.tunnel.copy()
-    kept = xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed
-    outer, xlate.actions = xlate.actions, []
-    yield
-    # Changes after the last output have no effect.
-    xlate.pending.clear()
-    inner, xlate.actions = xlate.actions, outer
-    xlate.flow, xlate.known, xlate.stack, xlate.tunnel = fields
-    xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed = kept
-    if all(map(leaves_as_it_is, inner)):
-        xlate.actions.extend(inner)
-    elif all(leaves_as_it_is(action) or _is_reversible(xlate, action) for action in inner):
-        _add_and_undo(xlate, inner)
-    else:
-        xlate.actions.append(Clone(without_final_copy(inner)))
+class OnCopy:
+    """A context manager that runs the enclosed actions on a copy, without effect on the packet itself."""
+
+    def __init__(self, xlate: Xlate) -> None:
+        commit(xlate)
+        self._xlate = xlate
+        self._fields = xlate.flow.copy(), xlate.known.copy(), xlate.stack.copy(), xlate.tunnel.copy()
+        self._state = xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed
+        self._outer = xlate.actions
+
+    def __enter__(self) -> None:
+        self._xlate.actions = []
+
+    def __exit__(self, kind: object, error: object, traceback: object) -> None:
+        xlate = self._xlate
+        # Changes after the last output have no effect.
+        xlate.pending.clear()
+        inner, xlate.actions = xlate.actions, self._outer
+        xlate.flow, xlate.known, xlate.stack, xlate.tunnel = self._fields
+        xlate.tracked, xlate.tunnelled, xlate.bridge, xlate.is_unparsed = self._state
+        changes = [action for action in inner if not leaves_as_it_is(action)]
+        if not changes:
+            xlate.actions.extend(inner)
+        elif all(_is_reversible(xlate, action) for action in changes):
+            _add_and_undo(xlate, inner)
+        else:
+            xlate.actions.append(Clone(without_final_copy(inner)))
 
 
 def _is_reversible(xlate: Xlate, action: DpAction) -> bool:
@@ -443,7 +452,7 @@ def _know(known: Masks, slots: Iterable[int]) -> None:
         known[at] = -1
 
 
-_PORTS = (slot.IN_PORT, slot.ACTSET_OUTPUT)
+_PORTS: Final = (slot.IN_PORT, slot.ACTSET_OUTPUT)
 """Slots that hold port numbers of 16 bits, also for fields of 32."""
 _CONNECTION = slice(slot.CT_STATE, slot.CT_TP_DST + 1)
 _NO_CONNECTION, _KNOWN_CONNECTION = ((bits,) * (_CONNECTION.stop - _CONNECTION.start) for bits in (0, -1))

@@ -21,15 +21,16 @@ from pyovn.vswitch.xlate import normal, tags, tracking
 from pyovn.vswitch.xlate.context import (
     ActionFrame,
     Branch,
+    OnCopy,
     Xlate,
     caution,
     commit,
     consult,
     cross_to,
     depend,
-    freeze,
-    on_a_copy,
+    frozen,
     peek,
+    point_for,
     remark,
     store,
 )
@@ -115,7 +116,8 @@ def _leave_whole(xlate: Xlate, port: BridgePort, max_len: int) -> None:
         return
     _mirror_output(xlate, port)
     choice = Bundle(DP_HASH, bond.config.basis, "hrw", tuple(member.number for member in members))
-    then = freeze(xlate, (Todo((choice,), depth=xlate.frames[-1].depth if xlate.frames else 0),), action_set=())
+    todo = Todo((choice,), depth=xlate.frames[-1].depth if xlate.frames else 0)
+    then = point_for(xlate, frozen(xlate, (todo,))._replace(action_set=()))
     xlate.actions.append(Recirc(then, bond.config.basis & 0xFFFFFFFF))
     remark(xlate, f"recirculating to select a member of bond {bond.config.name} by dp_hash")
 
@@ -191,7 +193,7 @@ def _through_patch(xlate: Xlate, port: BridgePort) -> None:
     if xlate.events is not None:
         xlate.events.append(Branch(xlate.explain_depth, bridge.name, is_bridge=True))
     mirrored = xlate.mirrored
-    with on_a_copy(xlate):
+    with OnCopy(xlate):
         tracking.clear(xlate)
         cross_to(xlate, bridge, peer.number)
         if not is_discarded(xlate, peer):
@@ -270,7 +272,7 @@ def _leave_tagged(xlate: Xlate, port: BridgePort, vlan: int, source: VlanConfig,
     if not has_tag and not needs_tag:
         _leave_whole(xlate, port, max_len)
         return
-    with on_a_copy(xlate):
+    with OnCopy(xlate):
         if not has_tag:
             tags.push_vlan(xlate, source.outer_type)
         if needs_tag:

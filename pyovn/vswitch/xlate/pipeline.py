@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from pyovn.openflow import ports
 from pyovn.openflow.action import Action, Output
@@ -38,7 +38,7 @@ from pyovn.vswitch.xlate.tags import needs_headers
 
 Perform: TypeAlias = Callable[[Xlate, Any, ActionFrame], None]
 
-PERFORM: dict[type[object], Perform] = {}
+PERFORM: Final[dict[type[object], Perform]] = {}
 """The function for each class of actions; filled by `actions`."""
 
 
@@ -53,7 +53,7 @@ def performs(kind: type[object]) -> Callable[[Perform], Perform]:
 
 
 def run(xlate: Xlate) -> None:
-    """Carry out the action lists on `walk.frames`, and then the action set."""
+    """Carry out the action lists on `xlate.frames`, and then the action set."""
     if not xlate.frames and xlate.action_set:
         _run_action_set(xlate, ActionFrame(()))
     frames = xlate.frames
@@ -66,7 +66,7 @@ def run(xlate: Xlate) -> None:
         elif xlate.is_unparsed and needs_headers(xlate, frame.actions[frame.at]):
             recirculate(xlate)
             return
-        elif frame.steps:
+        elif frame.steps is not None:
             perform, argument, frame.at = frame.steps[frame.at]
             perform(xlate, argument, frame)
         else:
@@ -88,7 +88,9 @@ def _run_action_set(xlate: Xlate, last: ActionFrame) -> None:
     xlate.action_set.clear()
     if xlate.events is not None:
         xlate.events.append(Branch(last.explain_depth, "--. Executing action set:"))
-    xlate.frames.append(ActionFrame(actions, 0, last.table, last.cookie, last.depth + 1, last.explain_depth + 1, PacketInReason.ACTION_SET))
+    frame = ActionFrame(actions, last.table, last.cookie, last.depth + 1, reason=PacketInReason.ACTION_SET)
+    frame.explain_depth = last.explain_depth + 1
+    xlate.frames.append(frame)
 
 
 def run_apart(xlate: Xlate, frame: ActionFrame) -> None:
@@ -122,22 +124,25 @@ def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool
     consult_bits(xlate, bits)
     if xlate.events is not None:
         xlate.events.append(Hit(xlate.explain_depth, number, rule))
-        xlate.events += (Remark(xlate.explain_depth + 1, f" -> conj. {text}") for text in _clauses(table, rule, flow))
+        xlate.events += [Remark(xlate.explain_depth + 1, f" -> conj. {text}") for text in _clauses(table, rule, flow)]
     if rule is None:
         xlate.missed.append(table)
         return False
     xlate.rules.append(rule)
     # goto_table always ends, so it does not count towards the limit (ovs-actions(7), resubmit).
     deeper = frame.depth + (number <= frame.table or frame.depth == NO_FLOW)
-    begin_flow(xlate, ActionFrame(rule.actions, 0, number, rule.cookie, deeper, xlate.explain_depth + 1, frame.reason, rule))
+    begin_flow(xlate, rule, deeper, frame.reason)
     return True
 
 
-def begin_flow(xlate: Xlate, frame: ActionFrame) -> None:
-    """Carry out the actions of a flow next."""
+def begin_flow(xlate: Xlate, rule: Rule, depth: int, reason: int) -> ActionFrame:
+    """Execute the actions of a flow next."""
+    frame = ActionFrame(rule.actions, rule.table, rule.cookie, depth, explain_depth=xlate.explain_depth + 1, reason=reason)
+    frame.rule = rule
     xlate.frames.append(frame)
     if len(frame.actions) > WIDE:
-        allow_copies(xlate, frame.rule, len(frame.actions))
+        allow_copies(xlate, rule, len(frame.actions))
+    return frame
 
 
 def _as_tables_see(xlate: Xlate, in_port: int) -> Flow:
@@ -170,7 +175,9 @@ def go_to(xlate: Xlate, first: int, frame: ActionFrame) -> None:
         is_wanted = bridge.wants_misses if miss is None else miss is not TableMiss.DROP
         if is_wanted and not (port and port.config & PortConfig.NO_PACKET_IN):
             reason = IMPLICIT_MISS if miss is None else PacketInReason.NO_MATCH
-            xlate.frames.append(ActionFrame((Output(ports.CONTROLLER, 0xFFFF),), 0, number, 0, 0, xlate.explain_depth + 1, reason))
+            xlate.frames.append(
+                ActionFrame((Output(ports.CONTROLLER, 0xFFFF),), number, explain_depth=xlate.explain_depth + 1, reason=reason)
+            )
         return
 
 

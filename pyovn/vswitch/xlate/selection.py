@@ -22,15 +22,16 @@ from pyovn.vswitch.xlate.context import (
     ActionFrame,
     Branch,
     Excess,
+    OnCopy,
     Xlate,
     allow_copies,
     caution,
     consult,
     depend,
     exceed,
-    freeze,
-    on_a_copy,
+    frozen,
     peek,
+    point_for,
     remark,
 )
 from pyovn.vswitch.xlate.hash_prefixes import choose
@@ -61,7 +62,7 @@ def run_group(xlate: Xlate, group_id: int, frame: ActionFrame) -> None:
     if choice is not None or _needs_hash(xlate, group.config):
         # Only the group is deferred to the next pass. The actions after it continue here.
         todo = Todo((Group(group_id),), frame.table, frame.cookie, frame.depth, frame.reason)
-        then = freeze(xlate, (todo,), action_set=(), hashed=True)
+        then = point_for(xlate, frozen(xlate, (todo,))._replace(action_set=(), hashed=True))
         xlate.actions.append(Recirc(then, None if choice else group.config.selection_param + frame.depth & 0xFFFFFFFF, choice))
         remark(xlate, "recirculating to select a bucket by dp_hash")
         return
@@ -74,9 +75,10 @@ def run_group(xlate: Xlate, group_id: int, frame: ActionFrame) -> None:
         xlate.tallies.append(group.buckets[bucket.bucket_id])
         if xlate.events is not None:
             xlate.events.append(Branch(frame.explain_depth, f"bucket {bucket.bucket_id}"))
-        depths = frame.depth + 1, frame.explain_depth + 1
-        with on_a_copy(xlate):
-            run_apart(xlate, ActionFrame(in_order(bucket.actions), 0, frame.table, frame.cookie, *depths, PacketInReason.GROUP))
+        inner = ActionFrame(in_order(bucket.actions), frame.table, frame.cookie, frame.depth + 1, reason=PacketInReason.GROUP)
+        inner.explain_depth = frame.explain_depth + 1
+        with OnCopy(xlate):
+            run_apart(xlate, inner)
 
 
 def _by_dp_hash(group: GroupMod) -> bool:

@@ -20,7 +20,7 @@ from pyovn.vswitch.model.bridge import table_of
 from pyovn.vswitch.model.classifier import Partition, partition_of, pipeline_terms
 from pyovn.vswitch.model.frozen_state import NO_FLOW
 from pyovn.vswitch.model.rule import Rule
-from pyovn.vswitch.xlate.context import MAX_DEPTH, ActionFrame, Step, Xlate, consult_bits, on_a_copy, parts_of, slots_of
+from pyovn.vswitch.xlate.context import MAX_DEPTH, ActionFrame, OnCopy, Step, Xlate, consult_bits, parts_of
 from pyovn.vswitch.xlate.pipeline import PERFORM, begin_flow, look_up, run_apart
 
 _REGISTERS = frozenset((slot.METADATA, *range(slot.REG0, REGISTERS_END)))
@@ -76,7 +76,7 @@ def resubmit(xlate: Xlate, number: int, frame: ActionFrame) -> None:
     if bits:
         consult_bits(xlate, bits)
     if rule is not None:
-        begin_flow(xlate, ActionFrame(rule.actions, 0, rule.table, rule.cookie, depth, 0, frame.reason, rule, rule.shortcut))
+        begin_flow(xlate, rule, depth, frame.reason).steps = rule.shortcut
 
 
 def _follow_chain(xlate: Xlate, number: int) -> tuple[Rule | None, int]:
@@ -211,7 +211,7 @@ def _as_loads(slots: dict[int, tuple[int, int]]) -> Loads:
 
 def _in_one_register(bits: Subfield) -> tuple[int, int, int] | None:
     """The slot, mask and offset of some bits, if they are part of one register."""
-    (at, mask), *others = slots_of(bits)
+    (at, _, mask), *others = parts_of(bits.field, 0, bits.mask)
     return (at, mask, (mask & -mask).bit_length() - 1) if at in _REGISTERS and not others else None
 
 
@@ -231,5 +231,5 @@ def _move(xlate: Xlate, places: tuple[int, ...], frame: ActionFrame) -> None:
 def _clone(xlate: Xlate, inner: tuple[Actions, list[Step]], frame: ActionFrame) -> None:
     nested = frame.nested(inner[0])
     nested.steps = inner[1]
-    with on_a_copy(xlate):
+    with OnCopy(xlate):
         run_apart(xlate, nested)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
 from ipaddress import ip_address
 
 from pyovn.openflow import action as act
@@ -12,7 +13,7 @@ from pyovn.vswitch.conntrack.table import NEW
 from pyovn.vswitch.datapath.actions import Ct, CtClear, Nat
 from pyovn.vswitch.datapath.megaflow import UNKNOWN
 from pyovn.vswitch.model.frozen_state import from_table
-from pyovn.vswitch.xlate.context import ActionFrame, Xlate, commit, consult, forget_connection, freeze, is_tracked, peek, read
+from pyovn.vswitch.xlate.context import ActionFrame, Xlate, commit, consult, forget_connection, frozen, is_tracked, peek, point_for, read
 from pyovn.vswitch.xlate.pipeline import look_up
 
 _SHARED = ((slot.NW_SRC, slot.CT_NW_SRC), (slot.NW_DST, slot.CT_NW_DST), (slot.NW_PROTO, slot.CT_NW_PROTO),
@@ -34,7 +35,7 @@ def through_tracker(xlate: Xlate, action: act.Ct) -> None:
     if is_observed:
         note_if_new(xlate)
     if action.table != act.THIS_TABLE:
-        then = freeze(xlate, from_table(action.table), tracked=True, was_committed=is_observed)
+        then = point_for(xlate, frozen(xlate, from_table(action.table), tracked=True, was_committed=is_observed))
     nat = next((translation_of(part) for part in action.actions if isinstance(part, act.Nat)), None)
     xlate.may_be_translated |= nat is not None
     xlate.actions.append(Ct(zone & 0xFFFF, action.commit, action.force, mark, label, nat, then, helper=_HELPERS.get(action.alg, "")))
@@ -73,6 +74,7 @@ def _marks(xlate: Xlate, action: act.Ct) -> tuple[tuple[int, int] | None, tuple[
     return marks.get(slot.CT_MARK), marks.get(slot.CT_LABEL)
 
 
+@lru_cache(maxsize=4096)
 def translation_of(action: act.Nat) -> Nat:
     """A `nat` action with addresses as numbers."""
     first = int(ip_address(action.address)) if action.address else 0

@@ -11,7 +11,7 @@ from pyovn.vswitch.model.bits import terms_of
 from pyovn.vswitch.model.frozen_state import FROM_THE_START
 from pyovn.vswitch.model.ofproto import Ofproto, received_by
 from pyovn.vswitch.xlate import actions
-from pyovn.vswitch.xlate.context import Excess, Xlate, begin, depend
+from pyovn.vswitch.xlate.context import Excess, Xlate, depend
 from pyovn.vswitch.xlate.ingress import is_discarded, to_protocol
 from pyovn.vswitch.xlate.output import arrive
 from pyovn.vswitch.xlate.pipeline import PERFORM, run
@@ -32,7 +32,7 @@ DROPS = {
 def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool = False) -> tuple[Megaflow, Xlate]:
     """The megaflow for a packet at a point, and the translation's final state. Nothing is learned or counted."""
     TRANSLATIONS.count += 1
-    xlate = begin(ofproto, point.state, flow, explain=explain)
+    xlate = Xlate(ofproto, point.state, flow, explain=explain)
     xlate.origin = point.origin
     if not ofproto.has_wildcards:
         xlate.wildcards = [~known for known in xlate.known]

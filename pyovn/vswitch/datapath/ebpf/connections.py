@@ -188,9 +188,11 @@ def _entry(slots: bytes | mmap, slot: int, now: float) -> CtEntry | None:
     state = stored.state.value
     if not (stored.exists and now * SECOND < state < BUSY):
         return None
-    rest = bool(stored.is_replied), stored.mark, int.from_bytes(bytes(stored.label)), bool(stored.is_assured)
-    conversation = stored.tcp if stored.tuples[0].protocol == TCP else None
-    return CtEntry(_key(stored.tuples[0]), _key(stored.tuples[1]), state & STAGE, stored.began_s, state / SECOND, *rest, conversation)
+    entry = CtEntry(_key(stored.tuples[0]), _key(stored.tuples[1]), state & STAGE, stored.began_s, state / SECOND)
+    entry.replied, entry.assured = bool(stored.is_replied), bool(stored.is_assured)
+    entry.mark, entry.label = stored.mark, int.from_bytes(bytes(stored.label))
+    entry.tcp = stored.tcp if stored.tuples[0].protocol == TCP else None
+    return entry
 
 
 def pack(entries: Iterable[CtEntry]) -> bytes:

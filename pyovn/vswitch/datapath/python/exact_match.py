@@ -89,16 +89,13 @@ class Chain:
     """Packets that the megaflows have not counted yet."""
 
 
-@dataclass(slots=True, eq=False)
 class Entry:
-    """One direction of one connection."""
+    """One direction of one connection. `found` and `absent` are its conntrack look-ups, as in `Visits`."""
 
-    source: BridgePort
-    chain: Chain
-    rewriting: Rewriting
-    found: Sequence[Visit] = ()
-    absent: Sequence[Key] = ()
-    """See `Visits`."""
+    __slots__ = ("absent", "chain", "found", "rewriting", "source")
+
+    def __init__(self, source: BridgePort, chain: Chain, rewriting: Rewriting, found: list[Visit], absent: Sequence[Key] = ()) -> None:
+        self.source, self.chain, self.rewriting, self.found, self.absent = source, chain, rewriting, found, absent
 
 
 class Pattern(NamedTuple):
@@ -141,7 +138,7 @@ class ExactMatchCache:
         sport, dport = _read_ports(trail.key[-4:])
         if tracking and how.protocol in (TCP, UDP) and sport != dport:
             masks = _port_masks(chain, visits)
-            self._keep_pattern(trail.key, Pattern((sport & masks[0], dport & masks[1]), masks, tracking, Entry(source, chain, how)))
+            self._keep_pattern(trail.key, Pattern((sport & masks[0], dport & masks[1]), masks, tracking, Entry(source, chain, how, [])))
 
     def _keep(self, entries: dict[bytes, Entry], key: bytes, entry: Entry) -> None:
         if not entries:
@@ -209,7 +206,7 @@ class ExactMatchCache:
         """Forward a frame with the entry's key; False if it has to pass the megaflows. Then nothing is done, but see `advance_all`."""
         chain, how, passes = entry.chain, entry.rewriting, entry.found
         way, changes, size = chain.exit, self._ofproto.changes, len(frame)
-        if way is None or (offload is not None and offload[:2] != how.offloaded):
+        if way is None or (offload is not None and (offload.start, offload.offset) != how.offloaded):
             return False
         if changes.revalidated != changes.version and not _is_current(self._ofproto, chain):
             return False

@@ -91,7 +91,7 @@ def apply(how: Rewriting, frame: bytes, is_open: bool) -> bytes:
         same, protocol, total = _READ_IPV4(frame, how.skip)
         total = (total - how.header_change) % 0xFFFF if how.header_change else total
         head = how.link + _WRITE_IPV4(0x45, how.tos, same, how.ttl, protocol, total)
-        return head + frame[how.skip + 12 :] if len(frame) <= SHORT else head + memoryview(frame)[how.skip + 12 :]
+        return head + frame[how.skip + 12 :] if len(frame) <= SHORT else b"".join((head, memoryview(frame)[how.skip + 12 :]))
     out = bytearray(how.link + frame[how.skip : SHORT])
     at = how.network
     if how.is_ipv4:
