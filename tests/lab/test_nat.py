@@ -95,3 +95,16 @@ def test_port_forwarding_with_bridged_redirection():
     forward(net, "192.0.2.30:2222", "10.0.0.2:80")
     serve(net, "vm2")
     assert answers(net, "out", "192.0.2.22") == answers(net, "out", "192.0.2.30", 2222) == ("vm2", "vm2 192.0.2.1")
+
+
+def test_bridged_redirection_beside_another_router_on_the_provider_network():
+    net = bridged_network()
+    provider = net.must("node1", "ovn-nbctl --bare --columns=name find Logical_Switch name!=net").strip()
+    net.must("node1", "ovn-nbctl lr-add r2 -- lrp-add r2 r2-up 00:00:00:00:00:01 192.0.2.99/24 -- lrp-set-gateway-chassis r2-up node3")
+    net.must(
+        "node1", f"ovn-nbctl lsp-add-router-port {provider} up-r2 r2-up -- lr-nat-add r1 dnat_and_snat 192.0.2.21 10.0.0.1 -- {FLOATING}"
+    )
+    settle(net)
+    serve(net, "vm1", "vm2")
+    assert answers(net, "vm1", "192.0.2.22") == ("vm2", "vm2 192.0.2.21")
+    assert answers(net, "vm2", "192.0.2.21") == ("vm1", "vm1 192.0.2.22")

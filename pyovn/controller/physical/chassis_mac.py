@@ -27,6 +27,8 @@ log = logging.getLogger("physical")
 
 CONJUNCTION = 100
 """Frames from a host's own MAC address (dimension 1) on the wire of a network with a router (dimension 2)."""
+ABOVE_SUBNETS = 310
+"""A priority above those of the flows for subnets, which have 181 plus their prefix length."""
 DESTINATIONS = {4: (0x0800, "ip_dst"), 6: (0x86DD, "ipv6_dst")}
 """The Ethernet type and the destination field of each IP version."""
 
@@ -40,6 +42,8 @@ class RouterPort(NamedTuple):
     is_centralized: bool
     """Whether the port has a gateway chassis, so that other hosts rarely send from it."""
     subnets: tuple[IpAddress, ...]
+    is_bridged: bool
+    """Whether this host is the gateway, and other hosts redirect packets to it through the physical network."""
 
 
 def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
@@ -52,7 +56,9 @@ def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
         redirect = port_ref(db, f"cr-{router.logical_port}")
         is_gateway, is_centralized = redirect is not None and is_here(db, redirect), redirect is not None or row.type != PATCH
         subnets = tuple(IpAddress(ip.version, ip.number & ip.mask, ip.length) for ip in addresses.ips)
-        yield row.datapath, RouterPort(router.uuid, addresses.mac, is_gateway, is_centralized, subnets)
+        resident = db.get(sb.PortBinding, redirect) if redirect and is_gateway else None
+        is_bridged = resident is not None and resident.options.get(PortOptions.redirect_type) == "bridged"
+        yield row.datapath, RouterPort(router.uuid, addresses.mac, is_gateway, is_centralized, subnets, is_bridged)
 
 
 ROUTER_PORTS = index((some(sb.PortBinding, is_peered), _router_port))
@@ -87,8 +93,10 @@ def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
 
 def _senders(routers: Sequence[RouterPort]) -> Iterator[tuple[int, dict[str, Asked], RouterPort]]:
     """Yield (priority, match, router). A frame does not identify its router, so choose the first one on the destination's subnet, or
-    else the first of all."""
+    else the first of all. Only a frame that a router redirects to its own gateway has the router's MAC address, as its destination."""
     yield 180, {}, routers[0]
+    if len(routers) > 1:
+        yield from ((ABOVE_SUBNETS, {"eth_dst": router.mac}, router) for router in routers if router.is_bridged)
     by_subnet = {subnet: router for router in reversed(routers) for subnet in router.subnets}
     if any(router is not routers[0] for router in by_subnet.values()):
         for subnet, router in by_subnet.items():
