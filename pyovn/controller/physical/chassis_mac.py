@@ -95,8 +95,9 @@ def _senders(routers: Sequence[RouterPort]) -> Iterator[tuple[int, dict[str, Ask
     """Yield (priority, match, router). A frame does not identify its router, so choose the first one on the destination's subnet, or
     else the first of all. Only a frame that a router redirects to its own gateway has the router's MAC address, as its destination."""
     yield 180, {}, routers[0]
-    if len(routers) > 1:
-        yield from ((ABOVE_SUBNETS, {"eth_dst": router.mac}, router) for router in routers if router.is_bridged)
+    for router in routers:
+        if router.is_bridged and len(routers) > 1:
+            yield ABOVE_SUBNETS, {"eth_dst": router.mac}, router
     by_subnet = {subnet: router for router in reversed(routers) for subnet in router.subnets}
     if any(router is not routers[0] for router in by_subnet.values()):
         for subnet, router in by_subnet.items():
