@@ -29,7 +29,7 @@ class ValueKind(type):
         space["__struct_defaults__"] = vars(bases[0])["__struct_defaults__"] | defaults if inherited else defaults
         space["__slots__"] = names
         if inherited:
-            # Keep the generic constructor, because the base class may get one that knows only its own fields.
+            # Do not inherit `__init__`: the base class may later get a generated one that lacks this subclass's fields.
             space["__init__"] = Value.__init__
         space["__match_args__"] = space["__struct_fields__"] = inherited + names
         if not options.get("eq", True):

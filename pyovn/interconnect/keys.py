@@ -101,5 +101,5 @@ def port_keys(db: Engine, wanting: Index[str, str], place: str) -> tuple[tuple[s
 
 
 def port_key(db: Engine, wanting: Index[str, str], place: str, port: str) -> int | None:
-    """The key that a port is to get, if any is free."""
+    """The tunnel key to assign to a port, or None if none is free."""
     return dict(port_keys(db, wanting, place)).get(port)

@@ -22,8 +22,9 @@ RETRY_S = 1.0
 """The minimum delay before a refused row is retried."""
 
 MAX_REPEATED = 20_000
-"""A server reports one error at a time. Once the search for a table's bad rows has resent this many operations, all its rows are
-left out."""
+"""Limit on operations resent to find a table's bad rows, since the server reports one error per transaction. Beyond it, all changes of that
+kind to the table are skipped.
+"""
 MIN_FAULTS = 8
 """The number of bad rows that must be found before a whole table is left out."""
 

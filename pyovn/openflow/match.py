@@ -90,7 +90,7 @@ def ask_field(slots: dict[int, tuple[int, int]], field: Field, value: int, mask:
     if field.slot == slot.VLAN_TCI and field.bits < 16 and mask:
         value, mask = value << field.shift | slot.VLAN_PRESENT, mask << field.shift | slot.VLAN_PRESENT
     elif field.slot in (slot.TP_SRC, slot.TP_DST):
-        # ICMP type and code are bytes in 16-bit slots; a whole byte means the whole slot.
+        # ICMP type and code use the 16-bit slots of the transport ports, so widen an exact mask from 0xff to 0xffff.
         mask = 0xFFFF if mask == field.full else mask
     elif field.parts == 1:
         value, mask = value << field.shift, mask << field.shift

@@ -98,7 +98,7 @@ def _quoted(text: str) -> str:
 
 
 def _subject_of(name: str) -> str:
-    """The name that a certificate with these files is for."""
+    """The certificate's subject name: the last component of the path `name`."""
     subject = Path(name).name
     if not 0 < len(subject) <= MAX_NAME or not subject.isprintable():
         raise PkiError(f"{subject!r}: a certificate's name has 1 to {MAX_NAME} printable characters")

@@ -104,5 +104,5 @@ def tunnel_key(db: Engine, ref: str) -> Iterator[Edit]:
     network = db.get(sb.DatapathBinding, found[0].datapath) if found and found[0].chassis else None
     yield from differing(row, tunnel_key=network.tunnel_key if network else 0)
     if network:
-        # OVN's hosts send a copy to every receiver themselves.
+        # OVN has no service node: the source replicates broadcast, unknown unicast and multicast frames.
         yield from differing(row, replication_mode="source_node")

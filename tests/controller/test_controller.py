@@ -579,7 +579,7 @@ def test_limits_with_the_same_rate_do_not_share_their_bandwidth():
     assert [(meter.meter_id, meter.bands[0].rate) for meter in added] == [(1, 1000), (2, 1000)]
 
 
-def test_a_learned_address_is_written_although_another_host_was_faster(monkeypatch):
+def test_fdb_entry_is_written_after_a_conflicting_insert_by_another_chassis(monkeypatch):
     host = Host()
     network(host, 2)
     host.run()

@@ -66,7 +66,7 @@ def test_tunnel_port_is_created_for_each_udp_port() -> None:
     assert isinstance(gone, Mutate) and gone.mutations == [Mutation("ports", "delete", (uuid(0x80),))]
 
 
-def test_the_address_for_a_vni_takes_precedence() -> None:
+def test_per_vni_local_ip_overrides_the_default() -> None:
     db = host(ovn_evpn_local_ip="192.0.2.1,10-192.0.2.2,fd00::1,nonsense,16777216-192.0.2.3")
     assert [local_address(db, vni, 4) for vni in (10, 11)] == [0xC0000202, 0xC0000201]
     assert local_address(db, 10, 6) == 0xFD << 120 | 1

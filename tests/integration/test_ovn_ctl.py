@@ -60,7 +60,7 @@ def test_damaged_database_is_reported_and_kept(place):
     assert first.endswith("ovnnb_db.db: unexpected file format")
 
 
-def test_a_port_that_is_taken_is_named_and_tried_again(place, reserved_port):
+def test_tcp_port_in_use_is_reported_and_bind_is_retried(place, reserved_port):
     port = reserved_port
     with socket.create_server(("127.0.0.1", port)):
         place.run("ovn-ctl", "start_nb_ovsdb", "--db-nb-create-insecure-remote", "--db-nb-addr=127.0.0.1", f"--db-nb-port={port}")

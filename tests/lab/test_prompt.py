@@ -68,7 +68,7 @@ def test_tab_completes_commands(prompt):
     assert prompt.complete("ovn-nbctl ls-a") == ["ls-add"]
 
 
-def test_a_terminal_has_history_and_tab(tmp_path):
+def test_interactive_prompt_has_command_history_and_tab_completion(tmp_path):
     child, terminal = pty.fork()
     if not child:
         os.environ.update(HOME=str(tmp_path), TERM="dumb")

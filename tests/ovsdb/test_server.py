@@ -397,7 +397,7 @@ def test_session_gets_a_share_of_each_turn_and_reading_pauses_for_its_backlog() 
         session.server.tick(session.now)
 
 
-def test_a_session_that_does_not_take_large_answers_gets_one_at_a_time() -> None:
+def test_large_replies_are_sent_one_at_a_time_to_a_slow_client() -> None:
     session = client()
     text = "x" * (ENOUGH + 1)
     session.send(b"".join(encode(Request("echo", [text], number)) for number in range(3)))

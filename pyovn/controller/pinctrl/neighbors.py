@@ -36,7 +36,7 @@ def _mac_of_multicast(address: int) -> bytes:
 
 
 def solicitation(frame: bytes, target: int) -> bytes | None:
-    """A neighbor solicitation for `target` in place of an IP packet, also of an IPv4 packet (RFC 8950)."""
+    """Build a neighbor solicitation for `target`, triggered by an IPv6 or IPv4 packet (RFC 8950). None for a non-IP frame."""
     if parse_ip(frame) is None:
         return None
     return _solicitation(frame[6:12], link_local(int.from_bytes(frame[6:12])), target)

@@ -113,7 +113,8 @@ class Question(Value, frozen=True):
         """The row behind a router's flow. Equal flows of several routers share one row, whose hint can name another router's row."""
         row, router = self.northbound.hinted(kind, table.hint), self.northbound.row("Logical_Router", table.datapath.northbound)
         if row is None and router is not None and table.hint:
-            # Upstream keeps a flow's stage hint when an equal row replaces the row that the hint names.
+            # Upstream ovn-northd keeps the old stage hint when a row is recreated unchanged. Search the router's rows for one that matches
+            # the flow.
             return next((each for each in self.northbound.among(kind, "_uuid", as_list(router[column])) if _fits(each, table)), None)
         if row is None or router is None or row["_uuid"] in as_list(router[column]):
             return row

@@ -27,7 +27,7 @@ def address(view: View, command: str, words: list[str], loopbacks: dict[str, lis
             for interface in [each for each in guest.addresses if view.family in (0, each.version) and scope in ("", _scope(each))]:
                 guest.stack.routing.withdraw(interface)
         return ""
-    # A subnet's last address is always its broadcast address, and there is no detection of duplicates.
+    # The lab accepts only the subnet's last address for `brd`. It ignores `nodad`, because it has no duplicate address detection.
     alone, values = settings(words, ("dev", "brd", "broadcast", "scope"), flags=("nodad",))
     name = values.get("dev", "")
     if not alone or not name:

@@ -47,7 +47,7 @@ def tc(call: Call) -> Outcome:
 
 
 def _queue(guest: Guest, kind: str, words: list[str]) -> Link:
-    """The queue that the settings describe. It has no token bucket, although tbf requires a bucket size."""
+    """Build a queue from qdisc parameters. tbf's burst, buffer, latency and limit are accepted but ignored."""
     queue = Link(guest.world, f"{guest.link.name} queue")
     rest = list(words)
     while rest:

@@ -76,7 +76,7 @@ def addressed_to_owner(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 
 def _is_answered_for(db: Engine, port: SwitchPort) -> bool:
     holder = switch(db, port.switch)
-    # A switch with `vlan-passthru` does not know an address' VLAN.
+    # With `vlan-passthru`, do not answer ARP or ND: the target may be in another VLAN.
     if holder is None or holder.carries_vlans or port.unknown or port.type in ("virtual", "external"):
         return False
     if port.is_vif and SwitchPortOptions.disable_arp_nd_rsp(port.options):

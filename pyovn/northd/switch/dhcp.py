@@ -104,7 +104,9 @@ def _dhcpv6_flows(port: SwitchPort, inport: str, lease: Lease, options: dict[str
 
 
 def _is_served(db: Engine, port: SwitchPort) -> bool:
-    """Whether OVN answers DHCP for a port: not for ports to routers; an external port is served by its own chassis."""
+    """Whether OVN answers DHCP for a port; never with DHCP relay. An external port needs an HA chassis group and a localnet port. Other
+    ports must be enabled and not of type router.
+    """
     if port.type == "external":
         is_placed = bool(port.ha_chassis_group and ports_of_type(db, port.switch, "localnet"))
         return is_placed and relaying_port(db, port.switch) is None

@@ -73,7 +73,7 @@ class Resume(Message, frozen=True):
 
 
 class PacketInFormat(IntEnum):
-    """The formats of packet-ins."""
+    """Packet-in encodings that a controller can select: standard OpenFlow or one of two Nicira extensions."""
 
     STANDARD = 0
     NXT_PACKET_IN = 1

@@ -35,7 +35,7 @@ class LinkConfig(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class Aggregator:
-    """A `Machine` whose ports are link names. It receives frames, and its effects are PDUs with their links."""
+    """The LACP state machine of a bond. It receives frames by link name and emits (link name, PDU) pairs."""
 
     config: LacpConfig
     ports: dict[str, AggregationPort] = field(default_factory=dict)

@@ -139,7 +139,7 @@ def _check_flags(bundle: OpenBundle, flags: int) -> None:
 def _commit(call: Call, bundle: OpenBundle) -> Steps:
     yield from flows_changed(call.agent, call.bridge)
     transaction = Transaction(call.ofproto, call.bridge, call.now)
-    # Packets are sent only if all messages succeed, so these are tried first.
+    # Packet-outs cannot be undone, so if the bundle has any, do a dry run of all its messages first.
     yield from transaction.run(_apply_all(call, transaction, bundle), is_trial=bundle.has_packets)
     while bundle.messages:
         _, message = bundle.messages.popleft()

@@ -223,7 +223,7 @@ def read(xlate: Xlate, source: Subfield) -> int:
     entry, offset = source.field, source.offset
     at, ones = entry.slot, (1 << source.bits) - 1
     if entry.parts > 1:
-        # Only registers have several slots, and reading them narrows no megaflow.
+        # Only registers span several slots, and reading a register adds no bits to the megaflow's mask.
         return read_bits(xlate.flow, source)
     consult(xlate, at, (ones << offset & entry.full) << entry.shift)
     value = xlate.flow[at]

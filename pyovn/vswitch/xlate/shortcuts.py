@@ -33,7 +33,7 @@ _VARIED_SLOTS = (
 _VARIED_BITS = packed((at, ~(1 << 40) if at == slot.ETH_SRC else -1) for at in _VARIED_SLOTS)
 """Packets differ too much in these bits for a cache, so a look-up that reads one ends a segment. The multicast bit is not among them."""
 _MAX_CHAIN = 256
-"""A chain goes only to later tables, so it is never longer."""
+"""Maximum number of look-ups in a chain: each goes to a later table, and table IDs have 8 bits."""
 
 
 class Loads(NamedTuple):

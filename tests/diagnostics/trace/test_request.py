@@ -18,7 +18,7 @@ def test_traces_equal_the_recording(case: Case) -> None:
 
 
 @pytest.mark.parametrize(("table", "action"), [("DHCP_Options", "put_dhcp_opts"), ("DHCPv6_Options", "put_dhcpv6_opts")])
-def test_dhcp_options_of_the_database_are_known(table: str, action: str) -> None:
+def test_trace_accepts_dhcp_options_defined_in_the_southbound_database(table: str, action: str) -> None:
     database, out, err = Recorded(), io.StringIO(), io.StringIO()
     (datapath,) = (row["_uuid"] for row in database.tables["Datapath_Binding"] if ["name", "net0"] in row["external_ids"][1])
     flow = {"_uuid": ["uuid", "0" * 36], "logical_datapath": datapath, "logical_dp_group": ["set", []], "external_ids": ["map", []]}

@@ -102,7 +102,7 @@ def test_port_security_for_a_vms_own_addresses_allows_no_new_traffic(net):
         ("qos-add db to-lport 1 ip rate=1", "qos_rules is not examined", ""),
     ],
 )
-def test_effect_outside_the_flows_is_never_called_unchanged(net, monkeypatch, commands, said, problem):
+def test_preview_reports_changes_that_act_outside_logical_flows(net, monkeypatch, commands, said, problem):
     monkeypatch.setattr(preview, "MAX_STEPS", 1)
     found = previewed(net, commands)
     assert any(said in each["sentence"] for each in found["dependencies"]), found["dependencies"]

@@ -31,7 +31,7 @@ def test_only_the_gateway_chassis_answers_arp() -> None:
         check_among(at_a_gateway_port(distributed(type=kind)), Stage.LR_IN_IP_INPUT, own)
 
 
-def test_all_gateway_ports_in_the_network_of_the_address_answer() -> None:
+def test_all_gateway_ports_in_the_nat_address_subnet_answer_arp() -> None:
     ports = (
         router_port(name, MAC, f"{address}/16", gateway_chassis=(f"gc-{name}",))
         for name, address in (("out", "172.16.0.1"), ("more", "172.16.9.1"), ("else", "172.17.0.1"))

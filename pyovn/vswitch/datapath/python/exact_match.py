@@ -116,7 +116,7 @@ class ExactMatchCache:
         self._ofproto = ofproto
         self._chains: dict[tuple[tuple[Megaflow, int], ...], Chain] = {}
         self._patterns: dict[tuple[BridgePort, bytes], list[Pattern]] = {}
-        """By their keys without the ports."""
+        """Patterns, keyed by input port and the exact-match key without its transport ports."""
         self._uncounted: list[Chain] = []
         self._filled: list[dict[bytes, Entry]] = []
         self._clear_at = 0.0

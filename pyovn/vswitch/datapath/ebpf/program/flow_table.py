@@ -48,7 +48,7 @@ class FlowSlot(Struct):
     mask: u32
     first_action: u32
     values: Annotated[list[i64], WORDS]
-    """One for each word of the mask."""
+    """The values to match, one for each 64-bit word of the mask."""
 
 
 class Statistics(Struct):
