@@ -140,35 +140,38 @@ class Wiring:
 
     def remove_earlier(self, attachment: Attachment) -> None:
         """Remove the remains of an attachment that is about to be added again, once no other machine can be using its logical port."""
-        if uuids := self._up_without_device(attachment):
+        if uuids := self._port_without_device(attachment):
             bridge.delete_port(self._local, attachment.device)
             try:
                 northbound.await_release(self._northbound, uuids, self._timeout_s)
             except ConditionUnmet:
                 causes = f"ovn-controller or ovn-northd is not running, or another machine has the chassis name {self.chassis.name}"
                 raise CniError(errors.TRY_AGAIN_LATER, f"logical port {attachment.port(self.chassis.name)} is still up: {causes}") from None
+            if reason := self._registration_failure():
+                raise CniError(errors.TRY_AGAIN_LATER, reason)
         self.detach(attachment)
 
     def detach(self, attachment: Attachment) -> None:
-        """Remove the parts that exist, except a logical port that another machine with this chassis name is using."""
+        """Remove the parts that exist, except a logical port that may belong to another machine with this chassis name."""
         bridge.delete_port(self._local, attachment.device)
-        is_foreign = self._up_without_device(attachment) and self._is_unregistered()
+        is_foreign = self._port_without_device(attachment) and self._registration_failure()
         self._host.namespace().delete(attachment.device)
         if not is_foreign:
             northbound.delete_port(self._northbound, attachment.port(self.chassis.name))
 
-    def _up_without_device(self, attachment: Attachment) -> list[list[str]]:
-        """The uuid of the attachment's logical port, if the port is up although this host has no device for it."""
+    def _port_without_device(self, attachment: Attachment) -> list[list[str]]:
+        """The uuid of the attachment's logical port, if it exists although this host has no device for it."""
         if self._host.namespace().link(attachment.device):
             return []
         name = named(attachment.port(self.chassis.name))
-        return [row["_uuid"] for row in self._northbound.rows(northbound.PORTS, "_uuid", name, northbound.IS_UP)]
+        return [row["_uuid"] for row in self._northbound.rows(northbound.PORTS, "_uuid", name)]
 
-    def _is_unregistered(self) -> bool:
+    def _registration_failure(self) -> str:
+        """The reason why this host does not hold its chassis name, if ovn-controller gives one."""
         # Imported here, because it is slow and most commands do not need it.
         from pyovn.core.management import CHASSIS_STATUS, CHASSIS_UNREGISTERED
 
-        return (self._host.ask("ovn-controller", CHASSIS_STATUS) or "").startswith(CHASSIS_UNREGISTERED)
+        return (self._host.ask("ovn-controller", CHASSIS_STATUS) or "").partition(CHASSIS_UNREGISTERED)[2]
 
     def try_to_detach(self, attachment: Attachment) -> list[CniError]:
         """Returns the failure, if there is one. It has a time limit of its own."""
@@ -193,6 +196,8 @@ class Wiring:
         down = northbound.ports_of(self._northbound, self.chassis.name, northbound.IS_DOWN)
         ports = self._lost({attachment: uuid for attachment, uuid in down.items() if attachment != but})
         bridge.delete_interfaces(self._local, self._lost(bridge.without_device(self._local)).values())
+        if ports and self._registration_failure():
+            return []
         northbound.delete_ports(self._northbound, ports.values())
         return sorted(attachment.port(self.chassis.name) for attachment in ports)
 

@@ -130,3 +130,9 @@ def test_cloned_host_leaves_the_ports_of_the_original(reclaim):
     assert cni(clone, "DEL", "a", **remote(clone)) == {}
     assert reclaim(clone, **remote(clone)) == []
     assert remains(original) == before and cni(original, "CHECK", "a", prevResult=running) == {}
+
+    original.sh("ovn-ctl stop_controller; sleep 2")
+    assert reclaim(clone, **remote(clone)) == []
+    assert "another machine uses the chassis name" in cni(clone, "ADD", "a", timeout=2, **remote(clone))["msg"]
+    assert cni(clone, "DEL", "a", **remote(clone)) == {}
+    assert remains(original) == before
