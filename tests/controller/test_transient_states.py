@@ -182,3 +182,16 @@ def test_without_its_chassis_a_host_exchanges_routes_for_its_own_unbound_gateway
     assert bool(SPEAKERS(db, rows.uuid(0))) is speaks
     db.feed([Fact(sb.Chassis, rows.OURS, db.get(sb.Chassis, rows.OURS), None)])
     assert bool(SPEAKERS(db, rows.uuid(0))) is speaks
+
+
+@pytest.mark.parametrize("deleted", [(sb.Chassis, sb.IGMPGroup), (sb.IGMPGroup,)], ids=["with the chassis", "alone"])
+def test_deleted_igmp_rows_are_written_again(deleted):
+    host = Host()
+    host.network(*switch(1), PORT, Insert(sb.IPMulticast, {"datapath": Named("d"), "enabled": True}))
+    host.run()
+    host.plug("tap", "vm", 1)
+    host.run(1)
+    (before,) = host.sb.rows(sb.IGMPGroup).values()
+    host.network(*(Delete(table, EVERY) for table in deleted))
+    host.run(1)
+    assert [(row.address, row.chassis) for row in host.sb.rows(sb.IGMPGroup).values()] == [(before.address, *host.sb.rows(sb.Chassis))]

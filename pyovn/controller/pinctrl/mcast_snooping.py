@@ -82,6 +82,14 @@ def _asking(db: Engine, ref: str) -> Iterator[Querier]:
         yield Querier(key, mac, four, six, float(interval), row.query_max_resp or 1)
 
 
+def _own_group(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, ...]]]:
+    row = db.get(sb.IGMPGroup, ref)
+    if row is not None and row.chassis == chassis_ref(db):
+        yield ref, tuple(row.ports)
+
+
+OWN_GROUPS = each((sb.IGMPGroup, _own_group))
+"""This chassis's rows with their ports. They must be written again if another client deletes them, the chassis or a port binding."""
 SNOOPED = each((sb.IPMulticast, _snooped))
 ASKING = each((sb.IPMulticast, _asking))
 
@@ -192,6 +200,7 @@ class Snooper:
     def operations(self) -> Iterator[Operation]:
         """The operations that create, change and delete rows."""
         ours = chassis_ref(self.db)
+        self.changed |= bool(self.db.take(OWN_GROUPS).lost)
         if not self.changed or ours is None:
             return
         self.changed = False
