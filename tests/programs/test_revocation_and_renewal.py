@@ -121,3 +121,13 @@ def test_error_for_an_empty_certificate_names_the_file(tmp_path):
     (file := tmp_path / "host-cert.pem").touch()
     with pytest.raises(OSError, match=r"host-cert\.pem: no certificate can be read from this file$"):
         read_certificate(file)
+
+
+def test_revocations_stay_in_force_while_the_ca_directory_is_missing(tmp_path):
+    (directory := tmp_path / "switchca").mkdir()
+    (directory / "cacert.pem").touch()
+    (directory / "cacert.pem.revoked").write_text("host2 100\n")
+    tls, client = Tls(TlsSettings(ca_cert=str(directory / "cacert.pem"))), Certificate("host2", "01", 50, 200)
+    assert "revoked" in tls.refusal(client)
+    directory.rename(tmp_path / "switchca.old")
+    assert "revoked" in tls.refusal(client)

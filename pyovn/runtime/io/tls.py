@@ -51,7 +51,9 @@ class Tls(Identity):
         """Why a verified client must not be served; "" if it may. While the list of revocations is unreadable, its last content stays
         in use. If it has never been read, all clients are refused."""
         file = self.revocation_file
-        if (stamp := (file, _stamp(file))) != self._revocations_of:
+        # A CA whose directory was moved stays in use, so its revocations must stay too.
+        is_moved = self._revocations and not os.path.exists(self.settings.authority)
+        if not is_moved and (stamp := (file, _stamp(file))) != self._revocations_of:
             try:
                 self._revocations = read_revocations(file)
             except (OSError, ValueError) as error:
