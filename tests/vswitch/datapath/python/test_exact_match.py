@@ -7,9 +7,8 @@ from struct import unpack_from
 import pytest
 
 from pyovn.openflow.message import FlowStatsRequest
-from pyovn.vswitch.conntrack.repetition import find_alike
 from pyovn.vswitch.conntrack.table import BAD_CHECKSUM
-from pyovn.vswitch.datapath.python import exact_match, forward
+from pyovn.vswitch.datapath.python import forward
 from tests.vswitch.board import Board, icmp, make_board, parse_rule, tcp, udp
 
 PORTS = ("p1", "p2", "p3")
@@ -89,11 +88,27 @@ def test_cache_gives_the_same_result_as_the_megaflows(seed):
     assert counters(pair[0]) == counters(pair[1])
 
 
+class PatternRecorder:
+    """Wraps a cache and records the packets that its patterns forward. Calls within a compiled module cannot be patched."""
+
+    def __init__(self, cache, forwarded):
+        self._cache, self._forwarded = cache, forwarded
+
+    def __getattr__(self, name):
+        return getattr(self._cache, name)
+
+    def forward_by_pattern(self, *arguments):
+        if is_forwarded := self._cache.forward_by_pattern(*arguments):
+            self._forwarded.append(arguments)
+        return is_forwarded
+
+
 @pytest.mark.parametrize("seed", range(30))
-def test_reused_entries_give_the_same_result(seed, monkeypatch):
+def test_reused_entries_give_the_same_result(seed):
     """Many short connections between two hosts, in both directions, through two zones; some go wrong, and some are marked or refused."""
     random, pair, repeated = Random(seed), make_pair(), []
-    monkeypatch.setattr(exact_match, "find_alike", lambda *arguments: (repeated.append(found := find_alike(*arguments)), found)[1])
+    for board in pair:
+        board.switch.userspace.cache = PatternRecorder(board.switch.userspace.cache, repeated)
     show, nat = "move:ct_state[0..7]->eth_src[0..7],move:ct_mark[0..7]->eth_src[8..15]", random.choice(("", ",nat(src)"))
     for board in pair:
         board.switch.userspace.conntrack.max_connections = 1000 if seed % 3 else 40
