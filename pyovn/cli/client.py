@@ -25,7 +25,9 @@ if TYPE_CHECKING:
             """The result of a request. Raises `ServerError` for an error reply and `Unreachable` if the connection ended."""
 
         def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
-            """The notifications since the last call, each its method and parameters; waits for one until the time-out."""
+            """The notifications received since the last call, as (method, parameters) pairs. If there are none, waits up to `seconds` for
+            one.
+            """
 
         def close(self) -> None:
             """Close the session."""
@@ -71,7 +73,7 @@ class Target:
         self.timeout_s = timeout_s
         """The time limit for the whole command in seconds; 0 for none."""
         self.tls = tls or {}
-        """private-key, certificate, ca-cert, bootstrap-ca-cert, ssl-protocols …, as given."""
+        """The TLS options by name (private-key, certificate, ca-cert, bootstrap-ca-cert, ssl-protocols …), as given on the command line."""
 
 
 class CommandError(Exception):
@@ -91,7 +93,7 @@ class ServerError(Exception):
 
 
 class Unreachable(Exception):
-    """No server at `remote`; the text says why."""
+    """No server can be reached at `remote`; the message gives the reason."""
 
     def __init__(self, remote: str, text: str, log: tuple[tuple[str, str, str], ...] = ()) -> None:
         super().__init__(text)

@@ -1,4 +1,6 @@
-"""In-process copies of a server's databases, compiled by an in-process ovn-northd, so that commands work beside upstream's ovn-northd."""
+"""In-process copies of a server's databases, processed by an in-process ovn-northd, so that commands also work with
+upstream's ovn-northd.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +61,7 @@ def selected(client: Client, module: ModuleType, selections: Sequence[Selection]
 
 
 def as_insertions(module: ModuleType, tables: dict[str, list[Any]]) -> list[Change]:
-    """The result of `selections.select` as rows of this release."""
+    """Convert the result of `selections.select` to insertions of rows in this release's schema."""
     updates = {table: {row["_uuid"][1]: {"initial": row} for row in rows} for table, rows in tables.items()}
     return Copy(module.SCHEMA, tables_of(module), {}).replace_all(updates, form="update2")
 

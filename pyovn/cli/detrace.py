@@ -52,7 +52,7 @@ NORTHBOUND = {
     "Logical_Router_Static_Route": "Route: {ip_prefix} via {nexthop} (port {output_port}), policy={policy}",
     "QoS": "QoS: priority {priority} direction {direction} match {match} action {action} bandwidth {bandwidth}",
 }  # fmt: skip
-"""For each northbound table that a logical flow can come from, how a row is printed."""
+"""The output format for a row of each northbound table that a logical flow can come from."""
 
 SOUTHBOUND = {
     "Logical_Flow": "",
@@ -62,7 +62,7 @@ SOUTHBOUND = {
     "Chassis": 'Chassis: chassis-name "{name}", chassis-str "{hostname}"',
     "Load_Balancer": "Load Balancer: {name} protocol {protocol} vips {vips}",
 }
-"""For each southbound table that gives flows their cookies, how a row is printed."""
+"""The output format for a row of each southbound table whose uuids are used as OpenFlow cookies."""
 
 COOKIE = re.compile(r"cookie[ =]0x([0-9a-fA-F]{1,8})\b")
 BLOCK_END = re.compile(r" *[0-9]+\.")
@@ -72,7 +72,7 @@ Row = Mapping[str, Any]
 
 
 def text(value: Any) -> str:
-    """A value of a column as words."""
+    """Format an OVSDB JSON value as plain text."""
     if isinstance(value, list) and len(value) == 2 and value[0] in ("set", "map", "uuid"):
         if value[0] == "uuid":
             return str(value[1])
@@ -179,7 +179,7 @@ class Explainer:
         yield f"  * {form.format_map(words)}".rstrip(", ")
 
     def port(self, number: str) -> Iterator[str]:
-        """Lines about an OpenFlow port."""
+        """The output lines that name the interface with this OpenFlow port number."""
         if self.host is None:
             return
         for row in self.host.rows("Interface").values():
@@ -239,7 +239,6 @@ def run(argv: list[str], env: Mapping[str, str], lines: Iterable[str], *, out: W
 
 
 def parse(argv: list[str]) -> dict[str, str]:
-    """The options of a command line."""
     given, operands = getopt(OPTIONS, SHORT, argv)
     if operands:
         raise CommandError(f"{operands[0]}: the trace comes from the standard input (use --help for help)")

@@ -46,7 +46,7 @@ TIMEOUT_S, MAX_TIMEOUT_S = 2, 3600
 
 
 def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int], System], out: TextIO, err: TextIO) -> int:
-    """Run a command line; returns the exit status. `system_with` takes the time-out."""
+    """Run a command line; returns the exit status. `system_with` opens access to the host, given the time-out in seconds."""
     try:
         options = parse_options(words, OPTIONS)
         timeout_s = whole_number(options.last("timeout", str(TIMEOUT_S)))

@@ -19,14 +19,14 @@ MAX_SHOWN = 10
 
 
 class RowsBehind:
-    """Compiles a copy of the databases, and answers for their flows."""
+    """Finds the northbound rows behind logical flows, by running ovn-northd on a copy of the databases."""
 
     def __init__(self, northbound: Client, southbound: Client) -> None:
         self._southbound = southbound
         self._rows = FlowRows(compiler_beside(northbound, southbound))
 
     def lines(self, uuid: str, datapath: str | None = None) -> Iterator[str]:
-        """Lines about the flow with this uuid, on one datapath or on all that have it."""
+        """Describe the northbound rows behind the logical flow with this uuid, on one datapath or on all that have the flow."""
         flows = (row.new for row in selected(self._southbound, sb, [("Logical_Flow", [["_uuid", "==", ["uuid", uuid]]])]))
         rows = [row for flow in flows if isinstance(flow, sb.LogicalFlow) for row in self._rows.behind(flow, datapath)]
         if not rows:

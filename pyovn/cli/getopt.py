@@ -9,20 +9,21 @@ if TYPE_CHECKING:
     from collections.abc import Container, Mapping, Sequence
 
     Known = Mapping[str, bool | None]
-    """Options by name, and whether each takes a value; None: perhaps, after `=`."""
+    """Options by name, and whether each takes a value; None means an optional value after `=`."""
 
 SHORT = {
     "h": "help", "V": "version", "t": "timeout", "u": "unixctl", "v": "verbose", "p": "private-key", "c": "certificate", "C": "ca-cert",
     "f": "format", "d": "data",
 }  # fmt: skip
-"""The letters that most programs have."""
+"""The short options that most programs share, and their long names."""
 
 
 def next_option(
     known: Known, argv: list[str], at: int, short: Mapping[str, str] = SHORT, additions: Container[str] = ()
 ) -> tuple[str, str | bool, int]:
-    """The option at `at`: its full name, its value (True for a flag), and the next position. An abbreviation means one of `additions`
-    only if it can mean no other option, so that these make none ambiguous."""
+    """Parse the option at index `at`; returns its full name, its value (True for a flag), and the next index. An abbreviation matches one
+    of `additions` only if it matches no other option, so that added options never make an abbreviation ambiguous.
+    """
     given = argv[at]
     if not given.startswith("--"):
         return _short_option(known, argv, at, short)
@@ -39,7 +40,7 @@ def next_option(
 
 
 def _short_option(known: Known, argv: list[str], at: int, short: Mapping[str, str]) -> tuple[str, str | bool, int]:
-    """-tSECS, -t SECS; flags may be combined (-hV)."""
+    """Parse a short option: -tSECS or -t SECS. Flags may be combined (-hV)."""
     letter, rest = argv[at][1], argv[at][2:]
     name = short.get(letter, "")
     if name not in known:
@@ -83,7 +84,7 @@ class WrongOption(OptionError):
         super().__init__(self.wording(getopt=True))
 
     def wording(self, *, getopt: bool) -> str:
-        """The error message: in getopt's words, or in those of the ctl programs that have a daemon mode."""
+        """The error message, worded like getopt's or like that of the ctl programs that have a daemon mode."""
         given = self.given or self.name
         if self.fault == "needs":
             if getopt and not self.given:
@@ -100,7 +101,7 @@ class WrongOption(OptionError):
 def getopt(
     known: Known, short: Mapping[str, str], arguments: Sequence[str], *, stop_at_operand: bool = False
 ) -> tuple[list[tuple[str, str]], list[str]]:
-    """The options of a command line in order, each with its value or "", and the operands, which may stand between them."""
+    """Parse a command line into (option, value) pairs in order, and operands. Flags have the value "". Options may follow operands."""
     argv, at, given, operands = list(arguments), 0, [], []
     while at < len(argv) and argv[at] != "--":
         if argv[at].startswith("-") and argv[at] != "-":

@@ -1,4 +1,4 @@
-"""The command line of `pyovn graph`, and its picture of two databases."""
+"""The command line of `pyovn graph`, which draws the network from the northbound and southbound databases."""
 
 from __future__ import annotations
 

@@ -85,7 +85,7 @@ def preview(words: Sequence[str], env: Mapping[str, str], out: Writer, err: Writ
 
 
 def _parse(words: Sequence[str]) -> tuple[list[str], dict[str, str], list[str]]:
-    """The options for `ovn-nbctl`, the environment variable that stands for --sb, and the words from the first command on."""
+    """Split the command line into options for `ovn-nbctl`, the environment variable that replaces --sb, and the commands."""
     known = PROGRAM.options | global_options(_named("")) | takes("nb= sb=")
     given, operands = getopt(known, SHORT, words, stop_at_operand=True)
     given = [("db" if name == "nb" else name, value) for name, value in given]

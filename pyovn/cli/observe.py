@@ -1,4 +1,4 @@
-"""`pyovn observe`: takes samples from this host's switch, has the agent describe them, and prints those that are wanted."""
+"""`pyovn observe`: reads packet samples from the local ovs-vswitchd, has ovn-controller describe them, and prints the selected ones."""
 
 from __future__ import annotations
 
@@ -50,16 +50,16 @@ class ObserveHost(NamedTuple):
     ask: Callable[[str, Sequence[str]], str]
     """A daemon's reply to a management command; raises `CommandError`."""
     name: str
-    """Distinguishes this observer from the others."""
+    """The name by which ovs-vswitchd distinguishes this observer from others."""
     now: Callable[[], float]
     clock: Callable[[float], str]
-    """A time of day as text."""
+    """Formats a time stamp as a time of day."""
     out: TextIO
     err: TextIO
 
 
 class Observation:
-    """A running command. Call `poll` at once and then every `INTERVAL_S`; all raise `CommandError`."""
+    """A running `pyovn observe`. Call `poll` immediately and then every `INTERVAL_S`. The constructor and `poll` raise `CommandError`."""
 
     def __init__(self, words: Sequence[str], around: ObserveHost) -> None:
         try:
@@ -92,7 +92,7 @@ class Observation:
         around.out.flush()
 
     def _read(self) -> Batch | None:
-        """None while a switch that has answered before is away."""
+        """Fetch new samples. Returns None while ovs-vswitchd is unreachable, or raises if it has never answered."""
         try:
             reply = self._around.ask("ovs-vswitchd", ["observe/read", self._around.name])
         except CommandError as error:
@@ -106,7 +106,7 @@ class Observation:
         return json.decode(reply, type=Batch)
 
     def close(self) -> None:
-        """Let the switch end its samples."""
+        """Tell ovs-vswitchd to stop sampling for this observer."""
         with suppress(CommandError):
             self._around.ask("ovs-vswitchd", ["observe/stop", self._around.name])
 
@@ -139,7 +139,7 @@ class Observation:
 
 
 def _is_traffic(words: Sequence[str]) -> bool:
-    """`any` is also a word for all traffic, but in the place of an end it means that end."""
+    """Whether the arguments are a TRAFFIC description. `any` could be one, but in the position of SRC or DST it means any endpoint."""
     if words[0] == ANY:
         return False
     try:

@@ -17,13 +17,15 @@ if TYPE_CHECKING:
 
 
 def select(table: str, where: Where = (), columns: Iterable[str] | None = None) -> Json:
-    """Without `columns`, the server returns all columns."""
+    """A `select` operation. Without `columns`, the server returns all columns."""
     operation = {"op": "select", "table": table, "where": list(where)}
     return operation if columns is None else {**operation, "columns": list(columns)}
 
 
 def insert(table: str, row: Json, *, name: str = "", uuid: str = "") -> Json:
-    """The transaction can refer to the row as `["named-uuid", name]`. Without a name, `uuid` becomes the row's uuid."""
+    """An `insert` operation. The transaction can refer to the row as `["named-uuid", name]`. Without a name, `uuid` becomes the
+    row's uuid.
+    """
     return {"op": "insert", "table": table, **({"uuid-name": name} if name else {"uuid": uuid}), "row": row}
 
 
@@ -32,7 +34,7 @@ def update(table: str, where: Where, row: Json) -> Json:
 
 
 def mutate(table: str, where: Where, *mutations: Any) -> Json:
-    """Each mutation is `[column, mutator, value]`."""
+    """A `mutate` operation; each mutation is `[column, mutator, value]`."""
     return {"op": "mutate", "table": table, "where": list(where), "mutations": list(mutations)}
 
 
@@ -41,5 +43,5 @@ def delete(table: str, where: Where = ()) -> Json:
 
 
 def wait(table: str, where: Where, columns: list[str], rows: list[Any], timeout_ms: int = 0) -> Json:
-    """The transaction waits until the selected rows equal `rows`, and fails after the timeout."""
+    """A `wait` operation: the transaction blocks until the selected rows equal `rows`, and fails after the timeout."""
     return {"op": "wait", "table": table, "where": list(where), "columns": columns, "rows": rows, "until": "==", "timeout": timeout_ms}

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 class Option(Value, frozen=True):
-    """An option: `--name`, its short form, whether it takes an argument, and its description and argument's name for `--help`."""
+    """The declaration of an option: long and short name, whether it takes an argument, and its help text and argument name for `--help`."""
 
     name: str
     argument: Literal["no", "required", "optional"] = "no"
@@ -22,7 +22,7 @@ class Option(Value, frozen=True):
 
 
 class Options(Value, frozen=True):
-    """A parsed command line: the arguments of each option in order ("" for an option without), and the operands."""
+    """A parsed command line: each option's arguments in order ("" where an option had none), and the operands."""
 
     values: dict[str, tuple[str, ...]]
     operands: tuple[str, ...] = ()

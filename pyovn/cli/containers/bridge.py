@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 NETWORK, CONTAINER, INTERFACE = "cni-network", "cni-container", "cni-interface"
 """The external ids by which an interface and its logical port name their attachment."""
 SECURED = "secured"
-"""The `iface-id-ver` of an interface."""
+"""The `iface-id-ver` of a container's interface. Its logical port gets this value, and so can be bound, only once it has port security."""
 INSTALLED = {"ovn-installed": "true"}
 
 
@@ -32,7 +32,7 @@ class Chassis(Value, frozen=True):
 
 
 def read_chassis(database: Database) -> Chassis:
-    """The settings of this host."""
+    """Read this host's OVN settings from its Open_vSwitch database."""
     top, bridges = database.transact(select("Open_vSwitch", "external_ids"), select("Bridge", "name"))
     ids = plain(top[0]["external_ids"]) if top else {}
     name = ids.get("system-id", "")
@@ -53,7 +53,7 @@ def check_joined(chassis: Chassis) -> None:
 
 
 def ids_of(attachment: Attachment) -> dict[str, str]:
-    """The external ids for an attachment."""
+    """The external ids that mark a row as belonging to an attachment."""
     return {NETWORK: attachment.network, CONTAINER: attachment.container, INTERFACE: attachment.interface}
 
 

@@ -26,7 +26,7 @@ class Database:
         self._client: Client | None = None
 
     def transact(self, *operations: Json, if_late: str = "") -> list[list[Json]]:
-        """The rows that each operation has selected. `if_late` is the text of the error if a `wait` times out."""
+        """Run a transaction; returns the rows of each operation. `if_late` is the text of the error if a `wait` times out."""
         name = self._target.database
         client, self._client = self._client, None
         try:
@@ -45,32 +45,33 @@ class Database:
         return [result.get("rows", []) for result in results]
 
     def rows(self, table: str, columns: str, *where: list[Any]) -> list[Json]:
-        """Some columns of the rows that meet these conditions."""
+        """Select these columns (separated by spaces) of the rows that meet the conditions."""
         return self.transact(select(table, columns, *where))[0]
 
     def close(self) -> None:
-        """End the session, if there is one."""
         if self._client:
             self._client.close()
 
 
 def select(table: str, columns: str, *where: list[Any]) -> Json:
-    """The operation; blanks separate the columns."""
+    """A `select` operation; `columns` is a space-separated list."""
     return ops.select(table, where, columns.split())
 
 
 def insert(table: str, row: Json) -> Json:
-    """The operation; `inserted(table)` refers to the row."""
+    """An `insert` operation; later operations refer to the new row as `inserted(table)`."""
     return ops.insert(table, row, name=table)
 
 
 def inserted(table: str) -> list[str]:
-    """The row that this transaction inserts into a table."""
+    """A reference to the row that this transaction inserts into `table`."""
     return ["named-uuid", table]
 
 
 def change_ports(table: str, mutator: str, port: list[str], *where: list[Any]) -> Json:
-    """The operation that inserts a port into the `ports` of a switch or bridge, or deletes it; a deleted port's row goes by itself."""
+    """The operation that inserts a port into the `ports` of a switch or bridge, or deletes it. The server garbage-collects a
+    removed port.
+    """
     return ops.mutate(table, where, ["ports", mutator, port])
 
 
@@ -106,5 +107,5 @@ def having(ids: Mapping[str, str]) -> list[Any]:
 
 
 def as_map(pairs: Mapping[str, str]) -> list[Any]:
-    """A map as the protocol has it."""
+    """The OVSDB JSON encoding of a map."""
     return ["map", [list(pair) for pair in pairs.items()]]

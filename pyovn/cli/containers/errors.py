@@ -5,9 +5,9 @@ from __future__ import annotations
 INCOMPATIBLE_VERSION, UNSUPPORTED_FIELD, INVALID_ENVIRONMENT, IO_FAILURE, DECODING_FAILURE, INVALID_CONFIG = 1, 2, 4, 5, 6, 7
 TRY_AGAIN_LATER = 11
 NOT_AVAILABLE, LIMITED_CONNECTIVITY = 50, 51
-"""Of STATUS: no container can be added; those that are there may be cut off, too."""
+"""Codes of STATUS: no container can be added; with LIMITED_CONNECTIVITY, running containers may be cut off as well."""
 IN_USE, REFUSED, NOT_AS_ADDED = 100, 101, 102
-"""The plugin's own: a name or address is taken; a database refuses a transaction; CHECK has found a difference."""
+"""Plugin-specific codes: a name or address is taken; a database refuses a transaction; CHECK has found a difference."""
 MAX_MESSAGE_LENGTH = 400
 
 

@@ -8,7 +8,7 @@ from pyovn.core.value import Value
 from pyovn.packet.address import format_mac, parse_mac
 
 MAX_NAME_BYTES = 15
-"""Of a device."""
+"""The longest name that Linux allows for a network device."""
 MIN_MTU, ETHERNET_MTU, MAX_MTU = 68, 1500, 65535
 EVERYWHERE = {4: "0.0.0.0/0", 6: "::/0"}
 """The destination of a default route, by IP version."""
@@ -40,20 +40,21 @@ if TYPE_CHECKING:
         """A network namespace. Addresses have a prefix length. A request that the kernel refuses raises `OSError`."""
 
         def link(self, name: str, /) -> Link | None:
-            """A device; None if there is none of this name."""
+            """The device with this name, or None."""
 
         def addresses(self, name: str, /) -> Sequence[str]:
             """The addresses of a device."""
 
         def routes(self, name: str, /) -> Sequence[Route]:
-            """The routes by gateways at a device."""
+            """The routes that go through a gateway on this device."""
 
         def mtu_at(self, address: str, /) -> int | None:
-            """The MTU of the device that has an address, which is without prefix length; None if none has it."""
+            """The MTU of the device that has this address (given without prefix length); None if no device has it."""
 
         def add_veth(self, name: str, peer: str, there: str, mtu: int, mac: str = "", /) -> None:
-            """Make a veth pair, all at once. `name` is here and up. `peer` is down, in the namespace of the file `there` or else here,
-            and has the Ethernet address `mac` or else a random one."""
+            """Create a veth pair atomically. `name` is in this namespace and up. `peer` is down, in the namespace whose file is `there` (by
+            default this one), and has the Ethernet address `mac` (by default a random one).
+            """
 
         def delete(self, name: str, /) -> None:
             """Delete a device, if it exists, and its peer."""
@@ -65,10 +66,10 @@ if TYPE_CHECKING:
             """Give a device an Ethernet address, unless that is empty, and set it up."""
 
         def add_address(self, name: str, address: str, /) -> None:
-            """Add an address that can be used at once."""
+            """Add an address that is usable immediately, without duplicate address detection."""
 
         def add_route(self, name: str, route: Route, /) -> None:
-            """Add a route; `FileExistsError` if its destination has one."""
+            """Add a route; raises `FileExistsError` if there is already a route to its destination."""
 
     class Host(Protocol):
         """The machine on which the container runs."""
@@ -77,7 +78,9 @@ if TYPE_CHECKING:
             """A session with a database; raises `Unreachable`."""
 
         def namespace(self, file: str = "", /) -> Namespace:
-            """The host's network namespace, or that of a file; `OSError` if the file is no namespace, or the host's."""
+            """The network namespace at path `file`, by default the host's. Raises `OSError` if the file is not a namespace, or is the
+            host's.
+            """
 
         def ask(self, daemon: str, command: str, /) -> str | None:
             """A daemon's answer to a management command; None if it does not run."""
@@ -90,17 +93,17 @@ if TYPE_CHECKING:
 
 
 def digest(*words: str) -> str:
-    """Twelve hexadecimal digits that stand for these words. Names that are made of them can be found again without any record."""
+    """A hash of these strings as twelve hexadecimal digits. Names derived from it can be recomputed, so they need not be stored."""
     return blake2s("\0".join(words).encode(errors="surrogateescape"), digest_size=6).hexdigest()
 
 
 def derived_mac(*words: str) -> str:
-    """A locally administered Ethernet address that is always the same for these words."""
+    """A locally administered Ethernet address derived from a hash of these strings."""
     return format_mac(0x02 << 40 | int(digest(*words)[:10], 16))
 
 
 def is_device_name(name: str) -> bool:
-    """Whether Linux gives a device exactly this name."""
+    """Whether Linux accepts this as a device name without altering it."""
     has_bad_character = any(character in "/:%" or character.isspace() or not character.isprintable() for character in name)
     return not has_bad_character and 0 < len(name.encode()) <= MAX_NAME_BYTES and name not in (".", "..")
 

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
 
 PORTS = "Logical_Switch_Port"
 CHASSIS, NAME = "cni-chassis", "cni-name"
-"""Further external ids of a logical port."""
+"""The external ids of a logical port that name its chassis and its container."""
 TITLE = "neutron:port_name"
 """The only external id that `ovn-nbctl show`, `ovn-trace` and other tools of OVN print as a port's name."""
 IS_UP: list[object] = ["up", "==", True]
@@ -55,9 +55,9 @@ class Switch(Value, frozen=True):
     name: str
     ports: frozenset[str]
     subnets: tuple[IPv4Network | IPv6Network, ...]
-    """One of a family, IPv4 first."""
+    """At most one subnet per IP version, IPv4 first."""
     routers: tuple[str, ...]
-    """The addresses of the routers on it."""
+    """The IP addresses of the router ports attached to the switch."""
     has_ipsec: bool
     """Whether tunnels are encrypted."""
 
@@ -84,7 +84,7 @@ class Lease(Value, frozen=True):
 
 
 def find_switch(database: Database, name: str) -> Switch:
-    """The switch of this name, with its routers."""
+    """@ found=router_ports"""
     switches, to_routers, top = database.transact(
         select("Logical_Switch", "_uuid ports other_config", named(name)),
         select(PORTS, "_uuid options", ["type", "==", "router"]),
@@ -143,13 +143,13 @@ def taken(database: Database, switch: Switch, but: str = "") -> set[str]:
 
 
 def is_full(database: Database, switch: Switch) -> bool:
-    """Whether ports have all IPv4 addresses that ovn-northd could assign. It keeps the first for a router."""
+    """Whether all IPv4 addresses that ovn-northd could assign are in use. ovn-northd reserves the first address for a router."""
     subnet = switch.subnets[0]
     return subnet.version == 4 and {str(subnet[1])}.union(taken(database, switch)).issuperset(map(str, subnet.hosts()))
 
 
 def check_wishes(database: Database, switch: Switch, wishes: AddParameters, port: str) -> None:
-    """Refuse addresses that a port cannot have on the switch, or that another port has."""
+    """Raise `CniError` if a requested address is not valid on the switch, or belongs to another port."""
     for address in wishes.addresses:
         subnet = next((subnet for subnet in switch.subnets if address in subnet), None)
         if subnet is None:
@@ -162,7 +162,7 @@ def check_wishes(database: Database, switch: Switch, wishes: AddParameters, port
 
 
 def add_port(database: Database, attachment: Attachment, chassis: str, wishes: AddParameters) -> None:
-    """The first step: a port that asks for addresses. ovn-northd takes either an Ethernet address or IP addresses as given."""
+    """The first step: create a port with dynamic addresses. A request can fix the Ethernet address or the IP addresses, but not both."""
     addresses = f"{wishes.mac} dynamic" if wishes.mac and not wishes.addresses else " ".join(("dynamic", *map(str, wishes.addresses)))
     ids = {
         **ids_of(attachment),

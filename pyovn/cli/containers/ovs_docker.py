@@ -1,4 +1,4 @@
-"""`ovs-docker`: gives a running container an interface that is a port of a bridge. It has the reference's commands and external ids."""
+"""`ovs-docker`: gives a running container an interface that is a port of a bridge. Its commands and external ids match upstream's."""
 
 from __future__ import annotations
 
@@ -93,7 +93,7 @@ class Docker:
             raise
 
     def carry_out(self, options: Options) -> None:
-        """Run a command line."""
+        """Run the command that the operands name."""
         match options.operands:
             case ("add-port", bridge, interface, container):
                 self.add_port(bridge, interface, container, options)

@@ -38,11 +38,11 @@ usage: ovn-cni reclaim [FILE...]
 """
 
 SPARE_S = 5
-"""The time for all that is not one of ADD's two waits."""
+"""Extra time for the work of ADD besides its waits for ovn-northd and ovn-controller."""
 
 
 class Plugin:
-    """Carries out one request."""
+    """Carries out one CNI request against the northbound database and the host's own database."""
 
     def __init__(self, request: Request, host: Host, env: Mapping[str, str]) -> None:
         self._request = request
@@ -52,7 +52,6 @@ class Plugin:
         self._local = Database(host.connect, Target(default_ovs_db(env), "Open_vSwitch"))
 
     def close(self) -> None:
-        """End the sessions with the databases."""
         self._northbound.close()
         self._local.close()
 
@@ -69,7 +68,7 @@ class Plugin:
         self._host.limit(2 * self._request.timeout_s + SPARE_S)
 
     def add(self) -> Json:
-        """Attach a container; returns when its packets pass. If that fails, its attachment is removed as far as possible."""
+        """Attach a container, and return once its flows are installed. On failure, the attachment is removed as far as possible."""
         request = self._request
         attachment, wishes, _, container = request.attachment, request.wishes, request.previous, self._container()
         if container.link(attachment.interface):
@@ -103,7 +102,7 @@ class Plugin:
         self._wiring().detach(attachment)
 
     def collect(self) -> None:
-        """GC: remove this host's attachments to the network but for the valid ones. One that fails does not keep the others."""
+        """GC: remove this host's attachments to the network, except the valid ones. A failure does not stop the removal of the others."""
         valid, network, wiring = self._request.valid_attachments, self._request.network, self._wiring()
         present = bridge.attachments(self._local, network) | northbound.attachments(self._northbound, network, wiring.chassis.name)
         if failures := [failure for attachment in present - valid for failure in wiring.try_to_detach(attachment)]:
@@ -141,7 +140,7 @@ class Plugin:
         yield from self._outages(attachment, {link.mac, *(address.partition("/")[0] for address in addresses)}, gateways)
 
     def _outages(self, attachment: Attachment, addresses: set[str], gateways: set[str]) -> Iterator[str]:
-        """Faults outside the container. `ovn-installed` stays when a daemon dies, so the daemons are asked."""
+        """Describe the faults outside the container. `ovn-installed` stays set when a daemon dies, so the daemons are queried directly."""
         yield from (f"{daemon} does not run" for daemon in ("ovs-vswitchd", "ovn-controller") if self._host.ask(daemon, "version") is None)
         wiring = self._wiring()
         port, device = attachment.port(wiring.chassis.name), attachment.device
@@ -177,11 +176,13 @@ COMMANDS: dict[str, tuple[Callable[[Plugin], Json | None], str]] = {
     "ADD": (Plugin.add, "0.3.0"), "DEL": (Plugin.delete, "0.3.0"), "CHECK": (Plugin.check, "0.4.0"),
     "GC": (Plugin.collect, "1.1.0"), "STATUS": (Plugin.status, "1.1.0"),
 }  # fmt: skip
-"""Each with the first version that has it."""
+"""For each CNI command, its method and the first version of the specification that has it."""
 
 
 def _add_route(container: Namespace, name: str, route: Route) -> bool:
-    """Whether the route was added: a container in several networks keeps the default route of the first."""
+    """Add a route, unless its destination has one; returns whether it did. A container in several networks keeps its first
+    default route.
+    """
     try:
         container.add_route(name, route)
     except FileExistsError:
@@ -190,7 +191,7 @@ def _add_route(container: Namespace, name: str, route: Route) -> bool:
 
 
 def run(env: Mapping[str, str], data: bytes, host: Host, out: Writer) -> int:
-    """Answer a runtime that has sent this configuration; returns the exit status."""
+    """Run the command in CNI_COMMAND with the configuration `data`, and write the JSON answer to `out`; returns the exit status."""
     command, version, status = env.get("CNI_COMMAND", ""), VERSIONS[-1], 0
     try:
         # Runtimes for versions before 1.0.0 may send nothing with VERSION.

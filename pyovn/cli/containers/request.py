@@ -24,7 +24,7 @@ VERSIONS = ("0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0")
 TIMEOUT_S = 30
 MAX_TIMEOUT_S = 3600
 MAX_BYTES, MAX_DEPTH = 1 << 20, 32
-"""Of a configuration. The largest that runtimes send is that of GC, with about 100 bytes for each container."""
+"""Limits on a configuration. The largest that runtimes send is for GC, with about 100 bytes for each container."""
 MAX_LABEL_LENGTH, MAX_DOMAIN_LENGTH = 63, 253
 
 FIELDS = {
@@ -40,7 +40,7 @@ FIELDS = {
     "dns": "passed on to the runtime, as the specification requires",
     "timeout": f"how many seconds to wait for each of ovn-northd and ovn-controller (default: {TIMEOUT_S})",
 }
-"""The plugin's fields in a configuration."""
+"""The configuration fields that the plugin defines, with their help texts."""
 OF_THE_RUNTIME = ("cniVersion", "cniVersions", "name", "type", "args", "capabilities", "runtimeConfig", "prevResult")
 TLS = {"privateKey": "private-key", "certificate": "certificate", "caCert": "ca-cert"}
 _KINDS = {str: "a string", int: "an integer", list: "a list", dict: "an object", bool: "true or false"}
@@ -81,7 +81,7 @@ class AddParameters(Value, frozen=True):
 
 
 def decode(data: bytes) -> dict[str, Any]:
-    """A configuration. Each part of it can be written as JSON again."""
+    """Parse a configuration. The result contains only values that can be encoded as JSON again."""
     if len(data) > MAX_BYTES:
         raise CniError(DECODING_FAILURE, f"the configuration is longer than {MAX_BYTES} bytes")
     try:
@@ -95,7 +95,7 @@ def decode(data: bytes) -> dict[str, Any]:
 
 
 def _check_values(top: object) -> None:
-    """Raises `ValueError` for deep nesting, and for what Python's scanner accepts beyond JSON: NaN, infinity and lone surrogates."""
+    """Raise `ValueError` for deep nesting, and for values that Python accepts but JSON does not: NaN, infinity and lone surrogates."""
     level = [top]
     for _ in range(MAX_DEPTH + 1):
         if any(type(value) is float and value - value != 0 for value in level):
@@ -151,7 +151,7 @@ class Request:
 
     @property
     def timeout_s(self) -> int:
-        """How long each wait may take. `wishes` refuses an invalid value."""
+        """The time limit of each wait. An invalid value gives the default here, and is reported by `wishes`."""
         try:
             return _number(self._config, "timeout", 1, MAX_TIMEOUT_S) or TIMEOUT_S
         except CniError:
@@ -235,7 +235,7 @@ def _field(fields: Mapping[str, Any], key: str, kind: type[T], default: T) -> T:
 
 
 def _number(fields: Mapping[str, Any], key: str, low: int, high: int) -> int:
-    """0 if it is not set."""
+    """An integer field from `low` to `high`, or 0 if it is not set."""
     number = _field(fields, key, int, 0)
     if number and not low <= number <= high:
         raise CniError(INVALID_CONFIG, f'"{key}" must be from {low} to {high}, not {number}')

@@ -18,14 +18,14 @@ if TYPE_CHECKING:
     from pyovn.cli.containers.request import Request
 
 GENEVE, VXLAN = 58, 50
-"""The bytes that a tunnel over IPv4 takes, with the Ethernet header within and OVN's option."""
+"""The overhead in bytes of a tunnel over IPv4, including the inner Ethernet header and OVN's Geneve option."""
 MORE_FOR_IPV6 = 20
 ESP = 46
-"""Of IPsec in transport mode with AES-GCM, within UDP."""
+"""The overhead in bytes of IPsec in transport mode with AES-GCM and UDP encapsulation."""
 
 
 def tunnel_mtu(host: Namespace, chassis: Chassis, switch: Switch) -> int:
-    """The longest packet that fits into each of a host's tunnels. One that has no address yet but `127.0.0.1` expects Ethernet."""
+    """The largest packet that fits into all of the host's tunnels. If the tunnel address is a loopback address, assume Ethernet's MTU."""
     headers = (VXLAN if chassis.encap_types == ("vxlan",) else GENEVE) + (ESP if switch.has_ipsec else 0)
     try:
         addresses = [address for address in map(ip_address, chassis.encap_ips) if not address.is_loopback]
@@ -47,7 +47,7 @@ def routes_for(switch: Switch, wanted: Sequence[Route] | None) -> list[Route]:
 
 
 def default_routes(gateways: Mapping[int, str]) -> list[Route]:
-    """For gateways by IP version."""
+    """A default route through each gateway; `gateways` is keyed by IP version."""
     return [Route(EVERYWHERE[version], gateway) for version, gateway in gateways.items()]
 
 

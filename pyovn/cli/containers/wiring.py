@@ -1,11 +1,10 @@
 """Creates and removes the attachments of a host.
 
-An attachment has three parts: a veth pair, a logical port, and a port on the bridge. Each is made in one step, and its name follows from
-the attachment. So DEL finds whatever an interrupted ADD has left, without any file. The logical port goes last, so no device has an
-address that is free.
+An attachment has three parts: a veth pair, a logical port, and a port on the bridge. Each is created in one step, and its name is
+derived from the attachment. So DEL finds the remains of an interrupted ADD without a state file. The logical port is deleted last, so no
+device keeps an address that could be assigned again.
 
 Runtimes do not always call DEL or GC, so `reclaim` finds the ports of containers that no longer exist. It needs no lock:
-
 - The veth pair comes first, and the kernel deletes it with the container's namespace. So if a row is read, and its device is missing
   afterwards, then that row is stale, and does not belong to an ADD in progress.
 - Rows are deleted by uuid, so a new attachment of the same name is safe.
@@ -36,11 +35,11 @@ if TYPE_CHECKING:
 
 FAILURES = (CniError, OSError, TimedOut)
 ATTEMPTS = 4
-"""To claim addresses. Only a container that requests particular addresses can make an attempt of another container fail."""
+"""How often ADD tries to claim addresses. An attempt fails only if another container has requested that particular address."""
 
 
 def as_cni_error(error: Exception) -> CniError:
-    """One of `FAILURES` with a code of the specification."""
+    """Convert one of `FAILURES` to an error with a CNI error code."""
     if isinstance(error, OSError):
         return CniError(errors.IO_FAILURE, error.strerror or str(error))
     return error if isinstance(error, CniError) else CniError(errors.TRY_AGAIN_LATER, "timed out")
@@ -63,7 +62,7 @@ class Wiring:
         self.chassis = bridge.read_chassis(local)
 
     def attach(self, attachment: Attachment, namespace: str, switch: Switch, wishes: AddParameters, mtu: int) -> Lease:
-        """Create the three parts, and configure the interface in the namespace of a file, or else in the host's."""
+        """Create the veth pair, logical port and bridge port. Configure the interface in `namespace` (a path; empty for the host's)."""
         name, inside = attachment.interface, self._host.namespace(namespace)
         # In the host's namespace, udev would replace a random Ethernet address.
         self._host.namespace().add_veth(attachment.device, name, namespace, mtu, wishes.mac)
@@ -71,7 +70,7 @@ class Wiring:
         # The switch opens the device while ovn-northd assigns addresses.
         bridge.add_port(self._local, attachment, self.chassis)
         lease = self._lease(attachment, switch, wishes)
-        # The plugin sets the addresses and routes, and the container's solicitations would be flooded to all other containers.
+        # The plugin sets addresses and routes itself, so stop router and neighbor solicitations, which would be flooded to all containers.
         inside.silence(name)
         inside.set_up(name, lease.mac)
         for address in lease.addresses:
@@ -79,7 +78,9 @@ class Wiring:
         return lease
 
     def _lease(self, attachment: Attachment, switch: Switch, wishes: AddParameters) -> Lease:
-        """If another port has claimed an assigned address, ask again with another Ethernet address, which gives another IPv6 address."""
+        """Obtain and claim addresses. If another port has claimed one, retry with a new Ethernet address, which gives a new
+        IPv6 address.
+        """
         port, asked = attachment.port(self.chassis.name), wishes
         owner = digest(self.chassis.name, attachment.network, attachment.interface, wishes.name or port)
         for attempt in range(ATTEMPTS):
@@ -110,12 +111,12 @@ class Wiring:
             northbound.check_wishes(self._northbound, switch, wishes, port)
 
     def attach_host(self, switch: Switch, mtu: int) -> dict[int, str]:
-        """Attach the host itself, unless that is done; returns its addresses by IP version. It keeps those of its earlier port."""
-        if found := self.host_addresses(switch):
-            return found
+        """Attach the host itself, if necessary; returns its addresses by IP version. A re-created port keeps its earlier addresses."""
+        if addresses := self.host_addresses(switch):
+            return addresses
         with self._host.lock():
-            if found := self.host_addresses(switch):
-                return found
+            if addresses := self.host_addresses(switch):
+                return addresses
             gateway = gateway_of(switch.name)
             port = gateway.port(self.chassis.name)
             earlier = tuple(map(ip_address, self._addresses(port, switch).values()))
@@ -174,7 +175,7 @@ class Wiring:
         return (self._host.ask("ovn-controller", CHASSIS_STATUS) or "").partition(CHASSIS_UNREGISTERED)[2]
 
     def try_to_detach(self, attachment: Attachment) -> list[CniError]:
-        """Returns the failure, if there is one. It has a time limit of its own."""
+        """Detach, with a new time limit. Returns the error in a list, or an empty list on success."""
         self._host.limit(self._timeout_s)
         try:
             self.detach(attachment)

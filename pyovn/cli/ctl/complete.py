@@ -34,7 +34,7 @@ OPTION_VALUES = {
     "format": "table list html csv json", "data": "string bare json", "wait": "none sb hv", "type": "switch port-group",
     "severity": "alert warning notice info debug", "policy": "src-ip dst-ip",
 }  # fmt: skip
-"""The possible values of options."""
+"""The values of enumerated options, by option name and separated by spaces."""
 
 FILES = frozenset(("db", "unixctl", "private-key", "certificate", "ca-cert", "bootstrap-ca-cert", "peer-ca-cert", "log-file", "pidfile"))
 """Options whose value is, or may be, a file."""
@@ -59,7 +59,7 @@ class Line:
         self.command: Command | None = None
         self.arguments: list[str] = []
         self.lost = False
-        """Whether the command does not exist."""
+        """Whether the line names an unknown command."""
         self.first = "--" not in given
         """Whether global options are still allowed."""
         self._read()
@@ -102,7 +102,7 @@ class Line:
 
 
 class Database:
-    """The database the line is about, queried when first needed."""
+    """The database that the command line addresses; it supplies the names of tables and rows."""
 
     def __init__(self, program: Program, given: list[str], env: Mapping[str, str], connect: Connect) -> None:
         session = Session(program, given, env, Silence())
@@ -114,7 +114,7 @@ class Database:
         self.rows = Rows(client, Schema(client.call("get_schema", [program.database])), program.keys)
 
     def table(self, given: str) -> Table:
-        """The table that a word names."""
+        """The table that a possibly abbreviated name refers to."""
         return find_table(self.rows.schema, given)
 
     def names(self, table: str, column: str) -> list[str]:
@@ -140,12 +140,11 @@ class Silence:
     """Discards messages during completion."""
 
     def write(self, _text: str, /) -> object:
-        """Discard the text."""
         return None
 
 
 def run(program: Program, words: list[str], env: Mapping[str, str], *, out: Writer, connect: Connect) -> int:
-    """Print the candidates for a line up to the cursor; the second word has the characters at which bash breaks words."""
+    """Print the completions. `words` holds the line up to the cursor and, optionally, the characters at which bash breaks words."""
     given = split(words[0])[1:] or [""]
     current = given.pop()
     try:
@@ -183,7 +182,7 @@ def values_of_option(name: str) -> list[str]:
 
 
 def options(line: Line) -> list[str]:
-    """The options allowed here: global ones before any other, then those of commands that accept what was given."""
+    """The options allowed here: global options, if still permitted, and those of the commands that accept the options typed so far."""
     valued = {"bool": "", "str | bool": "="}
     known = {name: valued.get(form, "=") for command in commands(line) for name, form in command.options.items()}
     if line.first and not line.local:
@@ -192,7 +191,7 @@ def options(line: Line) -> list[str]:
 
 
 def commands(line: Line) -> list[Command]:
-    """The commands that have the given options."""
+    """The commands that accept all options typed so far."""
     families = line.program.all_families()
     return [command for family in families for command in family.commands.values() if set(line.local) <= set(command.options)]
 
@@ -221,7 +220,7 @@ def table_of(line: Line, meaning: str) -> str:
 
 
 def meaning_of(program: Program, command: str, name: str) -> str:
-    """The meaning of an argument according to the program's `arguments` module; alternatives are separated by |."""
+    """The kinds of value that argument `name` takes, from the program's `arguments` module; alternatives are separated by |."""
     known: dict[str, str] = __import__(f"{program.package}.arguments", fromlist=["ARGUMENTS"]).ARGUMENTS
     family = command.partition("-")[0]
     meanings = []
@@ -232,7 +231,7 @@ def meaning_of(program: Program, command: str, name: str) -> str:
 
 
 def named(meaning: str, database: Ask) -> list[str]:
-    """The words for a meaning: the values of TABLE.COLUMN, the names of #TABLE's rows, or the words themselves."""
+    """The candidates for one kind of value: the values of TABLE.COLUMN, the names of #TABLE's rows, or a literal list of keywords."""
     if meaning.startswith("#"):
         return database().records(meaning[1:])
     table, dot, column = meaning.partition(".")
@@ -242,7 +241,7 @@ def named(meaning: str, database: Ask) -> list[str]:
 
 
 def settings(line: Line, current: str, database: Database, given: str) -> list[str]:
-    """COLUMN, COLUMN[:KEY] and COLUMN[:KEY]=VALUE of a table, as far as the current word goes."""
+    """The candidates for COLUMN, COLUMN:KEY or COLUMN[:KEY]=VALUE, depending on how much of the current word is typed."""
     table = database.table(given)
     name = line.placeholder()
     if name in ("?KEY=VALUE", "[KEY=]VALUE", "KEY|VALUE|KEY=VALUE"):
@@ -270,7 +269,7 @@ def ending(column: Column, name: str) -> str:
 
 
 def values_of_column(column: Column) -> list[str]:
-    """The possible values of a column, if they are few."""
+    """The values of a boolean or enumerated column; empty for other columns."""
     if column.type.key.kind == "boolean":
         return ["false", "true"]
     return [str(choice) for choice in column.type.key.enum or ()] if column.type.value is None else []

@@ -65,7 +65,7 @@ def pushed_down(db: Rows, spec: Spec) -> tuple[str, str, Any] | None:
 
 
 def question(db: Rows, spec: Spec) -> tuple[str, str, Any] | None:
-    """An equality as the server can evaluate it, or None."""
+    """An equality condition as (function, column, value) for the server, or None if it cannot be sent."""
     column = spec.column
     if spec.key is not None and column.type.value is not None:
         key = parse_atom(column.type.key, spec.key, db.symbols)

@@ -26,7 +26,7 @@ def get_connection(db: Rows) -> str:
 
 
 def with_rights(row: Row) -> str:
-    """A southbound connection with its access rights."""
+    """Format a southbound connection with its access rights and RBAC role."""
     return f'{"read-only" if row["read_only"] else "read-write"} role="{row["role"]}" {row["target"]}'
 
 
@@ -57,15 +57,15 @@ def set_connection(db: Rows, target: str, *targets: str, inactivity_probe: str |
 
 
 def new_connection(db: Rows, target: str) -> Row:
-    """A connection; warns of an invalid target."""
+    """Insert a Connection row, with a warning if the target's type is unknown."""
     if not target.startswith(METHODS):
         db.warnings.append((LOG_MODULES[db.schema.name], f'target type "{target}" is possibly erroneous'))
     return db.new("Connection", target=target)
 
 
 def southbound(db: Rows, words: list[str]) -> list[Row]:
-    """Connections with the words before them: role=ROLE, read-only, read-write."""
-    made: list[Row] = []
+    """Insert southbound connections. The arguments role=ROLE, read-only and read-write apply to the targets that follow them."""
+    connections: list[Row] = []
     role, read_only = "", False
     for word in words:
         if word in ("read-only", "read-write"):
@@ -75,5 +75,5 @@ def southbound(db: Rows, words: list[str]) -> list[Row]:
         else:
             connection = new_connection(db, word)
             connection["role"], connection["read_only"] = role, read_only
-            made.append(connection)
-    return made
+            connections.append(connection)
+    return connections

@@ -27,10 +27,10 @@ family = Family("Database commands")
 
 
 SETTINGS_FROM = {"find": 1, "get": 2, "set": 2, "wait-until": 2}
-"""The index of the first argument that begins with a column."""
+"""For each command, the index of its first argument of the form COLUMN[:KEY]...."""
 
 COLUMNS = {"add": slice(2, 3), "remove": slice(2, 3), "clear": slice(2, None)}
-"""Which arguments are columns."""
+"""For each command, the arguments that are plain column names."""
 
 
 def look_ahead(db: Rows, name: str, arguments: list[str], options: dict[str, Any]) -> None:
@@ -58,12 +58,11 @@ def columns_of(table: Table, given: str | None) -> list[Column]:
 
 
 def grid(db: Rows, columns: list[Column], rows: Iterable[Row]) -> Grid:
-    """Rows as a table."""
+    """These columns of the rows as a table for printing."""
     return Grid([column.name for column in columns], [[cell_of(column, row[column.name]) for column in columns] for row in rows])
 
 
 def cell_of(column: Column, value: Any) -> Cell:
-    """A column's value as a cell."""
     return cell(column, value, to_wire(column, value, lambda _uuid: False))
 
 
@@ -210,7 +209,7 @@ def too_many(operation: str, column: Column, table: Table, count: int, bound: st
 
 
 def size(column: Column, value: Any) -> int:
-    """The number of a value's members."""
+    """The number of atoms in a set, or of pairs in a map."""
     return len(value) if column.type.value is not None else len(datum.keys(column, value))
 
 
@@ -236,7 +235,7 @@ def add_members(row: Row, target: Column, members: Any) -> None:
 
 
 def count_with(column: Column, row: Row, members: Any) -> int:
-    """The number of members a column would have with these."""
+    """The size that a column would have after adding `members`."""
     held = row[column.name]
     return len({*held, *members}) if column.type.value is not None else len({*datum.keys(column, held), *members})
 

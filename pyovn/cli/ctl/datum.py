@@ -14,11 +14,10 @@ if TYPE_CHECKING:
 
 DEFAULTS = {"integer": 0, "real": 0.0, "boolean": False, "string": "", "uuid": "00000000-0000-0000-0000-000000000000"}
 OWN_UUID = "00000000-0000-4000-"
-"""The beginning of the temporary uuids of new rows, before the server assigns them."""
+"""The prefix of the temporary uuids that new rows have until the server assigns real ones."""
 
 
 def default(column: Column) -> Any:
-    """The default value of a column."""
     if column.type.is_scalar:
         return DEFAULTS[column.type.key.kind]
     return {} if column.type.is_map else of_keys(column, ())

@@ -48,7 +48,7 @@ def parse_atom(base: BaseType, given: str, symbols: dict[str, str]) -> Any:
 
 
 def token(given: str, start: int) -> tuple[str, int]:
-    """The word that begins at `start`, and its end."""
+    """The token that begins at index `start`, and the index of its end."""
     found: tuple[str, int] = _checked(next_token, given, start)
     return found
 

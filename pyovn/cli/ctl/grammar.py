@@ -64,7 +64,7 @@ class Options:
         self.leader_only = True
         self.oneline = False
         self.preview = ""
-        """`some` or `all`: print that much of the commands' effects, and commit nothing."""
+        """`some` or `all`: how much of the commands' effects --preview prints. A preview commits nothing."""
         self.json = False
         """Print the preview as JSON."""
         self.check = ""
@@ -79,13 +79,12 @@ class Options:
         self.verbose: list[str] = []
         """The arguments of -v."""
         self.wait = ""
-        """sb or hv; for ovs-vsctl "none" is --no-wait."""
+        """The value of --wait: sb or hv. For ovs-vsctl, --no-wait sets it to "none"."""
         self.daemon: dict[str, str] = {}
         """--detach and related options."""
 
 
 def global_options(program: Program) -> dict[str, bool | None]:
-    """The global options of this program."""
     return COMMON | program.global_options | (DAEMON if program.daemon_variable else {})
 
 
@@ -103,13 +102,13 @@ def parse(program: Program, argv: list[str]) -> tuple[Options, list[Call]]:
 
 
 def parse_globals(program: Program, argv: list[str]) -> tuple[Options, list[str]]:
-    """Parse the global options; the commands stay as they are."""
+    """Parse only the global options; returns them and the remaining arguments."""
     options, _, words = parse_front(program, argv)
     return options, words
 
 
 def parse_front(program: Program, argv: list[str]) -> tuple[Options, dict[str, str | bool], list[str]]:
-    """Split off the words before the first command: global options and options of that command."""
+    """Parse the options before the first command; returns the global options, that command's options, and the remaining arguments."""
     options = Options(program.waits_for)
     globals_ = global_options(program)
     known = program.options | globals_
@@ -133,7 +132,7 @@ def parse_front(program: Program, argv: list[str]) -> tuple[Options, dict[str, s
 
 
 def split(words: list[str]) -> list[list[str]]:
-    """The commands of a chain, without empty ones."""
+    """Split the arguments at each `--` into commands, and drop empty ones."""
     segments: list[list[str]] = [[]]
     for word in words:
         if word == "--":
@@ -144,7 +143,7 @@ def split(words: list[str]) -> list[list[str]]:
 
 
 def add_once(options: dict[str, str | bool], name: str, value: str | bool, given: str) -> str | bool:
-    """Raise if an option is given twice."""
+    """Return `value`, or raise `CommandError` if the option is already in `options`."""
     if name in options:
         raise CommandError(f"'{given}' option specified multiple times")
     return value

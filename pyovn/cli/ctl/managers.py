@@ -12,11 +12,11 @@ if TYPE_CHECKING:
 family = Family("Manager commands")
 
 PLACES = {"Open_vSwitch": ("Open_vSwitch", "manager_options", "vsctl"), "hardware_vtep": ("Global", "managers", "vtep_ctl")}
-"""By database: the table with the managers' row, its column, and the program's name in the log."""
+"""For each database: the table and column that list the managers, and the program's name in the log."""
 
 
 def place(db: Rows) -> tuple[Row, str, str]:
-    """The row with the managers, its column, and the program's name in the log."""
+    """The row and column that list the managers, and the program's name in the log."""
     table, column, module = PLACES[db.schema.name]
     return db.singleton(table), column, module
 
@@ -43,12 +43,12 @@ def set_manager(db: Rows, target: str, *targets: str, inactivity_probe: str | No
     """Make the database server listen on or connect to exactly these targets."""
     del_manager(db)
     row, column, module = place(db)
-    made = []
+    uuids = []
     for word in (target, *targets):
         if not word.startswith(METHODS):
             db.warnings.append((module, f'target type "{word}" is possibly erroneous'))
         manager = db.new("Manager", target=word)
         if inactivity_probe is not None:
             manager["inactivity_probe"] = int(inactivity_probe) if inactivity_probe.isdigit() else 0
-        made.append(manager.uuid)
-    row[column] = sorted(made)
+        uuids.append(manager.uuid)
+    row[column] = sorted(uuids)

@@ -5,7 +5,7 @@ may_exist: bool = False)` is `lsp-add SWITCH PORT [PARENT]` with the option --ma
 option with a value, `str | bool` one with an optional value. `*ports` accepts any number of arguments; at least one if the preceding
 parameter is its singular.
 
-A command returns what it prints: text, a table, or a row, whose uuid is known after the commit.
+A command returns its output: text, a table, or a row, whose uuid is printed after the commit.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ class Command:
         self.minimum = required if minimum is None else minimum
         self.maximum = MANY if rest else len(positional)
         self.options = {word(keyword): function.__annotations__.get(keyword, "bool") for keyword in keywords}
-        """The annotation of each option's parameter."""
+        """For each option, the type annotation of its parameter, which determines whether it takes a value."""
         self.usage = usage_line(positional, required, rest) if usage is None else usage
 
     @property
@@ -58,12 +58,12 @@ class Command:
 
 
 def word(parameter: str) -> str:
-    """A parameter's name as command lines write it."""
+    """The command-line spelling of a parameter's name: `may_exist` becomes `may-exist`."""
     return parameter.rstrip("_").replace("_", "-")
 
 
 def usage_line(positional: tuple[str, ...], required: int, rest: str) -> str:
-    """SWITCH PORT [PARENT [TAG]] …"""
+    """Build a usage line such as `SWITCH PORT [PARENT [TAG]]` from the names of a function's parameters."""
     words = [word(name).upper() for name in positional]
     line = " ".join(words[:required])
     if rest and positional and rest == positional[-1] + "s" and required == len(positional):
@@ -84,7 +84,7 @@ class Family:
         self.commands: dict[str, Command] = {}
 
     def command(self, function: Function) -> Function:
-        """Declare a command."""
+        """Decorator that registers a function as a command of this family."""
         made = Command(function)
         self.commands[made.name] = made
         return function
@@ -105,7 +105,7 @@ class Family:
 
 
 def takes(options: str) -> dict[str, bool | None]:
-    """Which options take a value, from words such as `flag`, `valued=` and `perhaps?`."""
+    """Parse an option list such as `flag required= optional?` into whether each option takes a value (None: optionally)."""
     return {word.rstrip("=?"): {"=": True, "?": None}.get(word[-1], False) for word in options.split()}
 
 
@@ -115,13 +115,13 @@ class Foresight:
     def __init__(self, text: str, refusal: str = "", guards: Sequence[Any] = ()) -> None:
         self.text = text
         self.refusal = refusal
-        """Why it must not be committed; empty if it may."""
+        """The reason why the transaction must not be committed; empty if it may be."""
         self.guards = guards
         """Operations that fail unless the rows are still those from which this result was computed."""
 
 
 class Program:
-    """One ctl program."""
+    """The declaration of a ctl program: its database, commands, options and environment variables."""
 
     def __init__(
         self,
@@ -149,14 +149,14 @@ class Program:
         self.title = title
         self.database = database
         self.families = families
-        """The modules and their commands, so that a command line loads only one."""
+        """The command names (space-separated) of each module, so that a command line imports only the modules that it needs."""
         self.package = package
         self.options = takes(options)
         """All options of commands and whether they take a value (None: optional), to split a line before commands are loaded."""
         self.global_options = takes(global_options)
         """The program's own global options."""
         self.additions = additions
-        """Options that upstream lacks. They must not make an abbreviation ambiguous that upstream accepts."""
+        """Options that upstream lacks. An abbreviation that upstream accepts must not become ambiguous because of them."""
         self.unsupported = unsupported
         """Options that are recognized but not allowed."""
         self.waits_for = waits_for
@@ -173,8 +173,7 @@ class Program:
         self.after_commit = after_commit
         """A check that runs after waiting (ovs-vsctl: interfaces that could not be opened)."""
         self.foresee = foresee
-        """Computes the result of --preview and --check for the commands that have run, given the options and the text of the file of
-        --check."""
+        """Computes the result of --preview or --check from the changed rows, the options, and the contents of the --check file."""
 
     @property
     def module_name(self) -> str:
@@ -196,5 +195,5 @@ class Program:
         return None
 
     def all_families(self) -> list[Family]:
-        """All commands, loaded; modules with the same title share a heading."""
+        """Import and return all families of commands."""
         return [self.family(module) for module in self.families]

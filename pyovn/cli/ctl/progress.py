@@ -54,7 +54,7 @@ class Progress:
             client.wait(None)
 
     def spent(self, client: Client, goal: int, started_ms: int) -> str:
-        """The time each program took (--print-wait-time)."""
+        """The report of --print-wait-time: how long each daemon took to apply the change."""
         times = TIMES[: len(self.done) + 1]
         rows = self._read(client, tuple(column for column, _ in times))
         lines = [f"\t{title}{row[column] - started_ms}ms\n" for row in rows for column, title in times]
@@ -67,7 +67,7 @@ class Progress:
 
 
 def progress_of(database: str, wait: str) -> Progress | None:
-    """The progress to wait for, if any."""
+    """The counters that this value of --wait waits on in this database; None if there is nothing to wait for."""
     if database == "OVN_Northbound" and wait in ("sb", "hv"):
         return Progress(database, "NB_Global", "nb_cfg", ("sb_cfg",) if wait == "sb" else ("sb_cfg", "hv_cfg"))
     if database == "OVN_IC_Northbound" and wait == "sb":

@@ -20,7 +20,7 @@ MIN_UUID = 4
 
 
 def likeness(name: str, given: str) -> int:
-    """3: equal; 2: equal except for case and -_; 1: `given` is a prefix; 0: no match."""
+    """How well `given` matches a name. 3: equal; 2: equal except for case and `-` versus `_`; 1: a prefix; 0: no match."""
     if name == given:
         return 3
     if not given:
@@ -59,7 +59,7 @@ def find_column(table: Table, given: str, *, writable: bool = False) -> Column:
 
 
 ASSIGNMENT = ("=",)
-"""The only operator of commands that write."""
+"""The `operators` argument of `parse_spec` for commands that assign values."""
 
 
 class Spec:
@@ -125,7 +125,7 @@ def find_record(db: Rows, table: Table, name: str) -> Row | None:
 
 
 def by_key(db: Rows, table: Table, key: Key, name: str) -> list[Row]:
-    """The rows of `table` that a name finds by one of its keys."""
+    """The rows of `table` that `name` identifies through `key`, one of the ways to name the table's rows."""
     where, column, map_key, reference = key
     if column is None:
         rows = []

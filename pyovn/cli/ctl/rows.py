@@ -43,11 +43,11 @@ class Row:
         self.base: dict[str, Any] = {"_uuid": uuid}
         """The server's values of the columns fetched so far."""
         self.written: dict[str, Any] = {}
-        """Replaced columns."""
+        """The new values of columns that this transaction replaces."""
         self.mutations: dict[str, list[tuple[str, Any]]] = {}
         """Members added to or removed from columns that were not replaced."""
         self.applied: dict[str, tuple[int, Any]] = {}
-        """By column: how many of its mutations have been read, and the value after them."""
+        """A cache for each mutated column: how many of its mutations have been applied, and the resulting value."""
 
     def __getitem__(self, column: str) -> Any:
         if column in self.written:
@@ -87,7 +87,6 @@ class Row:
             self.mutations.setdefault(column, []).append((mutator, members))
 
     def delete(self) -> None:
-        """Delete the row."""
         self.rows.touch(self)
         self.gone = True
 
@@ -145,7 +144,7 @@ class Rows:
         self.record_keys = record_keys
         """How the rows of each table can be named on the command line."""
         self.warnings: list[tuple[str, str]] = []
-        """Log entries: module and text."""
+        """Warnings to log, as (module, text) pairs."""
         self.comments: list[str] = []
         self.env: Mapping[str, str] = {}
         self.tls: Mapping[str, str] = {}
@@ -162,7 +161,7 @@ class Rows:
         self._touched: dict[str, dict[str, Row]] = {}
         self._lookups: dict[tuple[str, str, str, Any], list[Row]] = {}
         self._foreseen: dict[tuple[str, str, str, Any], list[Row]] = {}
-        """Look-ups that were prefetched with another, and that no command has made yet."""
+        """Prefetched results of look-ups that no command has made yet. They are guarded at commit only once a command uses them."""
         self.foresee: Callable[[Any], Sequence[str]] = lambda value: ()
         """Given a value that the running command looks up, returns the values that later commands will probably look up in the same way."""
         self._changed: dict[str, dict[tuple[str, str], Changed]] = {}
@@ -170,12 +169,12 @@ class Rows:
         """The changed rows in the order of their first changes."""
         self._scans: dict[str, list[Row]] = {}
         self._absent: set[str] = set()
-        """Tables that were empty and whose single row is created here."""
+        """Tables that were empty, and whose single row this transaction creates."""
         self.own: set[str] = set()
-        """The uuids of the rows inserted here."""
+        """The uuids of the rows that this transaction inserts."""
         self._inserted = 0
 
-    # Reading
+    # Reading rows
 
     def find(self, table: str, column: str, value: Any, *fetch: str) -> list[Row]:
         """The rows whose column equals `value`."""
@@ -186,7 +185,7 @@ class Rows:
         return next(iter(self.find(table, column, name)), None)
 
     def named(self, table: str, column: str, name: str, noun: str) -> Row:
-        """A row with this name in `column`; `CommandError` if the `noun` does not exist."""
+        """A row with this name in `column`. If there is none, raises `CommandError`, which calls the row a `noun`."""
         found = self.first(table, column, name)
         if found is None:
             raise CommandError(f"no {noun} named {name}")
@@ -197,7 +196,7 @@ class Rows:
         return self._lookup(table, column, "includes", member, fetch)
 
     def all(self, table: str, *fetch: str) -> list[Row]:
-        """All rows of a table; these columns are fetched together."""
+        """All rows of a table, with the columns `fetch` prefetched."""
         description = self.schema.tables[table]
         known = self._scans.get(table)
         if known is None or (known and not all(column in known[0].base for column in fetch)):
@@ -212,7 +211,7 @@ class Rows:
         return None if found is None or found.gone else found
 
     def rows(self, table: str, uuids: Iterable[str], *fetch: str) -> list[Row]:
-        """The rows that a column refers to, in its order; these columns are fetched together."""
+        """The rows with these uuids, in the same order, with the columns `fetch` prefetched."""
         description = self.schema.tables[table]
         found = [self._handle(description, uuid) for uuid in uuids]
         self.fetch(found, fetch or ("_uuid",))
@@ -231,7 +230,7 @@ class Rows:
         return self.new(table)
 
     def fetch(self, rows: Sequence[Row], columns: Sequence[str]) -> None:
-        """Fetch columns of rows, unless they are known."""
+        """Fetch these columns for the rows that lack them, and mark rows that no longer exist as gone."""
         wanting = [row for row in rows if not row.inserted and not all(column in row.base for column in columns)]
         if not wanting:
             return
@@ -247,7 +246,7 @@ class Rows:
             if not all(column in row.base for column in columns):
                 row.gone = True
 
-    # Writing
+    # Changing rows
 
     def new(self, table: str, /, uuid: str = "", **columns: Any) -> Row:
         """Insert a row; other columns hold their defaults. `uuid` is temporary until the commit."""
@@ -267,7 +266,7 @@ class Rows:
         for changed in self._changed.get(row.table.name, {}).values():
             changed.stale[row] = None
 
-    # Committing
+    # Building the transaction
 
     def operations(self) -> list[Any]:
         """The transaction: checks, then changes. Empty if nothing changes."""
@@ -342,7 +341,7 @@ class Rows:
                     operations.append(ops.wait(row.table.name, [["_uuid", "==", ["uuid", row.uuid]]], columns, [before]))
         return operations
 
-    # Talking to the server
+    # Queries to the server
 
     def _lookup(self, table: str, column: str, function: str, value: Any, fetch: Sequence[str]) -> list[Row]:
         description = self.schema.tables[table]
@@ -363,8 +362,9 @@ class Rows:
         return [row for row in cached if row.uuid not in touched] + sorted(own, key=self._order.__getitem__)
 
     def _ask(self, table: Table, column: str, function: str, values: list[Any], fetch: Sequence[str]) -> None:
-        """Make look-ups in one round trip. Those of later commands are prefetched only for names, because no command has validated their
-        values yet."""
+        """Look up `values` in one round trip. Values after the first are prefetched for later commands, and only in a `name` column,
+        because those commands have not validated them yet.
+        """
         described, wanted = table.column(column), list(dict.fromkeys(["_uuid", *fetch]))
         values = list(dict.fromkeys(values if column == "name" else values[:1]))
         answers = self._transact(
@@ -374,7 +374,7 @@ class Rows:
             self._foreseen[table.name, column, function, value] = [self._absorb(table, wire) for wire in answer]
 
     def _is_own(self, column: Column, value: Any) -> bool:
-        """Whether only rows of this transaction can have this value, because it names one of them."""
+        """Whether the value is the temporary uuid of a new row, so that no row on the server can contain it."""
         return column.type.key.kind == "uuid" and isinstance(value, str) and self.is_named(value)
 
     def _matches(self, row: Row, column: str, function: str, value: Any, was_found: bool) -> bool:

@@ -28,7 +28,7 @@ SIGALRM_STATUS = 142
 QUOTED = frozenset(' "\\\n')
 
 MAX_CHECKS = 10
-"""How often --check restarts because another client has committed meanwhile."""
+"""The most attempts at --check, which restarts whenever another client commits in the meantime."""
 
 MAX_FORESEEN = 1000
 """The number of later commands whose look-ups of names are prefetched in one round trip."""
@@ -59,7 +59,7 @@ class Session:
         self.connect: Connect
         self.status = 0
         self.warned = 1
-        """Log lines so far; the first one quotes the command line."""
+        """The sequence number of the last log line. It starts at 1, the number of the entry that quotes the command line."""
         self.options: Options
         self.calls: list[Call]
         self.client: Client
@@ -106,7 +106,7 @@ def run(
 
 
 def answer(session: Session, out: Writer, connect: Connect) -> int:
-    """Carry out the command line."""
+    """Parse and run the command line. `run` turns the exceptions into messages and exit statuses."""
     words = session.env.get(session.program.options_variable, "").split() if session.program.options_variable else []
     session.options, session.calls = grammar.parse(session.program, [*words, *session.argv])
     grammar.limit_by_environment(session.options, session.env)
@@ -132,20 +132,19 @@ def answer(session: Session, out: Writer, connect: Connect) -> int:
 
 
 def is_terminal(stream: Writer) -> bool:
-    """Whether the stream is a terminal."""
     isatty = getattr(stream, "isatty", None)
     return isatty is not None and isatty()
 
 
 def wall_ms() -> int:
-    """The time in milliseconds."""
+    """The wall-clock time in milliseconds since the epoch."""
     from datetime import UTC, datetime
 
     return int(datetime.now(UTC).timestamp() * 1000)
 
 
 def follow(session: Session, db: Rows, goal: int, started_ms: int) -> str:
-    """Wait for other programs; returns the time it took if --print-wait-time is set."""
+    """Wait until the daemons have applied the change; returns the report of --print-wait-time, if requested."""
     progress = progress_of(session.program.database, session.options.wait)
     timing = ""
     if progress is not None:
@@ -196,12 +195,12 @@ def transact(session: Session) -> tuple[Rows, str, int | None]:
             continue
         finally:
             log_warnings(session, db)
-        found = foreseen(session, db, expectations, checks := checks + 1)
-        if found is not None and (found.refusal or session.options.preview):
+        foresight = foreseen(session, db, expectations, checks := checks + 1)
+        if foresight is not None and (foresight.refusal or session.options.preview):
             output = "" if session.options.json else show(session, printed, {})
-            return db, output + found.text if session.options.preview else "", None
+            return db, output + foresight.text if session.options.preview else "", None
         operations = [] if session.options.dry_run else db.operations()
-        operations = [*found.guards, *operations] if found and operations else operations
+        operations = [*foresight.guards, *operations] if foresight and operations else operations
         if not operations and not forced(session):
             return db, show(session, printed, {}), None
         done = commit(session, operations)
@@ -250,7 +249,7 @@ def later_arguments(calls: list[Call], running: int, value: Any) -> list[str]:
 
 
 def shell_word(word: str) -> str:
-    """A word of the command line as the log quotes it."""
+    """Quote an argument for the transaction comment, if it is empty or has special characters."""
     return word if word and QUOTED.isdisjoint(word) else json_text(word)
 
 
@@ -261,8 +260,9 @@ def forced(session: Session) -> bool:
 
 
 def commit(session: Session, operations: list[Any]) -> tuple[dict[str, str], int] | None:
-    """Commit. Returns the new rows' uuids by their temporary ones and the counter to wait for, or None if the transaction has to be tried
-    again."""
+    """Send the transaction. Returns the uuids of the new rows by uuid-name and the sequence number to wait for, or None if the commands
+    must be run again.
+    """
     inserted = [operation.get("uuid-name", "") for operation in operations if operation["op"] == "insert"]
     where = [at for at, operation in enumerate(operations) if operation["op"] == "insert"]
     progress = progress_of(session.program.database, session.options.wait)

@@ -12,7 +12,7 @@ COLUMNS = {
     "OVN_Northbound": frozenset(("options", "other_config", "ipv6_ra_configs")),
     "Open_vSwitch": frozenset(("options", "other_config", "external_ids", "bfd")),
 }
-"""By database, the columns that have settings in any table; for other columns nothing is loaded."""
+"""For each database, the map columns that can hold settings. The definitions of settings are imported only if one of these is used."""
 
 
 def warn_of_settings(db: Rows, module: str) -> None:
@@ -32,7 +32,7 @@ def warn_of_settings(db: Rows, module: str) -> None:
 
 
 def _written(row: Row, columns: frozenset[str]) -> Iterator[tuple[str, dict[str, str]]]:
-    """The pairs written to a row, by column."""
+    """Yield each of these columns that the transaction changes, with its new or changed key-value pairs."""
     for column in columns & row.written.keys():
         before = row.base.get(column, {})
         yield column, {key: value for key, value in row.written[column].items() if before.get(key) != value}

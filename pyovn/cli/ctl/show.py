@@ -29,7 +29,7 @@ class Shown:
         self.name = name
         self.columns = columns
         self.referrers = referrers
-        """(table, the column to show, the column that refers to this row)"""
+        """The rows that refer to a shown row: (their table, their column to show, their column with the reference)."""
 
 
 def tree(db: Rows, root: str, tables: dict[str, Shown], filter_text: str | None) -> str:
@@ -41,7 +41,7 @@ def tree(db: Rows, root: str, tables: dict[str, Shown], filter_text: str | None)
 
 
 class Context:
-    """The database, how tables are shown, and for each table the words of which a row's text must contain one."""
+    """The inputs of one `show`: the rows, how each table is shown, and each table's filter strings, of which a row must contain one."""
 
     __slots__ = ("db", "filters", "tables")
 
@@ -52,7 +52,7 @@ class Context:
 
 
 def filters_of(db: Rows, root: str, given: str) -> dict[str, set[str]]:
-    """--filter=TABLE(WORD|WORD),…; a rule without a table applies to `root`."""
+    """Parse --filter=TABLE(WORD|WORD),… into filter strings by table; a rule without a table applies to `root`."""
     filters: dict[str, set[str]] = {}
     for rule in filter(None, given.split(",")):
         name, bracket, words = rule.partition("(")
@@ -64,7 +64,7 @@ def filters_of(db: Rows, root: str, given: str) -> dict[str, set[str]]:
 
 
 def wanted(shown: Shown) -> list[str]:
-    """The columns to fetch."""
+    """The columns that are needed to show a row."""
     return [*([shown.name] if shown.name else []), *shown.columns]
 
 
@@ -75,12 +75,12 @@ def target_of(column: Column, tables: dict[str, Shown]) -> str:
 
 
 def referred(column: Column, value: Any) -> list[str]:
-    """The rows that a value refers to."""
+    """The uuids that a column's value refers to."""
     return list(value.values()) if column.type.value is not None else keys(column, value)
 
 
 def ahead(db: Rows, rows: list[Row], table: str, tables: dict[str, Shown]) -> None:
-    """Fetch the rows that these refer to, one table at a time."""
+    """Prefetch, recursively, the rows that `rows` refer to, so that each table takes one round trip."""
     for name in tables[table].columns:
         column = db.schema.tables[table].column(name)
         target = target_of(column, tables)
@@ -90,7 +90,7 @@ def ahead(db: Rows, rows: list[Row], table: str, tables: dict[str, Shown]) -> No
 
 
 def branch(context: Context, row: Row, table: str, level: int) -> str:
-    """One row with the rows below it; nothing if the table's filter does not match."""
+    """Format a row and the rows that it refers to; empty if the table's filter does not match."""
     shown = context.tables[table]
     margin = " " * (INDENT * level)
     pieces = [f"{margin}{f'{table} {text(row.table.column(shown.name), row[shown.name])}' if shown.name else row.uuid}\n"]
@@ -104,7 +104,7 @@ def branch(context: Context, row: Row, table: str, level: int) -> str:
 
 
 def leaves(context: Context, row: Row, column: Column, level: int) -> list[str]:
-    """One column of a row: the rows it refers to, the names of rows in a map, or its value unless that is the default."""
+    """Format one column of a row: the rows it refers to, the names of rows in a map, or its value unless that is the default."""
     margin = " " * (INDENT * level)
     target = target_of(column, context.tables)
     value = row[column.name]
@@ -121,7 +121,7 @@ def leaves(context: Context, row: Row, column: Column, level: int) -> list[str]:
 
 
 def referring(db: Rows, row: Row, referrers: tuple[str, str, str]) -> list[str]:
-    """The rows that refer to this one, by name."""
+    """One line for each row that refers to `row`, with its table and name."""
     table, name, reference = referrers
     column = db.schema.tables[table].column(name)
     return [f"{table} {text(column, other[name])}" for other in db.holding(table, reference, row.uuid, name)]

@@ -58,7 +58,7 @@ def version_text(program: Program, _env: Mapping[str, str]) -> str:
 
 
 def option_words(command: Command) -> list[str]:
-    """[--flag] [--valued=X] …"""
+    """A command's options as --help shows them, such as `[--flag]` and `[--name=ARG]`."""
     forms = {"bool": "", "str | bool": "[=ARG]"}
     return [f"[--{name}{forms.get(annotation, '=ARG')}]" for name, annotation in command.options.items()]
 
@@ -94,7 +94,7 @@ def help_text(program: Program, env: Mapping[str, str]) -> str:
 
 
 def key_text(table: str, key: tuple[str, str | None, str | None, str | None]) -> str:
-    """How a row is named by one key."""
+    """Describe for --help one way to name a row of `table`."""
     where, column, map_key, reference = key
     if column is None:
         return '"."'
@@ -113,12 +113,14 @@ def commands_text(program: Program, _env: Mapping[str, str]) -> str:
 
 
 def completion_option(name: str, annotation: str) -> str:
-    """[--flag], [--valued=], [--perhaps?]"""
+    """An option in the format of --commands: `[--flag]`, `[--name=]` if it needs a value, `[--name?]` if the value is optional."""
     return f"[--{name}{ {'bool': '', 'str | bool': '?'}.get(annotation, '=') }]"
 
 
 def completion_arguments(command: Command) -> str:
-    """!REQUIRED ?OPTIONAL *ANY +SOME; within an argument, `?` precedes an optional part."""
+    """A command's arguments in the format of --commands: !REQUIRED ?OPTIONAL *ZERO-OR-MORE +ONE-OR-MORE. Within an argument, `?` precedes
+    an optional part.
+    """
     return " ".join(completion_argument(*argument) for argument in arguments_of(command.usage))
 
 

@@ -64,14 +64,14 @@ def trp_add(nb: Rows, router: str, port: str, mac: str, *rest: str, may_exist: b
     for network in networks:
         if parse_interface(network) is None:
             raise CommandError(f"{port}: invalid network address: {network}")
-    made = nb.new("Transit_Router_Port", name=port, mac=mac, tr_uuid=row.uuid, networks=sorted(set(networks)))
+    new_port = nb.new("Transit_Router_Port", name=port, mac=mac, tr_uuid=row.uuid, networks=sorted(set(networks)))
     for setting in settings:
-        assign(nb, made, setting)
-    row.insert("ports", [made.uuid])
+        assign(nb, new_port, setting)
+    row.insert("ports", [new_port.uuid])
 
 
 def check_same(existing: Row, port: str, mac: str, networks: tuple[str, ...]) -> None:
-    """Raise if the existing port differs from what trp-add --may-exist asks for."""
+    """Raise if the existing port differs from the arguments of `trp-add --may-exist`."""
     if parse_mac(existing["mac"]) != parse_mac(mac):
         raise CommandError(f"{port}: port already exists with mac {existing['mac']}")
     wanted, held = ({parse_interface(network) for network in side} for side in (networks, existing["networks"]))

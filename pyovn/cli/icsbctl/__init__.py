@@ -35,7 +35,7 @@ KEYS: dict[str, tuple[Key, ...]] = {
 
 
 def default_remote(env: Mapping[str, str]) -> str:
-    """The interconnection database on this machine."""
+    """The remote of the local interconnection southbound database."""
     return f"unix:{env.get('OVN_RUNDIR') or '/var/run/ovn'}/ovn_ic_sb_db.sock"
 
 

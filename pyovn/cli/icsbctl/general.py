@@ -28,7 +28,6 @@ def show(sb: Rows, zone: str = "") -> str:
 
 
 def by(rows: list[Row], column: str) -> list[Row]:
-    """Rows sorted by a column."""
     return sorted(rows, key=lambda row: str(row[column]))
 
 

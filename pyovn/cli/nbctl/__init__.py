@@ -65,7 +65,7 @@ OPTIONS = (
 
 
 def named(*tables: str) -> dict[str, tuple[Key, ...]]:
-    """The keys of tables whose rows have names."""
+    """Keys that identify the rows of these tables by their `name` column."""
     return {table: ((table, "name", None, None),) for table in tables}
 
 
@@ -97,12 +97,12 @@ KEYS: dict[str, tuple[Key, ...]] = {
 
 
 def default_remote(env: Mapping[str, str]) -> str:
-    """The northbound database on this machine."""
+    """The remote of the local northbound database."""
     return f"unix:{env.get('OVN_RUNDIR') or '/var/run/ovn'}/ovnnb_db.sock"
 
 
 def foresee(db: Rows, options: Options, expected: str) -> Foresight:
-    """For --preview and --check; only these options load its module."""
+    """Compute --preview or --check. The module is imported here so that other command lines start faster."""
     from pyovn.cli.nbctl import foresight
 
     return foresight.foresee(db, options, expected)

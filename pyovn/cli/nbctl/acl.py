@@ -24,7 +24,7 @@ COLUMNS = ("direction", "priority", "match", "action", "log", "name", "severity"
 
 
 def direction_of(text: str) -> str:
-    """to-lport or from-lport; a prefix is enough."""
+    """Parse a direction, to-lport or from-lport. Only the first letter is significant."""
     for direction in DIRECTIONS:
         if text and direction.startswith(text[0]):
             return direction
@@ -39,7 +39,7 @@ def priority_of(text: str) -> int:
 
 
 def entity_of(nb: Rows, name: str, kind: str | None) -> Row:
-    """The switch or port group with the ACLs."""
+    """The switch or port group with this name or uuid; `kind` is the value of --type."""
     if kind not in (None, "switch", "port-group"):
         raise CommandError(f"Invalid value '{kind}' for option --type")
     group = by_name_or_uuid(nb, "Port_Group", name) if kind != "switch" else None
@@ -58,12 +58,12 @@ def entity_of(nb: Rows, name: str, kind: str | None) -> Row:
 
 
 def order(acl: Row) -> tuple[int, int, str]:
-    """The order of lists: direction, descending priority, match."""
+    """Sort key for listing rules: direction, descending priority, match."""
     return DIRECTIONS.index(acl["direction"]), -acl["priority"], acl["match"]
 
 
 def acl_order(acl: Row) -> tuple[Any, ...]:
-    """The order of lists of ACLs: the order of evaluation."""
+    """Sort key that lists ACLs in the order of their evaluation."""
     return acl["direction"], acl["options"].get("apply-after-lb") == "true", acl["tier"], -acl["priority"], acl["match"]
 
 
@@ -80,7 +80,7 @@ def acl_list(nb: Rows, entity: str, *_more: str, all_: bool = False, type_: str 
 
 
 def acls_text(nb: Rows, owner: Row, suffix: str) -> str:
-    """The ACLs of a switch or port group."""
+    """One line for each ACL of a switch or port group, each ending in `suffix`."""
     acls = nb.rows("ACL", owner["acls"], *COLUMNS, "sample_est", "network_function_group")
     return "".join(f"{acl_line(nb, acl)}{suffix}\n" for acl in sorted(acls, key=acl_order))
 
@@ -107,7 +107,7 @@ def acl_line(nb: Rows, acl: Row) -> str:
 
 
 def label_of(text: str, action: str) -> int:
-    """The connection label of an ACL."""
+    """Parse the value of --label, which only actions that allow the packet accept."""
     if action not in ("allow", "allow-related"):
         raise CommandError('label can only be set with actions "allow" or "allow-related"')
     if not is_integer(text) or not 0 <= int(text) <= 0xFFFFFFFF:

@@ -42,7 +42,7 @@ def normal_address(text: str) -> str | None:
 
 
 def normal_prefix(text: str) -> str | None:
-    """A prefix without host bits; an address if the prefix is a single one; None if it is neither."""
+    """The canonical form of a prefix, without host bits, and without a length for a single address. None if the text is invalid."""
     found = parse_interface(text)
     if found is None:
         return None
@@ -50,17 +50,19 @@ def normal_prefix(text: str) -> str | None:
 
 
 def prefix_text(network: IPv4Network | IPv6Network) -> str:
-    """A prefix, or an address if the prefix is a single one."""
+    """Format a prefix; a single address is written without a length."""
     return str(network.network_address) if network.prefixlen == network.max_prefixlen else str(network)
 
 
 @lru_cache(65536)
 def static_addresses(text: str) -> frozenset[str]:
-    """The IP addresses of an `addresses` element that begins with an Ethernet address. Each new port is compared with all of its switch."""
+    """The IP addresses of an `addresses` element that begins with an Ethernet address. Cached, because each new address is compared with
+    those of all ports of the switch.
+    """
     parsed = parse_address_list(text)
     return frozenset(str((IPv4Address if ip.version == 4 else IPv6Address)(ip.number)) for ip in (parsed.ips if parsed else ()))
 
 
 def is_version_4(text: str) -> bool:
-    """Whether it is an IPv4 address or prefix."""
+    """Whether a valid address or prefix is IPv4."""
     return ":" not in text

@@ -32,7 +32,7 @@ def check_protocol(protocol: str) -> None:
 
 
 def copp_of(nb: Rows, name: str) -> Row:
-    """The policy with this name."""
+    """The policy with this name or uuid; raises `CommandError` if there is none."""
     found = find_copp(nb, name)
     if found is None:
         raise CommandError(f"{name}: copp {word_for(name)} not found")
@@ -66,7 +66,7 @@ def copp_del(nb: Rows, name: str, protocol: str | None = None) -> None:
 
 @family.command
 def copp_list(nb: Rows, name: str) -> str:
-    """Print the meters of policy NAME, or of all policies."""
+    """Print the meters of policy NAME."""
     row = find_copp(nb, name)
     return "".join(f"{protocol}: {meter}\n" for protocol, meter in sorted(row["meters"].items())) if row is not None else ""
 

@@ -67,7 +67,7 @@ def router_port_of(nb: Rows, name: str) -> Row:
 
 
 def word_for(name: str) -> str:
-    """Whether a row was looked for by name or by uuid, in words."""
+    """ "UUID" or "name": how an error message refers to this argument."""
     return "UUID" if is_uuid(name) else "name"
 
 
@@ -77,7 +77,9 @@ def owner(nb: Rows, table: str, column: str, row: Row) -> Row | None:
 
 
 def pairs(arguments: tuple[str, ...]) -> dict[str, str]:
-    """KEY=VALUE arguments, of which either part may be empty; words without `=` are ignored, and of equal keys the first counts."""
+    """Parse KEY=VALUE arguments, in which either part may be empty. Arguments without `=` are ignored; a repeated key keeps its first
+    value.
+    """
     split = (argument.partition("=") for argument in reversed(arguments))
     return dict(sorted({key: value for key, equals, value in split if equals}.items()))
 

@@ -1,6 +1,7 @@
 """`--preview` and `--check`: reads the whole database, and tries the transaction on a copy of it (`cli/why/preview.py`).
 
-This machine's `ovn-northd` has already compiled nearly the same rows, so it is asked first. Without it, they are compiled here.
+The local `ovn-northd` has already processed nearly the same rows, so it is asked first. If it does not answer, the logical flows are
+computed in this process.
 """
 
 from __future__ import annotations
@@ -21,7 +22,9 @@ if TYPE_CHECKING:
     from pyovn.cli.ctl.rows import Rows
 
 STATUS = ("_version", "up", "status", "is_connected")
-"""Columns that daemons write all the time, and on which no expectation depends; so are all of NB_Global but `options`."""
+"""Columns that daemons write constantly and that no expectation depends on. --check does not guard them, nor any column of NB_Global except
+`options`.
+"""
 
 
 def foresee(db: Rows, options: Options, expected: str) -> Foresight:
@@ -59,8 +62,8 @@ def _here(db: Rows, trial: dict[str, Any]) -> tuple[str, str]:
 
 def _unchanged(tables: dict[str, list[Any]]) -> list[Any]:
     """Operations that fail unless the configuration is still that of these rows."""
-    found = []
+    guards = []
     for table, rows in tables.items():
         columns = ["options"] if table == "NB_Global" else [column for column in (rows[0] if rows else ["_uuid"]) if column not in STATUS]
-        found.append(ops.wait(table, [], columns, [{column: row[column] for column in columns} for row in rows]))
-    return found
+        guards.append(ops.wait(table, [], columns, [{column: row[column] for column in columns} for row in rows]))
+    return guards

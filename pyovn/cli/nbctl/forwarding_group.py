@@ -16,7 +16,7 @@ family = Family("Forwarding group commands")
 
 @family.with_usage("SWITCH GROUP VIP VMAC PORT...", minimum=4)
 def fwd_group_add(nb: Rows, group: str, switch: str, vip: str, vmac: str, *ports: str, liveness: bool = False) -> None:
-    """Add a forwarding group, whose virtual address stands for several ports of SWITCH."""
+    """Add a forwarding group, which gives several ports of SWITCH one virtual address."""
     if not ports:
         raise CommandError("Usage : ovn-nbctl fwd-group-add group switch vip vmac child_ports...")
     if nb.find("Forwarding_Group", "name", group):

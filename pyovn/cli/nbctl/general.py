@@ -42,14 +42,14 @@ def show(nb: Rows, name: str = "") -> str:
 
 
 def pointer(nb: Rows) -> str:
-    """A hint to run `ovn-nbctl problems`, if ovn-northd has found mistakes or hosts have reported problems."""
+    """A hint to run `ovn-nbctl problems`, if ovn-northd or a host has reported problems."""
     ids: dict[str, str] = next((row["external_ids"] for row in nb.all("NB_Global", "external_ids")), {})
     count = int(ids.get("ovn-problem-count", "0")) + len(ids.get("ovn-problems", "").splitlines())
     return f"{count} problem{'s' if count > 1 else ''}: `ovn-nbctl problems` lists them\n" if count else ""
 
 
 def heading(kind: str, row: Row, alias: str) -> str:
-    """switch UUID (NAME) (aka OTHER)."""
+    """The first line of a switch or router, such as `switch UUID (NAME) (aka OTHER)`; `alias` is the external id with the other name."""
     other = row["external_ids"].get(alias)
     return f"{kind} {row.uuid} ({row['name']})" + (f" (aka {other})" if other else "") + "\n"
 
@@ -74,7 +74,7 @@ def switch_text(nb: Rows, switch: Row) -> str:
 
 
 def addresses_text(port: Row) -> str:
-    """The addresses of a port, as they were set."""
+    """The `addresses:` line of a port; empty if it has no addresses."""
     addresses = ", ".join(f'"{address}"' for address in port["addresses"])
     return f"        addresses: [{addresses}]\n" if addresses else ""
 

@@ -29,7 +29,7 @@ def member(nb: Rows, group: Row, chassis: str) -> Row | None:
 
 
 def member_of(nb: Rows, group: Row, chassis: str, name: str) -> Row:
-    """The row of a chassis in a group."""
+    """The HA_Chassis row of a chassis in the group called `name`; raises `CommandError` if there is none."""
     found = member(nb, group, chassis)
     if found is None:
         raise CommandError(f"{chassis}: ha chassis not found in {name} ha chassis group")
@@ -38,19 +38,19 @@ def member_of(nb: Rows, group: Row, chassis: str, name: str) -> Row:
 
 @family.command
 def ha_chassis_group_add(nb: Rows, group: str) -> None:
-    """Create HA chassis group GRP."""
+    """Create HA chassis group GROUP."""
     nb.new("HA_Chassis_Group", name=group)
 
 
 @family.command
 def ha_chassis_group_del(nb: Rows, group: str) -> None:
-    """Delete HA chassis group GRP."""
+    """Delete HA chassis group GROUP."""
     group_of(nb, group).delete()
 
 
 @family.command
 def ha_chassis_group_list(nb: Rows, group: str = "") -> str:
-    """Print the chassis of GRP, or of every group, with their priorities."""
+    """Print the chassis of GROUP, or of every group, with their priorities."""
     groups = [group_of(nb, group)] if group else nb.all("HA_Chassis_Group", "name", "ha_chassis")
     return "".join(group_text(nb, row) for row in groups)
 
@@ -65,7 +65,7 @@ def group_text(nb: Rows, group: Row) -> str:
 
 @family.command
 def ha_chassis_group_add_chassis(nb: Rows, group: str, chassis: str, priority: str) -> None:
-    """Add CHASSIS to GRP; the live chassis with the highest PRIORITY is active."""
+    """Add CHASSIS to GROUP; the live chassis with the highest PRIORITY is active."""
     row = group_of(nb, group)
     rank = priority_of(priority)
     held = member(nb, row, chassis)
@@ -77,7 +77,7 @@ def ha_chassis_group_add_chassis(nb: Rows, group: str, chassis: str, priority: s
 
 @family.command
 def ha_chassis_group_remove_chassis(nb: Rows, group: str, chassis: str) -> None:
-    """Remove CHASSIS from GRP."""
+    """Remove CHASSIS from GROUP."""
     row = group_of(nb, group)
     held = member_of(nb, row, chassis, group)
     row.remove("ha_chassis", [held.uuid])
@@ -86,7 +86,7 @@ def ha_chassis_group_remove_chassis(nb: Rows, group: str, chassis: str) -> None:
 
 @family.command
 def ha_chassis_group_set_chassis_prio(nb: Rows, group: str, chassis: str, priority: str) -> None:
-    """Set the priority of CHASSIS in GRP."""
+    """Set the priority of CHASSIS in GROUP."""
     row = group_of(nb, group)
     rank = priority_of(priority)
     member_of(nb, row, chassis, group)["priority"] = rank

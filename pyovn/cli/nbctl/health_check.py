@@ -19,7 +19,7 @@ PROTOCOLS = ("icmp", "tcp", "udp")
 
 
 def address_of(text: str) -> str:
-    """An IP address."""
+    """Parse the source address of a health check into its canonical form."""
     found = parse_address(text)
     if found is None:
         raise CommandError(f"{text}: Not a valid IPv4 or IPv6 address.")
@@ -27,7 +27,7 @@ def address_of(text: str) -> str:
 
 
 def target_of(text: str) -> str:
-    """The address to check."""
+    """Parse the monitored address into its canonical form. Only the error's wording differs from `address_of`."""
     found = parse_address(text)
     if found is None:
         raise CommandError(f"Not a valid IPv4 or IPv6 address {text}.")
@@ -92,7 +92,7 @@ def lsp_hc_del(nb: Rows, port: str, *uuids: str) -> None:
 
 @family.command
 def lsp_hc_list(nb: Rows, port: str) -> str:
-    """Print the health checks of PORT with their status."""
+    """Print the health checks of PORT with their options."""
     row = port_of(nb, port)
     checks = nb.rows(TABLE, row["health_checks"], "protocol", "src_ip", "port", "address", "options")
     ordered = sorted(checks, key=lambda check: (check["src_ip"], check["protocol"], check["port"] or 0))
@@ -103,7 +103,7 @@ OPTIONS = (("interval", "Interval"), ("timeout", "Timeout"), ("success_count", "
 
 
 def check_text(check: Row) -> str:
-    """One health check."""
+    """Format a health check for lsp-hc-list."""
     facts = [("Protocol", check["protocol"]), ("Source IP", check["src_ip"])]
     if check["protocol"] != "icmp":
         facts.append(("Port", check["port"]))

@@ -21,7 +21,7 @@ COLUMNS = ("name", "protocol", "vips")
 
 
 def endpoint(text: str) -> tuple[str, int] | None:
-    """An address with a port (0 if it has none), or None."""
+    """Parse ADDRESS[:PORT] into the address and the port (0 if absent); None if the text is invalid."""
     if normal_address(text) is not None:
         return text, 0
     host, colon, port = text.rpartition(":")
@@ -50,7 +50,7 @@ def vip_of(text: str) -> tuple[str, int]:
 
 
 def fault(word: str, vip: str, has_port: bool, is_four: bool) -> list[str]:
-    """The first mistake in a backend of a VIP with this IP version, with or without a port."""
+    """Check that a backend matches its VIP in IP version and in having a port. Returns a list with at most one error message."""
     found = endpoint(word)
     if found is not None and is_version_4(found[0]) != is_four:
         return [f"{word}: IP address family is different from VIP {vip}"]
@@ -60,7 +60,7 @@ def fault(word: str, vip: str, has_port: bool, is_four: bool) -> list[str]:
 
 
 def backends_of(text: str, vip: tuple[str, int]) -> str:
-    """The backends, without empty ones; all mistakes are reported together."""
+    """Validate a comma-separated list of backends, and drop empty entries. All errors are reported together."""
     words = [word for word in text.split(",") if word]
     wrong = [text for word in words for text in fault(word, vip[0], bool(vip[1]), is_version_4(vip[0]))]
     if wrong:
@@ -115,7 +115,7 @@ def lb_add(
 
 
 def plain_backends(vip: str, ips: str, protocol: str | None) -> str:
-    """The backends of an ordinary load balancer."""
+    """Validate and return the backends of a load balancer that is not a template."""
     address = vip_of(vip)
     backends = backends_of(ips, address)
     if protocol is not None and not address[1]:
@@ -124,7 +124,7 @@ def plain_backends(vip: str, ips: str, protocol: str | None) -> str:
 
 
 def template_backends(vip: str, ips: str, family: str) -> str:
-    """The backends of a template load balancer: a variable, with a variable or a number as port, or an address."""
+    """Validate and return the backends of a template load balancer. Each is an address, or a ^variable with an optional port."""
     atoms = [atom for atom in vip.split(":") if atom]
     if len(atoms) not in (1, 2):
         raise CommandError(f"{vip}: should be a template of the form: '^vip_variable[:^port_variable|:port]'.")

@@ -18,7 +18,7 @@ MAX_BAND_VALUE = 0xFFFFFFFF
 
 
 def number(text: str, what: str, low: int) -> int:
-    """A rate or burst."""
+    """Parse a meter band's rate or burst size; `what` names it in the error."""
     if not is_integer(text) or not low <= int(text) <= MAX_BAND_VALUE:
         raise CommandError(f"{what} must be in the range {low}...{MAX_BAND_VALUE}")
     return int(text)

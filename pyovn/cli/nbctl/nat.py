@@ -27,7 +27,7 @@ LAST_PORT = 65535
 
 
 def type_of(text: str) -> str:
-    """The type of a NAT rule."""
+    """Validate the TYPE argument of a NAT command."""
     if text not in TYPES:
         raise CommandError(f'{text}: type must be one of "dnat", "snat" and "dnat_and_snat".')
     return text
@@ -41,7 +41,7 @@ def external_of(text: str) -> str:
 
 
 def logical_of(kind: str, text: str, external: str) -> str:
-    """The logical address; a network is allowed for snat."""
+    """Parse LOGICAL_IP, which must have the IP version of the external address. For snat it may be a network."""
     version = "IPv4" if is_version_4(external) else "IPv6"
     found = normal_prefix(text) if kind == "snat" else normal_address(text)
     if found is None or is_version_4(found) != is_version_4(external):
@@ -63,7 +63,7 @@ def check_range(text: str) -> str:
 
 
 def split_rest(words: tuple[str, ...], portrange: bool) -> tuple[str | None, str | None, str | None]:
-    """[LOGICAL_PORT EXTERNAL_MAC] [EXTERNAL_PORT_RANGE]."""
+    """Split the optional arguments [LOGICAL_PORT EXTERNAL_MAC] [EXTERNAL_PORT_RANGE]; absent ones are None."""
     if not portrange:
         if len(words) == 1:
             raise CommandError("lr-nat-add with logical_port must also specify external_mac.")
@@ -129,7 +129,7 @@ def distributed_columns(nb: Rows, kind: str, lport: str | None, mac: str | None)
 
 
 def gateway_of(nb: Rows, router: Row, name: str, given: str | None, external: str) -> str | None:
-    """The distributed gateway port of the rule, if one has to be named."""
+    """The uuid of the port given with --gateway-port. Without that option, returns None, or raises if the gateway port is ambiguous."""
     if given is not None:
         port = router_port_of(nb, given)
         if port.uuid not in router["ports"]:
@@ -153,7 +153,7 @@ def gateway_of(nb: Rows, router: Row, name: str, given: str | None, external: st
 
 
 def settle(nb: Rows, router: Row, columns: dict[str, Any], *, may_exist: bool) -> bool:
-    """Whether the rule exists already; it is updated if --may-exist allows it."""
+    """Whether the rule exists already, in which case --may-exist updates it. Raises if it conflicts with an existing rule."""
     own, other = ("logical_ip", "external_ip") if columns["type"] == "snat" else ("external_ip", "logical_ip")
     for nat in nb.rows("NAT", router["nat"], *COLUMNS):
         ips = {name: normal_prefix(nat[name]) or nat[name] for name in (own, other)}
@@ -241,7 +241,7 @@ def lr_nat_list(nb: Rows, router: str) -> str:
 
 
 def line_text(values: list[str]) -> str:
-    """One line of the table."""
+    """Format one line of lr-nat-list, with each value cut and padded to its column's width."""
     return "".join(f"{value[:shown]:<{width}}" for value, (width, shown) in zip(values, WIDTHS)).rstrip() + "\n"
 
 

@@ -32,7 +32,7 @@ def group_of(nb: Rows, name: str) -> Row:
 
 
 def ident_of(text: str, what: str) -> int:
-    """The id of a function or group."""
+    """Parse the id of a network function or group; `what` names it in the error."""
     number = leading_integer(text)
     if number is None or not 0 < number <= 255:
         raise CommandError(f"{what} id must be between 1 and 255")

@@ -24,7 +24,7 @@ COLUMNS = ("priority", "match", "action", "nexthop", "nexthops", "options", "cha
 
 
 def nexthops_of(text: str) -> list[str]:
-    """Next hops separated by commas, all of one IP version."""
+    """Parse a comma-separated list of next hops, which must all have the same IP version."""
     hops: list[str] = []
     for word in text.split(","):
         if not word:
@@ -39,7 +39,7 @@ def nexthops_of(text: str) -> list[str]:
 
 
 def options_of(words: list[str]) -> dict[str, str]:
-    """Options, one KEY=VALUE per word; a comma is part of the value."""
+    """Parse KEY=VALUE arguments. A comma does not separate options, but is part of the value."""
     options = {}
     for word in words:
         name, _, value = word.partition("=")

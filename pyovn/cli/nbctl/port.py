@@ -19,14 +19,14 @@ ENABLED = {"enabled": True, "disabled": False}
 
 
 def enabled_of(state: str) -> bool:
-    """The boolean for an administrative state."""
+    """Parse "enabled" or "disabled"."""
     if state.lower() not in ENABLED:
         raise CommandError(f'{state}: state must be "enabled" or "disabled"')
     return ENABLED[state.lower()]
 
 
 def tag_of(text: str) -> int:
-    """A VLAN tag; 0 requests an automatic one."""
+    """Parse a VLAN tag; 0 requests an automatic one."""
     if not is_integer(text) or not 0 <= int(text) <= 4095:
         raise CommandError(f"{text}: invalid tag (must be in range 0 to 4095)")
     return int(text)
@@ -52,7 +52,7 @@ def lsp_add(nb: Rows, switch: str, port: str, parent: str | None = None, tag: st
 
 
 def check_same_port(nb: Rows, switch: Row, existing: Row, port: str, wanted: tuple[str, int | None]) -> None:
-    """Raise if the existing port differs from what lsp-add --may-exist asks for."""
+    """Raise if the existing port differs from the arguments of `lsp-add --may-exist`; `wanted` is (parent, tag)."""
     parent, tag = wanted
     home = owner(nb, "Logical_Switch", "ports", existing)
     if home is not None and home.uuid != switch.uuid:
@@ -238,7 +238,7 @@ def lsp_get_ls(nb: Rows, port: str) -> str:
 
 
 def add_typed(nb: Rows, switch: Row, port: str, wanted: tuple[str, str, str], may_exist: bool) -> None:
-    """Add a port of a special type with its option and address."""
+    """Add a router or localnet port; `wanted` is its (type, option name, option value)."""
     kind, option, value = wanted
     existing = by_name_or_uuid(nb, "Logical_Switch_Port", port)
     if existing is not None:
@@ -252,7 +252,7 @@ def add_typed(nb: Rows, switch: Row, port: str, wanted: tuple[str, str, str], ma
 
 
 def check_same_typed(nb: Rows, switch: Row, existing: Row, port: str, wanted: tuple[str, str, str]) -> None:
-    """Raise if the existing port differs from the one wanted."""
+    """Raise if the existing port is on another switch, or differs from `wanted` in its type or option."""
     kind, option, value = wanted
     home = owner(nb, "Logical_Switch", "ports", existing)
     if home is not None and home.uuid != switch.uuid:

@@ -23,7 +23,7 @@ def group_of(nb: Rows, name: str) -> Row:
 
 
 def ports_of(nb: Rows, names: tuple[str, ...]) -> list[str]:
-    """The uuids of ports."""
+    """The sorted uuids of the logical switch ports with these names."""
     return sorted({port_of(nb, name).uuid for name in names})
 
 

@@ -29,7 +29,7 @@ def set_options(nb: Rows, port: str, uuid: str | None, column: str) -> None:
 
 
 def get_options(nb: Rows, port: str, column: str) -> str:
-    """The DHCP options of a port with their network."""
+    """The line `UUID (CIDR)` for a port's DHCP options; empty if it has none."""
     options = nb.one("DHCP_Options", port_of(nb, port)[column], "cidr")
     return f"{options.uuid} ({options['cidr']})\n" if options is not None else ""
 

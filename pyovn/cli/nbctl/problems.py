@@ -1,7 +1,7 @@
-"""The command `problems`: mistakes in the northbound database, as ovn-northd finds them, rows without effect, and the problems that hosts
-report. OVN has no such command.
+"""The command `problems`: errors that ovn-northd finds in the northbound database, rows without effect, and the problems that hosts report.
+Upstream has no such command.
 
-The code of ovn-northd runs here on a copy of the database, so this also works beside a running ovn-northd.
+The code of ovn-northd runs in this process on a copy of the database, so the command works with any running ovn-northd.
 """
 
 from __future__ import annotations
@@ -41,13 +41,13 @@ def problems(nb: Rows) -> str:
     root = next(iter(copy.rows(northbound.NBGlobal).values()), None)
     # ovn-northd in this process has no chassis rows, and would remove the problems that hosts have reported.
     reported, left_out = (root.external_ids.get(key, "") if root else "" for key in ("ovn-problems", "ovn-left-out"))
-    there = southbound_rows(nb, root.options.get("mac_prefix") if root else None, HOSTS)
-    more = shown([*rows, *there])
-    compiler = Northd(copy, scratch(southbound))
-    compiler.tick(0.0)
-    lines = [f"Chassis {fact}\n" for fact in reported.splitlines()] if not there else []
+    southbound_changes = southbound_rows(nb, root.options.get("mac_prefix") if root else None, HOSTS)
+    other_problems = shown([*rows, *southbound_changes])
+    northd = Northd(copy, scratch(southbound))
+    northd.tick(0.0)
+    lines = [f"Chassis {fact}\n" for fact in reported.splitlines()] if not southbound_changes else []
     refused = (f"{printable(line)}\n" for line in left_out.splitlines())
-    return "".join((*refused, *map(problem_text, compiler.problems), *lines, *map(problem_text, more), _of_this_host(nb)))
+    return "".join((*refused, *map(problem_text, northd.problems), *lines, *map(problem_text, other_problems), _of_this_host(nb)))
 
 
 def _of_this_host(nb: Rows) -> str:

@@ -26,7 +26,7 @@ LIMITS = {
 
 
 def setting_of(text: str) -> tuple[str, int]:
-    """dscp=, rate=, burst= or mark=, with its number."""
+    """Parse a dscp=, rate=, burst= or mark= argument into its key and number."""
     key, equals, value = text.partition("=")
     if key not in LIMITS or not equals:
         raise CommandError(f'{text}: supported arguments are "dscp=", "rate=", "burst=" and "mark="')

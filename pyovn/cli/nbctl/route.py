@@ -32,7 +32,7 @@ def prefix_of(text: str) -> str:
 
 
 def policy_of(text: str | None) -> str | None:
-    """dst-ip or src-ip."""
+    """Validate the value of --policy, which is dst-ip or src-ip."""
     if text not in (None, "src-ip", "dst-ip"):
         raise CommandError(f"bad policy: {text}")
     return text
@@ -68,19 +68,19 @@ def lr_route_add(
 ) -> None:  # fmt: skip
     """Add a route to ROUTER: send packets for PREFIX to NEXTHOP, or discard them."""
     row = router_of(nb, router)
-    way = policy_of(policy) or "dst-ip"
-    where = prefix_of(prefix)
+    route_policy = policy_of(policy) or "dst-ip"
+    canonical_prefix = prefix_of(prefix)
     hop, outport = nexthop_of(nb, nexthop, port)
     several = ecmp or ecmp_symmetric_reply
     if hop == DISCARD:
         check_discard(outport, several, bfd)
     if outport and by_name_or_uuid(nb, "Logical_Router_Port", outport) is None:
         raise CommandError(f"{outport}: port name not found")
-    columns: dict[str, Any] = {"ip_prefix": where, "nexthop": hop}
+    columns: dict[str, Any] = {"ip_prefix": canonical_prefix, "nexthop": hop}
     if outport:
         columns["output_port"] = outport
     if policy is not None:
-        columns["policy"] = way
+        columns["policy"] = route_policy
     if route_table is not None:
         columns["route_table"] = route_table
     if ecmp_symmetric_reply:
@@ -89,8 +89,8 @@ def lr_route_add(
         if bfd is True and not outport:
             raise CommandError("insert entry in the BFD table failed")
         columns["bfd"] = session_of(nb, row, hop, outport, bfd).uuid
-    existing = same_routes(nb, row, where, (way, route_table or ""))
-    if not settle(existing, columns, way, several=several, may_exist=may_exist):
+    existing = same_routes(nb, row, canonical_prefix, (route_policy, route_table or ""))
+    if not settle(existing, columns, route_policy, several=several, may_exist=may_exist):
         row.insert("static_routes", [nb.new(TABLE, **columns).uuid])
 
 
@@ -105,7 +105,9 @@ def same_routes(nb: Rows, router: Row, prefix: str, wanted: tuple[str, str]) -> 
 
 
 def settle(existing: list[Row], columns: dict[str, Any], policy: str, *, several: bool, may_exist: bool) -> bool:
-    """Whether the route exists already; it is updated if --may-exist allows it."""
+    """Whether the route exists already, in which case --may-exist updates it. Raises for a conflict. `several` means that ECMP was
+    requested.
+    """
     if several:
         if any(route["nexthop"] == DISCARD for route in existing):
             raise CommandError("discard nexthop for the same ECMP route exists.")
@@ -141,12 +143,12 @@ def lr_route_del(
         row["static_routes"] = []
         return
     tests: list[Callable[[Row], bool]] = []
-    way = policy_of(policy)
-    if way is not None:
-        tests.append(lambda route: (route["policy"] or "dst-ip") == way)
-    where = prefix_of(prefix) if prefix else None
-    if where is not None:
-        tests.append(lambda route: normal_prefix(route["ip_prefix"]) == where)
+    route_policy = policy_of(policy)
+    if route_policy is not None:
+        tests.append(lambda route: (route["policy"] or "dst-ip") == route_policy)
+    canonical_prefix = prefix_of(prefix) if prefix else None
+    if canonical_prefix is not None:
+        tests.append(lambda route: normal_prefix(route["ip_prefix"]) == canonical_prefix)
     hop = nexthop_of(nb, nexthop, port)[0] if nexthop else None
     if hop is not None:
         tests.append(lambda route: (normal_address(route["nexthop"]) or route["nexthop"]) == hop)
@@ -159,7 +161,7 @@ def lr_route_del(
         row.remove("static_routes", [route.uuid for route in doomed])
     elif not if_exists:
         raise CommandError(
-            f"no matching route: policy '{way or 'any'}', prefix '{where or '(null)'}', nexthop '{hop or 'any'}', "
+            f"no matching route: policy '{route_policy or 'any'}', prefix '{canonical_prefix or '(null)'}', nexthop '{hop or 'any'}', "
             f"output_port '{port or 'any'}'."
         )
 
@@ -179,7 +181,7 @@ def lr_route_list(nb: Rows, router: str, *, route_table: str | None = None) -> s
 
 
 def order(route: Row) -> tuple[Any, ...]:
-    """The order of the list: route table, longest prefix, dst-ip before src-ip, prefix, next hop."""
+    """Sort key for lr-route-list: route table, longest prefix, dst-ip before src-ip, prefix, next hop."""
     interface = parse_interface(route["ip_prefix"])
     network = interface.network if interface is not None else None
     length = network.prefixlen if network is not None else 0
@@ -193,7 +195,7 @@ def key(route: Row) -> tuple[str, str, str]:
 
 
 def tables_text(routes: list[Row]) -> str:
-    """Sorted routes below the names of their route tables."""
+    """Format sorted routes, with a heading for each route table."""
     counts: dict[tuple[str, str, str], int] = {}
     for route in routes:
         counts[key(route)] = counts.get(key(route), 0) + 1

@@ -52,7 +52,7 @@ def lrp_add(nb: Rows, router: str, port: str, mac: str, *rest: str, may_exist: b
 
 
 def check_same(nb: Rows, router: Row, existing: Row, port: str, wanted: tuple[str, list[str], tuple[str, ...]]) -> None:
-    """Raise if the existing port differs from what lrp-add --may-exist asks for."""
+    """Raise if the existing port differs from the arguments of `lrp-add --may-exist`; `wanted` is (MAC, networks, settings)."""
     mac, networks, settings = wanted
     home = owner(nb, "Logical_Router", "ports", existing)
     if home is not None and home.uuid != router.uuid:

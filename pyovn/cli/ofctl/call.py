@@ -47,14 +47,14 @@ class OfctlWorld(Value, frozen=True):
     """Writes output. Bytes that are not text come as surrogate escapes."""
     err: Callable[[str], object]
     now: Callable[[], float]
-    """Seconds since 1970."""
+    """Returns the time in seconds since 1970."""
     log: Callable[[str, str, str], object] | None = None
-    """Takes module, level and text; without it, the log goes to `err`."""
+    """Logs a message, given its module, level and text. If this is None, the log goes to `err`."""
     serve: Callable[[Any], int] | None = None
     """Runs a `SwitchWatcher` as a daemon; without it, `monitor` and `snoop` print until their session ends."""
     is_terminal: bool = False
     colors: str = ""
-    """The variable OVS_COLORS."""
+    """The value of the environment variable OVS_COLORS."""
 
 
 class _AskedNames(dict[int, str]):
@@ -72,7 +72,7 @@ class _AskedNames(dict[int, str]):
 
 
 class OfctlCall:
-    """A command with its arguments, of which the first is the switch if it needs one."""
+    """One invocation of an `ovs-ofctl` command. If the command needs a switch, the first argument names it."""
 
     def __init__(self, words: Sequence[str], options: OfctlOptions, world: OfctlWorld) -> None:
         self.words, self.options, self.world = words, options, world
@@ -86,22 +86,22 @@ class OfctlCall:
         self._names: dict[int, str] | None = None
 
     def word(self, at: int, otherwise: str = "") -> str:
-        """An optional argument."""
+        """The argument at index `at`, or `otherwise` if it was not given."""
         return self.words[at] if at < len(self.words) else otherwise
 
     def log(self, module: str, level: str, text: str) -> None:
-        """Write a line of the log."""
+        """Log a message. Without a log function, everything except debug messages goes to the standard error."""
         if self.world.log:
             self.world.log(module, level, text)
         elif level != "DBG":
             self.world.err(f"{module}|{level}|{text}\n")
 
     def text(self, name: str) -> str:
-        """The text of a file."""
+        """Read a file as UTF-8, without a byte order mark."""
         return self.world.read(name).decode(errors="replace").removeprefix("\ufeff")
 
     def connect(self, usable: int = ANY_FORMAT, suffix: str = "mgmt") -> OpenFlowClient:
-        """Open a session in a version that has one of these flow formats."""
+        """Open a session in an OpenFlow version that supports one of the flow formats in the bit mask `usable`."""
         try:
             return self._connect(versions_of(self.options.formats_for(usable)), suffix)
         except NoCommonVersion as problem:
@@ -158,7 +158,9 @@ class OfctlCall:
 
 
 def dump_one(call: OfctlCall, request: Message, is_wanted: Callable[[Any], bool] | None) -> None:
-    """Print the wanted entries of a reply, or all: in most versions, a switch cannot be asked for one port or one group."""
+    """Print the entries of a reply that pass `is_wanted` (all if it is None). Most OpenFlow versions cannot request a single port
+    or group.
+    """
     for data in call.connect().replies(request):
         if is_wanted and data[1] != ERROR_TYPE:
             version, xid, reply = decode(data)

@@ -35,8 +35,10 @@ if TYPE_CHECKING:
 
 
 def read_lines(call: OfctlCall, name: str, parse: Callable[[str], tuple[Parsed, int]]) -> tuple[list[Parsed], int]:
-    """The parsed lines of a file, and the flow formats that can express all of them. ValueError names the line and column of a mistake."""
-    found, formats = [], ANY_FORMAT
+    """Parse the lines of a file; also returns the flow formats that can express all of them. A ValueError gives the line and column of an
+    error.
+    """
+    results, formats = [], ANY_FORMAT
     for number, line in enumerate(call.text(name).split("\n"), 1):
         bare = line.partition("#")[0].rstrip()
         if not bare or bare.startswith(("NXST_", "OFPST_")):
@@ -45,9 +47,9 @@ def read_lines(call: OfctlCall, name: str, parse: Callable[[str], tuple[Parsed, 
             parsed, usable = parse(bare)
         except ValueError as error:
             raise ValueError(f"{name}:{number}:{getattr(error, 'offset', 0) + 1}: {error}") from error.__cause__
-        found.append(parsed)
+        results.append(parsed)
         formats &= usable
-    return found, formats
+    return results, formats
 
 
 def first_word(line: str, meanings: Mapping[str, Kind], otherwise: Kind) -> tuple[str, Kind]:
@@ -78,7 +80,7 @@ def send_changes(call: OfctlCall, messages: Sequence[Message], usable: int, *, b
 
 
 def deliver(call: OfctlCall, client: OpenFlowClient, messages: Sequence[Any], *, bundled: bool) -> None:
-    """Send messages; in a bundle, none takes effect if one fails. `-mmmmm` prints the bytes of flow commands outside one."""
+    """Send messages. In a bundle, none takes effect if one fails. Outside a bundle, `-mmmmm` also prints the bytes of each flow mod."""
     if not bundled:
         client.send_checked(*messages)
         if call.options.verbosity >= 5:

@@ -23,13 +23,13 @@ if TYPE_CHECKING:
         """The methods of a socket that the client uses; they may raise OSError."""
 
         def sendall(self, data: bytes, /) -> object:
-            """Send bytes."""
+            """Send all of the bytes."""
 
         def recv(self, size: int, /) -> bytes:
             """Wait for bytes. The result is empty at the end of the stream."""
 
         def close(self) -> None:
-            """End the stream."""
+            """Close the connection."""
 
 
 ERROR_TYPE, ECHO_REQUEST_TYPE = 1, 2
@@ -47,7 +47,7 @@ class Refusal(Exception):
 
 
 class NoCommonVersion(Unreachable):
-    """The switch has only the versions `offered`."""
+    """Version negotiation failed; `offered` has the switch's OpenFlow versions."""
 
     def __init__(self, remote: str, ours: Sequence[int], offered: Sequence[int]) -> None:
         we, peer = (", ".join(VERSION_NAMES.get(version, hex(version)) for version in each) for each in (ours, offered))
@@ -56,7 +56,9 @@ class NoCommonVersion(Unreachable):
 
 
 class OpenFlowClient:
-    """A session with a switch. `Unreachable` says why there is none, or why it ended. `tap` gets the direction and bytes of messages."""
+    """An OpenFlow session with a switch. Methods raise `Unreachable` if it cannot be opened or has ended. `tap` is called with the
+    direction and bytes of each message.
+    """
 
     def __init__(
         self, stream: ByteStream, remote: str, versions: Sequence[int] = (OF15,), *, xids: Iterator[int] | None = None,
@@ -67,7 +69,7 @@ class OpenFlowClient:
         """The names of the preferred message encodings."""
         self._xids, self._tap, self._bytes = xids or iter(range(1, ONES32)), tap, bytearray()
         self.unasked: list[bytes] = []
-        """Messages that came while the client waited for others."""
+        """Unsolicited messages that arrived while the client waited for a reply."""
         self.send(self.encode(Hello(tuple(versions))))
         offered = self.decode(self._next(), Hello).versions
         self.version = max(set(versions) & set(offered), default=0)
@@ -80,7 +82,7 @@ class OpenFlowClient:
         return encode(message, self.version, next(self._xids), self.prefer)
 
     def decode(self, data: bytes, kind: type[Reply]) -> Reply:
-        """A reply that must be of this kind. Raises `Refusal` for an error."""
+        """Decode a reply that must be of this type. Raises `Refusal` for an error message."""
         try:
             if data[1] == ERROR_TYPE:
                 raise Refusal(data)
@@ -120,13 +122,15 @@ class OpenFlowClient:
         return []
 
     def take_errors(self) -> list[bytes]:
-        """The errors among the unsolicited messages."""
+        """Remove and return the errors among the unsolicited messages."""
         errors = [data for data in self.unasked if data[1] == ERROR_TYPE]
         self.unasked = [data for data in self.unasked if data[1] != ERROR_TYPE]
         return errors
 
     def send_checked(self, *messages: Message) -> None:
-        """Send messages, none if one cannot be encoded. Raises `Refusal` for the first that failed."""
+        """Send messages and wait until they are processed; nothing is sent if one cannot be encoded. Raises `Refusal` for the
+        first error.
+        """
         if errors := self.errors_for([self.encode(message) for message in messages]):
             raise Refusal(errors[0])
 
@@ -141,7 +145,6 @@ class OpenFlowClient:
         return [flow for reply in replies for flow in reply.flows]
 
     def close(self) -> None:
-        """Close the session."""
         self.stream.close()
 
     def send(self, *messages: bytes) -> None:
@@ -155,7 +158,6 @@ class OpenFlowClient:
                 self._tap("sent (Success)", data)
 
     def answer_echo(self, data: bytes) -> None:
-        """Answer an echo request."""
         self.send(bytes([data[0], ECHO_REQUEST_TYPE + 1]) + data[2:])
 
     def receive(self) -> None:
@@ -169,7 +171,7 @@ class OpenFlowClient:
         self._bytes += data
 
     def take(self) -> bytes:
-        """The next message if all of it has been received, else no bytes."""
+        """Remove and return the next message from the buffer; empty if it is not yet complete."""
         size = int.from_bytes(self._bytes[2:4])
         if len(self._bytes) < max(size, HEAD.size):
             return b""

@@ -49,8 +49,8 @@ def _on_switch(client: OpenFlowClient, chosen: int) -> list[FlowMod]:
 
 
 def _without_equals(wanted: list[FlowMod], here: list[FlowMod]) -> tuple[list[FlowMod], list[FlowMod]]:
-    """Omit the flows that are equal as values, which is much faster than comparing their texts. Of several wanted flows with the same
-    table, priority and match, the last counts.
+    """Drop the flows that are equal as values from both lists, which is much faster than comparing their texts. If several wanted flows
+    have the same table, priority and match, the last one counts.
     """
     places = [{(each.table % ALL_TABLES, each.priority, each.match): each for each in flows} for flows in (wanted, here)]
     equal = {place for place, flow in places[0].items() if place in places[1] and _compared(flow) == _compared(places[1][place])}

@@ -1,4 +1,4 @@
-"""The commands of ovs-ofctl that print and make messages without a switch."""
+"""The commands of ovs-ofctl that decode and encode OpenFlow messages without a switch."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def digits_of(data: bytes) -> str:
 
 
 def format_time(seconds: float) -> str:
-    """`2026-03-01 12:00:00.123`, in UTC."""
+    """Format a time stamp in UTC, such as `2026-03-01 12:00:00.123`."""
     from datetime import UTC, datetime
 
     return datetime.fromtimestamp(seconds, UTC).isoformat(" ", "milliseconds").removesuffix("+00:00")

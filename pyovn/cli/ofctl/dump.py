@@ -29,7 +29,7 @@ def _request(call: OfctlCall, kind: type[FlowSelection]) -> tuple[OpenFlowClient
 
         flow, usable = flow_of(call, call.words[1], FlowCommand.DELETE)
         request = kind(flow.match, flow.table, flow.out_port, flow.out_group, flow.cookie, flow.cookie_mask)
-    # Unlike a command, a request can name a table in every format.
+    # Unlike a flow mod, a statistics request can name a table in every flow format.
     client, chosen = call.connect_for_flows(usable | usable >> 1 & (PLAIN10 | NXM10), dumping=True)
     return client, replace(request, is_plain=bool(chosen & PLAIN))
 
@@ -65,7 +65,7 @@ def _print(call: OfctlCall, lines: str) -> None:
 
 
 def _sort_key(name: str, sign: int) -> Callable[[FlowStats], tuple[bool, int]]:
-    """Flows that do not match on a field come last, in both directions."""
+    """The sort key for one --sort or --rsort field. Flows that do not match on the field come last in both directions."""
     if name.lower() in ("priority", "table"):
         return lambda flow: (False, sign * getattr(flow, name.lower()))
     if name not in FIELDS:

@@ -14,7 +14,9 @@ if TYPE_CHECKING:
 
 
 def flow_of(call: OfctlCall, text: str, command: FlowCommand | None) -> tuple[FlowMod, int]:
-    """A flow with its formats. Without a command, it is added unless its first word says otherwise."""
+    """Parse a flow; also returns the flow formats that can express it. If `command` is None, an optional first keyword gives it (default:
+    add).
+    """
     if command is None:
         text, command = first_word(text, flow_parse.FLOW_COMMANDS, FlowCommand.ADD)
     flow, formats = flow_parse.parse_flow(text, command, call.names)
@@ -27,7 +29,9 @@ def _from_file(call: OfctlCall, command: FlowCommand) -> None:
 
 
 def flows_to_send(call: OfctlCall, command: FlowCommand | None) -> tuple[list[FlowMod], int]:
-    """The flows in the command's file, and their formats. Only a bundle can be undone, so other flows are checked against the switch."""
+    """Parse the command's file of flows; also returns their usable formats. Only a bundle is atomic, so without --bundle each flow is first
+    checked against the switch's groups, meters and tunnel options.
+    """
     from pyovn.cli.ofctl.inventory import SwitchInventory
 
     inventory = SwitchInventory(call)

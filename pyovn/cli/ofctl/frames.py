@@ -1,4 +1,4 @@
-"""The commands of ovs-ofctl that make and read frames and capture files."""
+"""The commands of ovs-ofctl that compose and parse frames and capture files."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The commands of ovs-ofctl about groups."""
+"""The commands of ovs-ofctl that change and print OpenFlow groups."""
 
 from __future__ import annotations
 
@@ -19,7 +19,9 @@ if TYPE_CHECKING:
 
 
 def group_of(call: OfctlCall, text: str, command: GroupCommand | None) -> tuple[GroupMod, int]:
-    """A group with its formats. Without a command, it is added unless its first word says otherwise."""
+    """Parse a group; also returns the formats that can express it. If `command` is None, an optional first keyword gives it
+    (default: add).
+    """
     if command is None:
         text, command = first_word(text, group_parse.GROUP_COMMANDS, GroupCommand.ADD)
     return group_parse.parse_group(text, command, call.names)

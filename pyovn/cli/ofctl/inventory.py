@@ -28,7 +28,7 @@ class SwitchInventory:
         self._call = call
 
     def check(self, flow: FlowMod, line: str) -> None:
-        """Raise a `PlacedError` if the flow of this line needs something that is missing."""
+        """Raise a `PlacedError` if the flow on this line uses a group, meter or tunnel option that the switch lacks."""
         for action in nested(flow.actions):
             if type(action) is Group and self._groups is not None and action.group_id not in self._groups:
                 raise _missing(line, "group", OpenFlowError(Fault.OFPBAC_BAD_OUT_GROUP, f"group {action.group_id} does not exist"))

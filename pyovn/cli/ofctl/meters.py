@@ -1,4 +1,4 @@
-"""The commands of ovs-ofctl about meters."""
+"""The commands of ovs-ofctl that change and print meters."""
 
 from __future__ import annotations
 

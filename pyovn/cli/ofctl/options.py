@@ -55,7 +55,7 @@ _FALLBACKS = (OF10, OF13, OF14, OF15, OF12, OF11)
 
 
 class OfctlOptions:
-    """A parsed command line; ValueError says what is wrong with it."""
+    """The parsed options of ovs-ofctl. The constructor raises ValueError for an invalid command line."""
 
     def __init__(self, argv: Sequence[str]) -> None:
         self.given, self.operands = getopt(_TAKES, SHORT, argv)
@@ -63,7 +63,7 @@ class OfctlOptions:
         self.verbosity = self.given.count(("more", ""))
         self.is_debugging = any(name == "verbose" and not value.startswith("PATTERN") for name, value in self.given)
         self.is_pinned = "protocols" in self or "flow-format" in self
-        """Whether the user has chosen versions or formats."""
+        """Whether -O or -F was given, which rules out falling back to another OpenFlow version."""
         self.formats = self._formats()
         timeout = self.values.get("timeout", "1")
         if not timeout.isdecimal() or not 0 < int(timeout) < 1 << 31:
@@ -79,7 +79,7 @@ class OfctlOptions:
         return next((name for name, _ in reversed(self.given) if name in names), "")
 
     def among(self, usages: Sequence[str]) -> list[tuple[str, str]]:
-        """The given options of a group."""
+        """The (name, value) pairs of the given options that belong to `usages`, such as `TLS_OPTIONS`."""
         return [(name, value) for name, value in self.given if _USAGES[name] in usages]
 
     def is_colored(self, is_terminal: bool) -> bool:

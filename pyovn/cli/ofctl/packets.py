@@ -31,7 +31,7 @@ def _frame(text: str) -> bytes:
 
 
 def packet_of(call: OfctlCall, text: str, command: None = None) -> tuple[PacketOut, int]:
-    """Parse `in_port=PORT packet=HEX actions=ACTIONS`, with further fields that are in no header; returns its formats, too."""
+    """Parse `in_port=PORT packet=HEX actions=ACTIONS`, with optional pipeline fields; also returns the flow formats that can express it."""
     head, tail = split_actions(text)
     slots: dict[int, tuple[int, int]] = {}
     frames = []

@@ -1,4 +1,4 @@
-"""The commands of ovs-ofctl about ports and their queues."""
+"""The commands of ovs-ofctl for ports and their queues."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ _FEATURES = {
     "up": PortConfig.DOWN, "stp": PortConfig.NO_STP, "receive": PortConfig.NO_RECV, "receive-stp": PortConfig.NO_RECV_STP,
     "flood": PortConfig.NO_FLOOD, "forward": PortConfig.NO_FWD, "packet-in": PortConfig.NO_PACKET_IN,
 }  # fmt: skip
-"""For each word of `mod-port`, the bit that it clears; with `no-`, it sets it."""
+"""For each keyword of `mod-port`, the configuration bit that it clears. With the prefix `no-`, the keyword sets that bit."""
 
 
 def _port(call: OfctlCall) -> int:

@@ -59,7 +59,6 @@ def option_help() -> Iterator[tuple[str, str]]:
 
 
 def help_text() -> str:
-    """The text of --help."""
     lines = [f"{NAME}: shows and changes the flows of an OpenFlow switch", f"usage: {NAME} [OPTIONS] COMMAND [ARG...]", "", "Commands:"]
     lines += _entries(map(usage_of, COMMANDS))
     lines += ["", "SWITCH is the name of a bridge, or a remote such as unix:FILE or tcp:HOST[:PORT].", "", "Options:"]

@@ -1,4 +1,4 @@
-"""The commands of ovs-ofctl about a switch as a whole."""
+"""The commands of ovs-ofctl that query, configure or probe a switch as a whole."""
 
 from __future__ import annotations
 

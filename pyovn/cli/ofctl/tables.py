@@ -1,4 +1,4 @@
-"""The commands of ovs-ofctl about flow tables."""
+"""The commands of ovs-ofctl that print and configure flow tables."""
 
 from __future__ import annotations
 
@@ -79,9 +79,11 @@ def _levels(text: str) -> tuple[int, int, int]:
 
 def _switch(client: OpenFlowClient, table: int, bit: int, is_on: bool, levels: tuple[int, int, int] | None) -> None:
     """Set or clear one configuration bit of a table. The message replaces all bits, so the others are read first."""
-    found = [each for reply in client.ask(TableDescRequest(), TableDescReply) for each in reply.tables if table in (_ALL, each.table)]
+    descriptions = [
+        each for reply in client.ask(TableDescRequest(), TableDescReply) for each in reply.tables if table in (_ALL, each.table)
+    ]
     changes = []
-    for old in found or [TableDesc(table)]:
+    for old in descriptions or [TableDesc(table)]:
         config = old.config | bit if is_on else old.config & ~bit
         down, up, _ = levels or old.vacancy or (0, 0, 0)
         changes.append(TableMod(old.table, None, config, None, (down, up, 0) if config & VACANCY_EVENTS else None))
