@@ -12,7 +12,7 @@ _clearers: list[Callable[[], None]] = []
 
 
 def clearable_cache(size: int) -> Callable[[F], F]:
-    """Like `lru_cache`, and subject to `clear_caches`."""
+    """Like `lru_cache`, but `clear_caches` also empties the cache."""
 
     def decorate(function: F) -> F:
         cached = lru_cache(size)(function)
@@ -23,6 +23,6 @@ def clearable_cache(size: int) -> Callable[[F], F]:
 
 
 def clear_caches() -> None:
-    """Forget all results."""
+    """Empty every cache that was declared with `clearable_cache`."""
     for clear in _clearers:
         clear()

@@ -19,7 +19,7 @@ class Counter:
 
     @property
     def total(self) -> int:
-        """Its own count and those of its parts."""
+        """The count of this counter plus the totals of its `parts`."""
         return self.count + sum(part.total for part in self.parts)
 
 

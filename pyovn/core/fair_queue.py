@@ -25,11 +25,10 @@ class RoundRobin(Generic[Item]):
         return (item for queue in self._queues.values() for item in queue)
 
     def count(self, key: Hashable) -> int:
-        """The number of items with a key."""
         return len(self._queues.get(key, ()))
 
     def append(self, key: Hashable, item: Item) -> None:
-        """Add an item behind the others with its key."""
+        """Add an item at the end of its key's queue."""
         if key not in self._queues:
             self._queues[key] = deque()
         self._queues[key].append(item)
@@ -42,7 +41,7 @@ class RoundRobin(Generic[Item]):
         return self._remove(key)
 
     def pop_longest(self) -> Item:
-        """Remove the oldest item of the key that has the most."""
+        """Remove and return the oldest item of the longest queue."""
         return self._remove(max(self._queues, key=self.count))
 
     def _remove(self, key: Hashable) -> Item:
@@ -70,7 +69,7 @@ class FairQueue(Generic[Item]):
         return self._length
 
     def append(self, port: Hashable, destination: Hashable, item: Item) -> Item | None:
-        """Add an item. If the queue is full, returns the item that makes room: one of the busiest destination of the busiest port."""
+        """Add an item. If the queue was full, drop and return the oldest item for the busiest destination of the busiest port."""
         if port not in self._ports:
             self._ports[port] = RoundRobin()
         self._ports[port].append(destination, item)

@@ -13,7 +13,7 @@ class Task(Protocol):
         """Do all work that is possible at `now` without waiting; returns True if other tasks may have new work."""
 
     def due(self) -> float:
-        """When a turn is needed even if nothing happens, in seconds of the loop's clock."""
+        """The time, in seconds on the loop's clock, at which the task needs a turn even if no event arrives."""
 
 
 class TaskLoop(Protocol):
@@ -29,4 +29,4 @@ class TaskLoop(Protocol):
         """Remove a task, if it was added."""
 
     def post(self, call: Callable[[], None]) -> None:
-        """Call `call` from the loop."""
+        """Schedule `call` to be run by the loop."""

@@ -26,7 +26,7 @@ class Machine(Protocol):
         """The absolute time, in seconds, at which `tick` next has something to do; `NEVER` if nothing is planned."""
 
     def take(self) -> list[Any]:
-        """The effects wanted since the last call, in order; they are handed over once."""
+        """Return and clear the effects produced since the last call, in order."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,4 +77,4 @@ class Slow:
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """An event for `receive`: the peer has taken bytes that had to wait for it, so it is alive."""
+    """An event for `receive`: the peer has read some of the buffered output, so it is alive."""

@@ -15,7 +15,9 @@ EXPIRING = "list-expiring-certificates"
 REVOCATION_FILE = "ovsdb-server/get-revocation-file"
 """The command by which `ovn-ctl remove-host` learns whether a server refuses revoked certificates."""
 CHASSIS_STATUS, CHASSIS_READY, CHASSIS_FAILED = "chassis-status", "ready", "failed: "
-"""The command by which ovn-controller tells whether its host is a usable chassis, its answer if so, and how a lasting failure begins."""
+"""The command that reports whether ovn-controller's host is a usable chassis, its reply if so, and the prefix of its reply after a lasting
+failure.
+"""
 CHASSIS_UNREGISTERED = f"{CHASSIS_FAILED}not registered: "
 
 
@@ -31,17 +33,17 @@ class Later:
     text: str = ""
     problem: str = ""
     is_abandoned: bool = False
-    """The client has disconnected."""
+    """Whether the client disconnected before the command finished."""
     parts: deque[str] = field(default_factory=deque)
-    """In place of `text`: output that may be too long to be sent in one turn."""
+    """The output in pieces, used instead of `text` when it may be too long to send in one loop iteration."""
 
     def finish(self, problem: str = "") -> None:
-        """The command has ended, successfully unless there is a problem."""
+        """Mark the command as finished. A non-empty `problem` is its error message."""
         self.done, self.problem = True, problem
 
 
 class Structured(str):
-    """A command's output that has another form for `--format json`."""
+    """A command's text output, with the equivalent for `--format json` in `value`."""
 
     value: object
 
@@ -52,7 +54,7 @@ Handler = Callable[[list[str]], "str | Later"]
 
 @dataclass(frozen=True, slots=True)
 class Command:
-    """A command with its numbers of arguments."""
+    """A management command, with its usage text and the number of arguments that it accepts."""
 
     name: str
     usage: str
@@ -72,7 +74,7 @@ class Commands:
         self.by_name[name] = Command(name, usage, min_args, max_args, handler)
 
     def call(self, name: str, arguments: list[str]) -> str | Later:
-        """Run a command; `CommandError` is worded as in Open vSwitch."""
+        """Run a command. An unknown name or a wrong argument count raises `CommandError` with Open vSwitch's wording."""
         command = self.by_name.get(name)
         if command is None:
             raise CommandError(f'"{name}" is not a valid command (use "list-commands" to see a list of valid commands)')

@@ -81,5 +81,5 @@ def lock_file_of(path: str) -> str:
 
 
 def in_folder(folder: str, name: str) -> str:
-    """`name` itself if it is absolute, otherwise in `folder`."""
+    """Resolve `name` relative to the directory `folder`; an absolute name is returned unchanged."""
     return name if name.startswith("/") else f"{folder.rstrip('/')}/{name}"

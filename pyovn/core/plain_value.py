@@ -108,19 +108,19 @@ class EnumKind(type):
 
     def __new__(kind, name: str, bases: tuple[type, ...], space: dict[str, Any]) -> EnumKind:
         """Make a member of each plain value in the class's body."""
-        made = super().__new__(kind, name, bases, space)
-        made.__members__, made.by_value = {}, {}
-        members, by_value = made.__members__, made.by_value
-        for word, value in space.items():
-            if word[0] != "_" and type(value) in (int, str, tuple):
-                members[word] = by_value[value] = by_value.get(value) or made.member(word, value)
+        enumeration = super().__new__(kind, name, bases, space)
+        enumeration.__members__, enumeration.by_value = {}, {}
+        members, by_value = enumeration.__members__, enumeration.by_value
+        for member_name, value in space.items():
+            if member_name[0] != "_" and type(value) in (int, str, tuple):
+                members[member_name] = by_value[value] = by_value.get(value) or enumeration.member(member_name, value)
         # Setting a class attribute invalidates Python's attribute cache for the class, so the members are set last.
-        for word, member in members.items():
-            setattr(made, word, member)
-        return made
+        for member_name, member in members.items():
+            setattr(enumeration, member_name, member)
+        return enumeration
 
     def member(cls, name: str | None, value: Any) -> Any:
-        """A member; one without a name is a combination of flags."""
+        """Create a member. `name` is None for a combination of flags."""
         made: Any = int.__new__(cls, value) if issubclass(cls, int) else object.__new__(cls)
         made.name, made.value = name, value
         return made

@@ -15,7 +15,7 @@ WORD_OF_UNKNOWN = "Address family not supported by protocol"
 
 
 class RemoteError(Exception):
-    """An invalid or unreachable remote; the text is the reason, as in parentheses in Open vSwitch's messages."""
+    """An invalid or unreachable remote. The text is the reason, which Open vSwitch's messages put in parentheses."""
 
 
 @dataclass(frozen=True, slots=True)

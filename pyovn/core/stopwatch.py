@@ -1,6 +1,7 @@
 """Stopwatches for `stopwatch/show`. Each is declared in the module whose work it measures.
 
-A stopwatch measures nothing until a real process gives it a clock. Machines never read one, so their results do not depend on it.
+A stopwatch measures nothing until a real process gives it a clock. State machines never read a stopwatch, so their results do not depend
+on it.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from collections import deque
 from collections.abc import Callable
 
 WINDOW = 1000
-"""The number of samples for the percentile."""
+"""How many of the latest samples the 95th percentile is computed from."""
 
 SHORT, LONG = 0.5, 0.01
 """The weights of the newest sample in the short-term and long-term averages."""
@@ -26,7 +27,6 @@ class Stopwatch:
         self.reset()
 
     def reset(self) -> None:
-        """Forget all samples."""
         self.samples: deque[float] = deque(maxlen=WINDOW)
         self.total = 0
         self.maximum = self.minimum = self.short = self.long = 0.0
@@ -40,7 +40,7 @@ class Stopwatch:
             self.sample(1000 * (self.clock() - self._began))
 
     def sample(self, ms: float) -> None:
-        """Add a sample."""
+        """Record a duration, in milliseconds."""
         if not self.total:
             self.maximum = self.minimum = self.short = self.long = ms
         elif ms > self.maximum:
@@ -53,7 +53,7 @@ class Stopwatch:
         self.long += LONG * (ms - self.long)
 
     def shown(self) -> str:
-        """The statistics as text."""
+        """The statistics in the format of `stopwatch/show`."""
         ranked = sorted(self.samples)
         percentile = ranked[min(len(ranked) - 1, int(0.95 * len(ranked)))] if ranked else 0.0
         lines = (

@@ -1,4 +1,4 @@
-"""A queue of timers: finding the earliest costs the same with ten as with ten thousand."""
+"""A heap of timers, so that finding the earliest deadline does not scan all timers."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class TimerQueue(Generic[Key]):
         self._count = 0
 
     def plan(self, key: Key, due: float) -> None:
-        """Set a key's timer, unless it is set earlier already."""
+        """Set a key's deadline, unless the key already has an earlier one."""
         if due < self._planned.get(key, NEVER):
             self._planned[key] = due
             self._count += 1

@@ -15,7 +15,7 @@ def format_time(seconds: float) -> str:
 
 
 class GivenOptions(Protocol):
-    """The part of a parsed command line that is needed here."""
+    """The interface of a parsed command line that `settings_from` needs."""
 
     def last(self, name: str, default: str) -> str:
         """The last argument of `--name`."""
@@ -37,7 +37,7 @@ class TlsSettings:
 
     @property
     def authority(self) -> str:
-        """The file with the CA certificate for peers."""
+        """The path of the CA certificate against which peers are verified."""
         return self.ca_cert or self.bootstrap_ca_cert
 
     @property
@@ -60,7 +60,7 @@ class Identity:
 
     @property
     def version(self) -> int:
-        """A number that grows when existing connections use an old certificate or CA."""
+        """A number that increases when the certificate or CA changes, which makes existing connections outdated."""
         return 0
 
     @property
@@ -69,7 +69,7 @@ class Identity:
         return ""
 
     def expiry_times(self) -> dict[str, int]:
-        """The Unix time at which the certificate and the CA certificate expire, keyed by files."""
+        """The Unix times at which the certificate and the CA certificate expire, keyed by file name."""
         return {}
 
     def expiring(self, wall_s: float) -> tuple[str, ...]:

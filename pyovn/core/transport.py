@@ -18,14 +18,14 @@ class ByteStream(Protocol):
     backlog: int
     """The number of buffered bytes."""
     read_size: int
-    """The most bytes that are read in one turn."""
+    """The maximum number of bytes read in one loop iteration."""
     certified_name: str
     """The common name on the peer's verified certificate, "" without one."""
     on_progress: Callable[[], None] | None
-    """Called when the peer has taken bytes that had to wait."""
+    """Called when the peer has read some of the buffered output."""
 
     def begin(self) -> None:
-        """Start on an accepted connection, and notify the user."""
+        """Start using an accepted connection, and notify `user`."""
 
     def send(self, data: bytes) -> None:
         """Buffer `data`; `flush` sends it."""
@@ -40,7 +40,7 @@ class ByteStream(Protocol):
         """Stop or resume reading."""
 
     def close(self) -> None:
-        """Flush and close, without notifying the user."""
+        """Flush and close the stream, without notifying `user`."""
 
 
 class StreamUser(Protocol):
@@ -50,7 +50,7 @@ class StreamUser(Protocol):
         """The connection is established."""
 
     def arrived(self, stream: ByteStream, data: bytes) -> None:
-        """`data`, never empty, arrived."""
+        """Handle received bytes; `data` is never empty."""
 
     def closed(self, stream: ByteStream, reason: str) -> None:
         """The connection ended; `reason` is "" if the peer closed it."""
@@ -73,11 +73,11 @@ class Transport(Protocol):
 
     @property
     def rundir(self) -> str:
-        """The directory of relative socket names."""
+        """The directory against which relative socket names are resolved."""
 
     @property
     def default_port(self) -> int:
-        """The port of remotes that name none."""
+        """The TCP port used when a remote does not specify one."""
 
     @property
     def tls(self) -> Identity:

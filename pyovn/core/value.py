@@ -1,12 +1,12 @@
-"""Values: classes whose instances never change, are equal if their fields are, and can be keys.
+"""Value classes: their instances are immutable, are equal if their fields are, and can be dictionary keys.
 
     class Output(Value, frozen=True):
         port: int
         max_len: int = 0
 
-Daemons make them by the hundred thousand, so `Value` is msgspec's `Struct` there, and named numbers are those of `enum`. A command line
-takes less time to run than these two take to import: its launcher starts Python without `site`, and gets the classes of `plain_value`,
-which behave alike.
+Daemons create hundreds of thousands of instances, so there `Value` is msgspec's `Struct` and the enumerations come from `enum`.
+Importing those two modules takes longer than running a command-line tool. The tools' launcher therefore starts Python without `site`,
+and this module then exports the equivalent classes of `plain_value`.
 """
 
 from __future__ import annotations

@@ -15,8 +15,6 @@ BITS = {4: 32, 6: 128}
 
 
 class Prefix(NamedTuple):
-    """An address or prefix."""
-
     version: int
     number: int
     length: int
@@ -31,7 +29,7 @@ class Prefix(NamedTuple):
 
     @property
     def network(self) -> int:
-        """The number without host bits."""
+        """The network bits of the address, with the host bits shifted out."""
         return self.number >> (BITS[self.version] - self.length)
 
     def holds(self, other: Prefix) -> bool:
@@ -48,7 +46,7 @@ class Prefix(NamedTuple):
 
 @lru_cache(maxsize=65536)
 def parse_prefix(text: str) -> Prefix | None:
-    """`IP` or `IP/LENGTH`; None if it is neither."""
+    """Parse `IP` or `IP/LENGTH`; None if the text is neither."""
     try:
         interface = ip_interface(text)
     except ValueError:
@@ -57,7 +55,7 @@ def parse_prefix(text: str) -> Prefix | None:
 
 
 def parse_prefixes(text: str) -> tuple[Prefix, ...]:
-    """The prefixes in a list separated by commas."""
+    """Parse a comma-separated list of prefixes, skipping invalid entries."""
     return tuple(prefix for word in text.split(",") if (prefix := parse_prefix(word.strip())) is not None)
 
 
@@ -67,14 +65,14 @@ def is_next_hop(prefix: Prefix) -> bool:
 
 
 class PortAddresses(NamedTuple):
-    """The addresses of a port; empty where it has none of a kind."""
+    """A port's first IPv4 and first IPv6 address; "" for a family that the port lacks."""
 
     ipv4: str
     ipv6: str
 
 
 def parse_port_addresses(text: str) -> PortAddresses | None:
-    """`MAC [IP[/LENGTH]…]`; None unless it begins with a MAC address. A port without an IPv6 address has its link-local one."""
+    """Parse `MAC [IP[/LENGTH]…]`; None unless the text begins with a MAC address. The IPv6 address defaults to the link-local one."""
     if (parsed := parse_address_list(text)) is None:
         return None
     first = {ip.version: Prefix(ip.version, ip.number, ip.length).address for ip in reversed(parsed.ips)}

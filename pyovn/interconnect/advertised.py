@@ -17,11 +17,11 @@ from pyovn.schemas.ic_sb_settings import AdvertisedIds
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
 RANK = ("connected", "static", "loadbalancer")
-"""The preference among reasons to advertise one route."""
+"""Route origins in order of preference, for when several rows yield the same route."""
 
 
 class RouteKey(NamedTuple):
-    """The identity of a zone's route."""
+    """The fields that identify one of this zone's advertised routes."""
 
     transit: str
     table: str
@@ -30,20 +30,20 @@ class RouteKey(NamedTuple):
 
 
 class Offer(NamedTuple):
-    """A row's reason to advertise a route."""
+    """A candidate advertisement of a route, derived from one database row."""
 
     rank: int
     source: str
-    """The northbound row, by uuid."""
+    """The UUID of the northbound row that the route comes from."""
     key: RouteKey
     router: str
     tag: str
     noun: str
-    """The kind of the row, for the log."""
+    """The word for the source row's type in log messages, such as "lrp"."""
 
     @property
     def origin(self) -> str:
-        """The route's `origin`."""
+        """The value for the Route table's `origin` column."""
         return RANK[self.rank]
 
 
@@ -125,7 +125,7 @@ OFFERS = each(
     (nb.LoadBalancer, _vips),
     (sb.LearnedRoute, _from_protocols),
 )
-"""Every reason to advertise a route."""
+"""All candidate route advertisements of this zone."""
 
 
 def _by_key(db: Engine, offer: Offer) -> Iterator[tuple[RouteKey, Offer]]:
@@ -133,11 +133,11 @@ def _by_key(db: Engine, offer: Offer) -> Iterator[tuple[RouteKey, Offer]]:
 
 
 BY_KEY = index((OFFERS, _by_key))
-"""Route → its reasons, the preferred one first."""
+"""The candidate advertisements of each route, the preferred one first."""
 
 
 def key_of(row: ic_sb.Route) -> RouteKey | None:
-    """The route that a row stands for; None if it cannot be parsed."""
+    """The key of a Route row; None if its prefix or next hop is invalid."""
     prefix, next_hop = parse_prefix(row.ip_prefix), parse_prefix(row.nexthop)
     return RouteKey(row.transit_switch, row.route_table, prefix, next_hop.address) if prefix is not None and next_hop is not None else None
 
@@ -150,7 +150,7 @@ def _there(db: Engine, ref: str) -> Iterator[tuple[RouteKey, str]]:
 
 
 THERE = index((ic_sb.Route, _there))
-"""Route → the zone's rows for it."""
+"""This zone's existing Route rows, by route key."""
 
 
 def route(db: Engine, offer: Offer) -> Iterator[Edit]:
@@ -158,8 +158,8 @@ def route(db: Engine, offer: Offer) -> Iterator[Edit]:
     zone, key = my_zone(db), offer.key
     if zone is None or BY_KEY(db, key)[:1] != (offer,):
         return
-    found = THERE(db, key)
-    row = db.get(ic_sb.Route, found[0]) if found else None
+    existing = THERE(db, key)
+    row = db.get(ic_sb.Route, existing[0]) if existing else None
     ids: dict[str, str] = {
         AdvertisedIds.nb_id: offer.source,
         AdvertisedIds.lr_id: offer.router,
@@ -187,7 +187,7 @@ def leftover(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def suppressed(db: Engine, offer: Offer) -> Iterator[str]:
-    """The log's text about a second reason to advertise a route."""
+    """Yields a log message if `offer` duplicates a preferred advertisement of the same route."""
     if BY_KEY(db, offer.key)[:1] != (offer,):
         yield f"Duplicate {offer.origin} route advertisement was suppressed! NB {offer.noun} uuid: {offer.source}"
 

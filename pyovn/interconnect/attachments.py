@@ -16,15 +16,15 @@ from pyovn.schemas.nb_settings import GlobalOptions, RouterPortOptions, SwitchPo
 
 
 class Attachment(NamedTuple):
-    """A router of this zone on a transit switch."""
+    """A router's connection to a transit switch, in this zone."""
 
     transit: str
     router: str
-    """The Logical_Router, by uuid."""
+    """The UUID of the Logical_Router."""
     lrp: str
-    """The Logical_Router_Port, by uuid."""
+    """The UUID of the Logical_Router_Port."""
     addresses: PortAddresses
-    """Its addresses on the transit switch."""
+    """The router port's addresses on the transit switch."""
 
 
 def _attachment(db: Engine, ref: str) -> Iterator[Attachment]:
@@ -33,17 +33,16 @@ def _attachment(db: Engine, ref: str) -> Iterator[Attachment]:
         return
     lsp = lsp_named(db, row.logical_port)
     port, router = db.get(nb.LogicalSwitchPort, lsp) if lsp else None, TransitPortIds.router_id(row.external_ids)
-    found = db.find(nb.LogicalRouterPort, "name", SwitchPortOptions.router_port(port.options)) if port else ()
+    router_ports = db.find(nb.LogicalRouterPort, "name", SwitchPortOptions.router_port(port.options)) if port else ()
     addresses = parse_port_addresses(row.address)
-    if port is None or port.type == "switch" or not found or addresses is None or not has_router(db, router):
+    if port is None or port.type == "switch" or not router_ports or addresses is None or not has_router(db, router):
         return
     if SWITCHES.named(db, row.transit_switch):
-        yield Attachment(row.transit_switch, router, found[0], addresses)
+        yield Attachment(row.transit_switch, router, router_ports[0], addresses)
 
 
 @projection
 def has_router(db: Engine, ref: str) -> bool:
-    """Whether a router exists."""
     return db.get(nb.LogicalRouter, ref) is not None
 
 
@@ -60,13 +59,13 @@ def _by_switch(db: Engine, attachment: Attachment) -> Iterator[tuple[str, Attach
 
 
 OF_ROUTER = index((ATTACHMENTS, _by_router))
-"""Router → its attachments."""
+"""Attachments by router UUID."""
 ON_SWITCH = index((ATTACHMENTS, _by_switch))
-"""Transit switch → the attachments to it."""
+"""Attachments by transit switch name."""
 
 
 class Traffic(NamedTuple):
-    """Which routes are exchanged in one direction."""
+    """The kinds of route that are advertised, or learned: any at all, default routes, and load balancer VIPs."""
 
     any: bool
     default: bool
@@ -74,7 +73,7 @@ class Traffic(NamedTuple):
 
 
 class GlobalRouteOptions(NamedTuple):
-    """Options of NB_Global for routes."""
+    """The `ic-route-…` options of NB_Global."""
 
     advertises: Traffic
     learns: Traffic
@@ -83,7 +82,6 @@ class GlobalRouteOptions(NamedTuple):
 
 @projection
 def zone_settings(db: Engine) -> GlobalRouteOptions:
-    """Options of NB_Global for routes."""
     rows = [db.get(nb.NBGlobal, ref) for ref in db.every(nb.NBGlobal)]
     options = next((row.options for row in rows if row), {})
     denied = parse_prefixes(options.get(GlobalOptions.ic_route_denylist) or GlobalOptions.ic_route_blacklist(options))
@@ -93,7 +91,7 @@ def zone_settings(db: Engine) -> GlobalRouteOptions:
 
 
 class PortRouteOptions(NamedTuple):
-    """Options of a router port for routes."""
+    """The options and networks of a router port that determine which routes it exchanges."""
 
     table: str
     tag: str
@@ -103,7 +101,6 @@ class PortRouteOptions(NamedTuple):
 
 @projection
 def port_settings(db: Engine, ref: str) -> PortRouteOptions:
-    """Options of a router port for routes."""
     row = db.get(nb.LogicalRouterPort, ref)
     options = row.options if row else {}
     networks = (parse_prefix(network) for network in (row.networks if row else ()))
@@ -115,14 +112,13 @@ def port_settings(db: Engine, ref: str) -> PortRouteOptions:
 
 
 class RouteFilter(NamedTuple):
-    """Filters of prefixes: a denied one never passes."""
+    """An allow list and a deny list of prefixes. The deny list takes precedence."""
 
     allowed: tuple[Prefix, ...] | None
     """The allowed prefixes; None allows all."""
     denied: tuple[Prefix, ...]
 
     def passes(self, prefix: Prefix) -> bool:
-        """Whether a prefix passes the filters."""
         if any(held.holds(prefix) for held in self.denied):
             return False
         return self.allowed is None or any(held.holds(prefix) for held in self.allowed)
@@ -138,7 +134,7 @@ def listed(db: Engine, table: type[nb.LogicalRouter] | type[nb.LogicalRouterPort
 
 @query
 def route_filter(db: Engine, router: str, lrp: str, direction: str) -> RouteFilter:
-    """The filters of an attachment in a direction, `adv` or `learn`: those of router, port and zone together."""
+    """The combined filters of the router, the port and the zone for `direction`, which is `adv` or `learn`."""
     sources: tuple[tuple[type[nb.LogicalRouter] | type[nb.LogicalRouterPort], str], ...]
     sources = ((nb.LogicalRouterPort, lrp), (nb.LogicalRouter, router))
     allowed = [found for table, ref in sources if (found := listed(db, table, ref, f"ic-route-filter-{direction}")) is not None]

@@ -11,17 +11,16 @@ from pyovn.schemas import ic_sb, sb
 from pyovn.schemas.sb_settings import ChassisConfig
 
 Encaps = frozenset[tuple[str, str, tuple[tuple[str, str], ...]]]
-"""Type, address and options of each encapsulation."""
+"""A set of encapsulations, each as (type, IP address, options)."""
 
 
 def chassis_named(db: Engine, name: str) -> sb.Chassis | None:
-    """The chassis of this name."""
     found = db.find(sb.Chassis, "name", name)
     return db.get(sb.Chassis, found[0]) if found else None
 
 
 def gateway_named(db: Engine, name: str) -> ic_sb.Gateway | None:
-    """The gateway of this name, of any zone."""
+    """The Gateway row with this name, whichever zone owns it."""
     found = db.find(ic_sb.Gateway, "name", name)
     return db.get(ic_sb.Gateway, found[0]) if found else None
 
@@ -41,12 +40,12 @@ def gateway_encaps(db: Engine, ref: str) -> Encaps:
 
 
 def advertised_encaps(encaps: Encaps, gateway: str) -> tuple[New, ...]:
-    """Encapsulations for other zones."""
+    """New IC southbound Encap rows that advertise a gateway's tunnel endpoints to other zones."""
     return tuple(New(ic_sb.Encap, _columns(encap, gateway_name=gateway)) for encap in sorted(encaps))
 
 
 def remote_encaps(encaps: Encaps, chassis: str) -> tuple[New, ...]:
-    """Another zone's encapsulations for this zone's chassis."""
+    """New southbound Encap rows for the remote chassis that represents another zone's gateway."""
     return tuple(New(sb.Encap, _columns(encap, chassis_name=chassis)) for encap in sorted(encaps))
 
 
@@ -56,7 +55,7 @@ def _columns(encap: tuple[str, str, tuple[tuple[str, str], ...]], **owner: str) 
 
 
 def advertised_gateway(db: Engine, ref: str) -> Iterator[Edit]:
-    """Advertises this zone's gateways."""
+    """Creates or updates the IC southbound Gateway row of a chassis that has `is-interconn` set."""
     row, zone = db.get(sb.Chassis, ref), my_zone(db)
     if row is None or zone is None or not ChassisConfig.is_interconn(row.other_config):
         return

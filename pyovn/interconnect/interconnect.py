@@ -1,4 +1,4 @@
-"""`ovn-ic` as a machine: one availability zone's two databases, and the two that all zones share, on any four stores."""
+"""The state machine of `ovn-ic`. It edits one availability zone's two databases and the two IC databases that all zones share."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pyovn.schemas import ic_nb, ic_sb, nb, sb
 log = logging.getLogger("ovn_ic")
 
 LOCK = "ovn_ic"
-"""The lock in the southbound database: its holder is the zone's active daemon."""
+"""The name of the southbound database lock. The `ovn-ic` that holds it is the zone's active instance."""
 
 
 class Interconnect(Editor):
@@ -27,14 +27,14 @@ class Interconnect(Editor):
 
     @property
     def complaints(self) -> list[str]:
-        """Rows without effect, for the log."""
+        """Log messages about duplicate route advertisements that were suppressed."""
         return sorted(self.db.items(SUPPRESSED))
 
     def remember(self) -> None:
         """Remember this zone's Availability_Zone row, so that it is still recognized after the zone is renamed."""
         zone = my_zone(self.db)
-        held = self.db.get(Registered, REGISTERED)
-        if zone is not None and (held is None or held.zone != zone):
-            self.db.feed([Fed(Registered, REGISTERED, held, Registered(REGISTERED, zone))])
-        elif held is not None and not zone_name(self.db) and self.db.get(ic_sb.AvailabilityZone, held.zone) is None:
-            self.db.feed([Fed(Registered, REGISTERED, held, None)])
+        registered = self.db.get(Registered, REGISTERED)
+        if zone is not None and (registered is None or registered.zone != zone):
+            self.db.feed([Fed(Registered, REGISTERED, registered, Registered(REGISTERED, zone))])
+        elif registered is not None and not zone_name(self.db) and self.db.get(ic_sb.AvailabilityZone, registered.zone) is None:
+            self.db.feed([Fed(Registered, REGISTERED, registered, None)])

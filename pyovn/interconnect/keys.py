@@ -12,7 +12,7 @@ from pyovn.schemas.ic_nb_settings import InterconnectOptions
 DATAPATHS = range(0xFF0002, 0xFFFFFF + 1)
 """Keys reserved for transit switches and routers; OVN has always skipped the first."""
 VXLAN_DATAPATHS = range(0x401, 0xFFF + 1)
-"""The keys with VXLAN, whose header has fewer bits."""
+"""The smaller range of keys used with VXLAN, whose header has fewer bits for them."""
 PORTS = range(1, 0x7FFF + 1)
 
 
@@ -30,13 +30,13 @@ def fits(key: int, vxlan: bool) -> bool:
 
 
 def binding_of(db: Engine, origin: str) -> ic_sb.DatapathBinding | None:
-    """The binding of a transit switch or router, by its uuid."""
+    """The IC southbound Datapath_Binding of the transit switch or router with UUID `origin`."""
     found = db.find(ic_sb.DatapathBinding, "nb_ic_uuid", origin)
     return db.get(ic_sb.DatapathBinding, found[0]) if found else None
 
 
 def switch_binding(db: Engine, switch: ic_nb.TransitSwitch) -> ic_sb.DatapathBinding | None:
-    """The binding of a transit switch; older releases find it by name."""
+    """The IC southbound Datapath_Binding of a transit switch. It is looked up by name, as older releases do."""
     rows = [db.get(ic_sb.DatapathBinding, ref) for ref in db.find(ic_sb.DatapathBinding, "transit_switch", switch.name)]
     return next((row for row in rows if row is not None and row.type != "transit-router"), None)
 
@@ -60,9 +60,9 @@ def _taken(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
 
 
 WANTING = index((ic_nb.TransitSwitch, _switch_wants), (ic_nb.TransitRouter, _router_wants))
-"""Transit switches and routers without a key."""
+"""The transit switches and routers that need a tunnel key, indexed by whether it must fit VXLAN."""
 TAKEN = index((ic_sb.DatapathBinding, _taken))
-"""Keys in use."""
+"""All datapath tunnel keys in use, under the index key ""."""
 
 
 @query
@@ -77,7 +77,7 @@ def datapath_keys(db: Engine) -> tuple[tuple[str, int], ...]:
 
 
 def datapath_key(db: Engine, origin: str) -> int | None:
-    """The key that a transit switch or router is to get, if any is free."""
+    """The tunnel key to assign to a transit switch or router; None if it needs no new key or none is free."""
     return dict(datapath_keys(db)).get(origin)
 
 
@@ -88,7 +88,7 @@ def _taken_port(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
 
 
 TAKEN_BY_PORTS = index((ic_sb.PortBinding, _taken_port))
-"""Keys of ports, by transit switch or router, whichever zone has them."""
+"""The port tunnel keys that any zone uses, by the name of the transit switch or router."""
 
 
 @query

@@ -22,7 +22,7 @@ UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 
 
 def source_of(row: nb.LogicalRouterStaticRoute) -> str:
-    """The Route that a static route was learned from; empty for a configured one."""
+    """The UUID of the Route row that a static route was learned from; "" for a configured route."""
     text = row.external_ids.get(MARK, "")
     return text if UUID.fullmatch(text) else ""
 
@@ -32,7 +32,7 @@ class RouteToLearn(NamedTuple):
 
     router: str
     source: str
-    """The Route, by uuid."""
+    """The UUID of the IC southbound Route row."""
     prefix: str
     next_hop: str
     table: str
@@ -58,7 +58,7 @@ def _from_protocols(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str
 
 
 FROM_PROTOCOLS = index((sb.LearnedRoute, _from_protocols))
-"""Routes that a router learned from routing protocols, by prefix."""
+"""Learned_Route rows, which come from routing protocols, by (router, prefix)."""
 
 
 @projection
@@ -70,7 +70,7 @@ def is_open(db: Engine, router: str) -> bool:
 
 @projection
 def balancers_of(db: Engine, router: str) -> tuple[str, ...]:
-    """Load balancers of a router, directly or in a group."""
+    """The UUIDs of a router's load balancers, including those in its load balancer groups."""
     row = db.get(nb.LogicalRouter, router)
     groups = [db.get(nb.LoadBalancerGroup, ref) for ref in row.load_balancer_group] if row else []
     return (*(row.load_balancer if row else ()), *(balancer for group in groups if group for balancer in group.load_balancer))
@@ -78,7 +78,6 @@ def balancers_of(db: Engine, router: str) -> tuple[str, ...]:
 
 @query
 def vips_of(db: Engine, router: str) -> tuple[Prefix, ...]:
-    """VIPs of a router."""
     rows = [db.get(nb.LoadBalancer, ref) for ref in balancers_of(db, router)]
     return tuple(vip for row in rows if row for text in row.vips if (vip := parse_vip(text)) is not None)
 
@@ -127,7 +126,7 @@ def is_learned(db: Engine, attachment: Attachment, route: ic_sb.Route, parsed: t
 
 
 ROUTES_TO_LEARN = each((ic_sb.Route, _routes_to_learn))
-"""Every route to learn."""
+"""All routes that this zone's routers should learn."""
 
 
 def _by_source(db: Engine, to_learn: RouteToLearn) -> Iterator[tuple[tuple[str, str], RouteToLearn]]:
@@ -147,11 +146,11 @@ def _notes(db: Engine, ref: str) -> Iterator[tuple[RouteToLearn, str]]:
 
 
 NOTES = index((nb.LogicalRouterStaticRoute, _notes))
-"""Static routes, by router and Route."""
+"""The learned static routes that already exist, keyed by the `RouteToLearn` that they implement."""
 
 
 def learn(db: Engine, to_learn: RouteToLearn) -> Iterator[Edit]:
-    """Adds a static route for a route to learn."""
+    """Adds a static route to the router, unless the route has been learned already."""
     if not NOTES(db, to_learn):
         made = new(
             nb.LogicalRouterStaticRoute, ip_prefix=to_learn.prefix, nexthop=to_learn.next_hop, route_table=to_learn.table,
@@ -161,7 +160,7 @@ def learn(db: Engine, to_learn: RouteToLearn) -> Iterator[Edit]:
 
 
 def forget(db: Engine, ref: str) -> Iterator[Edit]:
-    """Removes a learned static route whose source is gone."""
+    """Removes a learned static route that is a duplicate or should no longer be learned."""
     if my_zone(db) is None:
         return
     for to_learn, _ in _notes(db, ref):

@@ -14,7 +14,7 @@ from pyovn.schemas.nb_settings import GlobalOptions
 from pyovn.schemas.sb_settings import MonitorOptions
 
 TARGET = MonitorOptions.az_name
-"""The key of a monitor's `options` with the backend's zone."""
+"""The key in a Service_Monitor's `options` that names the backend's zone."""
 
 
 class Probe(NamedTuple):
@@ -29,13 +29,12 @@ class Probe(NamedTuple):
 
 
 def probe_of(row: sb.ServiceMonitor | ic_sb.ServiceMonitor) -> Probe:
-    """The probe that a row is for."""
     return Probe(row.logical_port, row.ip, row.port, row.type or "", row.protocol or "", row.src_ip)
 
 
 @projection
 def monitor_mac(db: Engine) -> str:
-    """The source MAC address of this zone's probes; empty as long as northd has generated none."""
+    """The source MAC address of this zone's probes; "" until ovn-northd has generated it."""
     rows = [db.get(sb.SBGlobal, ref) for ref in db.every(sb.SBGlobal)]
     return next((GlobalOptions.svc_monitor_mac(row.options) for row in rows if row), "")
 
@@ -53,7 +52,7 @@ def _asked(db: Engine, ref: str) -> Iterator[tuple[tuple[str, Probe], str]]:
 
 
 ASKED = index((ic_sb.ServiceMonitor, _asked))
-"""Shared rows by which other zones request a probe, by zone and probe."""
+"""The IC southbound Service_Monitor rows, each a request for probes, by (target zone, probe)."""
 
 
 def _wanted(db: Engine, ref: str) -> Iterator[tuple[tuple[str, Probe], str]]:
@@ -77,7 +76,7 @@ HERE = index((sb.ServiceMonitor, _here))
 
 
 def elsewhere(db: Engine, ref: str) -> Iterator[Edit]:
-    """Requests probes of backends in other zones, and reads their results."""
+    """Asks another zone to probe a backend located there, and copies the reported status to the local monitor."""
     row = db.get(sb.ServiceMonitor, ref)
     if row is None or not row.remote or TARGET not in row.options or not takes_part(db):
         return
@@ -116,7 +115,7 @@ def is_ready(db: Engine, port: str) -> bool:
 
 @query
 def host_of(db: Engine, port: str) -> str:
-    """The chassis of a port; empty if it has none."""
+    """The name of the chassis that a port is bound to; "" if it is unbound."""
     binding = sb_binding(db, port)
     return chassis_name(db, binding.chassis) if binding and binding.chassis else ""
 

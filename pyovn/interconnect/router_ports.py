@@ -1,5 +1,7 @@
-"""Ports of transit routers: every availability zone has all of them, those on other zones' chassis as remote ones (ovn-ic-nb(5),
-Transit_Router_Port)."""
+"""Ports of transit routers (ovn-ic-nb(5), Transit_Router_Port).
+
+Every availability zone has a copy of each port. A port on another zone's chassis is a remote port.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +39,7 @@ def router_of(db: Engine, port: str) -> str:
 
 @query
 def is_here(db: Engine, name: str, router: str) -> bool:
-    """Whether a transit router has a port of this name in this zone."""
+    """Whether the transit router has a port with this name on one of this zone's chassis."""
     for ref in db.find(ic_nb.TransitRouterPort, "name", name):
         row = db.get(ic_nb.TransitRouterPort, ref)
         if row is not None and router_of(db, ref) == router and is_ours(db, row.chassis):
@@ -52,11 +54,10 @@ def _wants_key(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 WANTING = index((ic_nb.TransitRouterPort, _wants_key))
-"""Ports of this zone without a key, by transit router."""
+"""The names of this zone's ports that need a tunnel key, by transit router."""
 
 
 def lrp_named(db: Engine, name: str) -> nb.LogicalRouterPort | None:
-    """The router port of this name."""
     found = db.find(nb.LogicalRouterPort, "name", name)
     return db.get(nb.LogicalRouterPort, found[0]) if found else None
 
@@ -81,7 +82,7 @@ def port(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def part(db: Engine, row: ic_nb.TransitRouterPort, router: nb.LogicalRouter, key: str) -> Iterator[Edit]:
-    """This zone's copy of a transit router's port."""
+    """Creates or updates this zone's Logical_Router_Port for a transit router port."""
     lrp = lrp_named(db, row.name)
     if lrp is None:
         options: dict[str, str] = {

@@ -20,26 +20,26 @@ from pyovn.schemas.sb_settings import PortOptions
 KIND = "transit-switch-port"
 OTHER_KIND = "transit-router-port"
 LOCAL_TYPES = ("router", "switch")
-"""Types of a transit switch's ports in this zone."""
+"""The types of the transit switch ports that belong to this zone, as opposed to `remote` ports."""
 
 
 @query
 def sb_binding(db: Engine, port: str) -> sb.PortBinding | None:
-    """The southbound's binding of a port."""
+    """A port's Port_Binding in this zone's southbound database."""
     found = db.find(sb.PortBinding, "logical_port", port)
     return db.get(sb.PortBinding, found[0]) if found else None
 
 
 @query
 def shared_binding(db: Engine, port: str) -> ic_sb.PortBinding | None:
-    """The shared binding of a port."""
+    """A port's Port_Binding in the IC southbound database."""
     found = db.find(ic_sb.PortBinding, "logical_port", port)
     return db.get(ic_sb.PortBinding, found[0]) if found else None
 
 
 @projection
 def lsp_named(db: Engine, name: str) -> str | None:
-    """The switch port of this name."""
+    """The UUID of the Logical_Switch_Port with this name."""
     found = db.find(nb.LogicalSwitchPort, "name", name)
     return found[0] if found else None
 
@@ -50,12 +50,11 @@ class Advertisement(NamedTuple):
     address: str
     gateway: str
     router: str
-    """The router behind it; empty if it is not known."""
+    """The UUID of the router that the port connects to; "" if unknown."""
 
 
 @query
 def chassis_name(db: Engine, ref: str) -> str:
-    """The name of a chassis."""
     row = db.get(sb.Chassis, ref)
     return row.name if row else ""
 
@@ -67,14 +66,14 @@ def advertisement(db: Engine, name: str, kind: str) -> Advertisement | None:
     if binding is None:
         return None
     peer = sb_binding(db, binding.options[PortOptions.peer]) if PortOptions.peer in binding.options else None
-    other_half = sb_binding(db, f"cr-{peer.logical_port}") if peer else None
-    holder = other_half.chassis if other_half else None
-    if holder is None and kind == "switch":
-        holder = binding.chassis
-    # Ports to a switch advertise unknown addresses.
+    redirect = sb_binding(db, f"cr-{peer.logical_port}") if peer else None
+    chassis = redirect.chassis if redirect else None
+    if chassis is None and kind == "switch":
+        chassis = binding.chassis
+    # A port that connects to another switch has no fixed addresses, so it advertises "unknown".
     address = "unknown" if kind == "switch" else next(iter(peer.mac), "") if peer else ""
     datapath = db.get(sb.DatapathBinding, peer.datapath) if peer else None
-    return Advertisement(address, chassis_name(db, holder) if holder else "", (datapath.nb_uuid or "") if datapath else "")
+    return Advertisement(address, chassis_name(db, chassis) if chassis else "", (datapath.nb_uuid or "") if datapath else "")
 
 
 @query
@@ -96,11 +95,11 @@ def _wants_key(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 WANTING = index((nb.LogicalSwitchPort, _wants_key))
-"""Ports of this zone without a key, by transit switch."""
+"""The names of this zone's ports that need a tunnel key, by transit switch."""
 
 
 def port(db: Engine, ref: str) -> Iterator[Edit]:
-    """Advertises a port, or copies what others advertise."""
+    """Advertises a local port of a transit switch, or updates a remote port from its zone's advertisement."""
     row, zone = db.get(nb.LogicalSwitchPort, ref), my_zone(db)
     if row is None or zone is None or row.type not in (*LOCAL_TYPES, "remote"):
         return
@@ -114,7 +113,7 @@ def port(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def local_port(db: Engine, row: nb.LogicalSwitchPort, transit: str, zone: str) -> Iterator[Edit]:
-    """A port of this zone: its shared binding, and the key that all zones use."""
+    """Creates or updates the IC southbound binding of a local port, and copies the binding's tunnel key to the port."""
     shared, advertised, origin = shared_binding(db, row.name), advertisement(db, row.name, row.type), SWITCHES.named(db, transit)
     assert advertised is not None
     router = {TransitPortIds.router_id: advertised.router} if advertised.router else {}
@@ -135,7 +134,7 @@ def local_port(db: Engine, row: nb.LogicalSwitchPort, transit: str, zone: str) -
 
 
 def remote_port(db: Engine, row: nb.LogicalSwitchPort, place: tuple[str, str], zone: str) -> Iterator[Edit]:
-    """A port of another zone, on that zone's gateway."""
+    """Updates a remote port from its zone's advertisement and binds it to that zone's gateway; removes the port if it is not advertised."""
     shared, (transit, switch) = shared_binding(db, row.name), place
     if shared is None or shared.availability_zone == zone or shared.transit_switch != transit:
         yield Part(nb.LogicalSwitch, switch, "ports", row.uuid)

@@ -18,7 +18,10 @@ L = TypeVar("L", nb.LogicalSwitch, nb.LogicalRouter)
 
 @dataclass(frozen=True)
 class Transit(Generic[L]):
-    """A table of transit datapaths, and the zone's table whose rows name them by the key `mark` of `column`."""
+    """Pairs a table of transit switches or routers (`shared`) with this zone's table of logical ones (`own`).
+
+    A row of `own` names its transit datapath under the key `mark` in `column`.
+    """
 
     shared: type[ic_nb.TransitSwitch | ic_nb.TransitRouter]
     own: type[L]
@@ -26,7 +29,7 @@ class Transit(Generic[L]):
     mark: str
 
     def named(self, db: Engine, name: str) -> str | None:
-        """The transit switch or router of this name."""
+        """The UUID of the transit switch or router with this name."""
         found = db.find(self.shared, "name", name)
         return found[0] if found else None
 
@@ -36,7 +39,7 @@ class Transit(Generic[L]):
         return db.get(self.own, found[0]) if found else None
 
     def leftover(self, db: Engine, ref: str) -> Iterator[Edit]:
-        """Removes the logical switch or router of a transit one that is gone, and duplicates."""
+        """Removes a logical switch or router that is a duplicate, or whose transit datapath has been deleted."""
         row = db.get(self.own, ref)
         name = getattr(row, self.column).get(self.mark) if row is not None else None
         if name is not None and my_zone(db) is not None:
@@ -51,14 +54,14 @@ ROUTERS = Transit(ic_nb.TransitRouter, nb.LogicalRouter, "options", RouterOption
 
 @projection
 def transit_name(db: Engine, switch: str) -> str:
-    """The transit switch of a logical switch; empty if it has none."""
+    """The name of the transit switch that a logical switch represents; "" for an ordinary switch."""
     row = db.get(nb.LogicalSwitch, switch)
     return row.name if row is not None and row.other_config.get(SWITCHES.mark) == row.name else ""
 
 
 @query
 def transit_of(db: Engine, port: str) -> tuple[str, str]:
-    """The transit switch of a switch port, by name, and the logical switch; empty if it has none."""
+    """The (transit switch name, logical switch UUID) of a switch port; two empty strings if it is not on a transit switch."""
     for switch in db.referrers(nb.LogicalSwitch, "ports", port):
         name = transit_name(db, switch)
         if name and SWITCHES.named(db, name):
@@ -67,7 +70,7 @@ def transit_of(db: Engine, port: str) -> tuple[str, str]:
 
 
 def own_switch(db: Engine, ref: str) -> Iterator[Edit]:
-    """Makes this zone's logical switch, with the shared tunnel key."""
+    """Creates or updates this zone's Logical_Switch for a transit switch, with the tunnel key that all zones use."""
     switch = db.get(ic_nb.TransitSwitch, ref)
     if switch is None or my_zone(db) is None:
         return
@@ -90,7 +93,7 @@ def own_switch(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def shared_switch(db: Engine, ref: str) -> Iterator[Edit]:
-    """Makes the shared binding, with a key that all tunnels can carry."""
+    """Creates or updates a transit switch's IC southbound Datapath_Binding, with a tunnel key that fits the encapsulation in use."""
     switch = db.get(ic_nb.TransitSwitch, ref)
     if switch is None or my_zone(db) is None:
         return
@@ -117,7 +120,7 @@ def leftover_shared_switch(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def own_router(db: Engine, ref: str) -> Iterator[Edit]:
-    """Makes this zone's logical router, with the shared tunnel key."""
+    """Creates or updates this zone's Logical_Router for a transit router, with the tunnel key that all zones use."""
     router = db.get(ic_nb.TransitRouter, ref)
     if router is None or my_zone(db) is None:
         return

@@ -28,21 +28,21 @@ REGISTERED = ""
 
 @projection
 def zone_name(db: Engine) -> str:
-    """The zone's name; empty if it does not take part."""
+    """The zone's name from NB_Global; "" if the zone does not take part in interconnection."""
     rows = [db.get(nb.NBGlobal, ref) for ref in db.every(nb.NBGlobal)]
     return next((row.name for row in rows if row), "")
 
 
 @projection
 def probe_interval(db: Engine, table: type[nb.NBGlobal] | type[ic_nb.ICNBGlobal]) -> str:
-    """The inactivity probe interval of a database, from its global row; empty if that says nothing."""
+    """The `ic_probe_interval` option in the global row of `table`; "" if it is not set."""
     rows = [db.get(table, ref) for ref in db.every(table)]
     return next((row.options.get(InterconnectOptions.ic_probe_interval, "") for row in rows if row), "")
 
 
 @query
 def my_zone(db: Engine) -> str | None:
-    """The zone's row; None before it exists, and then nothing is advertised."""
+    """The UUID of this zone's Availability_Zone row. None until the row exists; nothing is advertised before then."""
     name = zone_name(db)
     found = db.find(ic_sb.AvailabilityZone, "name", name) if name else ()
     return found[0] if found else None
@@ -68,7 +68,7 @@ def withdrawal(db: Engine, zone: str) -> Iterator[Edit]:
 
 
 def global_rows(db: Engine, _ref: str) -> Iterator[Edit]:
-    """Makes the global rows of the shared databases."""
+    """Creates the IC_NB_Global and IC_SB_Global rows if they are missing."""
     if my_zone(db) is not None:
         for table in (ic_nb.ICNBGlobal, ic_sb.ICSBGlobal):
             if not db.every(table):

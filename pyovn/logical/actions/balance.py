@@ -1,5 +1,7 @@
-"""Actions that choose one of several: a load balancer's backend, a value, a port of a forwarding group. Each compiles to an OpenFlow
-group."""
+"""Actions that choose among alternatives: load balancer backends, register values, or the ports of a forwarding group.
+
+Each action compiles to an OpenFlow group.
+"""
 
 from __future__ import annotations
 
@@ -19,14 +21,12 @@ NATTED, SKIP_SNAT, FORCE_SNAT = 2, 4, 8
 
 CT_FLAGS = {"skip_snat": SKIP_SNAT, "force_snat": FORCE_SNAT}
 BALANCERS = {"ct_lb": "ct_label", "ct_lb_mark": "ct_mark", "ct_lb_mark_local": "ct_mark"}
-"""The actions that load-balance, with the field for the record."""
+"""The load-balancing actions, each with the conntrack field in which it records the bits above."""
 
 MAX_PORT = 0xFFFF
 
 
 class Backend(Value, frozen=True):
-    """A backend of a load balancer."""
-
     address: str
     port: int = 0
     """0 if the port is not translated."""
@@ -40,7 +40,7 @@ class Backend(Value, frozen=True):
 
     @property
     def endpoint(self) -> str:
-        """Address and port."""
+        """`IP` or `IP:PORT`, with brackets around an IPv6 address that has a port."""
         if not self.port:
             return self.address
         return f"[{self.address}]:{self.port}" if ":" in self.address else f"{self.address}:{self.port}"
@@ -87,7 +87,7 @@ class Select(Value, frozen=True):
 
     target: FieldRef
     choices: tuple[tuple[int, int], ...]
-    """(value, weight)."""
+    """The (value, weight) pairs."""
     hash_fields: str = ""
 
     def format(self) -> str:
@@ -171,7 +171,7 @@ def _read_hash_fields(reader: Reader) -> str:
 
 
 def read_ct_lb(reader: Reader) -> CtLb:
-    """Parse one of `BALANCERS`."""
+    """Parse `ct_lb`, `ct_lb_mark` or `ct_lb_mark_local`."""
     cursor = reader.cursor
     keyword = cursor.take().name
     reader.continues(keyword)

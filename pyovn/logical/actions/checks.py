@@ -16,7 +16,7 @@ from pyovn.openflow.fields import Subfield, whole
 
 
 class Question(NamedTuple):
-    """A table that returns one bit in the flags."""
+    """An OpenFlow table that performs a check, and the bit of the flags register in which it leaves the result."""
 
     table: Table
     bit: int
@@ -43,13 +43,13 @@ class Check(Value, frozen=True):
         return f"{format_ref(self.target)} = {self.keyword}();"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A look-up, then a copy of its flag."""
+        """Resubmit to the table of the check, then copy the resulting flag bit to the target."""
         table, bit = QUESTIONS[self.keyword]
         return [clear_flag(bit), openflow.Resubmit(table=table), openflow.Move(flag_bit(bit), subfield_of(self.target))]
 
 
 class Original(NamedTuple):
-    """A table that returns a property of the connection's first packet, in the lowest bits of a register."""
+    """An OpenFlow table that loads a property of the connection's first packet into the lowest `bits` of `register`."""
 
     table: Table
     bits: int
@@ -75,7 +75,7 @@ class CtOriginal(Value, frozen=True):
         return f"{format_ref(self.target)} = {self.keyword}();"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A look-up; the register is restored unless it is the target."""
+        """Resubmit to the lookup table and copy the result. The scratch register is saved and restored unless it is the target."""
         table, bits, register = ORIGINALS[self.keyword]
         answer = Subfield(whole(register).field, 0, bits)
         target = subfield_of(self.target)
@@ -110,12 +110,12 @@ class DnsLookup(Value, frozen=True):
         return f"{format_ref(self.target)} = dns_lookup();"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in for which processing pauses."""
+        """A packet-in that pauses the packet until ovn-controller has looked up the name."""
         return [controller(Opcode.DNS_LOOKUP, environment, result_bit(subfield_of(self.target)), pause=True)]
 
 
 def read_check(reader: Reader, target: FieldRef) -> Check:
-    """Parse one of `QUESTIONS`."""
+    """Parse an action that is listed in `QUESTIONS`, such as `check_in_port_sec()`."""
     keyword = reader.cursor.token.name
     reader.open_close(keyword)
     reader.result(target)
@@ -123,7 +123,7 @@ def read_check(reader: Reader, target: FieldRef) -> Check:
 
 
 def read_ct_original(reader: Reader, target: FieldRef) -> CtOriginal:
-    """Parse one of `ORIGINALS`."""
+    """Parse an action that is listed in `ORIGINALS`, such as `ct_nw_dst()`."""
     keyword = reader.cursor.token.name
     reader.open_close(keyword)
     reader.result(target, ORIGINALS[keyword].bits)

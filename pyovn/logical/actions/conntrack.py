@@ -1,5 +1,7 @@
-"""Actions on connections: track, commit, translate addresses. A logical switch port has one conntrack zone, a router one for DNAT and one
-for SNAT."""
+"""Connection tracking actions: track, commit and translate addresses.
+
+A logical switch port has one conntrack zone. A router has one for DNAT and one for SNAT.
+"""
 
 from __future__ import annotations
 
@@ -78,7 +80,7 @@ NAT_WORDS = {
     "ct_dnat_in_czone": ("dst", DNAT_ZONE),
     "ct_snat_in_czone": ("src", DNAT_ZONE),
 }
-"""The actions that translate addresses, with the address they change and their conntrack zone."""
+"""The NAT actions, each with the address that it changes and its conntrack zone."""
 
 
 class CtNat(Value, frozen=True):
@@ -86,7 +88,7 @@ class CtNat(Value, frozen=True):
 
     keyword: str
     address: str = ""
-    """Empty to apply the translation of the packet's connection, if it has one."""
+    """The address to translate to; "" applies the connection's existing translation, if any."""
     ports: tuple[int, int] = (0, 0)
     """First and last port; last is 0 for a single port, both are 0 for any."""
 
@@ -169,7 +171,7 @@ def _read_ports(reader: Reader) -> tuple[int, int]:
 
 
 def read_nat(reader: Reader) -> CtNat:
-    """Parse one of `NAT_WORDS`, with or without an address."""
+    """Parse `ct_dnat`, `ct_snat` or one of their `_in_czone` variants, with or without an address."""
     cursor = reader.cursor
     keyword = cursor.take().name
     reader.continues(keyword)

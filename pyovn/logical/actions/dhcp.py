@@ -16,7 +16,7 @@ from pyovn.packet.address import format_ipv4
 
 
 class Setting(Value, frozen=True):
-    """An option with its value or values."""
+    """A `NAME = VALUE` argument: an option with one or more values."""
 
     option: Option
     values: tuple[Constant | str, ...]
@@ -56,7 +56,7 @@ def _first_integer(size: int) -> Callable[[Setting], bytes]:
 
 
 def _routes(setting: Setting) -> bytes:
-    """Pairs of network and router; of the network only the significant octets are sent (RFC 3442)."""
+    """Encode (network, router) pairs as classless static routes, with only the significant octets of each network (RFC 3442)."""
     encoded = b""
     values = list(setting.values)
     for network, router in zip(values[::2], values[1::2], strict=False):
@@ -67,13 +67,13 @@ def _routes(setting: Setting) -> bytes:
 
 
 def _host(setting: Setting) -> bytes:
-    """A host name or an address."""
+    """Encode a value that is either a host name or an IPv4 address."""
     return _text(setting) if isinstance(setting.values[0], str) else _integers(4)(setting)
 
 
 MAX_LABEL = 63
 POINTERS = 0xC000
-"""From this value on, 16 bits in a name are a pointer to the rest of it (RFC 1035 4.1.4)."""
+"""The two top bits that mark a 16-bit value in a domain name as a compression pointer (RFC 1035 4.1.4)."""
 MAX_OPTION = 255
 
 
@@ -85,12 +85,12 @@ def _label(text: str) -> bytes:
 
 
 def encode_domain(name: str) -> bytes:
-    """Labels with their lengths (RFC 1035 3.1); LogicalError if one is too long."""
+    """Encode a domain name as length-prefixed labels (RFC 1035 3.1). Raises LogicalError if a label is too long."""
     return b"".join(map(_label, name.rstrip(".").split("."))) + b"\0"
 
 
 def _domains(setting: Setting) -> bytes:
-    """A search list, in which repeated endings are compressed (RFC 3397, RFC 1035 4.1.4)."""
+    """Encode a domain search list, compressing repeated suffixes (RFC 3397, RFC 1035 4.1.4)."""
     encoded = b""
     known: dict[str, int] = {}
     for name in _text(setting).decode().split(","):
@@ -137,7 +137,7 @@ class PutDhcpOptions(Value, frozen=True):
         return f"{format_ref(self.target)} = put_dhcp_opts({', '.join(s.format() for s in self.settings)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in for which processing pauses: result field, offered address, then code, length and value of each option."""
+        """A pausing packet-in. Its payload is the result field, the offered address, and each option's code, length and value."""
         payload = result_bit(subfield_of(self.target))
         offer = next(s for s in self.settings if s.option.code == 0)
         payload += next(iter(_numbers(offer))).to_bytes(4, "big")
@@ -159,7 +159,7 @@ class PutDhcpv6Options(Value, frozen=True):
         return f"{format_ref(self.target)} = put_dhcpv6_opts({', '.join(s.format() for s in self.settings)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in for which processing pauses: result field, then code and length with 16 bits each and value."""
+        """A pausing packet-in. Its payload is the result field and each option's 16-bit code, 16-bit length and value."""
         payload = result_bit(subfield_of(self.target))
         for setting in self.settings:
             value = DHCPV6_ENCODERS[setting.option.kind](setting)
@@ -182,7 +182,7 @@ class DhcpRelayCheck(Value, frozen=True):
         return f"{format_ref(self.target)} = {self.keyword}({format_ipv4(self.relay)}, {format_ipv4(self.server)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in for which processing pauses: result field and both addresses."""
+        """A pausing packet-in. Its payload is the result field, the relay's address and the server's address."""
         payload = result_bit(subfield_of(self.target)) + self.relay.to_bytes(4, "big") + self.server.to_bytes(4, "big")
         return [controller(RELAY_OPCODES[self.keyword], environment, payload, pause=True)]
 

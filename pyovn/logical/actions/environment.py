@@ -14,7 +14,7 @@ OpenFlowActions: TypeAlias = list[openflow.Action]
 
 
 class Bucket(Value, frozen=True):
-    """One bucket of a group."""
+    """A bucket of an OpenFlow select group."""
 
     actions: tuple[openflow.Action, ...]
     weight: int = 100
@@ -24,11 +24,11 @@ class Bucket(Value, frozen=True):
 
 
 class GroupSpec(Value, frozen=True):
-    """A select group; equal ones share an OpenFlow group."""
+    """The contents of a select group. Actions with equal contents share one OpenFlow group."""
 
     buckets: tuple[Bucket, ...]
     hash_fields: str = ""
-    """Separated by commas; empty for `dp_hash`, the datapath's own hash."""
+    """The comma-separated fields to hash; "" selects `dp_hash`, the datapath's own hash."""
 
 
 def _low_half(name: str) -> Subfield:
@@ -46,7 +46,7 @@ class EncodeEnvironment(Value, frozen=True):
     """The environment of one logical flow. The callables allocate ids on demand and return the same id for the same argument."""
 
     port_key: Callable[[str], int | None]
-    """The tunnel key of a port or multicast group of the datapath."""
+    """Returns the tunnel key of the datapath's port or multicast group with the given name."""
     group_id: Callable[[GroupSpec], int] = lambda spec: 0
     meter_id: Callable[[str], int] = lambda text: 0
     """The id of the meter with this name, or of `__string: TEXT` for a meter that a flow defines."""
@@ -60,7 +60,7 @@ class EncodeEnvironment(Value, frozen=True):
     table: int = 0
     """The logical table of the flow."""
     output_table: int = Table.OUTPUT_LARGE_PACKET_DETECT
-    """Where `output` continues: in the egress pipeline, or in the tables that send the packet out."""
+    """The OpenFlow table to which `output` resubmits: it leads to the egress pipeline or to physical output."""
     datapath_key: int = 0
     cookie: int = 0
     """The first 32 bits of the flow's uuid."""
@@ -72,7 +72,7 @@ class EncodeEnvironment(Value, frozen=True):
 
     @property
     def next_table(self) -> int:
-        """The OpenFlow table after the flow's."""
+        """The OpenFlow table of the next logical table."""
         return self.pipeline + self.table + 1
 
     def zone(self, router_zone: Subfield) -> Subfield:
@@ -91,7 +91,6 @@ class Action(Protocol):
 
 
 def encode_all(actions: tuple[Action, ...], environment: EncodeEnvironment) -> OpenFlowActions:
-    """The OpenFlow actions of several actions."""
     return [encoded for action in actions for encoded in action.encode(environment)]
 
 

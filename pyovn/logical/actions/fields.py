@@ -56,7 +56,7 @@ class Exchange(Value, frozen=True):
         return f"{format_ref(self.left)} <-> {format_ref(self.right)};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """Push both, then pop them in the other order."""
+        """Swap the fields by way of the stack."""
         left, right = subfield_of(self.left), subfield_of(self.right)
         return [openflow.Push(right), openflow.Push(left), openflow.Pop(right), openflow.Pop(left)]
 
@@ -97,7 +97,7 @@ class DecTtl(Value, frozen=True):
 
 
 NOTE_KINDS = {"icmp4.frag_mtu": 0, "icmp6.frag_mtu": 1}
-"""The fields that are sent to ovn-controller as notes, with their numbers there."""
+"""The fields whose values reach ovn-controller in `note` actions, each with its number in the note."""
 INNER_SOURCE = "icmp4.inner_ip4.src"
 
 
@@ -111,7 +111,7 @@ class OvnFieldLoad(Value, frozen=True):
         return f"{format_ref(self.target)} = {format_constant(self.value)};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """For a packet that ovn-controller will create, a note: "ovn", the field's number, its value. Another packet pauses."""
+        """An MTU becomes a `note` with "ovn", the field's number and the value. The inner source address becomes a pausing packet-in."""
         if self.target.symbol.name == INNER_SOURCE:
             return [controller(Opcode.PUT_ICMP4_INNER_IP4_SRC, environment, self.value.value.to_bytes(4, "big"), pause=True)]
         size = self.target.bits // 8
@@ -130,7 +130,7 @@ def encode_arguments(*arguments: tuple[Subfield, str]) -> tuple[OpenFlowActions,
 
 
 def _same_kind(reader: Reader, target: FieldRef, source: FieldRef, exchange: bool) -> None:
-    """Parse two fields, of which one can be assigned to the other."""
+    """Raise LogicalError unless the two fields have the same type and width."""
     verb = "exchange" if exchange else "assign"
     if bool(target.bits) != bool(source.bits):
         kinds = [f"{'integer' if ref.bits else 'string'} field ({ref.symbol.name})" for ref in (target, source)]

@@ -19,7 +19,7 @@ class Output(Value, frozen=True):
         return "output;"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`resubmit` to the tables of output."""
+        """A `resubmit` to the environment's output table."""
         return [openflow.Resubmit(table=environment.output_table)]
 
 
@@ -62,18 +62,18 @@ class Mirror(Value, frozen=True):
         return f"mirror({quote(self.port)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A clone that continues in the tables of output; nothing if the port does not exist."""
+        """A `clone` that sets the output port and resubmits to the remote output table; no actions if the port does not exist."""
         key = environment.port_key(self.port)
         if key is None:
             return []
         out = openflow.SetField(OUTPORT.field, key, OUTPORT.mask)
-        # Clear the input port, so that the copy may leave by it.
+        # Clear `in_port`, because OpenFlow does not output a packet to the port on which it arrived.
         nowhere = openflow.set_field("in_port", ports.NONE)
         return [openflow.Clone((nowhere, out, openflow.Resubmit(table=Table.REMOTE_OUTPUT)))]
 
 
 class Resubmission(Value, frozen=True):
-    """An action that is only a look-up in one table."""
+    """An action that compiles to a single `resubmit`."""
 
     keyword: str
     table: Table

@@ -1,4 +1,4 @@
-"""The text of a group, under which `ovn-appctl group-table-list` shows it; equal texts share a group."""
+"""Formats an OpenFlow group as `ovn-appctl group-table-list` shows it. Groups with the same text are shared."""
 
 from __future__ import annotations
 

@@ -25,7 +25,7 @@ Spec: TypeAlias = LearnMatch | LearnLoad
 
 
 def _equal(name: str, other: str = "") -> LearnMatch:
-    """The learned flow matches this field's value in the packet (or that of `other`)."""
+    """A `learn` spec that matches field `name` against the current packet's value of `other`, which defaults to the same field."""
     return LearnMatch(whole(other or name), whole(name))
 
 
@@ -38,7 +38,7 @@ def _flag(bit: int) -> LearnLoad:
 
 
 def _ip(ipv6: bool) -> tuple[LearnMatch, str, str]:
-    """The Ethernet type, and the names of both addresses."""
+    """The `eth_type` match for the IP version, and the names of its source and destination address fields."""
     names = ("ipv6_src", "ipv6_dst") if ipv6 else ("ip_src", "ip_dst")
     return _constant("eth_type", 0x86DD if ipv6 else 0x0800), *names
 

@@ -20,7 +20,7 @@ LOOKUP_FDB_BIT = 8
 
 
 class Binding(NamedTuple):
-    """The registers and tables for one address family's MAC bindings."""
+    """The address width, registers and opcode for the MAC bindings of one address family."""
 
     bits: int
     get_register: str
@@ -29,7 +29,7 @@ class Binding(NamedTuple):
 
 
 BINDINGS = {"arp": Binding(32, "reg0", "reg0", Opcode.PUT_ARP), "nd": Binding(128, "xxreg1", "xxreg0", Opcode.PUT_ND)}
-"""By the second part of the actions' names. Tables expect the address in one register, ovn-controller in another."""
+"""Keyed by the protocol in the action's name. `get_…` passes the IP address in `get_register`; learning uses `learn_register`."""
 
 
 def _binding(keyword: str) -> Binding:
@@ -37,7 +37,7 @@ def _binding(keyword: str) -> Binding:
 
 
 def flag_bit(bit: int) -> Subfield:
-    """A bit of the flags in which tables return results."""
+    """One bit of the flags register, in which lookup tables leave their results."""
     return Subfield(FLAGS, bit, 1)
 
 
@@ -57,7 +57,7 @@ class GetMac(Value, frozen=True):
         return f"{self.keyword}({format_ref(self.port)}, {format_ref(self.address)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A look-up in the table of MAC bindings."""
+        """Clear eth.dst and resubmit to the MAC binding table, which sets it if there is a binding."""
         register = _binding(self.keyword).get_register
         setup, restore = encode_arguments((subfield_of(self.port), "reg15"), (subfield_of(self.address), register))
         lookup: OpenFlowActions = [openflow.set_field("eth_dst", 0), openflow.Resubmit(table=Table.MAC_BINDING)]
@@ -76,7 +76,7 @@ class PutMac(Value, frozen=True):
         return f"{self.keyword}({format_ref(self.port)}, {format_ref(self.address)}, {format_ref(self.mac)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in with the three values in their registers."""
+        """A packet-in with the port, the IP address and the MAC address in the fields where ovn-controller reads them."""
         binding = _binding(self.keyword)
         setup, restore = encode_arguments(
             (subfield_of(self.port), "reg14"), (subfield_of(self.address), binding.learn_register), (subfield_of(self.mac), "eth_src")
@@ -98,7 +98,7 @@ class LookupMac(Value, frozen=True):
         return f"{format_ref(self.target)} = {self.keyword}({arguments});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A look-up that returns its result in the flags."""
+        """Resubmit to the MAC lookup table, then copy its result bit from the flags to the target."""
         register = _binding(self.keyword).learn_register
         setup, restore = encode_arguments(
             (subfield_of(self.port), "reg14"), (subfield_of(self.address), register), (subfield_of(self.mac), "eth_src")
@@ -119,7 +119,7 @@ class LookupMacIp(Value, frozen=True):
         return f"{format_ref(self.target)} = {self.keyword}({format_ref(self.port)}, {format_ref(self.address)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """The look-up of `GetMac`, after which eth.dst is restored."""
+        """Do the same lookup as `GetMac`, but keep only the result bit and restore eth.dst."""
         register = _binding(self.keyword).get_register
         setup, restore = encode_arguments((subfield_of(self.port), "reg15"), (subfield_of(self.address), register))
         return [
@@ -134,7 +134,7 @@ class LookupMacIp(Value, frozen=True):
 
 
 class FdbTable(NamedTuple):
-    """The register in which an FDB table returns its result."""
+    """An FDB lookup table, and the register in which it leaves its result."""
 
     table: Table
     register: Subfield
@@ -157,7 +157,7 @@ class GetFdb(Value, frozen=True):
         return f"{format_ref(self.target)} = {self.keyword}({format_ref(self.mac)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A look-up that returns its result in a register."""
+        """Resubmit to the FDB table, then copy the result register to the target."""
         table, register = FDB_TABLES[self.keyword]
         setup, restore = encode_arguments((subfield_of(self.mac), "eth_dst"))
         lookup: OpenFlowActions = [openflow.SetField(register.field, 0, register.mask), openflow.Resubmit(table=table)]
@@ -175,7 +175,7 @@ class PutFdb(Value, frozen=True):
         return f"put_fdb({format_ref(self.port)}, {format_ref(self.mac)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in with both values in their registers."""
+        """A packet-in with the port in reg14 and the MAC address in eth.src."""
         setup, restore = encode_arguments((subfield_of(self.port), "reg14"), (subfield_of(self.mac), "eth_src"))
         return [*setup, controller(Opcode.PUT_FDB, environment), *restore]
 
@@ -191,7 +191,7 @@ class LookupFdb(Value, frozen=True):
         return f"{format_ref(self.target)} = lookup_fdb({format_ref(self.port)}, {format_ref(self.mac)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A look-up that returns its result in the flags."""
+        """Resubmit to the FDB lookup table, then copy its result bit from the flags to the target."""
         setup, restore = encode_arguments((subfield_of(self.port), "reg14"), (subfield_of(self.mac), "eth_src"))
         answer = openflow.Move(flag_bit(LOOKUP_FDB_BIT), subfield_of(self.target))
         return [*setup, clear_flag(LOOKUP_FDB_BIT), openflow.Resubmit(table=Table.LOOKUP_FDB), *restore, answer]
@@ -237,7 +237,7 @@ def read_lookup_mac_ip(reader: Reader, target: FieldRef) -> LookupMacIp:
 
 
 def read_get_fdb(reader: Reader, target: FieldRef) -> GetFdb:
-    """`get_fdb` or `get_remote_fdb`; the answer is a port or a number of 32 bits."""
+    """Parse `get_fdb` or `get_remote_fdb`. The target is a port field or a 32-bit field."""
     reader.result(target, 32 if target.bits else 0)
     keyword = reader.cursor.take().name
     return GetFdb(keyword, target, *_arguments(reader, 48))

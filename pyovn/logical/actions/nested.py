@@ -10,7 +10,7 @@ from pyovn.logical.actions.userdata import Opcode, controller
 
 
 class Replacement(NamedTuple):
-    """How ovn-controller creates the packet."""
+    """A packet-generating action's opcode for ovn-controller, and its prerequisite (`needs`)."""
 
     opcode: Opcode
     needs: str
@@ -34,7 +34,7 @@ REPLACEMENTS = {
 """The packet-generating actions, keyed by keyword."""
 
 NESTED_VERSION = 6
-"""Nested actions are sent in `userdata` as OpenFlow 1.5 actions (wire version)."""
+"""The wire version (OpenFlow 1.5) in which nested actions are encoded in `userdata`."""
 
 
 class Nested(Value, frozen=True):

@@ -19,7 +19,7 @@ MAX_DEPTH = 16
 
 
 class Parsed(NamedTuple):
-    """The actions of a flow and their prerequisites, not yet annotated; None for none."""
+    """A flow's parsed actions, and their prerequisites (not yet annotated; None if there are none)."""
 
     actions: tuple[Action, ...]
     needs: Expression | None
@@ -97,7 +97,7 @@ _WORDS: Mapping[str, Callable[[Reader], Action]] = {
     **dict.fromkeys(services.SERVICES, services.read_service),
     **dict.fromkeys(REPLACEMENTS, _read_nested),
 }
-"""The keywords that begin an action."""
+"""The parser for each keyword that begins an action."""
 
 _RESULTS: Mapping[str, Callable[[Reader, FieldRef], Action]] = {
     "put_dhcp_opts": dhcp.read_put_dhcp_options,
@@ -116,7 +116,7 @@ _RESULTS: Mapping[str, Callable[[Reader, FieldRef], Action]] = {
     **dict.fromkeys(checks.QUESTIONS, checks.read_check),
     **dict.fromkeys(checks.ORIGINALS, checks.read_ct_original),
 }
-"""The keywords after `=` that are followed by `(`."""
+"""The parser for each action of the form `FIELD = KEYWORD(…)`."""
 
 
 def _read_assignment(reader: Reader) -> Action:

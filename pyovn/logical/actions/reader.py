@@ -1,4 +1,4 @@
-"""The parser for actions: its position, the names it knows, and syntax that many actions share."""
+"""The state of the action parser, and helpers for syntax that many actions share."""
 
 from __future__ import annotations
 
@@ -50,14 +50,14 @@ class Reader:
         self.needs: list[Expression] = []
         self.depth = 0
         self.committing = False
-        """Whether this is within `ct_commit`, where only the connection's own fields can be written; elsewhere they cannot."""
+        """Whether the parser is inside `ct_commit { … }`. Only `ct_mark` and `ct_label` can be written there, and only there."""
 
     def need(self, text: str) -> None:
         """Add a prerequisite."""
         self.needs.append(parse(text, self.place.scope))
 
     def field(self) -> FieldRef:
-        """Parse a field or some of its bits, and add its prerequisites."""
+        """Parse a field or some of its bits. The caller adds its prerequisites with `use` or `check`."""
         return parse_field(self.cursor, self.place.scope)
 
     def use(self, ref: FieldRef) -> None:
@@ -73,7 +73,7 @@ class Reader:
         return ref
 
     def check(self, ref: FieldRef, bits: int, *, written: bool = False) -> None:
-        """Check a field's width, and whether it may be written if it has to be; add its prerequisites."""
+        """Check that a field is `bits` wide (0 for a string) and, if `written`, modifiable. Add its prerequisites."""
         name = ref.symbol.name
         if bits and not ref.bits:
             raise LogicalError(f"Cannot use string field {name} where numeric field is required.")
@@ -150,7 +150,7 @@ def check_readable(ref: FieldRef) -> None:
 
 
 def subfield_of(ref: FieldRef) -> Subfield:
-    """The same bits as an OpenFlow field."""
+    """The OpenFlow subfield that holds the bits of a logical field."""
     base = ref.symbol.base
     assert base.source is not None, f"{base.name} is no OpenFlow field"
     return Subfield(base.source, ref.symbol.offset + ref.offset, ref.bits or base.source.bits)

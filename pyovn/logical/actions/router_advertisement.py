@@ -26,7 +26,7 @@ RA_OPTIONS = {
 }  # fmt: skip
 
 MODES = {"slaac": 0, "dhcpv6_stateful": 0x80, "dhcpv6_stateless": 0x40}
-"""The managed and other-configuration flags (RFC 4861 4.2)."""
+"""The Managed and Other Configuration flags for each `addr_mode` (RFC 4861 4.2)."""
 PREFERENCES = {"HIGH": 0x08, "MEDIUM": 0x00, "LOW": 0x18}
 """Router preference (RFC 4191 2.2)."""
 ROUTER_ADVERTISEMENT = 134
@@ -38,7 +38,7 @@ ON_LINK, AUTONOMOUS = 0x80, 0x40
 
 
 class BadOption(Exception):
-    """An invalid value for an option."""
+    """An invalid value for a router advertisement option. The caller adds the option's name."""
 
 
 def _number(setting: Setting, *formats: Format) -> Constant:
@@ -81,7 +81,7 @@ def _dnssl(setting: Setting, mode: int) -> bytes:
     lists = [b""]
     for name in map(encode_domain, map(str.strip, _text(setting).split(","))):
         if len(lists[-1]) + len(name) > MAX_NAMES:
-            # An advertisement may have several of these options.
+            # The option is full. Start another, since an advertisement may carry several.
             lists.append(b"")
         lists[-1] += name
     padded = (names + bytes(-len(names) % 8) for names in lists)
@@ -110,7 +110,7 @@ _ENCODERS: Mapping[str, Callable[[Setting, int], bytes]] = {
 
 
 def _choice(settings: tuple[Setting, ...], name: str, choices: Mapping[str, int]) -> int:
-    """The value of the setting called `name`, 0 if it is missing."""
+    """The value in `choices` that the setting `name` selects; 0 if the setting is missing."""
     value = 0
     for setting in settings:
         if setting.option.name == name:
@@ -150,7 +150,7 @@ class PutRaOptions(Value, frozen=True):
         return f"{format_ref(self.target)} = put_nd_ra_opts({', '.join(s.format() for s in self.settings)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in for which processing pauses: result field and advertisement."""
+        """A pausing packet-in. Its payload is the result field and the complete router advertisement."""
         payload = result_bit(subfield_of(self.target)) + _advertisement(self.settings)
         return [controller(Opcode.PUT_ND_RA_OPTS, environment, payload, pause=True)]
 

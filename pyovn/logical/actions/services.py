@@ -14,7 +14,7 @@ from pyovn.openflow import action as openflow
 VERDICTS = ("allow", "drop", "reject", "pass")
 SEVERITIES = ("alert", "warning", "notice", "info", "debug")
 SEVERITY_CODES = {"alert": 1, "warning": 4, "notice": 5, "info": 6, "debug": 7}
-"""As syslog numbers them (RFC 5424 6.2.1)."""
+"""The syslog number of each severity (RFC 5424 6.2.1)."""
 
 
 class Log(Value, frozen=True):
@@ -40,7 +40,7 @@ class Log(Value, frozen=True):
 
 
 SERVICES = {"igmp": (Opcode.IGMP, False), "handle_dhcpv6_reply": (Opcode.DHCP6_SERVER, False), "handle_bfd_msg": (Opcode.BFD_MSG, True)}
-"""Actions without arguments: the service, and whether the keyword is followed by `()`."""
+"""The actions without arguments, each with its opcode and whether the keyword is followed by `()`."""
 
 
 class Service(Value, frozen=True):
@@ -148,7 +148,7 @@ def read_log(reader: Reader) -> Log:
 
 
 def read_service(reader: Reader) -> Service:
-    """Parse one of `SERVICES`."""
+    """Parse `igmp`, `handle_dhcpv6_reply` or `handle_bfd_msg()`."""
     keyword = reader.cursor.take().name
     if SERVICES[keyword][1]:
         reader.cursor.expect("(")
@@ -187,7 +187,7 @@ def _check_event(settings: dict[str, str]) -> None:
 
 
 def is_uuid(text: str) -> bool:
-    """Whether it is 8-4-4-4-12 hexadecimal digits."""
+    """Whether `text` has the form of a UUID: 8-4-4-4-12 hexadecimal digits."""
     parts = text.split("-")
     return [len(part) for part in parts] == [8, 4, 4, 4, 12] and all(c in "0123456789abcdefABCDEF" for part in parts for c in part)
 

@@ -1,6 +1,9 @@
-"""Parses actions statement by statement, with a cache. Most actions of a large network are `FIELD = CONSTANT;`, of which there are as many
-as VMs, or one of a few common keywords. Each is parsed and encoded once, and constants are filled in. A block in braces is one
-statement."""
+"""Parses and encodes a flow's actions one statement at a time, with caches.
+
+Most statements in a large network are either a few common keywords, or `FIELD = CONSTANT;` with a different constant for each VM. A
+keyword is parsed and encoded once. An assignment is recognized by a regular expression, and only its field is looked up. Actions that
+contain a block in braces are parsed as a whole.
+"""
 
 from __future__ import annotations
 
@@ -35,13 +38,13 @@ class Statement(Value, frozen=True):
     text: str
     actions: tuple[Action, ...] = ()
     load: openflow.SetField | None = None
-    """For `FIELD = CONSTANT`, this replaces the actions; if the constant is the name of a `port`, its key is filled in later."""
+    """The encoded form of `FIELD = CONSTANT`, used instead of `actions`. If the constant names a `port`, its key is filled in later."""
     port: str = ""
 
 
 @dataclass(slots=True)
 class Statements:
-    """A flow's actions and their prerequisites besides the match (not yet annotated). Equal arguments return the same object."""
+    """A flow's statements, and the prerequisites (not yet annotated) that they add to its match. Flows with equal actions share one."""
 
     parts: tuple[Statement, ...]
     needs: Expression | None
@@ -50,7 +53,7 @@ class Statements:
 
 
 class _TrackingEnvironment:
-    """An environment that records whether anything specific to one flow was used."""
+    """Wraps an `EncodeEnvironment` and records whether a flow-specific attribute was read, which rules out caching."""
 
     def __init__(self, environment: EncodeEnvironment) -> None:
         self._environment = environment
@@ -63,7 +66,7 @@ class _TrackingEnvironment:
 
 @cache
 def _target(name: str) -> tuple[FieldRef, Expression | None] | None:
-    """A field that constants can be assigned to, with its prerequisites; None for any other."""
+    """The field `name` and its prerequisites; None unless assigning a constant to it is a plain `Load`."""
     symbol = SYMBOLS.get(name)
     try:
         parsed = parse_actions(f"{name} = 0;" if symbol is None or symbol.bits else f'{name} = "";')
@@ -74,7 +77,7 @@ def _target(name: str) -> tuple[FieldRef, Expression | None] | None:
 
 
 def _load(text: str) -> Statement | None:
-    """Parse a statement of the form `FIELD = CONSTANT`."""
+    """Parse a statement of the form `FIELD = CONSTANT`; None if it needs the general parser."""
     match = SIMPLE_LOAD.fullmatch(text)
     target = None if match is None else _target(match[1])
     if match is None or target is None:
@@ -102,7 +105,7 @@ def _read(text: str, pipeline: Pipeline, table: int) -> Statement:
 
 @lru_cache(maxsize=_KEPT)
 def _one(needs: Expression | None) -> Expression | None:
-    """Returns the same object for equal prerequisites."""
+    """Intern prerequisites: equal ones become the same object, so that they can be compared by `id`."""
     return needs
 
 
@@ -124,20 +127,20 @@ def _joined(needs: tuple[Expression, ...]) -> Expression | None:
 
 @lru_cache(maxsize=_KEPT)
 def read_statements(text: str, pipeline: Pipeline, table: int) -> Statements:
-    """Parse the actions of a flow at `place`. Raises LogicalError with the message for the user."""
+    """Parse the actions of a flow in the given logical table. Raises LogicalError with the message for the user."""
     if "{" not in text and text.endswith(";") and "drop;" not in text:
         try:
             parts = tuple([_read(part, pipeline, table) for part in text[:-1].split("; ")])
             return Statements(parts, _joined(tuple([part.needs for part in parts if part.needs is not None])))
         except LogicalError:
-            # The error message must refer to the whole text.
+            # Parse the whole text again below, so that the error message refers to all of it.
             pass
     whole = parse_whole(text, pipeline, table)
     return Statements((Statement(whole.needs, text, whole.actions),), whole.needs)
 
 
 def read_with_options(text: str, pipeline: Pipeline, table: int, published: PublishedOptions) -> Statements:
-    """Like `read_statements`, for actions that may use further DHCP options."""
+    """Like `read_statements`, but also accepts the DHCP options that a newer ovn-northd has published."""
     dhcpv4, dhcpv6 = ({option.name: option for option in options} for options in published)
     context = ActionContext(pipeline, table, dhcpv4_options=DHCPV4_OPTIONS | dhcpv4, dhcpv6_options=DHCPV6_OPTIONS | dhcpv6)
     parsed = parse_actions(text, context)
@@ -146,7 +149,7 @@ def read_with_options(text: str, pipeline: Pipeline, table: int, published: Publ
 
 @lru_cache(maxsize=_KEPT)
 def parse_whole(text: str, pipeline: Pipeline, table: int) -> Parsed:
-    """Parse all actions together."""
+    """Parse the whole text with the general parser, without splitting it into statements."""
     parsed = parse_actions(text, ActionContext(pipeline, table))
     return parsed._replace(needs=_one(parsed.needs))
 

@@ -36,7 +36,7 @@ class SetMeter(Value, frozen=True):
         return f"set_meter({self.rate_kbps}, {self.burst_kb});" if self.burst_kb else f"set_meter({self.rate_kbps});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A meter that drops what is above the rate. Each logical flow has its own."""
+        """A meter that drops traffic above the rate. The cookie in its name gives each logical flow its own meter."""
         flags, burst = ("kbps burst", f" burst_size={self.burst_kb}") if self.burst_kb else ("kbps", "")
         text = f"__string: cookie={environment.cookie:#x} {flags} stats bands=type=drop rate={self.rate_kbps}{burst}"
         return [openflow.Meter(environment.meter_id(text))]

@@ -1,4 +1,4 @@
-"""The `userdata` of packet-ins: an opcode that tells ovn-controller what to do, and its arguments."""
+"""The `userdata` of packet-ins: an opcode that selects a handler in ovn-controller, followed by the handler's arguments."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pyovn.openflow.fields import Subfield
 
 
 class Opcode(IntEnum):
-    """The opcodes by which a packet-in names its service."""
+    """The first 32 bits of `userdata`, which select the handler in ovn-controller."""
 
     ARP = 0
     PUT_ARP = 1
@@ -52,7 +52,7 @@ def controller(opcode: Opcode, environment: EncodeEnvironment, payload: bytes = 
 
 
 def result_bit(target: Subfield) -> bytes:
-    """The bit in which ovn-controller returns its result: the field's header and the bit's number."""
+    """Encode the location of the bit in which ovn-controller returns its result: the field's header and the bit offset."""
     header = target.field.nxm or target.field.oxm
     assert header is not None
     return header.exact + target.offset.to_bytes(4, "big")
