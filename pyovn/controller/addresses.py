@@ -18,6 +18,6 @@ def ip_number(text: str) -> tuple[int, int] | None:
 
 
 def first_mac(addresses: Sequence[str]) -> int | None:
-    """The Ethernet address at the beginning of `MAC [IP…]`."""
+    """The Ethernet address in the first of `addresses`, each of which has the form `MAC [IP…]`; None if there is no valid one."""
     parsed = parse_address_list(addresses[0]) if addresses else None
     return None if parsed is None else parsed.mac

@@ -70,9 +70,10 @@ UNITS_A_TURN = 100
 """How many rows are compiled to flows in one tick."""
 
 LARGE: tuple[Declared, ...] = (TUNNEL_PORTS, UNNUMBERED, *TUNNEL_CHANGES, UNBOUND, UNMARKED, CLAIMED, USERS, PORTS_BY_KEY, ANNOUNCED)
-"""Collections with work for each port or tunnel. They are computed in slices, so that the first tick stays short."""
+"""Collections that have an entry for each port or tunnel. They are computed in slices, so that the first tick stays short."""
 CHANGES_A_TURN = 500
-"""The number of units of other collections that one tick computes. A larger batch of changed rows is spread over several ticks."""
+"""The number of collection entries, other than flows, that one tick computes. A larger batch of changed rows is spread over several ticks.
+"""
 MAX_CATCH_UPS = 3
 """The maximum number of consecutive large batches that ovn-controller reads before it acts on them."""
 MIN_REMOVED = 5000
@@ -129,12 +130,12 @@ class Controller:
         """Unused: data arrives through the stores and the channel."""
 
     def tick(self, now: float) -> None:
-        """Process all changes."""
+        """Process the pending changes, and repeat while this tick's own transactions cause more."""
         self._now = now
         for _ in range(MAX_ROUNDS):
             before = self.written
             self._round(now)
-            # A database in this process replies at once, and there may be new changes.
+            # An in-process database replies immediately, so a transaction may already have caused new changes. Stop if none did.
             if self._is_computing or self.written == before or not (self.sb.answered or self.ovs.answered):
                 return
 
@@ -146,7 +147,7 @@ class Controller:
             self._is_computing = True
             return
         is_following = not self.paused and self._follow(now)
-        # The switch keeps its flows while ovn-controller cannot follow the network, so VMs keep their services.
+        # Answer packets even while paused or out of sync: the switch keeps its flows, and VMs still need services such as DHCP.
         self.desk.take_all(self.switch.take_packets(), now, has_rows=self._whole)
         self.desk.count(self.switch.take_counts())
         if is_following:
@@ -174,7 +175,6 @@ class Controller:
         return self._whole and integration_bridge(self.db) is not None
 
     def due(self) -> float:
-        """When the next timer expires."""
         if self._is_computing or self.desk.is_behind:
             return self._now
         desk = self.desk.due() if self.switch.connected else NEVER
@@ -185,7 +185,7 @@ class Controller:
         """Unused: results are sent as transactions and messages."""
         return []
 
-    # Status and control
+    # State that the daemon and the management commands read or set
 
     @property
     def written(self) -> int:
@@ -208,7 +208,7 @@ class Controller:
         return self.sb.idle and self.ovs.idle
 
     def leave(self) -> None:
-        """Remove this host from the network; `left` tells when this is done."""
+        """Start removing this host's chassis rows and tunnels. `left` becomes true when they are gone."""
         self._leaving = True
 
     @property
@@ -222,7 +222,7 @@ class Controller:
         if before != fact:
             self.db.feed([Fact(table, name, before, fact)])
 
-    # Steps
+    # The steps of a tick
 
     def _feed(self) -> None:
         host_changes = self.ovs.store.take_changes()
@@ -242,7 +242,7 @@ class Controller:
         return not self.is_catching_up
 
     def _catch_up(self) -> Iterator[None]:
-        """Process large batches of changes with pauses. More may arrive during the pauses, and `_feed` takes the last ones."""
+        """Process up to `MAX_CATCH_UPS` large batches of changes, yielding between slices. `_feed` later takes any changes that remain."""
         for _ in range(MAX_CATCH_UPS):
             steps = self._take_in()
             if next(steps, "done"):
@@ -251,7 +251,7 @@ class Controller:
             yield from steps
 
     def _take_in(self) -> Iterator[None]:
-        """Read changes and update the queries, with pauses if there are many."""
+        """Read changes and update the queries, yielding between slices if there are many."""
         host_changes = self.ovs.store.take_changes()
         if len(host_changes) > CHANGES_A_TURN:
             yield
@@ -302,7 +302,7 @@ class Controller:
         return self.ovs.send(units, now)
 
     def _unit(self, query: Callable[[Engine], Iterable[Operation]]) -> Unit:
-        """The operations of a query; none if it fails."""
+        """The operations that `query` returns. An exception is logged instead of raised."""
         operations: list[Operation] = []
         with LeftOut(partial(str, getattr(query, "function", query).__name__)):
             operations += query(self.db)
@@ -395,14 +395,16 @@ class Controller:
         return True
 
     def _serve(self, now: float) -> None:
-        """Send messages that follow from received packets and timers, after the flows that they need."""
+        """Run the timers of the packet services and send their queued messages, which must follow the flows that they need."""
         if self.switch.connected:
             self.desk.tick(now)
         for message in self.desk.messages():
             self.switch.send(message)
 
     def _may_write_network(self, now: float) -> bool:
-        """False while all changes are held back, because the queries would not see their own writes and would repeat them."""
+        """Whether a southbound transaction may be sent. False while all changes are held back, because the queries would not see their own
+        writes and would repeat them.
+        """
         return self.sb.ready(now) and self.interest.is_complete
 
     def _write_network(self, now: float) -> None:
@@ -450,13 +452,13 @@ class Controller:
             binding_log.info("Setting lport %s up in Southbound", row.logical_port)
 
     def _acknowledge(self) -> list[Operation]:
-        """Write `nb_cfg`, unless `enable_chassis_nb_cfg_update` is off, as in very large networks."""
+        """The update of `nb_cfg` in Chassis_Private; none if `enable_chassis_nb_cfg_update` is off, as in very large networks."""
         ref, applied = private_ref(self.db), self.progress.applied_cfg
         row = self.db.get(sb.ChassisPrivate, ref) if ref else None
         wanted = is_enabled(self.db, GlobalOptions.enable_chassis_nb_cfg_update)
         return [acknowledge(row, applied, self.progress.at_ms)] if row and wanted and applied > 0 and row.nb_cfg != applied else []
 
-    # Leaving
+    # Removing the chassis on exit
 
     def _leave(self) -> None:
         if self._may_write_network(self._now):
@@ -468,7 +470,9 @@ class Controller:
         return [] if self.ownership.rival else list(cleanup_operations(self.db))
 
     def _take_down(self) -> list[Operation]:
-        """Remove the tunnels and their index. Patch ports stay, because physical networks do not depend on ovn-controller."""
+        """The operations that remove the tunnels and the chassis index. Patch ports stay, because physical networks do not depend on
+        ovn-controller.
+        """
         bridge = integration_bridge(self.db)
         tunnels = tuple(sorted({*(port for _, port in self.db.items(HELD)), *held_tunnels(self.db)}))
         removal = [Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "delete", tunnels)])] if bridge and tunnels else []

@@ -40,7 +40,7 @@ def _bound(db: Engine, name: str) -> Iterator[str]:
 
 
 def datapaths(db: Engine) -> str:
-    """The local datapaths."""
+    """`debug/dump-local-datapaths`: the name and type of each local datapath."""
     entries = sorted((datapath_name(db, ref), "switch" if is_switch(db, ref) else "router") for ref in local_datapaths(db))
     return "".join(["Local datapaths:\n", *(f"Datapath: {name}, type: {kind}\n" for name, kind in entries)])
 
@@ -70,7 +70,7 @@ def template_variables(db: Engine) -> str:
 
 
 def mac_bindings(db: Engine) -> str:
-    """The MAC bindings of local routers. Each row names its port, so the port's number is not looked up."""
+    """The MAC bindings of local routers. The port key is always printed as 0."""
     rows = (db.get(sb.MACBinding, ref) for ref in db.every(sb.MACBinding))
     lines = [
         f"cookie: 0x{row.uuid[:8]}, datapath-key: {datapath_key(db, row.datapath)}, port-key: 0, ip: {row.ip}, mac: {row.mac}\n"
@@ -84,13 +84,13 @@ def conjunctions(db: Engine, rules: Iterable[Rule]) -> str:
     """The conjunction ids of each logical flow and datapath."""
     numbers: dict[tuple[int, int], list[int]] = {}
     for rule in rules:
-        asked = {field.name: value for field, (value, _) in rule.match.items()}
-        if "conj_id" in asked:
-            numbers.setdefault((rule.cookie, asked.get("metadata", 0)), []).append(asked["conj_id"])
+        matched = {field.name: value for field, (value, _) in rule.match.items()}
+        if "conj_id" in matched:
+            numbers.setdefault((rule.cookie, matched.get("metadata", 0)), []).append(matched["conj_id"])
     flows = {cookie_of(ref): ref for ref in db.every(sb.LogicalFlow)} if numbers else {}
     lines = []
-    for (cookie, key), found in sorted(numbers.items()):
+    for (cookie, key), conj_ids in sorted(numbers.items()):
         datapath = next(iter(db.find(sb.DatapathBinding, "tunnel_key", key)), key)
-        lines.append(f"lflow: {flows.get(cookie, f'{cookie:08x}')}, dp: {datapath}, start: {min(found)}, n: {len(set(found))}\n")
-    total = len({number for found in numbers.values() for number in found})
+        lines.append(f"lflow: {flows.get(cookie, f'{cookie:08x}')}, dp: {datapath}, start: {min(conj_ids)}, n: {len(set(conj_ids))}\n")
+    total = len({number for conj_ids in numbers.values() for number in conj_ids})
     return "".join(["Conjunction IDs allocations:\n", *lines, f"---\nTotal {total} IDs used.\n"])

@@ -45,7 +45,7 @@ HOST_DATABASE = "database"
 
 
 class Conditional(NamedTuple):
-    """Conditional monitoring is on: the southbound replica has only the datapaths with the fact `Copied`."""
+    """This fact exists while conditional monitoring is on. The southbound replica then has only the datapaths that have a `Copied` fact."""
 
     is_on: bool = True
 

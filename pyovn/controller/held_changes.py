@@ -37,7 +37,7 @@ Key = tuple[str, str]
 
 
 def _settings(row: sb.PortBinding) -> tuple[object, ...]:
-    """The columns that decide which packets a port lets into which datapath."""
+    """The columns and options that decide which packets the port admits, and into which datapath."""
     return (
         row.logical_port,
         row.type,
@@ -76,7 +76,7 @@ LOCALNETS = index((some(sb.PortBinding, lambda row: row.type == "localnet"), _lo
 
 @query
 def _joined_to_providers(db: Engine) -> frozenset[str]:
-    """The provider networks in use here, and the datapaths from which links lead to them."""
+    """The local provider networks, and all local datapaths that are linked to them, directly or indirectly."""
     joined = {datapath for datapath in local_datapaths(db) if LOCALNETS(db, datapath)}
     unvisited = list(joined)
     while unvisited:
@@ -87,7 +87,7 @@ def _joined_to_providers(db: Engine) -> frozenset[str]:
 
 
 class HeldChanges:
-    """The changes that ovn-controller has not seen yet. `db` has the newest rows."""
+    """The southbound changes that are withheld from flow computation. `db` has the newest rows, including these changes."""
 
     def __init__(self, db: Engine) -> None:
         self.subjects: set[str] = set()
@@ -104,7 +104,7 @@ class HeldChanges:
         add_to(self._held, changes)
 
     def release(self, changes: list[Change], waiting: set[str]) -> list[Change]:
-        """Given new changes and the datapaths that wait, return all changes that need not wait."""
+        """Take new changes and the datapaths that still wait for rows; return all new and held changes that can be applied now."""
         self.subjects = set(waiting)
         if not waiting and not self._held:
             return changes
@@ -154,7 +154,9 @@ class HeldChanges:
 
 
 def _linked(db: Engine, subject: str) -> list[str]:
-    """The datapaths in use here that wait with this subject because of a link."""
+    """The local datapaths whose changes must be held together with `subject` because they are linked to it. Provider
+    networks are exempt.
+    """
     if not is_local(db, subject) or LOCALNETS(db, subject):
         return []
     return [peer for peer in _peers(db, subject) if not LOCALNETS(db, peer)]

@@ -34,16 +34,17 @@ from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
 
 NARROW_ANSWERS = 2
-"""If a datapath still waits after this many answers, the host requests all rows of the missing kinds. A group's flows and their sets take
-two."""
+"""If a datapath still waits after this many replies to condition changes, the host requests all rows of the missing kinds. Fetching a
+group's flows and then their sets takes two replies.
+"""
 WIDE_S = 300.0
-"""The number of seconds for which it then copies all those rows."""
+"""The number of seconds for which a request for all rows of a kind stays in effect."""
 NEIGHBOR_ANSWERS = 8
-"""A new datapath that has its rows waits at most this many answers for the datapaths behind it."""
+"""A new datapath that has its own rows waits at most this many server replies for the datapaths behind it."""
 ANSWERS_A_LINK = 3
-"""A link leads to the peer port, that to its gateway, and that to the next datapath's ports."""
+"""The server replies needed to follow one link: for the peer port, its gateway port, and the next datapath's ports."""
 OTHER_ANSWERS = 12 + NEIGHBOR_ANSWERS
-"""Enough answers to get from the chassis to its ports, and from the last datapath to its sets."""
+"""The server replies needed apart from links: from the chassis to its ports, and from the last datapath to its sets."""
 
 EVERYTHING = tuple((HOST, all_rows(table)) for table in PARTICULAR)
 
@@ -65,7 +66,7 @@ class MonitorConditions:
         self._facts: list[Fact] = []
         self._copied: set[str] = set()
         self._loading: dict[str, int | None] = {}
-        """The datapaths that are needed and not in use yet, each with the answer that completed its own rows."""
+        """The datapaths that are needed but not in use yet, each with the reply count at which its own rows were complete, or None."""
         self._waiting_since: dict[str, int] = {}
         """The datapaths that are held, or lack rows of a kind that can be requested as a whole; each with the reply count when its wait
         began.
@@ -86,12 +87,12 @@ class MonitorConditions:
 
     @property
     def is_complete(self) -> bool:
-        """Whether ovn-controller has got its first complete state, and the rows that name this host."""
+        """Whether ovn-controller has received its first complete state, and the rows that name this host."""
         return self._nb_cfg is not None and self._has_host_rows
 
     @property
     def met(self) -> bool:
-        """Whether all needed rows are there, and up to date."""
+        """Whether all needed rows have arrived and the replica is connected."""
         return self.is_complete and self._store.connected and not self._subscription.missing
 
     @property
@@ -101,7 +102,7 @@ class MonitorConditions:
 
     @property
     def nb_cfg(self) -> int | None:
-        """The latest configuration whose rows ovn-controller has; None without a connection."""
+        """The latest `nb_cfg` whose rows have all arrived; None without a connection."""
         return self._nb_cfg if self._store.connected else None
 
     def is_current(self, datapath: str) -> bool:
@@ -122,7 +123,7 @@ class MonitorConditions:
         if self._follow_links(now):
             is_news |= self._follow_needs()
         self._follow_waits(now)
-        # A database in this process answers at once.
+        # An in-process database replies immediately, so check for the reply right away.
         if self._subscription.ask() and self._subscription.take_answer():
             is_answered = True
         released = self._release(changes) if changes or is_answered or is_news else []
@@ -144,7 +145,7 @@ class MonitorConditions:
         return (new is None) != (old is None)
 
     def _follow_needs(self) -> bool:
-        """Update the needs and the needed datapaths; returns whether any have changed."""
+        """Update the needed rows and datapaths; returns whether any have changed."""
         is_switched = self._everything is not is_on(self._db, HostIds.ovn_monitor_all)
         if is_switched:
             self._everything = not self._everything
@@ -200,7 +201,9 @@ class MonitorConditions:
             self._facts.append(Fact(Conditional, CONDITIONAL, *((None, fact) if self._is_conditional else (fact, None))))
 
     def _admit(self, incomplete: set[str], unexplored: set[str]) -> None:
-        """Start using the new datapaths that have their rows. They wait briefly for their links and for the datapaths behind these."""
+        """Start using the new datapaths whose own rows are complete. Each first waits briefly for its links and for the
+        linked datapaths.
+        """
         answers = self._subscription.answers
         for datapath, since in self._loading.items():
             if since is None and datapath not in incomplete:
@@ -233,7 +236,9 @@ class MonitorConditions:
             self._nb_cfg, _ = queue.popleft()
 
     def _is_overdue(self) -> bool:
-        """Whether all rows of the oldest awaited configuration must have come, so that only those of later changes are missing."""
+        """Whether enough replies have arrived to fetch all rows of the oldest awaited `nb_cfg`, so that any missing rows belong to later
+        changes.
+        """
         spare = self._subscription.answers - self._configurations[0][1] - OTHER_ANSWERS if self._configurations else 0
         return spare > 0 and spare > ANSWERS_A_LINK * sum(1 for _ in local_levels(self._db))
 

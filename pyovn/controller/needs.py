@@ -1,7 +1,7 @@
-"""The southbound rows that a host needs, as conditions that follow from the rows that it has.
+"""Computes the monitor conditions for the southbound rows that a host needs, from the rows that it already has.
 
-Rows lead to others: an interface to its port, that to its datapath's ports, these to their peers and to further datapaths, datapaths to
-flows, and flows to address sets and port groups.
+Each row leads to others: an interface to its port, a port to the other ports of its datapath, patch ports to their peers and to further
+datapaths, datapaths to logical flows, and flows to address sets and port groups.
 """
 
 from __future__ import annotations
@@ -56,28 +56,30 @@ OF_DATAPATH = (
 """Tables whose rows belong to the datapath in their column `datapath`."""
 
 SMALL_ROWS = (sb.AddressSet, sb.PortGroup, sb.DatapathBinding)
-"""Tables with a condition for each row, where a row costs little more than its condition."""
+"""Tables that need one condition per row, and whose rows cost little more to monitor than their conditions."""
 
 WHOLE = (
     sb.SBGlobal, sb.Chassis, sb.Encap, sb.Meter, sb.MeterBand, sb.Mirror, sb.BFD, sb.ACLID, sb.DHCPOptions, sb.DHCPv6Options,
     sb.HAChassis, sb.HAChassisGroup,
 )  # fmt: skip
-"""The tables that every host copies. With all gateway groups, a failover never waits for a row."""
+"""The tables that every host monitors completely. They include all HA chassis groups, so that a failover never waits for a row."""
 
 PARTICULAR = tuple(table for table in tables_of(sb).values() if table not in WHOLE)
-"""The tables of which a host copies only the rows that it needs, possibly none."""
+"""The tables from which a host monitors only the rows that it needs, possibly none."""
 
 READ: frozenset[type] = frozenset((
     sb.Chassis, sb.ChassisTemplateVar, sb.DatapathBinding, sb.PortBinding, sb.LogicalDPGroup, sb.LogicalFlow, sb.HAChassis,
     sb.HAChassisGroup, sb.AdvertisedRoute,
 ))  # fmt: skip
-"""The southbound tables from which needs follow."""
+"""The southbound tables that are read to compute `NEEDS`."""
 
 MANY = 32
-"""A datapath with more links or groups, such as a provider network with the routers of all tenants, does not get a condition for each."""
+"""A datapath with more links or groups than this gets one broad condition instead of a condition for each. An example is a provider network
+with the routers of all tenants.
+"""
 
 LINK_TYPES = (*PEERED, "chassisredirect", "remote")
-"""The types of the ports that links lead to."""
+"""The types of the ports that are needed to follow a link between datapaths."""
 
 BALANCER_GROUPS = ("datapath_group", "ls_datapath_group", "lr_datapath_group")
 
@@ -91,7 +93,7 @@ def all_rows(table: type[Table]) -> Clause:
 
 
 def wider(clause: Clause) -> Clause | None:
-    """The clause that includes this one and all of its kind; None for a kind of which a datapath needs only a fixed number."""
+    """A broader clause that covers every row of this clause's kind. None if a datapath needs only a fixed number of such clauses."""
     if clause.table in (sb.AddressSet, sb.PortGroup) or clause.column in BALANCER_GROUPS:
         return all_rows(clause.table)
     return OF_ANY_GROUP if clause.column == OF_ANY_GROUP.column else None
@@ -107,7 +109,7 @@ def _including(reason: Reason, table: type[Table], column: str, element: Hashabl
 
 def _of_host(db: Engine, _: str) -> Iterator[Need]:
     name, ours = chassis_name(db), chassis_ref(db)
-    # A mirror port is on the mirrored port's switch, and belongs to the host of its target.
+    # A mirror port is on the mirrored port's switch but is bound to the host of its target, so every host must see all mirror ports.
     yield _equal(HOST, sb.PortBinding, "type", "mirror")
     yield _equal(HOST, sb.ServiceMonitor, "chassis_name", "")
     if name:
@@ -146,7 +148,7 @@ def _crowded(db: Engine, datapath: str) -> Iterator[tuple[str, bool]]:
 
 
 CROWDED = index((LOCAL, _crowded))
-"""Under the key "", whether a datapath in use here has many links. The host then copies the links of all datapaths."""
+"""Under the key "", whether any local datapath has more than `MANY` links. The host then monitors the links of all datapaths."""
 
 
 class Restless(NamedTuple):
@@ -159,7 +161,9 @@ RESTLESS = "restless"
 
 
 def _of_links(db: Engine, datapath: str) -> Iterator[Need]:
-    """The other ends of a datapath's links. Of a peer elsewhere, only its datapath's row and its gateway matter."""
+    """The rows at the other end of a datapath's links. For a peer on a non-local datapath, these include its Datapath_Binding and gateway
+    port.
+    """
     reason = Reason(datapath, False)
     if CROWDED(db, "") or db.get(Restless, RESTLESS) is not None:
         yield from (_equal(reason, sb.PortBinding, "type", kind) for kind in LINK_TYPES)

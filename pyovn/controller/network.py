@@ -1,4 +1,4 @@
-"""The deployment's options in SB_Global, read one by one."""
+"""Queries for the global options in SB_Global. Each query depends on a single option."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ OPTIONS = index((sb.SBGlobal, _options))
 
 @query
 def network_option(db: Engine, key: str) -> str | None:
-    """One option; None if it is not set."""
+    """The value of `key` in `SB_Global.options`; None if it is not set."""
     return next(iter(OPTIONS(db, key)), None)
 
 

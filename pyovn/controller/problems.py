@@ -49,7 +49,7 @@ during startup.
 
 
 class Problem(NamedTuple):
-    """A problem: the module that logs it, the log level, the text, and the command that changes it."""
+    """A problem of this host: the name of the logger, the log level, the message, and a command that fixes it."""
 
     module: str
     level: int
@@ -97,7 +97,7 @@ def _of_setting(db: Engine, key: str) -> Iterator[Problem]:
 
 
 def _of_version(db: Engine, _: str) -> Iterator[Problem]:
-    """A version of northd that differs from ovn-controller's, if they must be the same."""
+    """A version of ovn-northd that differs from ovn-controller's while `ovn-match-northd-version` is set."""
     version = foreign_version(db)
     if version is not None:
         fact = f"controller version - {INTERNAL_VERSION} mismatch with northd version - {version}"
@@ -124,7 +124,7 @@ def _of_encryption(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def _of_certificates(db: Engine, ref: str) -> Iterator[Problem]:
-    """Certificates that expire soon. The daemon logs those daily."""
+    """Certificates that expire soon. The level is DEBUG, because the daemon already logs them once a day."""
     expiring = db.get(Expiring, ref)
     for line in expiring.lines if expiring else ():
         yield Problem("main", logging.DEBUG, line, "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host")
@@ -142,7 +142,7 @@ def _of_evpn(db: Engine, _: str) -> Iterator[Problem]:
 
 
 def _of_vni(db: Engine, vni: int) -> Iterator[Problem]:
-    """Switches with the same VNI, and without the devices that an Ethernet VPN needs."""
+    """Switches that share a VNI, or that lack one of the devices that an Ethernet VPN needs."""
     first, *others = (datapath_name(db, switch) for switch in SWITCHES(db, vni))
     for other in others:
         fact = f"Switch {other} has the same dynamic-routing-vni as {first}: {vni}"
@@ -214,7 +214,7 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def _of_chassis(db: Engine, ref: str) -> Iterator[Problem]:
-    """Chassis that cannot be reached."""
+    """A chassis that cannot be reached, because it has no tunnel type in common with this host."""
     row = db.get(sb.Chassis, ref)
     if row and own_encapsulations(db) and is_neighbor(db, ref) and common_type(db, ref) is None:
         fact = f"No common tunnel type with chassis {row.name}"
@@ -222,7 +222,7 @@ def _of_chassis(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def _of_group(db: Engine, ref: str) -> Iterator[Problem]:
-    """HA groups whose gateways cannot monitor each other."""
+    """An HA chassis group that needs BFD, which does not work with flow-based tunnels."""
     if shares_tunnels(db) and any(sessions_of(db, ref)):
         fact = "Flow-based tunnels are enabled but BFD is required for HA chassis groups. BFD will not function with flow-based tunnels."
         yield Problem("bfd", logging.WARNING, fact, _setting(HostIds.ovn_enable_flow_based_tunnels, "false"))
@@ -271,22 +271,21 @@ _TEXTS = index((PROBLEMS, _all))
 
 
 def log_new_problems(db: Engine) -> None:
-    """Log new problems."""
     for problem in sorted(db.take(PROBLEMS).gained):
         logging.getLogger(problem.module).log(problem.level, "%s", problem.text)
 
 
 @query
 def problem_operations(db: Engine) -> tuple[Operation, ...]:
-    """The update of the problems in the host's row."""
+    """The operations that publish the current problems, and the tunnels that are down, in `Chassis_Private.external_ids`."""
     ref = private_ref(db)
     row = db.get(sb.ChassisPrivate, ref) if ref else None
     wanted: dict[str, str] = dict(zip((KEY, REMEDIES), map("\n".join, zip(*_TEXTS(db, "")))))
-    wanted |= {TUNNELS_DOWN: ",".join(unheard)} if (unheard := BFD_DOWN(db, "")) else {}
+    wanted |= {TUNNELS_DOWN: ",".join(bfd_down)} if (bfd_down := BFD_DOWN(db, "")) else {}
     if row is None:
         return ()
     held = row.external_ids
     new = {key: text for key, text in wanted.items() if held.get(key) != text}
-    over = {key: held[key] for key in (KEY, REMEDIES, TUNNELS_DOWN) if key in held and key not in wanted}
-    deletion = Mutate(sb.ChassisPrivate, by_uuid(row.uuid), [Mutation("external_ids", "delete", over)])
-    return (*([set_keys(sb.ChassisPrivate, row.uuid, "external_ids", held, new)] if new else ()), *([deletion] if over else ()))
+    resolved = {key: held[key] for key in (KEY, REMEDIES, TUNNELS_DOWN) if key in held and key not in wanted}
+    deletion = Mutate(sb.ChassisPrivate, by_uuid(row.uuid), [Mutation("external_ids", "delete", resolved)])
+    return (*([set_keys(sb.ChassisPrivate, row.uuid, "external_ids", held, new)] if new else ()), *([deletion] if resolved else ()))

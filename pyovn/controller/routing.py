@@ -25,7 +25,7 @@ from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import HostIds
 
 METRIC, LOCAL_METRIC = 1000, 100
-"""The metrics of announced routes, and of those to ports on this host: routers outside prefer the lower one."""
+"""The metric of announced routes, and the lower metric of routes to ports on this host, which external routers then prefer."""
 RESERVED = frozenset((0, 252, 253, 254, 255, 0xFFFFFFFF))
 """Tables that the host itself uses (rt_tables, linux/rtnetlink.h)."""
 MAX_NAME = 15
@@ -92,12 +92,12 @@ def _speaker(db: Engine, ref: str) -> Iterator[tuple[str, Speaker]]:
 
 
 SPEAKERS = index((some(sb.PortBinding, _may_speak), _speaker))
-"""Speakers by datapath."""
+"""The router ports that exchange routes on this chassis, keyed by datapath."""
 
 
 @query
 def table_number(db: Engine, datapath: str) -> int:
-    """The table of a router."""
+    """The number of a router's kernel routing table: `dynamic-routing-vrf-id`, or else the router's tunnel key."""
     row = db.get(sb.DatapathBinding, datapath)
     return whole_number(row.external_ids.get(RouterOptions.dynamic_routing_vrf_id, ""), row.tunnel_key) or row.tunnel_key if row else 0
 
@@ -143,7 +143,7 @@ def _announced(db: Engine, ref: str) -> Iterator[tuple[str, Route]]:
 
 
 def _network(text: str) -> str:
-    """A prefix in the kernel's form; empty if it is invalid."""
+    """An IP prefix in canonical form; empty if it is invalid."""
     try:
         return str(ip_network(text, strict=False))
     except ValueError:
@@ -151,7 +151,7 @@ def _network(text: str) -> str:
 
 
 def _address(text: str) -> str:
-    """An address in the kernel's form; None if it is invalid."""
+    """An IP address in canonical form; empty if it is invalid."""
     try:
         return str(ip_address(text))
     except ValueError:
@@ -163,7 +163,7 @@ ANNOUNCED = index((sb.AdvertisedRoute, _announced))
 
 
 def _part(db: Engine, datapath: str) -> Iterator[tuple[int, Table]]:
-    """A router's part of a table. Two routers may share a table, but only one of them may announce routes there."""
+    """A router's contribution to a routing table. Two routers may share a table, but only one of them may announce routes there."""
     speakers, number = SPEAKERS(db, datapath), table_number(db, datapath)
     vrf = next((speaker.vrf for speaker in speakers if speaker.vrf), "") or f"ovnvrf{number}"
     keeps = any(speaker.keeps_vrf for speaker in speakers) and len(vrf) <= MAX_NAME
@@ -172,7 +172,7 @@ def _part(db: Engine, datapath: str) -> Iterator[tuple[int, Table]]:
 
 
 PARTS = index((SPEAKERS, _part))
-"""The routers' parts by table."""
+"""The contributions of all routers, keyed by the routing table's number."""
 
 
 def is_contested(db: Engine, number: int) -> bool:
@@ -192,7 +192,7 @@ TABLES = each((PARTS, _table))
 
 
 class Learned(NamedTuple):
-    """A row of Learned_Route."""
+    """The columns of a Learned_Route row."""
 
     datapath: str
     port: str
@@ -240,7 +240,7 @@ MISSING = each((LEARNED, _missing))
 
 
 def _surplus(db: Engine, route: Learned) -> Iterator[str]:
-    """Learned routes of local ports that are no longer in the kernel's table. Those of other ports belong to other hosts."""
+    """The Learned_Route rows of this host's ports whose routes have left the kernel's table. Rows of other ports belong to other hosts."""
     is_ours = any(speaker.port == route.port for speaker in SPEAKERS(db, route.datapath))
     is_known = db.get(KernelTable, str(table_number(db, route.datapath))) is not None
     if is_ours and is_known and not _WANTED(db, route):

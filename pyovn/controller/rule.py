@@ -12,14 +12,14 @@ from pyovn.openflow.match import Match
 
 
 class Rule(Value, frozen=True, gc=False):
-    """Packets in `table` that match get these actions; the highest priority applies."""
+    """An OpenFlow flow. Packets in `table` that match get `actions`, unless a flow of higher priority matches."""
 
     table: int
     priority: int
     match: Match
     actions: Actions
     cookie: int = 0
-    """The first 32 bits of the uuid of the southbound row, by which traces find it."""
+    """The first 32 bits of the UUID of the southbound row that caused the flow, so that traces can find that row."""
 
 
 class RuleKey(Value, frozen=True, gc=False, cache_hash=True):
@@ -52,7 +52,7 @@ def put(field: str, value: int, mask: int | None = None) -> Action:
 
 
 def bits(field: str, offset: int, count: int) -> Subfield:
-    """Some bits of a field."""
+    """The subfield of `count` bits that starts at bit `offset` of a field."""
     return Subfield(FIELDS[field], offset, count)
 
 

@@ -66,7 +66,7 @@ def take_rules(db: Engine) -> Difference[Rule]:
 
 
 def take_some_rules(db: Engine, units: int) -> tuple[Difference[Rule], bool]:
-    """Like `take_rules`, but computes at most `units` units. Also returns whether that was all."""
+    """Like `take_rules`, but compiles at most `units` rows. Also returns whether no work is left."""
     is_all = db.advance(RULES, units)
     return _joined([db.take_so_far(collection) for collection in RULES]), is_all
 

@@ -10,7 +10,9 @@ from pyovn.ovsdb.row import Table, table_schema
 from pyovn.ovsdb.store import Store
 
 MAX_CLAUSES = 500
-"""A host that needs more rows than this from a table of small rows copies the whole table, because each change repeats all conditions."""
+"""A host that needs more rows than this from a table in `SMALL_ROWS` monitors the whole table, because every condition change resends all
+conditions.
+"""
 
 
 class Subscription:

@@ -32,7 +32,7 @@ class Companion(NamedTuple):
 
 
 def _held_encaps(db: Engine, row: sb.PortBinding) -> tuple[str, ...]:
-    """This host's tunnel endpoints that the row names."""
+    """The Encap rows of this chassis that are in the port's `additional_encap`."""
     ours = chassis_ref(db)
     chassis = db.get(sb.Chassis, ours) if ours else None
     return tuple(ref for ref in row.additional_encap if chassis is not None and ref in chassis.encaps)
@@ -55,7 +55,9 @@ WRONG_ADDITIONAL = each((some(sb.PortBinding, is_shared), _wrong_additional))
 
 
 def companion_operations(db: Engine) -> Iterator[Operation]:
-    """The operations that correct the rows; entries of other hosts are not touched."""
+    """The operations that add this chassis to, or remove it from, `additional_chassis` and `additional_encap`. Other
+    chassis' entries stay.
+    """
     for companion in sorted(db.items(WRONG_ADDITIONAL), key=lambda companion: companion.port):
         row, ours = db.get(sb.PortBinding, companion.port), chassis_ref(db)
         assert row is not None and ours is not None

@@ -1,4 +1,4 @@
-"""Limits how often this host claims a port from another, and reports a port that two hosts claim from each other."""
+"""Limits how often this host takes a port from another host, and reports ports that two hosts keep taking from each other."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pyovn.schemas import sb
 PAUSE_S = 2.0
 """Minimum seconds between claims of a port that another chassis holds."""
 MEMORY_S = 10.0
-"""If a claimed port is lost again within this time, two hosts want it."""
+"""If another host takes a port back within this many seconds of a claim, the port is reported as contested."""
 
 
 class Claims:
@@ -33,14 +33,14 @@ class Claims:
         return True
 
     def forget(self, now: float) -> None:
-        """Discard expired claims."""
+        """Discard claims older than `MEMORY_S`, and stop reporting their ports as contested."""
         for port in [port for port, at in self._at.items() if at + MEMORY_S <= now]:
             del self._at[port]
             known = self._db.get(Contested, port)
             self._db.feed([Fact(Contested, port, known, None)] if known else [])
 
     def due(self, now: float) -> float:
-        """When a claim can be repeated, or is forgotten."""
+        """The next time at which a claim may be repeated or expires."""
         return min((at + wait_s for at in self._at.values() for wait_s in (PAUSE_S, MEMORY_S) if at + wait_s > now), default=NEVER)
 
     def _report(self, port: str) -> None:

@@ -16,7 +16,7 @@ from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import BFDConfig, PortIds
 
 GATEWAY_TYPES = ("chassisredirect", "external")
-"""The types of the ports that the active chassis of their group binds."""
+"""The port types that are bound to the active chassis of an HA chassis group."""
 
 TIMINGS = {
     BFDConfig.min_rx: GlobalOptions.bfd_min_rx,
@@ -24,7 +24,7 @@ TIMINGS = {
     BFDConfig.min_tx: GlobalOptions.bfd_min_tx,
     BFDConfig.mult: GlobalOptions.bfd_mult,
 }
-"""The BFD settings, and the options that set them."""
+"""Maps each key of Interface.bfd to the global option that sets it."""
 
 
 @query
@@ -55,7 +55,7 @@ SESSIONS = index((sb.HAChassisGroup, sessions_of))
 
 
 class Session(NamedTuple):
-    """The BFD settings that an interface should have but does not."""
+    """An interface whose `bfd` column is wrong, and the value that it should have."""
 
     interface: str
     bfd: tuple[tuple[str, str], ...]
@@ -75,9 +75,9 @@ def _wrong(db: Engine, ref: str) -> Iterator[Session]:
 
 
 def _is_premature(db: Engine, chassis: str) -> bool:
-    """Whether a new BFD session would make the chassis hand over gateways before this host has the rows of any of them.
+    """Whether a new BFD session would make `chassis` hand over gateways before this host has the southbound rows to serve any of them.
 
-    One group with its rows is enough, so new routers cannot delay a session forever.
+    The session starts as soon as the rows of one group have arrived, so new routers cannot delay it forever.
     """
     ours = chassis_ref(db)
     attracting = []
@@ -103,7 +103,9 @@ def bfd_operations(db: Engine) -> list[Operation]:
 
 @query
 def is_alive(db: Engine, chassis: str) -> bool:
-    """Whether a BFD session with the chassis is up on any tunnel; unknown without the switch."""
+    """Whether a BFD session with the chassis is up on any tunnel. False while ovs-vswitchd is disconnected, because the
+    state is unknown.
+    """
     if db.get(SwitchAway, SWITCH):
         return False
     row = db.get(sb.Chassis, chassis)
@@ -126,7 +128,7 @@ BFD_DOWN = index((SESSIONS, _bfd_down))
 
 
 class Member(NamedTuple):
-    """A chassis of a group. With equal priorities, the last one by name is preferred."""
+    """A member of an HA chassis group. Among members of equal priority, the one whose name sorts last is preferred."""
 
     priority: int
     name: str
@@ -137,12 +139,12 @@ class Member(NamedTuple):
 def members_of(db: Engine, group: str) -> tuple[Member, ...]:
     """The existing chassis of a group in order of preference."""
     row = db.get(sb.HAChassisGroup, group)
-    found = []
+    members = []
     for member in (db.get(sb.HAChassis, ref) for ref in row.ha_chassis) if row else ():
         chassis = db.get(sb.Chassis, member.chassis) if member and member.chassis else None
         if member and chassis:
-            found.append(Member(member.priority, chassis.name, chassis.uuid))
-    return tuple(sorted(found, reverse=True))
+            members.append(Member(member.priority, chassis.name, chassis.uuid))
+    return tuple(sorted(members, reverse=True))
 
 
 @query

@@ -70,13 +70,15 @@ def leads_on(db: Engine, ref: str) -> bool:
     if not (own or theirs):
         return True
     gateway = db.get(sb.PortBinding, port_ref(db, theirs or own or "") or "")
-    # Only the gateway's host sends packets from the external network into the router. And if all outgoing packets go to the gateway,
-    # only its host needs the external network.
+    # Only the gateway chassis sends packets from the external network into the router. With `always-redirect`, all outgoing packets go to
+    # the gateway chassis, so no other host needs the external network.
     return gateway is not None and (not (theirs or PortOptions.always_redirect(gateway.options)) or serves(db, gateway.uuid))
 
 
 def gateway_of(db: Engine, row: sb.PortBinding) -> str | None:
-    """The port with the gateway's location: the router port itself or its chassisredirect port; None if there is no gateway."""
+    """The Port_Binding that says where a router port's gateway is bound: the port itself or its chassisredirect port. None without a
+    gateway.
+    """
     return row.uuid if row.type == "l3gateway" else port_ref(db, PortOptions.chassis_redirect_port(row.options))
 
 
@@ -91,13 +93,13 @@ LINKS = index((some(sb.PortBinding, is_peered), _link))
 
 @query
 def neighbors(db: Engine, datapath: str) -> tuple[str, ...]:
-    """The datapaths that are in use here if this one is."""
+    """The linked datapaths that must be local whenever `datapath` is local."""
     peers = (db.get(sb.PortBinding, peer_of(db, ref) or "") for ref in LINKS(db, datapath) if leads_on(db, ref))
     return tuple(peer.datapath for peer in peers if peer)
 
 
 def local_levels(db: Engine) -> Iterator[list[str]]:
-    """The datapaths in use here by their distance: those with a port here, then their neighbors, and so on."""
+    """The local datapaths in breadth-first order: first the datapaths with a port on this host, then their neighbors, and so on."""
     reached: set[str] = set()
     found: Iterable[str] = SEEDS(db, "here")
     while level := [datapath for datapath in found if datapath not in reached and is_copied(db, datapath)]:
@@ -108,7 +110,7 @@ def local_levels(db: Engine) -> Iterator[list[str]]:
 
 @query
 def local_datapaths(db: Engine) -> frozenset[str]:
-    """The datapaths in use here."""
+    """The datapaths for which this host needs flows."""
     return frozenset(chain.from_iterable(local_levels(db)))
 
 
@@ -130,7 +132,9 @@ SMALL_GROUP = 8
 
 @query
 def _local_set(db: Engine) -> frozenset[str]:
-    """Like `local_datapaths`, but read from the index. Its readers are not even checked if a change of links leaves the set the same."""
+    """Like `local_datapaths`, but read from the index, so that a change of links that leaves the set unchanged does not revalidate its
+    users.
+    """
     return frozenset(_LISTED(db, ""))
 
 
@@ -143,19 +147,17 @@ def local_members(db: Engine, group: str) -> tuple[str, ...]:
 
 
 def is_local(db: Engine, datapath: str) -> bool:
-    """Whether a datapath is in use here."""
     return bool(LOCAL(db, datapath))
 
 
 @query
 def datapath_key(db: Engine, datapath: str) -> int | None:
-    """The tunnel key of the datapath."""
     row = db.get(sb.DatapathBinding, datapath)
     return row.tunnel_key if row else None
 
 
 @query
 def datapath_name(db: Engine, datapath: str) -> str:
-    """The datapath's name, or its reference."""
+    """The datapath's name, or its UUID if it has no name."""
     row = db.get(sb.DatapathBinding, datapath)
     return (row.external_ids.get(DatapathIds.name) or str(datapath)) if row else str(datapath)

@@ -1,7 +1,7 @@
-"""Which logical ports are bound to this chassis: those with an interface on the integration bridge, and those that northd or HA assign to
-it.
+"""Decides which logical ports are bound to this chassis: ports with an interface on the integration bridge, and ports that ovn-northd or an
+HA chassis group assigns to it.
 
-Port_Binding rows are written whenever they differ from what they should hold. So a claim that was refused is repeated.
+A Port_Binding row is written whenever it differs from its desired value, so a refused claim is retried.
 """
 
 from __future__ import annotations
@@ -22,10 +22,10 @@ from pyovn.schemas.vswitch_settings import InterfaceIds
 
 VIF = ""
 PINNED = {"l2gateway": PortOptions.l2gateway_chassis, "l3gateway": PortOptions.l3gateway_chassis}
-"""For each port type whose chassis northd chooses, the option that names it."""
+"""For each port type whose chassis ovn-northd chooses, the option that names the chassis."""
 
 DEEPEST_NESTING = 4
-"""Limit for nested ports, such as a virtual port in a container in a VM."""
+"""The maximum depth of nested ports, such as a virtual port in a container in a VM."""
 
 
 def requested(row: sb.PortBinding) -> tuple[str, ...]:
@@ -52,7 +52,7 @@ def has_port(row: sb.PortBinding, chassis: str) -> bool:
 
 
 def parent_name(row: sb.PortBinding) -> str | None:
-    """The name of the parent port: of a container's VM, of the port that owns a virtual port, or the target of a mirror port."""
+    """The name of the parent port: a container's VM, the current owner of a virtual port, or the target of a mirror port."""
     return {"virtual": row.virtual_parent, "mirror": row.mirror_port}.get(row.type, row.parent_port) or None
 
 
@@ -79,8 +79,9 @@ def outermost_of(db: Engine, ref: str) -> str | None:
 
 @query
 def is_here(db: Engine, ref: str) -> bool:
-    """Whether the port belongs on this chassis: its interface is here, or it is assigned to this chassis. Not before its datapath's
-    rows have come, nor while it is `Postponed`."""
+    """Whether the port belongs on this chassis: its interface is here, or it is assigned to this chassis. False until its datapath's rows
+    have arrived, and while the port is `Postponed`.
+    """
     own = db.get(sb.PortBinding, ref)
     outermost = outermost_of(db, ref) if own and is_copied(db, own.datapath) else None
     row = db.get(sb.PortBinding, outermost) if outermost else None
@@ -138,7 +139,7 @@ def bound_encap(db: Engine, ref: str) -> str | None:
 
 
 class Binding(NamedTuple):
-    """The values that a Port_Binding should have but does not."""
+    """The desired `chassis`, `encap` and `up` of a Port_Binding whose row has other values."""
 
     port: str
     chassis: str | None
@@ -186,11 +187,13 @@ def _ready_as(db: Engine, interface: str, port: sb.PortBinding | None) -> Ready 
 
 
 UNBOUND = each((some(sb.PortBinding, lambda row: row.type != "patch" or row.chassis is not None), _unbound))
-"""Port_Bindings with wrong values."""
+"""The Port_Bindings that this host must claim, release or update."""
 
 
 def binding_operation(binding: Binding, row: sb.PortBinding) -> Operation:
-    """The update of a Port_Binding, which has no effect if the server's row differs from `row` in a way that makes it wrong."""
+    """The operation that writes `binding`. Its conditions make it a no-op if the server's row has changed since `row` and the write is
+    obsolete.
+    """
     where = [*by_uuid(binding.port)]
     columns: dict[str, object] = {"chassis": binding.chassis, "encap": binding.encap, "up": binding.up}
     if binding.chassis is None:
@@ -205,7 +208,7 @@ def binding_operation(binding: Binding, row: sb.PortBinding) -> Operation:
 
 
 class Marked(NamedTuple):
-    """The new value of an interface's `ovn-installed-ts`; None removes it, and `ovn-installed`."""
+    """The new value of an interface's `ovn-installed-ts`. None removes both `ovn-installed-ts` and `ovn-installed`."""
 
     interface: str
     since_ms: int | None
@@ -240,7 +243,7 @@ class Claim(NamedTuple):
     """The interface of a port that is bound here, with the port's datapath and tunnel key."""
 
     interface: str
-    """For a nested port, which has no interface of its own, the Port_Binding."""
+    """The UUID of the Interface row. A nested port has no interface, so its Port_Binding's UUID is used."""
     port: tuple[str, int]
 
 

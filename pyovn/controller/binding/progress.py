@@ -23,21 +23,22 @@ class Progress:
     switch: Switch
     wall_ms: Callable[[], int]
     delay_s: float = 0.0
-    """The delay of `nb_cfg`, for tests."""
+    """Seconds to wait before reporting `nb_cfg`; set by `debug/delay-nb-cfg-report`."""
     applied_cfg: int = -1
     """The latest `nb_cfg` that the switch has applied."""
     at_ms: int = 0
     """The time at which the switch applied the configuration. All reports use this one time stamp."""
     _gone_since: float = NEVER
-    """Since when the switch is disconnected."""
+    """The time at which the connection to the switch was lost; NEVER while connected."""
     _nb_cfg: int = 0
     _update: int = 0
     _since: float = 0.0
-    """The `nb_cfg` in progress, the update that completes it, and when that was sent."""
+    """`_nb_cfg` is the value in progress, `_update` the flow update that completes it, and `_since` the time when that update was queued.
+    """
     _claimed: dict[Claim, None] = field(default_factory=dict)
-    """New interfaces."""
+    """Newly claimed interfaces whose flows are not in any update yet."""
     _updates: dict[Claim, int] = field(default_factory=dict)
-    """The interfaces whose flows are being sent, with the update that has them."""
+    """Maps each interface whose flows are being sent to the number of the update that contains them."""
 
     def watch(self, now: float) -> None:
         """Record the switch's connection state and its confirmed interfaces, in time for this tick's transactions."""
@@ -77,6 +78,6 @@ class Progress:
             self.db.feed([Fact(Ready, claim.interface, None, Ready(self.wall_ms(), claim.port))])
 
     def due(self, now: float) -> float:
-        """When a delayed `nb_cfg` may be reported, or the switch counts as disconnected."""
+        """The next time at which a delayed `nb_cfg` may be reported or the switch counts as disconnected."""
         report_at = self._since + self.delay_s if self.applied_cfg != self._nb_cfg else NEVER
         return min((at for at in (report_at, self._gone_since + PATIENCE_S) if at > now), default=NEVER)

@@ -35,7 +35,7 @@ def _dead_ends(db: Engine, ref: str) -> Iterator[DeadEnd]:
         return
     yield key, put(OUTPORT, row.tunnel_key)
     for mac in filter(None, (first_mac((addresses,)) for addresses in row.mac)):
-        # The switch's replies to ARP and ND, and the next hops of routers.
+        # The port's MAC address is the source of the switch's ARP and ND replies, and the destination when a router forwards to the port.
         yield key, put("eth_src", mac)
         yield None, put("eth_dst", mac)
 
@@ -53,18 +53,18 @@ class Collisions:
 
     def resolve(self, desired: Desired) -> None:
         """Reorder the colliding flows that have changed, or whose ports have been bound or released."""
-        places, desired.reshared = desired.reshared, {}
-        for place in list(places):
-            if place in desired.shared:
-                self._actions[place] = frozenset(action for rule in desired.shared[place] for action in _actions(rule))
+        keys, desired.reshared = desired.reshared, {}
+        for key in list(keys):
+            if key in desired.shared:
+                self._actions[key] = frozenset(action for rule in desired.shared[key] for action in _actions(rule))
             else:
-                del places[place]
-                self._actions.pop(place, None)
+                del keys[key]
+                self._actions.pop(key, None)
         if not self._actions:
             return
         if changed := {action for _, action in chain(*self._db.take(DEAD_ENDS))}:
-            places |= {place: None for place, actions in self._actions.items() if not changed.isdisjoint(actions)}
-        put_last(desired, places, partial(leads_nowhere, self._db.items(DEAD_ENDS)))
+            keys |= {key: None for key, actions in self._actions.items() if not changed.isdisjoint(actions)}
+        put_last(desired, keys, partial(leads_nowhere, self._db.items(DEAD_ENDS)))
 
 
 def leads_nowhere(dead_ends: Container[DeadEnd], rule: Rule) -> bool:
@@ -74,7 +74,7 @@ def leads_nowhere(dead_ends: Container[DeadEnd], rule: Rule) -> bool:
 
 
 def _actions(rule: Rule) -> Iterator[Action]:
-    """The actions of a flow, with those for the neighbor advertisement that it sends."""
+    """The actions of a flow, including the nested actions of an `nd_na` that it sends to ovn-controller."""
     for action in rule.actions:
         yield action
         if isinstance(action, Controller) and int.from_bytes(action.userdata[:4]) == Opcode.ND_NA:

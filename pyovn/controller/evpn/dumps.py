@@ -15,7 +15,7 @@ def _lines(lines: Iterable[str]) -> str:
 
 
 def remote_vteps(db: Engine) -> str:
-    """The VTEPs in the kernel's tables."""
+    """The remote VTEPs that the routing daemon has added to the kernel's FDB."""
     return _lines(f"IP: {vtep.ip}, port: {port}, vni: {vtep.vni}" for vtep, port in sorted(db.items(UDP_PORTS)))
 
 

@@ -23,7 +23,7 @@ REMOTE_OUTPORT = "reg1"
 BROADCASTS = (0x8000, 0x8001, 0x8004)
 """The port keys of the multicast groups `_MC_flood`, `_MC_unknown` and `_MC_flood_l2`."""
 FIRST_CHOICE, LAST_CHOICE = 200, 20
-"""Priorities of neighbors behind VTEPs: above or below those that routers learn themselves."""
+"""Flow priorities for neighbors behind VTEPs: above or below the MAC bindings that routers learn themselves."""
 
 
 def _ends(db: Engine, vtep: Vtep) -> tuple[int, int] | None:
@@ -33,7 +33,7 @@ def _ends(db: Engine, vtep: Vtep) -> tuple[int, int] | None:
 
 
 def _fields(version: int) -> tuple[str, str]:
-    """The names of the tunnel's source and destination address."""
+    """The names of the tunnel source and destination fields for an IP version."""
     return ("tun_src", "tun_dst") if version == 4 else ("tun_ipv6_src", "tun_ipv6_dst")
 
 
@@ -44,15 +44,15 @@ def vtep_rules(db: Engine, vtep: Vtep) -> Iterator[Rule]:
         return
     (source, destination), (ours, theirs), cookie = _fields(vtep.version), ends, cookie_of(uuid_of(vtep))
     arriving = Match.of({"in_port": binding.ofport, "tun_id": vtep.vni, source: theirs, destination: ours})
-    place = (put("metadata", binding.datapath_key, 0xFFFFFFFF), put(INPORT, binding.key))
-    entry = (*place, resubmit(OFTable.LEARN_REMOTE_FDB), resubmit(OFTable.INGRESS))
+    set_inport = (put("metadata", binding.datapath_key, 0xFFFFFFFF), put(INPORT, binding.key))
+    entry = (*set_inport, resubmit(OFTable.LEARN_REMOTE_FDB), resubmit(OFTable.INGRESS))
     yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 1050, arriving, entry, cookie)
     leaving = Match.of({"metadata": binding.datapath_key, OUTPORT: binding.key})
-    label = (put(source, ours), put(destination, theirs), put("tun_id", vtep.vni, 0xFFFFFF))
-    yield Rule(OFTable.REMOTE_VTEP_OUTPUT, 50, leaving, (*label, Output(binding.ofport)), cookie)
+    encapsulate = (put(source, ours), put(destination, theirs), put("tun_id", vtep.vni, 0xFFFFFF))
+    yield Rule(OFTable.REMOTE_VTEP_OUTPUT, 50, leaving, (*encapsulate, Output(binding.ofport)), cookie)
     # Clear the input port, so that the switch can send packets back through the tunnel that they came from.
     back = leaving.with_fields({FLAGS: (int(LogicalFlag.ALLOW_LOOPBACK), int(LogicalFlag.ALLOW_LOOPBACK))})
-    yield Rule(OFTable.REMOTE_VTEP_OUTPUT, 55, back, (*label, put("in_port", ports.NONE), Output(binding.ofport)), cookie)
+    yield Rule(OFTable.REMOTE_VTEP_OUTPUT, 55, back, (*encapsulate, put("in_port", ports.NONE), Output(binding.ofport)), cookie)
     arrived = Match.of({"metadata": binding.datapath_key, INPORT: binding.key})
     yield Rule(OFTable.LEARN_REMOTE_FDB, 100, arrived, (_learn(binding, cookie),), cookie)
 
@@ -78,7 +78,7 @@ def broadcast_rules(db: Engine, vni: int) -> Iterator[Rule]:
             first = () if copies[vtep.version] else (put(source, ends[0]),)
             copies[vtep.version] += (*first, put(destination, ends[1]), Output(binding.ofport))
             keys.add(binding.datapath_key)
-    # The IPv4 addresses of the last copy would take precedence.
+    # Clear the IPv4 tunnel addresses before the IPv6 copies, because they would take precedence.
     between = (put("tun_src", 0), put("tun_dst", 0)) if copies[4] and copies[6] else ()
     actions = (put("tun_id", vni, 0xFFFFFF), *copies[4], *between, *copies[6], resubmit(OFTable.LOCAL_OUTPUT))
     for key in keys:
@@ -99,7 +99,7 @@ def mac_rules(db: Engine, address: MacAddress) -> Iterator[Rule]:
 
 
 def ip_rules(db: Engine, address: IpAddress) -> Iterator[Rule]:
-    """The flows by which the switch's routers find an IP address."""
+    """The flows with which the routers attached to the switch resolve a remote IP address to its MAC address."""
     mac, ip, cookie = parse_mac(address.mac), ip_number(address.ip), cookie_of(uuid_of(address))
     is_last = SwitchConfig.dynamic_routing_arp_prefer_local(config_of(db, address.vni))
     switch = switch_of(db, address.vni)

@@ -24,7 +24,7 @@ from pyovn.schemas.nb_settings import SwitchConfig
 
 
 class Family(StrEnum):
-    """The kernel's tables of neighbors."""
+    """The kinds of kernel neighbor tables."""
 
     FDB = "fdb"
     IPV4 = "ipv4"
@@ -57,7 +57,7 @@ class Address(NamedTuple):
 
 
 class Table(NamedTuple):
-    """A table of a device with the addresses to advertise there."""
+    """A neighbor table of one kernel device, with the addresses to advertise in it."""
 
     family: Family
     device: str
@@ -65,7 +65,7 @@ class Table(NamedTuple):
 
 
 class Use(NamedTuple):
-    """The purpose of a device's table."""
+    """Whether the switch with `vni` learns from a kernel table, advertises to it, or both."""
 
     vni: int
     learns: bool
@@ -90,7 +90,9 @@ USES = index((SWITCHES, _uses))
 
 @query
 def advertised_port(db: Engine, ref: str) -> str | None:
-    """The port with the addresses behind a switch port, if this host advertises them: the port itself, or that of a router."""
+    """The port whose addresses this host advertises for a switch port: the port itself, or the gateway port of the attached router. None if
+    another host advertises them.
+    """
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return None
@@ -101,7 +103,7 @@ def advertised_port(db: Engine, ref: str) -> str | None:
 
 
 def _macs(db: Engine, vni: int) -> Iterator[tuple[tuple[int, Family], Address]]:
-    """The MAC addresses of ports."""
+    """The MAC addresses of the switch's ports that this host advertises."""
     switch = switch_of(db, vni)
     for ref in db.find(sb.PortBinding, "datapath", switch) if switch else ():
         holder = advertised_port(db, ref)
@@ -130,7 +132,7 @@ def _is_local_source(db: Engine, switch: str, key: int) -> bool:
 
 
 def _ips(db: Engine, ref: str) -> Iterator[tuple[tuple[int, Family], Address]]:
-    """An IP address with its MAC address."""
+    """The IP and MAC address in an Advertised_MAC_Binding row, if this host advertises its port."""
     row = db.get(sb.AdvertisedMACBinding, ref)
     datapath = db.get(sb.DatapathBinding, row.datapath) if row else None
     mac, ip = (parse_mac(row.mac), ip_number(row.ip)) if row else (None, None)

@@ -33,13 +33,13 @@ SWITCHES = index((some(sb.DatapathBinding, _has_vni), _by_vni))
 
 @query
 def switch_of(db: Engine, vni: int) -> str | None:
-    """The switch with a VNI."""
+    """The local logical switch that has this VNI, or None."""
     return next(iter(SWITCHES(db, vni)), None)
 
 
 @query
 def config_of(db: Engine, vni: int) -> dict[str, str]:
-    """The settings of the switch with a VNI."""
+    """The external_ids of the logical switch that has this VNI."""
     ref = switch_of(db, vni)
     row = db.get(sb.DatapathBinding, ref) if ref else None
     return row.external_ids if row else {}
@@ -54,7 +54,7 @@ class LocalAddress(NamedTuple):
 
 
 def parse_local_address(text: str) -> LocalAddress | None:
-    """An element of `ovn-evpn-local-ip`, `[VNI-]IP`; None if it is invalid."""
+    """Parse an element of `ovn-evpn-local-ip`, `[VNI-]IP`; None if it is invalid."""
     vni, dash, ip = text.rpartition("-")
     address, number = ip_number(ip), whole_number(vni, -1)
     if address is None or (dash and not 0 <= number < 1 << 24):

@@ -1,4 +1,4 @@
-"""Tunnel ports to the other VTEPs of Ethernet VPNs: one for each UDP port, with addresses from the flows."""
+"""Tunnel ports to the other VTEPs of Ethernet VPNs. There is one port for each UDP port; the flows set the tunnel addresses."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ VXLAN_PORT = 4789
 
 
 def udp_port(text: str) -> int | None:
-    """An element of `ovn-evpn-vxlan-ports`; None if it is invalid."""
+    """Parse an element of `ovn-evpn-vxlan-ports`; None if it is invalid."""
     number = whole_number(text)
     return number if 0 < number <= 0xFFFF else None
 
@@ -61,7 +61,7 @@ TUNNELS = index((some(vswitch.Port, _is_tunnel), _by_udp_port))
 
 @query
 def evpn_tunnel_operations(db: Engine) -> tuple[Operation, ...]:
-    """The operations that make the tunnel ports as `ovn-evpn-vxlan-ports` lists them."""
+    """The operations that create, correct and delete tunnel ports to match `ovn-evpn-vxlan-ports`."""
     bridge, prefix = integration_bridge(db), f"ovn{chassis_index(db) or ''}-evpn-"
     if bridge is None or not chassis_ref(db):
         return ()

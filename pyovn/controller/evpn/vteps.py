@@ -1,4 +1,4 @@
-"""Other VTEPs of Ethernet VPNs, as the kernel's forwarding tables name them. To logical flows, each is a port of the switch."""
+"""The remote VTEPs of Ethernet VPNs, read from the kernel's forwarding tables. Logical flows see each VTEP as a port of the switch."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pyovn.query import Engine, each, index, query
 from pyovn.schemas.nb_settings import SwitchConfig
 
 FIRST_KEY = 1 << 31
-"""The bit that tells a VTEP's port key from those of logical ports (`from_evpn_vtep` in ovn-sb(5))."""
+"""The bit that distinguishes a VTEP's port key from the keys of logical ports (`from_evpn_vtep` in ovn-sb(5))."""
 
 
 class Vtep(NamedTuple):
@@ -27,12 +27,12 @@ class Vtep(NamedTuple):
 
     @property
     def version(self) -> int:
-        """The version of IP."""
+        """The IP version of the VTEP's address, 4 or 6."""
         return 6 if ":" in self.ip else 4
 
 
 def learned_by(db: Engine, neighbor: Neighbor) -> Iterator[int]:
-    """The VNIs of the switches that learn from a table's entry."""
+    """The VNIs of the switches that learn from this kernel neighbor entry."""
     for use in USES(db, (neighbor.family, neighbor.device)):
         if use.learns and neighbor.vni in (None, use.vni) and switch_of(db, use.vni):
             yield use.vni
@@ -46,7 +46,7 @@ def _by_vtep(db: Engine, ref: str) -> Iterator[tuple[Vtep, int]]:
 
 
 UDP_PORTS = index((Neighbor, _by_vtep))
-"""The UDP ports of VTEPs."""
+"""Maps each remote VTEP to its UDP ports."""
 
 
 def _reachable(db: Engine, vtep: Vtep) -> Iterator[Vtep]:
@@ -156,5 +156,5 @@ IPS = each((Neighbor, _ip_address))
 
 
 def uuid_of(thing: Vtep | MacAddress | IpAddress | int) -> str:
-    """A uuid for a VTEP, an address, or the broadcasts of a VNI: the same one after a restart."""
+    """A UUID for a VTEP, an address, or the broadcasts of a VNI. It is derived from the value, so it survives restarts."""
     return str(uuid5(NAMESPACE_URL, repr(thing)))

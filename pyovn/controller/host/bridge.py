@@ -16,11 +16,12 @@ from pyovn.schemas.vswitch_settings import BridgeConfig, BridgeIds, HostIds, Swi
 log = logging.getLogger("main")
 
 SECURE = "secure"
-"""The fail mode. Bridges with another one forward like a normal switch while the switch restarts."""
+"""The required fail mode. In any other mode, the bridge forwards like a learning switch while ovs-vswitchd restarts."""
 
 OLD_WAIT, WAIT = HostIds.ovn_managed_flow_restore_wait, SwitchSettings.flow_restore_wait
-"""Older releases of ovn-controller set `flow-restore-wait`, and marked that with another key. If it stayed, the switch would never
-forward."""
+"""Older releases of ovn-controller set `flow-restore-wait` and recorded that in `ovn-managed-flow-restore-wait`. Both are removed, because
+the switch would otherwise never forward.
+"""
 
 
 @query
@@ -46,7 +47,7 @@ def _new_bridge(db: Engine, switch: vswitch.OpenvSwitch) -> Iterator[Operation]:
     columns = {
         "name": name, "fail_mode": SECURE, "ports": (Named("port"),),
         "datapath_type": setting(db, HostIds.ovn_bridge_datapath_type) or DEFAULT_DATAPATH,
-        # The address is fixed. Otherwise the bridge takes the lowest one of its ports, and a change breaks the host's connections.
+        # Set a fixed MAC address. Otherwise the bridge takes the lowest address of its ports, and a change breaks the host's connections.
         "other_config": {BridgeConfig.disable_in_band: "true", BridgeConfig.hwaddr: process(db).bridge_mac},
         "external_ids": {BridgeIds.ovn_startup_ts: str(process(db).startup_ms)},
     }  # fmt: skip

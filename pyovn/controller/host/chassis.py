@@ -97,7 +97,7 @@ def hostname(db: Engine) -> str:
 
 @query
 def holder_of(db: Engine, encap: Encapsulation) -> str | None:
-    """The name of another chassis with the same tunnel endpoint."""
+    """The name of another chassis that has the same tunnel endpoint, or None."""
     for ref in db.find(sb.Encap, "ip", encap.ip):
         row = db.get(sb.Encap, ref)
         if row and row.type == encap.type and row.chassis_name != chassis_name(db):
@@ -148,7 +148,7 @@ def _changed_chassis(db: Engine, row: sb.Chassis) -> Iterator[Operation]:
         columns["transport_zones"] = transport_zones(db)
     wanted = dict(other_config(db))
     if row.other_config != wanted:
-        # Keys of another release, whose features northd may still rely on, are removed.
+        # Remove keys that another release wrote, so that ovn-northd does not rely on features that this release lacks.
         for key in sorted(row.other_config.keys() - wanted.keys()):
             log.warning('Removing unsupported key "%s" from chassis record.', key)
         columns["other_config"] = wanted
@@ -196,7 +196,7 @@ def cleanup_operations(db: Engine) -> Iterator[Operation]:
 
 
 def set_keys(table: type, uuid: str, column: str, held: Mapping[str, str], keys: Mapping[str, str]) -> Operation:
-    """Set these keys of a map without changing others."""
+    """The operation that sets `keys` in a map column, whose current value is `held`, without changing other keys."""
     old = {key: held[key] for key in keys if key in held and held[key] != keys[key]}
     new = {key: value for key, value in keys.items() if held.get(key) != value}
     changes = [Mutation(column, "delete", old)] if old else []

@@ -38,12 +38,13 @@ SHARED = 0
 """The zone in which the host tracks its own connections: assigned only on request, and never flushed."""
 FIRST, LAST = 1, 65535
 ZONED = ("", "external", "l2gateway", "l3gateway")
-"""The types of ports with a conntrack zone of their own on the host they are bound to. A localnet port has one wherever its switch is in
-use, a localport where it is plugged in."""
+"""The port types that have their own conntrack zone on the host where they are bound. In addition, a localnet port has a zone wherever its
+switch is local, and a localport wherever it is plugged in.
+"""
 
 
 class User(NamedTuple):
-    """A user of a conntrack zone, and the number that was requested."""
+    """A port or datapath that needs a conntrack zone, and the zone number that it requests, if any."""
 
     name: str
     asked: int | None
@@ -76,7 +77,7 @@ def _datapath_zones(db: Engine, ref: str) -> Iterator[User]:
 
 
 USERS = each((MAY_HAVE_ZONE, _port_zones), (sb.DatapathBinding, _datapath_zones))
-"""The users of conntrack zones."""
+"""The ports and datapaths that need a conntrack zone on this host."""
 
 
 @query
@@ -94,7 +95,7 @@ def zone_range(db: Engine) -> tuple[int, int]:
 
 
 def restore(external_ids: Mapping[str, str]) -> dict[str, int]:
-    """The zones stored in the bridge."""
+    """The zone of each user, as stored in the bridge's `external_ids`."""
     found = ((key.removeprefix(PREFIX), value) for key, value in external_ids.items() if key.startswith(PREFIX))
     return {name: number for name, value in found if 0 <= (number := whole_number(value, -1)) <= LAST}
 
@@ -118,13 +119,13 @@ def arrange(held: Mapping[str, int], users: Iterable[User], span: tuple[int, int
 
 
 def to_empty(before: Mapping[str, int], after: Mapping[str, int]) -> set[int]:
-    """The zones to flush: those that have gained or lost a user, unless another user still has connections there."""
+    """The zones to flush: every zone that has gained or lost a user, unless another user keeps that zone."""
     changed = {number for _, number in before.items() ^ after.items()}
     return changed - {number for _, number in before.items() & after.items()} - {SHARED}
 
 
 class CtZones:
-    """The users of all zones; queries read them as `CtZone` facts."""
+    """Assigns conntrack zones. `of` maps each user's name to its zone; queries read the same data as `CtZone` facts."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
@@ -155,8 +156,9 @@ class CtZones:
         return new
 
     def follow(self, now: float, reconnections: int = 0, *, is_loading: bool = False) -> set[int]:
-        """Assign and release zones as datapaths and ports change; returns the zones to flush. The arguments describe the copy of the
-        southbound database."""
+        """Assign and release zones as datapaths and ports change, and return the zones to flush. `reconnections` counts the
+        resynchronizations of the southbound replica; `is_loading` is true while it waits for rows.
+        """
         chassis = chassis_ref(self._db)
         if chassis is None:
             return set()
@@ -200,7 +202,7 @@ class CtZones:
 KEY = DatapathIds.ct_zone_limit
 MAX_LIMIT = 0xFFFFFFFF
 MADE = {"ovn-zone": "true"}
-"""The `external_ids` that mark the rows which ovn-controller has created."""
+"""The `external_ids` that mark a CT_Zone row as created by ovn-controller."""
 
 
 def _limit(options: Mapping[str, str]) -> int | None:
@@ -209,7 +211,7 @@ def _limit(options: Mapping[str, str]) -> int | None:
 
 
 def _of_port(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
-    """A port's own limit takes precedence over that of its switch."""
+    """The port's conntrack limit: its own `ct-zone-limit`, or else that of its switch."""
     row = db.get(sb.PortBinding, ref)
     datapath = db.get(sb.DatapathBinding, row.datapath) if row else None
     options = row.options if row and KEY in row.options else datapath.external_ids if datapath else {}
@@ -227,7 +229,7 @@ def _of_datapath(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
 
 
 LIMITS = index((MAY_HAVE_ZONE, _of_port), (sb.DatapathBinding, _of_datapath))
-"""The limits by user of a conntrack zone."""
+"""The connection limit of each conntrack zone user, by the user's name."""
 
 
 def _limited(db: Engine, name: str) -> Iterator[tuple[str, tuple[int, int]]]:
@@ -252,7 +254,7 @@ GIVEN = index((CtZone, _given))
 
 @query
 def limit_operations(db: Engine) -> tuple[Operation, ...]:
-    """The operations that set the limits of zones in use; other rows belong to the administrator."""
+    """The operations that set the connection limits of assigned zones. CT_Zone rows that an administrator made for other zones are kept."""
     ref = datapath_row(db)
     datapath = db.get(vswitch.Datapath, ref) if ref else None
     return tuple(_operations(db, datapath, dict(LIMITED(db, "")))) if datapath else ()
@@ -285,9 +287,9 @@ def _of_balancer(db: Engine, ref: str) -> Iterator[CtFlush]:
         vip = parse_address(expanded(db, text))
         for backend in map(parse_address, expanded(db, members).split(",")):
             if vip and backend and vip.version == backend.version:
-                asked = CtTuple(dst=vip.number, dst_port=vip.port or None)
-                answers = CtTuple(src=backend.number, src_port=backend.port or None)
-                yield CtFlush(vip.version, PROTOCOLS[row.protocol or "tcp"] if vip.port else 0, original=asked, reply=answers)
+                original = CtTuple(dst=vip.number, dst_port=vip.port or None)
+                reply = CtTuple(src=backend.number, src_port=backend.port or None)
+                yield CtFlush(vip.version, PROTOCOLS[row.protocol or "tcp"] if vip.port else 0, original=original, reply=reply)
 
 
 def _of_acl(db: Engine, ref: str) -> Iterator[CtFlush]:
@@ -310,7 +312,8 @@ def _label(name: str, value: int) -> tuple[int, int]:
 
 
 BY_NEXT_HOP = bag((sb.ECMPNexthop, _of_next_hop))
-"""Connections that are flushed when a next hop is gone, also if another one has its MAC address."""
+"""The connections of each ECMP next hop. They are flushed when the next hop is removed, even if another next hop has the same MAC address.
+"""
 
 LET_THROUGH = each((sb.LoadBalancer, _of_balancer), (sb.ACLID, _of_acl))
 """The connections that load balancers and ACLs have allowed. They are flushed when the last row that allows them is gone."""

@@ -24,7 +24,7 @@ log = logging.getLogger("encaps")
 KEY = PortIds.ovn_chassis_id
 """The key in a port's external_ids that marks it as a tunnel, with the remote chassis as value."""
 TYPE = PortIds.ovn_tunnel_type
-"""The key with the type of a tunnel that is used for all chassis."""
+"""The key in a port's external_ids that holds the type of a flow-based tunnel."""
 
 
 class Wanted(NamedTuple):
@@ -45,7 +45,7 @@ class Wanted(NamedTuple):
 
 
 def tunnel_id(chassis: str, remote_ip: str, local_ip: str) -> str:
-    """The key of a tunnel."""
+    """The `ovn-chassis-id` of a tunnel port, `CHASSIS@REMOTE%LOCAL`."""
     return f"{chassis}@{remote_ip}%{local_ip}"
 
 
@@ -112,7 +112,7 @@ def _outer_header(db: Engine) -> dict[str, str]:
 
 
 def shared_tunnels(db: Engine, ref: str) -> Iterator[Wanted]:
-    """One tunnel for each type, if tunnels are shared by all chassis."""
+    """The flow-based tunnels, one for each tunnel type, if `ovn-enable-flow-based-tunnels` is set."""
     if ref == chassis_ref(db) and shares_tunnels(db):
         options: dict[str, str] = {
             InterfaceOptions.key: "flow",
@@ -197,7 +197,7 @@ def _stray(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 STRAY = each((vswitch.Port, _stray))
-"""Tunnel ports on a bridge that was the integration bridge before, with that bridge."""
+"""The (bridge, port) pairs of our tunnel ports that are left on a former integration bridge."""
 
 
 class Outdated(NamedTuple):

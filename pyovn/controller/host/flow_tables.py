@@ -15,7 +15,7 @@ log = logging.getLogger("main")
 
 TABLES = 255
 PREFIXES = ("ip_src", "ip_dst", "ipv6_src", "ipv6_dst")
-"""The most useful fields first, because older releases accept only three."""
+"""The fields for prefix lookup. The most useful come first, because older Open vSwitch releases accept only three."""
 
 
 def max_prefixes(schema: DatabaseSchema | None) -> int:
@@ -27,7 +27,7 @@ def max_prefixes(schema: DatabaseSchema | None) -> int:
 
 @query
 def flow_table_operations(db: Engine) -> tuple[Operation, ...]:
-    """The operations that apply one row of settings to all tables."""
+    """The operations that point all tables of the bridge at one Flow_Table row with `PREFIXES`."""
     ref, database = integration_bridge(db), db.get(HostDatabase, HOST_DATABASE)
     bridge = db.get(vswitch.Bridge, ref) if ref else None
     wanted = PREFIXES[: database.max_prefixes] if database else ()

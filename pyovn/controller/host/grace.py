@@ -23,12 +23,12 @@ from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import GlobalOptions, HAChassisIds
 
 GRACE_S = 20.0
-"""Enough for ovn-northd's longest pause between connection attempts, and for a compilation."""
+"""Seconds to postpone a flush: enough for ovn-northd's longest pause between connection attempts, plus one full run."""
 
 
 @query
 def is_uncompiled(db: Engine) -> bool:
-    """Whether ovn-northd has not filled the database, or has not put this host's new Chassis row into its gateway groups."""
+    """Whether ovn-northd has yet to fill the southbound database, or to add this host's new Chassis row to its HA chassis groups."""
     vacant = (db.get(sb.HAChassis, ref) for ref in db.find(sb.HAChassis, "chassis", None))
     is_ours = any(row and HAChassisIds.chassis_name(row.external_ids) == chassis_name(db) for row in vacant)
     return is_ours or network_option(db, GlobalOptions.northd_internal_version) is None
@@ -51,7 +51,9 @@ class Grace:
         self._has_new_zones = False
 
     def suspect(self, users: Iterable[str], now: float) -> None:
-        """The Chassis row or the connection is new, so the rows of these users may be missing."""
+        """Protect the zones of `users` for `GRACE_S`, because their rows may be missing for a while after a new Chassis
+        row or connection.
+        """
         self._suspects, self._suspects_until = set(users), now + GRACE_S
 
     def spare(self, unused: Mapping[str, int], now: float, *, is_loading: bool) -> None:
@@ -70,7 +72,9 @@ class Grace:
         self.zones, self._until = zones, {name: until[name] for name in zones}
 
     def flushes(self, gained: Collection[CtFlush], lost: Collection[CtFlush]) -> list[CtFlush]:
-        """Given the changes of the allowed connections, return those to flush now."""
+        """Return the connections to flush now. `gained` and `lost` are the changes to the connections that load balancers
+        and ACLs allow.
+        """
         for flush in gained:
             self._flushes.pop(flush, None)
         due: list[CtFlush] = []
@@ -85,6 +89,6 @@ class Grace:
         return due
 
     def due(self, now: float) -> float:
-        """When a zone may be released."""
+        """The next time at which a spared zone may be released."""
         times = (self._suspects_until, *self._until.values()) if self.zones else ()
         return min((at for at in times if at > now), default=NEVER)

@@ -52,8 +52,9 @@ def wanted_version(db: Engine, logical_port: str) -> str | None:
 
 @query
 def interface_of(db: Engine, logical_port: str) -> str | None:
-    """The interface of a logical port on this host. Of several, the newest, which has the highest OpenFlow port: the others are
-    left over from an earlier VM or pod."""
+    """The interface of a logical port on this host. If there are several, the one with the highest OpenFlow port wins, because the others
+    are left over from an earlier VM or pod.
+    """
     wanted = wanted_version(db, logical_port)
     for ref in sorted(INTERFACES(db, logical_port), key=lambda ref: -(ofport(db, ref) or 0)):
         row = db.get(vswitch.Interface, ref)

@@ -36,7 +36,7 @@ def _attached(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 ATTACHED = index((some(sb.PortBinding, _is_mirrored), _attached))
-"""The ports of the integration bridge that are mirrored, by mirror."""
+"""For each southbound Mirror, the ports of the integration bridge that it mirrors."""
 
 
 class Wanted(NamedTuple):

@@ -1,14 +1,14 @@
-"""Decides which machine keeps a chassis name that two use, so that they do not undo each other's writes forever.
+"""Resolves a conflict between two machines that use the same chassis name, so that they do not undo each other's writes forever.
 
 A Chassis row that describes another machine is either left over, as after a change of address, or in use. To find out, an instance of
-ovn-controller starts an election: it writes a key with its rank into `Chassis_Private.external_ids`, and every live instance of that name
-adds its own. An instance that already uses the row ranks first, and among those the one that started first. An instance that sees a better
-rank loses. One that has not lost after `ELECTION_S` wins, and deletes the keys.
+ovn-controller starts an election: it writes a key with its rank into `Chassis_Private.external_ids`, and every live instance of that
+name adds its own key. An instance that already uses the row ranks first; ties go to the instance that started first. An instance that
+sees a better rank loses. An instance that has not lost after `ELECTION_S` wins, and deletes the keys.
 
 - An instance that has not used the row writes nothing but its key until it has won. The others go on working meanwhile.
 - The first write of each instance deletes the keys that it has seen, and live instances write theirs again. So no dead instance wins.
 - The loser writes nothing until the Chassis row has been missing for `VACANCY_S`, its own name changes, or it is restarted.
-- If the holder answers too late, both use the row. Each then notices the other's writes, and a new election ends that.
+- If the holder answers too late, both use the row. Each then notices the other's writes, and a new election ends the conflict.
 - Upstream's ovn-controller never answers. A winner whose row is overwritten right after the election therefore gives up.
 """
 
@@ -30,11 +30,12 @@ log = logging.getLogger("chassis")
 
 ELECTION_S = 5.0
 VACANCY_S = 600.0
-"""Long enough for a reboot of the winner, during which it has no Chassis row."""
+"""Seconds that the Chassis row must be missing before the loser takes the name. This is long enough for the winner to reboot."""
 KEY_PREFIX = "ovn-candidate-"
 MAX_RELEASES = 3
-"""A cloned machine has the same hostname and addresses. It is detected when this host must release one port this often within
-`ELECTION_S`."""
+"""An election starts if this host must release the same port this many times within `ELECTION_S`. This detects a cloned machine, which has
+the same hostname and addresses.
+"""
 
 
 class Machine(NamedTuple):
@@ -52,7 +53,7 @@ class Machine(NamedTuple):
 
 
 class Registered(NamedTuple):
-    """The rows of this host's chassis name."""
+    """The contents of the Chassis and Chassis_Private rows that have this host's chassis name."""
 
     machine: Machine
     private: str | None
@@ -92,13 +93,13 @@ class Ownership:
         """When a loser may take the name, if the Chassis row stays missing."""
         self._name: str | None = None
         self._own: set[Machine] = set()
-        """The descriptions that this machine has had."""
+        """Every hostname and set of tunnel addresses that this machine has had under its current chassis name."""
         self._is_holder = False
         self._elections = 0
         self._ends = NEVER
         """The end of the current election."""
         self._stale: set[str] = set()
-        """Keys to delete: those that were there when the election began or ended."""
+        """The election keys to delete: all that existed when the election began or ended."""
         self._leftover: Machine | None = None
         """The other machine's description in the Chassis row after a won election, until it is overwritten."""
         self._took_over_at = -NEVER
@@ -179,7 +180,7 @@ class Ownership:
         log.error("%s", self.explanation())
 
     def explanation(self) -> str:
-        """Why this host does nothing while it has a `rival`."""
+        """The message that explains why this host claims no ports while it has a `rival`."""
         if not self.has_lost:
             return f"the chassis {self._name} is registered by {self.rival}, which has {ELECTION_S:.0f} s to answer"
         return (

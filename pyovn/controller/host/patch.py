@@ -16,7 +16,7 @@ from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import InterfaceOptions, PortIds
 
 KEYS = {"localnet": PortIds.ovn_localnet_port, "l2gateway": PortIds.ovn_l2gateway_port}
-"""By type of logical port, the key that marks its patch ports."""
+"""Maps a logical port type to the external_ids key that marks its patch ports."""
 
 
 MARKS = (*KEYS.values(), PortIds.ovn_l3gateway_port, PortIds.ovn_logical_patch_port)
@@ -24,7 +24,7 @@ MARKS = (*KEYS.values(), PortIds.ovn_l3gateway_port, PortIds.ovn_logical_patch_p
 
 
 class Half(NamedTuple):
-    """One of the two ports of a patch."""
+    """One end of a pair of patch ports."""
 
     name: str
     peer: str

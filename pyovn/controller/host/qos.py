@@ -1,5 +1,6 @@
-"""QoS of logical ports (`qos_min_rate`, `qos_max_rate`, `qos_burst`) as queues on the interface by which their physical network leaves this
-host. northd assigns the queue numbers, and its flows select the queue."""
+"""Implements the QoS options of logical ports (`qos_min_rate`, `qos_max_rate`, `qos_burst`) as queues on the interface that connects their
+physical network. ovn-northd assigns the queue numbers, and its logical flows select the queue.
+"""
 
 from __future__ import annotations
 
@@ -24,9 +25,9 @@ LIMITS = {
     QueueConfig.max_rate: PortOptions.qos_max_rate,
     QueueConfig.min_rate: PortOptions.qos_min_rate,
 }
-"""The QoS options of Port_Binding, and the limits' names in `Queue.other_config`."""
+"""Maps each key of `Queue.other_config` to the Port_Binding option that sets it."""
 MAX_RATE = 34_359_738_360
-"""The rate of a device with unknown speed: 2^32 - 1 bytes per second."""
+"""The rate, in bit/s, that is assumed for a device of unknown speed: 2^32 - 1 bytes per second."""
 
 
 class Wanted(NamedTuple):
@@ -38,14 +39,12 @@ class Wanted(NamedTuple):
 
     @property
     def columns(self) -> dict[str, dict[str, str]]:
-        """The columns of the Queue row."""
         return {"other_config": dict(self.limits), "external_ids": {QueueIds.ovn_port: self.logical_port}}
 
 
 @query
 def egress_port(db: Engine, network: str) -> str | None:
-    """The port by which a physical network leaves the host: the first of its bridge with a network card, or the one with
-    `ovn-egress-iface`."""
+    """The port through which a physical network leaves the host: the first port of its bridge that has a NIC or `ovn-egress-iface`."""
     bridge_ref = bridge_of(db, network)
     bridge = db.get(vswitch.Bridge, bridge_ref) if bridge_ref else None
     return next((ref for ref in bridge.ports if any(map(_leaves, _interfaces(db, ref)))), None) if bridge else None
@@ -79,7 +78,7 @@ def _queue(db: Engine, ref: str) -> Iterator[tuple[str, Wanted]]:
 
 
 QUEUES = index((some(sb.PortBinding, _has_queue), _queue))
-"""The queues by Port row."""
+"""The desired queues of each egress port, keyed by the Port row's UUID."""
 
 
 class Edit(NamedTuple):
@@ -130,22 +129,22 @@ OUTDATED = each((some(vswitch.QoS, _is_ours), _outdated))
 def qos_operations(db: Engine) -> Iterator[Operation]:
     """The operations that create, change and delete queues."""
     yield from _new(db)
-    left: dict[tuple[str, str], int] = {}
-    for place, (port, qos, queue, wanted, number) in enumerate(sorted(db.items(OUTDATED), key=repr)):
+    queue_counts: dict[tuple[str, str], int] = {}
+    for position, (port, qos, queue, wanted, number) in enumerate(sorted(db.items(OUTDATED), key=repr)):
         row = db.get(vswitch.QoS, qos) if qos else None
         assert row is not None
-        left.setdefault((port, row.uuid), len(row.queues))
+        queue_counts.setdefault((port, row.uuid), len(row.queues))
         if queue is not None and wanted is not None:
             yield Update(vswitch.Queue, by_uuid(queue), wanted.columns)
         elif wanted is not None:
-            left[port, row.uuid] += 1
-            yield Insert(vswitch.Queue, wanted.columns, uuid_name=f"queue{place}")
-            yield Mutate(vswitch.QoS, by_uuid(row.uuid), [Mutation("queues", "insert", {number: Named(f"queue{place}")})])
+            queue_counts[port, row.uuid] += 1
+            yield Insert(vswitch.Queue, wanted.columns, uuid_name=f"queue{position}")
+            yield Mutate(vswitch.QoS, by_uuid(row.uuid), [Mutation("queues", "insert", {number: Named(f"queue{position}")})])
         elif queue is not None:
-            left[port, row.uuid] -= 1
+            queue_counts[port, row.uuid] -= 1
             yield Mutate(vswitch.QoS, by_uuid(row.uuid), [Mutation("queues", "delete", (number,))])
             yield Delete(vswitch.Queue, by_uuid(queue))
-    for port, empty in [key for key, count in left.items() if not count]:
+    for port, empty in [key for key, count in queue_counts.items() if not count]:
         yield from [Update(vswitch.Port, by_uuid(port), {"qos": None})] if port else []
         yield Delete(vswitch.QoS, by_uuid(empty))
 
@@ -156,14 +155,14 @@ def _new(db: Engine) -> Iterator[Operation]:
     for edit in sorted(db.items(UNSHAPED), key=repr):
         if edit.wanted is not None:
             queues.setdefault(edit.port, []).append(edit.wanted)
-    for place, (port, every) in enumerate(queues.items()):
-        held = {}
-        for wanted in every:
-            held[wanted.number] = Named(f"newqueue{place}n{wanted.number}")
-            yield Insert(vswitch.Queue, wanted.columns, uuid_name=held[wanted.number])
-        columns = {"type": TYPE, "queues": held, "other_config": {QoSConfig.max_rate: str(_rate(db, port))}, "external_ids": OWNED}
-        yield Insert(vswitch.QoS, columns, uuid_name=f"qos{place}")
-        yield Update(vswitch.Port, by_uuid(port), {"qos": Named(f"qos{place}")})
+    for position, (port, port_queues) in enumerate(queues.items()):
+        queue_refs = {}
+        for wanted in port_queues:
+            queue_refs[wanted.number] = Named(f"newqueue{position}n{wanted.number}")
+            yield Insert(vswitch.Queue, wanted.columns, uuid_name=queue_refs[wanted.number])
+        columns = {"type": TYPE, "queues": queue_refs, "other_config": {QoSConfig.max_rate: str(_rate(db, port))}, "external_ids": OWNED}
+        yield Insert(vswitch.QoS, columns, uuid_name=f"qos{position}")
+        yield Update(vswitch.Port, by_uuid(port), {"qos": Named(f"qos{position}")})
 
 
 def _rate(db: Engine, ref: str) -> int:

@@ -21,7 +21,7 @@ DEFAULT_DATAPATH = "system"
 
 @query
 def open_vswitch(db: Engine) -> str | None:
-    """The Open_vSwitch row."""
+    """The UUID of the Open_vSwitch row, or None."""
     return next(iter(db.every(vswitch.OpenvSwitch)), None)
 
 
@@ -48,7 +48,7 @@ def chassis_name(db: Engine) -> str | None:
 
 @query
 def setting(db: Engine, key: str) -> str | None:
-    """A setting; the one for this chassis takes precedence."""
+    """The value of `external_ids:KEY-CHASSIS` if it is set, else that of `external_ids:KEY`."""
     name = chassis_name(db)
     own = raw_setting(db, f"{key}-{name}") if name else None
     return own if own is not None else raw_setting(db, key)
@@ -61,7 +61,7 @@ def is_on(db: Engine, key: Flag) -> bool:
 
 
 def is_true(text: str | None, default: bool = False) -> bool:
-    """Whether a boolean setting is "true" in any case."""
+    """Whether `text` is "true", ignoring case; `default` if it is None."""
     return default if text is None else text.lower() == "true"
 
 
@@ -86,7 +86,7 @@ class Encapsulation(NamedTuple):
 
 @query
 def encapsulations(db: Engine) -> tuple[Encapsulation, ...]:
-    """Every listed type at every listed address; none unless both are set."""
+    """This host's tunnel endpoints: each supported type in `ovn-encap-type` at each address in `ovn-encap-ip`."""
     ips, types = listed(setting(db, HostIds.ovn_encap_ip)), listed(setting(db, HostIds.ovn_encap_type))
     options: dict[str, str] = {EncapOptions.csum: (setting(db, HostIds.ovn_encap_csum) or "true")}
     default = setting(db, HostIds.ovn_encap_ip_default)
@@ -100,7 +100,7 @@ def encapsulations(db: Engine) -> tuple[Encapsulation, ...]:
 
 @query
 def encap_ips(db: Engine) -> tuple[str, ...]:
-    """This host's tunnel addresses in the order of the numbers by which packets refer to them; the default one is first."""
+    """This host's tunnel addresses, with the default one first. Packets refer to an address by its position in this list."""
     ips = sorted(listed(setting(db, HostIds.ovn_encap_ip)))
     default = setting(db, HostIds.ovn_encap_ip_default)
     if default in ips:
@@ -117,7 +117,7 @@ def shares_tunnels(db: Engine) -> bool:
 
 @query
 def bridge_mappings(db: Engine) -> tuple[tuple[str, str], ...]:
-    """The (physical network, bridge) pairs."""
+    """The (physical network, bridge) pairs in `ovn-bridge-mappings`."""
     pairs = (part.partition(":") for part in listed(setting(db, HostIds.ovn_bridge_mappings)))
     return tuple((network, bridge) for network, colon, bridge in pairs if colon and network and bridge)
 
@@ -145,12 +145,12 @@ def _datapaths(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 DATAPATHS = index((vswitch.OpenvSwitch, _datapaths))
-"""The datapaths by type."""
+"""The UUID of the Datapath row for each datapath type."""
 
 
 @query
 def datapath_row(db: Engine) -> str | None:
-    """The integration bridge's datapath."""
+    """The UUID of the Datapath row for the integration bridge's datapath type."""
     bridge = integration_bridge(db)
     kinds = DATAPATH_TYPES(db, bridge) if bridge else ()
     return next((ref for kind in kinds for ref in DATAPATHS(db, kind or DEFAULT_DATAPATH)), None)
@@ -166,5 +166,5 @@ def has_capability(db: Engine, name: str) -> bool:
 
 @query
 def integration_bridge(db: Engine) -> str | None:
-    """The integration bridge's row."""
+    """The UUID of the integration bridge's row, or None if the bridge does not exist."""
     return next(iter(db.find(vswitch.Bridge, "name", bridge_name(db))), None)

@@ -15,13 +15,13 @@ WantedTable = TypeVar("WantedTable", contravariant=True)
 
 
 class Tables(Protocol[WantedTable]):
-    """Tables of the kernel."""
+    """One kind of kernel table, routes or neighbors, that `KernelTask` keeps in sync."""
 
     def fileno(self) -> int:
         """The file descriptor that becomes readable when the tables change."""
 
     def follow(self, wanted: Collection[WantedTable]) -> Mapping[Any, object] | None:
-        """Update the tables; returns new facts for ovn-controller by reference, or None if nothing has changed."""
+        """Write the wanted entries. Returns the facts about other programs' entries, by key, or None if nothing has changed."""
 
     def close(self) -> None:
         """Stop monitoring, and leave the kernel's entries unchanged."""

@@ -31,7 +31,7 @@ _FAMILIES = {Family.FDB: 7, Family.IPV4: socket.AF_INET, Family.IPV6: socket.AF_
 
 
 class Entry(NamedTuple):
-    """An entry of a table as the kernel has it."""
+    """An entry of a kernel neighbor table or FDB."""
 
     state: int
     flags: int
@@ -68,13 +68,15 @@ class NeighborTables:
         return self._watch.fileno()
 
     def follow(self, wanted: Collection[Table]) -> dict[str, Neighbor | None] | None:
-        """Update the tables. Returns the new entries, with None for removed ones. Returns None if nothing has changed."""
+        """Write the wanted addresses. Returns the changes to other programs' entries, with None as the value of a removed entry, or None if
+        nothing has changed.
+        """
         tables, news = frozenset(wanted), self._watch.news()
         if tables == self._tables and news is not None and not self._concerns(news):
             return None
-        places = {(table.family, table.device) for table in tables}
+        wanted_keys = {(table.family, table.device) for table in tables}
         for table in self._tables:
-            if (table.family, table.device) not in places:
+            if (table.family, table.device) not in wanted_keys:
                 self._update(table._replace(addresses=()))
         foreign = {neighbor for table in sorted(tables) for neighbor in self._update(table)}
         changed: dict[str, Neighbor | None] = {repr(neighbor): None for neighbor in self._foreign - foreign}

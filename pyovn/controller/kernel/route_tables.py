@@ -22,7 +22,7 @@ _ROUTE, _NEXT_HOP, _NUMBER = struct.Struct("=BBBBBBBBI"), struct.Struct("=HBBi")
 _DESTINATION, _DEVICE, _GATEWAY, _METRIC, _SEVERAL, _TABLE, _VIA = 1, 4, 5, 6, 9, 15, 18
 _VRF_TABLE = 1
 OVN, STATIC = 84, 4
-"""The protocol of a route (rt_protos). Routing daemons use numbers above `static`."""
+"""Route protocol numbers (rt_protos). OVN marks its routes with 84; routing daemons use numbers above `STATIC`."""
 _UNICAST, _BLACKHOLE = 1, 6
 _FAMILIES = {4: socket.AF_INET, 6: socket.AF_INET6}
 
@@ -114,7 +114,7 @@ class RouteTables:
 
 
 def _routes(body: bytes, attrs: dict[int, bytes], version: int) -> Iterator[Route | KernelRoute]:
-    """A route from the kernel; several routes if it has several next hops."""
+    """Decode a netlink route message. A routing daemon's route yields one result for each next hop."""
     _, length, _, _, _, protocol, _, _, _ = _ROUTE.unpack_from(body)
     prefix = ip_network((attrs.get(_DESTINATION, bytes(4 if version == 4 else 16)), length))
     hops = list(_hops(attrs))
@@ -122,13 +122,13 @@ def _routes(body: bytes, attrs: dict[int, bytes], version: int) -> Iterator[Rout
         (metric,) = _NUMBER.unpack(attrs.get(_METRIC, bytes(4)))
         yield Route(str(prefix), metric, hops[0][0] if hops else "")
     elif protocol > STATIC and not prefix.is_link_local:
-        # Single addresses have no prefix length.
+        # A host route is written without its prefix length.
         text = str(prefix) if length < prefix.max_prefixlen else str(prefix.network_address)
         yield from (KernelRoute(text, hop, device) for hop, device in hops if hop)
 
 
 def _hops(attrs: dict[int, bytes]) -> Iterator[tuple[str, str]]:
-    """Next hops with their devices."""
+    """The (next hop, device name) pairs in a route's netlink attributes."""
     if _DEVICE in attrs or _GATEWAY in attrs or _VIA in attrs:
         yield _hop(attrs), _device(*struct.unpack("=i", attrs.get(_DEVICE, bytes(4))))
     several, at = attrs.get(_SEVERAL, b""), 0

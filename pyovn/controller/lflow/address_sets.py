@@ -19,7 +19,7 @@ log = logging.getLogger("lflow")
 
 SET_NAMES = re.compile(r"\$([\w.:-]+)")
 LARGE = 3
-"""Smaller sets are compiled directly, because placeholders would save no time."""
+"""The minimum size of a large address set. Smaller sets are compiled directly, because placeholders would save no time."""
 
 
 @query
@@ -63,12 +63,12 @@ def whole_rules(rules: Iterable[Rule], gaps: Sequence[Gap]) -> Iterable[Rule]:
 
 
 def patterns(rules: Iterable[Rule], gaps: Sequence[Gap]) -> Iterator[tuple[str, RulePattern]]:
-    """The patterns among flows, by the name of their set."""
+    """The flows that contain a placeholder address, each paired with the name of the address set that it stands for."""
     return ((gap.name, RulePattern(rule, gap)) for rule in rules for gap in gaps if gap.first in rule.match.terms)
 
 
 def set_members(db: Engine, name: str) -> tuple[tuple[str, str], ...]:
-    """The members of a large set, by its name."""
+    """A (set name, address) pair for each member of a large address set; nothing for a small set."""
     return tuple(zip(repeat(name), address_set(db, name) or ())) if _large_format(db, name) else ()
 
 

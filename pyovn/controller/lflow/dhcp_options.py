@@ -12,7 +12,7 @@ from pyovn.schemas import sb
 
 @query
 def published_options(db: Engine) -> PublishedOptions:
-    """The options that add to the built-in list, or change it. One with an unknown type is left out."""
+    """The published options that add to or differ from the built-in list. Options of an unknown type are omitted."""
     return PublishedOptions(
         _differing(db, sb.DHCPOptions, DHCPV4_OPTIONS, DHCPV4_ENCODERS), _differing(db, sb.DHCPv6Options, DHCPV6_OPTIONS, DHCPV6_ENCODERS)
     )

@@ -16,7 +16,7 @@ from pyovn.schemas import sb
 
 DROP = 1
 MAX_BUCKETS = 256
-"""The buckets in one message, which has at most 64 KB."""
+"""The maximum number of buckets per message, because an OpenFlow message is limited to 64 KB."""
 
 
 def group_mod(allocators: Allocators, number: int) -> GroupMod:
@@ -33,7 +33,7 @@ def group_mod(allocators: Allocators, number: int) -> GroupMod:
 
 
 def in_parts(group: GroupMod) -> Iterator[GroupMod]:
-    """The messages for a group of any size."""
+    """Split a group mod into messages of at most `MAX_BUCKETS` buckets."""
     yield replace(group, buckets=group.buckets[:MAX_BUCKETS])
     for at in range(MAX_BUCKETS, len(group.buckets), MAX_BUCKETS):
         yield GroupMod(GroupCommand.INSERT_BUCKET, group.group_id, group.type, group.buckets[at : at + MAX_BUCKETS], BUCKET_LAST)
@@ -67,14 +67,14 @@ def _settings_of(db: Engine, ref: str) -> Iterator[MeterSettings]:
 
 
 METERS = each((sb.Meter, _settings_of))
-"""The meters' rows; changes are sent to a switch that uses the meter."""
+"""The settings of all southbound meters. A change is sent to the switch if a flow uses the meter."""
 
 STRING = "__string: "
 
 
 def _from_text(text: str, number: int) -> MeterMod:
     """Parse `kbps burst stats bands=type=drop rate=N burst_size=N`."""
-    words = dict(part.partition("=")[::2] for part in text.replace("bands=", "").split())
-    rate, burst = (int(words.get(key, "0") or 0) for key in ("rate", "burst_size"))
-    flags = (MeterFlag.KBPS if "kbps" in words else MeterFlag.PKTPS) | MeterFlag.STATS | (MeterFlag.BURST if burst else MeterFlag(0))
+    settings = dict(part.partition("=")[::2] for part in text.replace("bands=", "").split())
+    rate, burst = (int(settings.get(key, "0") or 0) for key in ("rate", "burst_size"))
+    flags = (MeterFlag.KBPS if "kbps" in settings else MeterFlag.PKTPS) | MeterFlag.STATS | (MeterFlag.BURST if burst else MeterFlag(0))
     return MeterMod(MeterCommand.ADD, number, flags, (Band(rate, burst, DROP),))

@@ -69,7 +69,7 @@ zone."""
 
 
 class LocalDatapath(NamedTuple):
-    """A datapath in use here."""
+    """The properties of a local datapath that its OpenFlow flows depend on."""
 
     datapath: str
     is_switch: bool
@@ -79,7 +79,7 @@ class LocalDatapath(NamedTuple):
 
 @query
 def place(db: Engine, datapath: str) -> LocalDatapath | None:
-    """The properties of a datapath that its flows depend on. None if it is not in use here."""
+    """The `LocalDatapath` for a datapath; None if the datapath is not local."""
     key = datapath_key(db, datapath)
     if key is None or not is_local(db, datapath):
         return None
@@ -106,7 +106,7 @@ class Item(NamedTuple):
 
 
 Kind = tuple[str, bool]
-"""A datapath group, and whether its switches or its routers are meant."""
+"""A datapath group's UUID, and True for its switches or False for its routers."""
 
 
 def _members(db: Engine, ref: str) -> Iterator[tuple[Kind, LocalDatapath]]:
@@ -129,12 +129,12 @@ PRESENT = index((MEMBERS, _present))
 
 
 def kinds(group: str | None) -> tuple[Kind, ...]:
-    """The kinds of datapaths in a group: usually one."""
+    """The two `Kind` keys of a group, for its routers and its switches. Usually only one has members."""
     return ((group, False), (group, True)) if group else ()
 
 
 def _datapaths_of(db: Engine, row: sb.LogicalFlow) -> Iterator[LocalDatapath]:
-    """The datapaths of a flow's group on which it can match here."""
+    """The local datapaths of a flow's group on which the flow can match."""
     keys = populated_datapaths(db, row.match)
     for kind in kinds(row.logical_dp_group) if keys != set() else ():
         yield from (found for found in MEMBERS(db, kind) if keys is None or found.metadata[1] in keys)
@@ -146,11 +146,11 @@ def _items(db: Engine, ref: str) -> list[Item]:
 
 
 ITEMS = deferred(each((some(sb.LogicalFlow, _is_particular), _items)))
-"""Flows of groups that differ between datapaths."""
+"""The (logical flow, datapath) pairs of group flows that must be compiled separately for each datapath."""
 
 
 def encode_environment(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, pipeline: Pipeline) -> EncodeEnvironment:
-    """The environment of one flow on one datapath."""
+    """The lookups and settings needed to encode the actions of one logical flow on one datapath."""
     datapath = where.datapath
     numbers = allocators(db)
     ingress = pipeline is Pipeline.INGRESS
@@ -193,19 +193,23 @@ def _group_id(numbers: Allocators, spec: GroupSpec) -> int:
 
 def _compile_match(db: Engine, match: str, needs: Expression | None, datapath: str, lookups: Lookups) -> tuple[Compiled, list[Gap]]:
     """The OpenFlow matches of a match and its actions' prerequisites, with gaps for the large address sets that allow them."""
-    given, names = stand_ins(db, match), SET_NAMES.findall(match)
+    placeholders, names = stand_ins(db, match), SET_NAMES.findall(match)
     while True:
-        expression = parse_match(match, replace(scope_of(db, match, datapath, given), symbols=lookups.scope.symbols))
+        expression = parse_match(match, replace(scope_of(db, match, datapath, placeholders), symbols=lookups.scope.symbols))
         if needs is not None:
             expression = conjoin([expression, annotate(needs)])
-        by_set = {each: found for each in given if (found := gaps_of(expression, each, names.count(each.name)))}
-        if len(by_set) < len(given):
-            given = list(by_set)
+        by_set = {
+            placeholder: set_gaps
+            for placeholder in placeholders
+            if (set_gaps := gaps_of(expression, placeholder, names.count(placeholder.name)))
+        }
+        if len(by_set) < len(placeholders):
+            placeholders = list(by_set)
             continue
-        compiled, gaps = compile_match(expression, lookups), [gap for found in by_set.values() for gap in found]
+        compiled, gaps = compile_match(expression, lookups), [gap for set_gaps in by_set.values() for gap in set_gaps]
         if are_apart(compiled, gaps):
             return compiled, gaps
-        given.pop()
+        placeholders.pop()
 
 
 def _with_terms(compiled: Compiled, besides: tuple[Term, ...]) -> Compiled:
@@ -221,7 +225,9 @@ def _statements(db: Engine, row: sb.LogicalFlow) -> Statements:
 
 
 def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]) -> tuple[Sequence[Rule], Sequence[Gap]]:
-    """The OpenFlow flows of a logical flow, with the conditions `besides`, and their gaps. Raises LogicalError."""
+    """Compile a logical flow, adding the match terms `besides`. Returns the OpenFlow flows and their address set gaps;
+    raises LogicalError.
+    """
     match = expanded(db, row.match)
     if "in_out_port" in row.tags and not concerns(db, row.tags["in_out_port"]):
         return (), ()
@@ -232,9 +238,9 @@ def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tup
     pipeline = _PIPELINES[row.pipeline]
 
     def key_of(name: str) -> int | None:
-        port = port_key(db, where.datapath, name)
-        names[port] = name
-        return port
+        matches = port_key(db, where.datapath, name)
+        names[matches] = name
+        return matches
 
     scope = _TRACKED if row.tags.get("acl_ct_translation") == "true" else NO_SCOPE
     statements = _statements(db, row)
@@ -244,13 +250,13 @@ def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tup
     if compiled is None:
         compiled, gaps = _compile_match(db, match, statements.needs, where.datapath, lookups)
         compiled = _with_terms(compiled, besides)
-    port: Sequence[Matched] = compiled.rules
+    matches: Sequence[Matched] = compiled.rules
     if names and where.is_switch:
-        port = [rule for rule in port if _passes_here(db, where, pipeline, rule.match, names)]
-    if not port:
+        matches = [rule for rule in matches if _passes_here(db, where, pipeline, rule.match, names)]
+    if not matches:
         return (), ()
     actions = encode_statements(statements, pipeline, row.table_id, key_of, partial(encode_environment, db, row, where, pipeline))
-    return _rules(row, pipeline + row.table_id, port, compiled.conjunctions, actions), gaps
+    return _rules(row, pipeline + row.table_id, matches, compiled.conjunctions, actions), gaps
 
 
 def _flow_rules(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]) -> Iterable[Rule]:
@@ -288,7 +294,9 @@ _NOWHERE = (slot.METADATA, 0, 0)
 
 
 def _on_datapath(rule: Rule, where: LocalDatapath) -> tuple[Rule]:
-    """An OpenFlow flow that is common to a datapath group, on one datapath; no logical flow matches a slot before the datapath's."""
+    """Restrict a flow that is common to a datapath group to one datapath. The metadata term can be prepended, because it always sorts
+    first.
+    """
     return (Rule(rule.table, rule.priority, Match((where.metadata, *rule.match.terms)), rule.actions, rule.cookie),)
 
 
@@ -307,7 +315,7 @@ def _patterns(db: Engine, ref: str) -> Iterator[tuple[str, RulePattern]]:
     compiled = {}
     for where in filter(None, (place(db, row.logical_datapath),) if row.logical_datapath else _datapaths_of(db, row)):
         kind = where.is_switch if is_shared else where
-        # `_flow_rules` logs errors.
+        # Ignore parse errors here, because `_flow_rules` logs them.
         with suppress(LogicalError):
             if kind not in compiled:
                 compiled[kind] = _compile(db, row, where, ()) if stand_ins(db, expanded(db, row.match)) else ((), ())
@@ -320,14 +328,14 @@ OF_MEMBERS = deferred(cross(PATTERNS, deferred(index((PATTERNS, set_members))), 
 """The OpenFlow flows for the members of large address sets."""
 
 OWN = some(sb.LogicalFlow, _is_own)
-"""Logical flows of one datapath."""
+"""The logical flows that belong to one datapath rather than to a datapath group."""
 
 _OWN = {Pipeline.INGRESS: FIELDS[INPORT].slot, Pipeline.EGRESS: FIELDS[OUTPORT].slot}
-"""The slots with a packet's input and output port."""
+"""For each pipeline, the slot that holds the port being processed: the inport for ingress, the outport for egress."""
 
 
 def _passes_here(db: Engine, where: LocalDatapath, pipeline: Pipeline, match: Match, names: Mapping[int | None, str]) -> bool:
-    """Whether packets of the port that a match names, if any, pass this host. `names` has the port names by key."""
+    """False if the match is for a single port whose packets never pass this host. `names` maps port keys to names."""
     for at, port, mask in match.terms:
         if at == _OWN[pipeline] and 0 < port < FIRST_GROUP and mask == _WHOLE:
             named = (names[port],) if port in names else PORTS_BY_KEY(db, (where.datapath, port))

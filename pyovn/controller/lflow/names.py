@@ -46,7 +46,7 @@ FIRST_GROUP = 0x8000
 """The first tunnel key of multicast groups."""
 
 NO_PORT = "none"
-"""The match for "no output port chosen"."""
+"""The port name with which logical flows match a packet that has no output port yet."""
 
 
 @query
@@ -63,7 +63,7 @@ def port_key(db: Engine, datapath: str, name: str) -> int | None:
 
 @query
 def is_resident(db: Engine, name: str) -> bool:
-    """Whether the port is bound to this host; during a migration it is resident on the old one."""
+    """Whether the port is bound to this host. During a migration, it is resident on the main chassis only."""
     ref = port_ref(db, name)
     return ref is not None and is_main(db, ref)
 
@@ -74,8 +74,9 @@ ELSEWHERE = ("", "l2gateway", "l3gateway", "external", "mirror")
 
 @query
 def concerns(db: Engine, name: str) -> bool:
-    """Whether packets of the port pass this host; those of a port that is bound elsewhere do not. Those of an external port
-    reach its standby hosts, which must drop requests to routers."""
+    """Whether packets of the port pass through this host. That is false for a port bound elsewhere, except on the standby hosts of an
+    external port, which must drop its requests to routers.
+    """
     ref = port_ref(db, name)
     port = db.get(sb.PortBinding, ref) if ref else None
     return port is not None and (port.type not in ELSEWHERE or is_seed(db, port.uuid))
@@ -90,13 +91,13 @@ def port_group(db: Engine, name: str) -> tuple[str, ...] | None:
 
 
 def _group_at(db: Engine, datapath: int | None, name: str) -> tuple[str, ...] | None:
-    """The members on a datapath, possibly none here; or the group itself if it applies to all datapaths."""
+    """The members of a port group on one datapath, from the row `KEY_NAME`. If there is no such row, the members of the row `NAME`."""
     there = port_group(db, f"{datapath}_{name}")
     return port_group(db, name) if there is None else there
 
 
 def scope_of(db: Engine, match: str, datapath: str, given: Iterable[StandIn] = ()) -> Scope:
-    """Resolves address sets and port groups in matches; the southbound database has a port group for each datapath, named after both."""
+    """The address sets and port groups that `match` names. The southbound database has a Port_Group row for each group and datapath."""
     sets, groups = SET_NAMES.findall(match), PORT_GROUP_NAMES.findall(match)
     if not sets and not groups:
         return NO_SCOPE
@@ -122,7 +123,7 @@ POPULATED = index((sb.PortGroup, _populated))
 
 
 def _needed_groups(match: str) -> list[str]:
-    """The port groups that a match needs: all that it names, if its terms are only joined by `&&`."""
+    """The port groups that must be nonempty for `match` to apply: all that it names, unless it has `|` or `!`."""
     return [] if "@" not in match or "|" in match or "!" in match else PORT_GROUP_NAMES.findall(match)
 
 

@@ -12,7 +12,7 @@ K = TypeVar("K", bound=Hashable)
 
 @dataclass(slots=True, eq=False)
 class Numbers(Generic[K]):
-    """The assigned numbers, from 1 on, and those that are free again."""
+    """The assigned numbers, starting at 1, and the released numbers that can be reused."""
 
     of: dict[K, int] = field(default_factory=dict)
     things: dict[int, K] = field(default_factory=dict)
@@ -20,7 +20,7 @@ class Numbers(Generic[K]):
 
 
 def number_of(numbers: Numbers[K], thing: K) -> int:
-    """The number of a group or meter, assigned now if it has none: the lowest free one."""
+    """The number of a group or meter. If it has none yet, it gets the lowest free number."""
     number = numbers.of.get(thing)
     if number is None:
         number = numbers.of[thing] = heappop(numbers.free) if numbers.free else len(numbers.of) + 1

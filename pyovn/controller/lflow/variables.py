@@ -19,7 +19,7 @@ def template_variable(db: Engine, name: str) -> str | None:
 
 
 def expanded(db: Engine, text: str) -> str:
-    """A text with variables replaced; those without a value stay."""
+    """`text` with each `^NAME` replaced by its value. Variables without a value are left as they are."""
     if "^" not in text:
         return text
     values = {name: template_variable(db, name) for name in template_names(text)}

@@ -12,14 +12,14 @@ from pyovn.openflow.action import Action, Actions, Conjunction
 
 
 class Content(Value, frozen=True, gc=False):
-    """The actions and cookie for a key."""
+    """The actions and cookie of an OpenFlow flow, without its key (table, priority, match)."""
 
     actions: Actions
     cookie: int
 
 
 Held = Rule | dict[Rule, int]
-"""The flow for a key. If several are desired, all of them, each with the number of rows that want it."""
+"""The desired flow for a key. If several flows are desired, a dict that maps each one to the number of rows that want it."""
 
 
 @dataclass(slots=True)
@@ -28,7 +28,7 @@ class Desired:
 
     rules: dict[RuleKey, Held] = field(default_factory=dict)
     changed: dict[RuleKey, Content | None] | None = field(default_factory=dict)
-    """None while changes need not be tracked, because all flows will be sent again."""
+    """The old content of each changed key. None while changes need not be tracked, because all flows will be sent again."""
     shared: dict[RuleKey, dict[Rule, int]] = field(default_factory=dict)
     """The keys that have, or had, several flows with different actions that cannot be combined."""
     reshared: dict[RuleKey, None] = field(default_factory=dict)
@@ -36,34 +36,34 @@ class Desired:
 
 
 def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> None:
-    """Add and remove flows."""
+    """Add the `gained` flows to `desired` and remove the `lost` ones, recording the old content of each changed key."""
     rules, changed = desired.rules, desired.changed
     for rule in lost:
-        place = RuleKey(rule.table, rule.priority, rule.match)
-        held = rules[place]
-        if changed is not None and place not in changed:
-            changed[place] = _content(held)
+        key = RuleKey(rule.table, rule.priority, rule.match)
+        held = rules[key]
+        if changed is not None and key not in changed:
+            changed[key] = _content(held)
         if isinstance(held, Rule):
-            del rules[place]
+            del rules[key]
         elif held[rule] > 1:
             held[rule] -= 1
         else:
             del held[rule]
             if not held:
-                del rules[place]
-                _unshare(desired, place)
+                del rules[key]
+                _unshare(desired, key)
     for rule in gained:
-        place = RuleKey(rule.table, rule.priority, rule.match)
-        known = rules.get(place)
-        if changed is not None and place not in changed:
-            changed[place] = _content(known) if known else None
+        key = RuleKey(rule.table, rule.priority, rule.match)
+        known = rules.get(key)
+        if changed is not None and key not in changed:
+            changed[key] = _content(known) if known else None
         if known is None:
-            rules[place] = rule
+            rules[key] = rule
             continue
         if isinstance(known, Rule):
-            known = rules[place] = {known: 1}
+            known = rules[key] = {known: 1}
         if not _is_part(rule) and any(other.actions != rule.actions for other in known):
-            desired.shared[place], desired.reshared[place] = known, None
+            desired.shared[key], desired.reshared[key] = known, None
         known[rule] = known.get(rule, 0) + 1
 
 
@@ -93,7 +93,7 @@ def take_changed(desired: Desired) -> dict[RuleKey, Content | None]:
 
 
 def every_flow(desired: Desired) -> Iterator[Rule]:
-    """All wanted flows."""
+    """Every desired flow, including flows that collide with another one."""
     for held in desired.rules.values():
         yield from (held,) if isinstance(held, Rule) else held
 
@@ -119,7 +119,7 @@ def combine(rules: Iterable[Rule]) -> Content:
     parts: set[Conjunction] = {action for rule in held for action in rule.actions if isinstance(action, Conjunction)}
     whole = [rule for rule in held if not _is_part(rule)]
     if whole:
-        # A port with the address of a running VM must not take the address away from it.
+        # The first flow wins, so that a new port with the address of a running VM does not take the address away from it.
         return Content(whole[0].actions, whole[0].cookie)
     return Content(tuple(sorted(parts, key=_clause)), min(rule.cookie for rule in held))
 

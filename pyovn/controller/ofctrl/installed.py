@@ -60,7 +60,7 @@ from pyovn.packet.address import format_ipv4, format_ipv6
 log, packet_log = logging.getLogger("ofctrl"), logging.getLogger("pinctrl")
 
 REPLACED = counter("lflow_run")
-"""How often all flows were sent or compared, instead of changes."""
+"""Counts the updates that sent or compared all flows rather than only the changes."""
 
 ALL_METERS = 0xFFFFFFFF
 RETRY_S = 1.0
@@ -74,7 +74,7 @@ Difference = tuple[RuleKey, Content | None, Content | None]
 """A flow key, its installed content, and its desired content."""
 
 Bundled = dict[int, Difference | None]
-"""The messages of a bundle by transaction id; None for those that add no flow."""
+"""The messages of a bundle by transaction id. The value is None for a message that adds no flow."""
 
 
 class Phase(Enum):
@@ -82,13 +82,15 @@ class Phase(Enum):
 
     DOWN = "down"
     OPTIONS = "waiting for the table of tunnel options"
-    READY = "ready to be told everything"
-    SURVEY = "telling what it has"
-    SYNCED = "told everything"
+    READY = "ready for the initial flows"
+    SURVEY = "reading the installed flows"
+    SYNCED = "synchronized"
 
 
 class Switch:
-    """The client of the integration bridge's OpenFlow session. `group` and `meter` return the message that defines a number."""
+    """The client side of the integration bridge's OpenFlow session. `group` and `meter` return the message that defines the group or meter
+    with a given id.
+    """
 
     def __init__(self, channel: Channel, group: Callable[[int], GroupMod], meter: Callable[[int], MeterMod]) -> None:
         self.channel = channel
@@ -99,7 +101,7 @@ class Switch:
         self.confirmed = 0
         """The number of the last update that the switch has confirmed."""
         self.stale: dict[int, int | None] = {}
-        """Conntrack zones to flush, with the number of the update that does so; None if not sent yet."""
+        """Maps each conntrack zone to flush to the number of the update that flushes it, or to None if that update has not been sent."""
         self.ended: dict[CtFlush, None] = {}
         """Connections to flush with the next update."""
         self.unnamed: list[tuple[int, int]] = []
@@ -118,7 +120,8 @@ class Switch:
         """The number of flows that use each installed group."""
         self._meters: dict[int, int] = {}
         self._idle: tuple[set[int], set[int]] = (set(), set())
-        """The groups and the meters that have lost their last flow during this update; a later flow of it may use them."""
+        """The groups and the meters that have lost their last flow during this update. A later flow of the same update may use them again.
+        """
         self._limiting: set[int] = set()
         """The meters that are installed in the switch."""
         self._bundle = 0
@@ -146,7 +149,7 @@ class Switch:
 
     @property
     def is_sending(self) -> bool:
-        """Whether `flush` has more to do at once."""
+        """Whether an update is partly sent, so that `flush` should be called again without waiting."""
         return self._sending is not None
 
     def want(self, gained: Iterable[Rule], lost: Iterable[Rule]) -> None:
@@ -178,7 +181,7 @@ class Switch:
                 self._put_meter(number)
 
     def _put_meter(self, number: int) -> None:
-        """Add or change a meter. The switch does not keep one that the southbound database no longer has."""
+        """Add or modify a meter in the switch, or delete it if the southbound database no longer defines it."""
         wanted, is_there = self._meter(number), number in self._limiting
         if wanted.bands:
             self._send_message(replace(wanted, command=MeterCommand.MODIFY) if is_there else wanted)
@@ -246,7 +249,7 @@ class Switch:
         return counts
 
     def due(self) -> float:
-        """When a refused bundle is sent again."""
+        """The time at which a refused bundle is sent again, or NEVER."""
         return self._retry_at
 
     def listen(self, now: float) -> None:
@@ -327,7 +330,7 @@ class Switch:
         failed = {number: bundled for number, bundled in self._unconfirmed.items() if xid in bundled}
         if not failed:
             return
-        # Later bundles may fail only because this one has, so their errors say nothing about their flows.
+        # Later bundles may fail only because this one did, so forget them: their errors must not mark their flows as refused.
         is_first, self.phase, self._unconfirmed, self._barriers = self.phase is Phase.SYNCED, Phase.READY, failed, {}
         if difference := next(iter(failed.values()))[xid]:
             place, _, content = difference
@@ -448,7 +451,9 @@ class Switch:
         return None if self._refused and place in self._refused and self._refused[place] == content else content
 
     def _count(self, changes: list[Difference]) -> tuple[list[int], list[int]]:
-        """Count uses of groups and meters; returns the new ones."""
+        """Update the reference counts of groups and meters. Returns the ids of the groups and of the meters that are used for the first
+        time.
+        """
         gained: tuple[list[int], list[int]] = ([], [])
         uses = _uses([content.actions for _, _, content in changes if content])
         uses.subtract(_uses([content.actions for _, content, _ in changes if content]))
@@ -479,7 +484,7 @@ def _consumed(changed: dict[RuleKey, Content | None]) -> Iterator[tuple[RuleKey,
 
 
 def _unlearned(changes: list[Difference]) -> list[FlowMod]:
-    """Delete the learned flows of `learn` actions that were modified. The switch does that itself only for deleted ones."""
+    """The flow mods that delete the flows learned by modified `learn` actions. The switch does this itself only if the flow is deleted."""
     outdated = {
         (action.table, action.cookie)
         for _, before, after in changes

@@ -35,7 +35,7 @@ class Survey:
         self.has_failed = False
 
     def receive(self, xid: int, reply: Message) -> None:
-        """Take a reply to one of the requests."""
+        """Process the reply to one of the requests. A reply of an unexpected type, such as an error, sets `has_failed`."""
         if isinstance(reply, FlowStatsReply):
             for flow in reply.flows:
                 self._compare(flow)
@@ -57,6 +57,6 @@ class Survey:
             self.missing.discard(place)
 
     def has_group(self, wanted: GroupMod) -> bool:
-        """Whether the switch has a group as it is wanted."""
+        """Whether the switch already has this group with exactly the wanted settings."""
         selection = wanted.selection_method, wanted.selection_param, wanted.selection_fields
         return self.groups.get(wanted.group_id) == GroupDesc(wanted.group_id, wanted.type, wanted.buckets, *selection)

@@ -1,7 +1,7 @@
 """Live migration: on the destination host, a port is blocked until its VM runs there.
 
-`activation-strategy` (ovn-nb(5), Logical_Switch_Port) names the packets that show this, which hypervisors send when the VM starts: RARP,
-gratuitous ARP, or unsolicited neighbor advertisements.
+`activation-strategy` (ovn-nb(5), Logical_Switch_Port) lists the packets that signal this, which hypervisors send when the VM starts:
+RARP, gratuitous ARP, or unsolicited neighbor advertisements.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ TELL = Controller(userdata=Opcode.ACTIVATION_STRATEGY.to_bytes(4, "big") + bytes
 
 
 def strategies(row: sb.PortBinding) -> tuple[str, ...]:
-    """The packets that activate the port; invalid strategies are logged."""
+    """The valid entries of the port's `activation-strategy`. Invalid entries are logged."""
     asked = listed(row.options.get(PortOptions.activation_strategy))
     for unknown in set(asked) - set(STRATEGIES):
         log.warning("Unknown activation strategy defined for port %s: %s", row.logical_port, unknown)
@@ -55,16 +55,16 @@ def is_silent(db: Engine, ref: str) -> bool:
 
 def activation_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows that block the port, and those that detect activation."""
-    row, spot, plug = db.get(sb.PortBinding, ref), port_keys(db, ref), plug_of(db, ref)
-    if row is None or spot is None or plug is None or plug.nested or not is_silent(db, ref):
+    row, keys, plug = db.get(sb.PortBinding, ref), port_keys(db, ref), plug_of(db, ref)
+    if row is None or keys is None or plug is None or plug.nested or not is_silent(db, ref):
         return
     signs = list(_signs(row))
     if not signs:
         return
     for sign in signs:
         match = Match.of({"in_port": plug.ofport, **sign})
-        yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 1010, match, enter(db, row, spot, plug, (TELL,)), spot.cookie)
-    yield from _silence(spot, plug)
+        yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 1010, match, enter(db, row, keys, plug, (TELL,)), keys.cookie)
+    yield from _silence(keys, plug)
 
 
 def _silence(spot: PortKeys, plug: Plug) -> Iterator[Rule]:

@@ -26,7 +26,9 @@ from pyovn.schemas.vswitch_settings import HostIds
 log = logging.getLogger("physical")
 
 CONJUNCTION = 100
-"""Frames from a host's own MAC address (dimension 1) on the wire of a network with a router (dimension 2)."""
+"""The conjunction id for frames that come from another chassis' MAC address (dimension 1) and arrive on a physical network with a router
+(dimension 2).
+"""
 ABOVE_SUBNETS = 310
 """A priority above those of the flows for subnets, which have 181 plus their prefix length."""
 DESTINATIONS = {4: (0x0800, "ip_dst"), 6: (0x86DD, "ipv6_dst")}
@@ -34,7 +36,9 @@ DESTINATIONS = {4: (0x0800, "ip_dst"), 6: (0x86DD, "ipv6_dst")}
 
 
 class RouterPort(NamedTuple):
-    """A router port on a switch: its reference, its MAC address, and whether packets leave by it on this host."""
+    """A router port that is attached to a switch with a physical network. `is_gateway` is true if this host is the port's
+    active gateway.
+    """
 
     ref: str
     mac: int
@@ -62,7 +66,7 @@ def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
 
 
 ROUTER_PORTS = index((some(sb.PortBinding, is_peered), _router_port))
-"""The router ports on this host, keyed by switch, if that is on a physical network."""
+"""The router ports on this host, keyed by the switch that they are attached to. Only switches with a physical network are listed."""
 
 
 def parse_mappings(text: str) -> Iterator[tuple[str, int]]:
@@ -77,18 +81,18 @@ def parse_mappings(text: str) -> Iterator[tuple[str, int]]:
 
 
 def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
-    """The flows of one localnet port."""
-    row, spot, plug = db.get(sb.PortBinding, ref), port_keys(db, ref), plug_of(db, ref)
-    if row is None or row.type != LOCALNET or spot is None or plug is None:
+    """The flows of one localnet port that replace router MAC addresses with this chassis' address on output, and restore them on input."""
+    row, keys, plug = db.get(sb.PortBinding, ref), port_keys(db, ref), plug_of(db, ref)
+    if row is None or row.type != LOCALNET or keys is None or plug is None:
         return
     own = dict(parse_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or "")).get(PortOptions.network_name(row.options))
     routers = sorted(ROUTER_PORTS(db, row.datapath), key=lambda router: (router.is_centralized, router.mac, router.ref))
     if routers:
-        yield from _restored(db, row, spot, plug, routers)
+        yield from _restored(db, row, keys, plug, routers)
     for router in routers:
         # Keep the source MAC address of a gateway, because the physical network must learn it.
         if own is not None and not router.is_gateway:
-            yield _replaced(row, spot, plug, router, own)
+            yield _replaced(row, keys, plug, router, own)
 
 
 def _senders(routers: Sequence[RouterPort]) -> Iterator[tuple[int, dict[str, Asked], RouterPort]]:
@@ -121,7 +125,7 @@ def _replaced(row: sb.PortBinding, spot: PortKeys, plug: Plug, router: RouterPor
 
 
 def other_chassis_rules(db: Engine, ref: str) -> Iterator[Rule]:
-    """The MAC addresses that another host uses on physical networks."""
+    """The conjunction clauses that match frames from another chassis' MAC addresses on physical networks."""
     row = db.get(sb.Chassis, ref)
     if row is None or ref == chassis_ref(db):
         return

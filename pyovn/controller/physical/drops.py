@@ -14,7 +14,7 @@ from pyovn.schemas.sb_settings import GlobalOptions
 
 ALWAYS = 0xFFFF
 DOMAIN_SHIFT = 24
-"""The observation domain's number is above the 24 bits with the datapath's key."""
+"""In an observation domain id, `debug_drop_domain_id` is stored above the 24 bits that hold the datapath's key."""
 
 
 def _collector(db: Engine, ref: str) -> Iterator[tuple[tuple[str, int], str]]:
@@ -29,7 +29,7 @@ COLLECTORS = index((vswitch.FlowSampleCollectorSet, _collector))
 
 @query
 def drop(db: Engine, table: int) -> Actions:
-    """The actions for packets that `table` drops."""
+    """The actions for packets that `table` drops: a sample if a collector set is configured, otherwise none."""
     collector = whole_number(network_option(db, GlobalOptions.debug_drop_collector_set) or "", 0)
     bridge = integration_bridge(db)
     if not collector or bridge is None or not COLLECTORS(db, (bridge, collector)):

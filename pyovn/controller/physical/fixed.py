@@ -17,7 +17,7 @@ NEW, ESTABLISHED, TRACKED = 0x01, 0x02, 0x20
 
 
 def fixed_rules(db: Engine) -> Iterator[Rule]:
-    """All flows without parameters, except for the sampling of drops."""
+    """The flows that depend on no port or datapath. Only the sampling of drops varies with the configuration."""
     # A packet without an input port, for an unknown port, or after a failed look-up is dropped.
     for table in (T.PHYSICAL_TO_LOGICAL, T.LOCAL_OUTPUT, T.LOGICAL_TO_PHYSICAL):
         yield Rule(table, 0, ANY, drop(db, table))
@@ -50,7 +50,7 @@ def _output() -> Iterator[Rule]:
 
 
 def _conntrack() -> Iterator[Rule]:
-    """Look-ups of the original destination of a connection."""
+    """The flows that load a connection's original destination, protocol and state into registers."""
     result = "xxreg1"
     loads = (
         (T.CT_ORIG_NW_DST_LOAD, ETH_IPV4, move("ct_nw_dst", bits(result, 0, 32))),

@@ -1,7 +1,7 @@
 """Hairpin traffic: a load balancer sends a client's packet back to the client itself.
 
-The source address of such a packet is replaced, because the client would otherwise reply to itself. Each one learns a flow by which the
-reply is recognized.
+The source address of such a packet is replaced, because the client would otherwise reply to itself. Each hairpin packet also triggers a
+`learn` action, which adds the flow that recognizes the reply.
 """
 
 from __future__ import annotations
@@ -76,25 +76,25 @@ def is_balanced_here(db: Engine, row: sb.LoadBalancer) -> bool:
 
 
 def hairpin_rules(db: Engine, ref: str) -> Iterator[Rule]:
-    """The flows of one load balancer."""
+    """The flows that detect and SNAT the hairpin packets of one load balancer."""
     row = db.get(sb.LoadBalancer, ref)
     if row is None or not is_balanced_here(db, row):
         return
     balancer = Balancer(PROTOCOLS[row.protocol or "tcp"], cookie_of(ref), ref)
-    given = [found for found in map(parse_address, BalancerOptions.hairpin_snat_ip(row.options).split()) if found]
+    snat_ips = [found for found in map(parse_address, BalancerOptions.hairpin_snat_ip(row.options).split()) if found]
     for text, members in row.vips.items():
         vip = parse_address(expanded(db, text))
         if vip is None:
             continue
-        own = next((address for address in given if address.version == vip.version), None)
+        snat_ip = next((address for address in snat_ips if address.version == vip.version), None)
         for member in filter(None, map(parse_address, expanded(db, members).split(","))):
             if member.version == vip.version:
-                yield _recognized(vip, member, own or vip, balancer)
-        yield from _translated(db, vip, own, balancer)
+                yield _recognized(vip, member, snat_ip or vip, balancer)
+        yield from _translated(db, vip, snat_ip, balancer)
 
 
 def _asked(vip: Address, protocol: int) -> dict[str, Asked]:
-    """The registers with the original destination of a packet to the VIP."""
+    """The match on the registers that hold the original destination of a packet to the VIP."""
     kept: dict[str, Asked] = {"eth_type": IPV4, "reg4": vip.number} if vip.version == 4 else {"eth_type": IPV6, "xxreg1": vip.number}
     return {**kept, **({"nw_proto": protocol, "reg2": (vip.port, 0xFFFF)} if vip.port else {})}
 
@@ -111,7 +111,7 @@ def _recognized(vip: Address, member: Address, seen_as: Address, balancer: Balan
 
 
 def _answer(vip: Address, seen_as: Address, protocol: int) -> tuple[LearnMatch | LearnLoad, ...]:
-    """The match of the reply: from the same VM, to the replaced source address."""
+    """The `learn` specs that match the reply: from the same VM, to the replaced source address."""
     source, target = ("ip_src", "ip_dst") if vip.version == 4 else ("ipv6_src", "ipv6_dst")
     kind, word = (IPV4 if vip.version == 4 else IPV6), _word(protocol)
     ports = (
@@ -128,7 +128,7 @@ def _answer(vip: Address, seen_as: Address, protocol: int) -> tuple[LearnMatch |
 
 
 def _translated(db: Engine, vip: Address, own: Address | None, balancer: Balancer) -> Iterator[Rule]:
-    """The new source address of hairpin packets: the VIP, or `hairpin_snat_ip`."""
+    """The flows that SNAT hairpin packets to `hairpin_snat_ip`, or to the VIP if that is not set."""
     translate = (Ct(commit=True, zone=bits(SNAT_ZONE, 0, 16), actions=(Nat("src", (own or vip).text),)),)
     protocol, cookie, ref = balancer
     asked = _asked(vip, protocol)
@@ -142,5 +142,5 @@ def _translated(db: Engine, vip: Address, own: Address | None, balancer: Balance
 
 
 def _word(protocol: int) -> str:
-    """The prefix of the protocol's fields."""
+    """The protocol's name, which is the prefix of its port fields, as in `tcp_dst`."""
     return next(word for word, number in PROTOCOLS.items() if number == protocol)

@@ -26,18 +26,18 @@ class Member(NamedTuple):
     """The actions that a port adds to its multicast groups."""
 
     here: Actions = ()
-    """A copy to its interface, if it is plugged in here."""
+    """The actions that deliver a copy to the port's interface, if it is plugged in here."""
     patch: Actions = ()
-    """A copy to a peer datapath, which every host makes for itself."""
+    """The actions that deliver a copy to a peer datapath. Every host makes this copy for itself."""
     local: Actions = ()
-    """A copy to a port that exists on every host."""
+    """The actions that deliver a copy to a port that every host handles itself: a localport or a remote port."""
     tunnels: tuple[TunnelPath, ...] = ()
     """The tunnels to other hosts with the port."""
 
 
 @query
 def member_of(db: Engine, ref: str) -> Member:
-    """The contribution of one port, computed separately, so that a change to one member is cheap."""
+    """The actions that one port contributes to its groups. This is a separate query, so that a change to one member is cheap."""
     row = db.get(sb.PortBinding, ref)
     if row is None or row.type == MIRROR:
         return Member()
@@ -62,7 +62,7 @@ def member_of(db: Engine, ref: str) -> Member:
 
 
 def zoned(db: Engine, ref: str, to: Actions) -> Actions:
-    """A copy to a port with its conntrack zone."""
+    """The actions `to`, preceded by a load of the port's conntrack zone if it has one."""
     zone = port_zone(db, ref)
     return (*((put(PORT_ZONE, zone, 0xFFFF),) if zone else ()), *to)
 
@@ -75,7 +75,9 @@ def is_shared(db: Engine, datapath: str) -> bool:
 
 
 def sent_to(db: Engine, row: sb.PortBinding) -> Actions:
-    """A copy for a port in another availability zone, through the tunnel to its gateway; the group there is its own."""
+    """The actions that tunnel a copy to the gateway of a port in another availability zone. The output port is the port's own key, because
+    each zone has its own multicast groups.
+    """
     way, datapath = tunnel_to(db, row.chassis, None) if row.chassis else None, db.get(sb.DatapathBinding, row.datapath)
     if way is None or datapath is None:
         return ()

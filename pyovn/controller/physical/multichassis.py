@@ -27,7 +27,7 @@ from pyovn.schemas import sb, vswitch
 
 FULL_TTL = ModField(FIELDS["nw_ttl"], 255, 0xFF, word="mod_nw_ttl")
 TOO_LARGE = bits("reg9", 1, 1)
-"""The flag for packets that are too long, which the logical pipelines use, too."""
+"""The register bit that marks packets that are too long. The logical pipelines use the same bit."""
 OVERHEAD = {"geneve": 38, "vxlan": 30}
 """The bytes that a tunnel adds to a frame, without the outer IP header."""
 ETHERNET = 18
@@ -42,7 +42,7 @@ class Family(NamedTuple):
     destination: str
     error: Actions
     note: str
-    """The error's field with the MTU, and its size in bytes."""
+    """The name of the ICMP error's MTU field. `size` is the field's size in bytes."""
     size: int
 
 
@@ -62,8 +62,8 @@ ON_SEVERAL = some(sb.PortBinding, _is_on_several)
 
 def multichassis_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows of a multi-chassis port that is plugged in on this host."""
-    row, spot = db.get(sb.PortBinding, ref), port_keys(db, ref)
-    if row is None or spot is None or plug_of(db, ref) is None or localnet_of(db, row.datapath) is None:
+    row, keys = db.get(sb.PortBinding, ref), port_keys(db, ref)
+    if row is None or keys is None or plug_of(db, ref) is None or localnet_of(db, row.datapath) is None:
         return
     ip = dict(enumerate(encap_ips(db))).get(encap_number(db, ref))
     kinds = set()
@@ -71,11 +71,11 @@ def multichassis_rules(db: Engine, ref: str) -> Iterator[Rule]:
         target, ways = port_keys(db, other), tunnels_instead_of_localnet(db, other, ip)
         if target is not None and ways:
             sent = tuple(action for way in ways for action in (*encap(way.type, target.datapath, target.port), *way.out))
-            yield Rule(OFTable.REMOTE_OUTPUT, 110, target.match(OUTPORT, **{INPORT: spot.port}), sent, target.cookie)
+            yield Rule(OFTable.REMOTE_OUTPUT, 110, target.match(OUTPORT, **{INPORT: keys.port}), sent, target.cookie)
             kinds |= {way.type for way in ways}
     mtu = mtu_of(db, row.logical_port)
     if kinds and mtu:
-        yield from _limits(spot, mtu - max(OVERHEAD[kind] for kind in kinds) - _outer_header(ip))
+        yield from _limits(keys, mtu - max(OVERHEAD[kind] for kind in kinds) - _outer_header(ip))
 
 
 def _outer_header(ip: str | None) -> int:

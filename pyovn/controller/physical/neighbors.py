@@ -70,7 +70,7 @@ def _lookups(db: Engine, row: sb.MACBinding | sb.StaticMACBinding, priority: int
     cookie = cookie_of(row.uuid)
     yield from neighbor_rules(spot, mac, address, priority, cookie)
     if isinstance(row, sb.MACBinding):
-        # The counters of these flows show that the neighbor is in use.
+        # These flows only count packets. Their statistics show whether the neighbor is still in use.
         version, number = address
         source: dict[str, Asked] = {"eth_type": IPV4, "ip_src": number} if version == 4 else {"eth_type": IPV6, "ipv6_src": number}
         yield Rule(OFTable.MAC_CACHE_USE, 100, spot.match(INPORT, eth_src=mac, **source), (), cookie)

@@ -1,7 +1,7 @@
-"""Network functions on this host: packets that leave one return through the tunnel by which they came to its other port.
+"""Flows for network functions on this host. A packet that leaves a network function returns through the tunnel by which it arrived.
 
-On a physical network, the source's MAC address must not appear at the network function's host, so the packet continues to its
-destination from where it came. The tunnel is stored in the connection, in the conntrack zone of the input port.
+On a physical network, the source's MAC address must not appear at the network function's host, so the packet goes back to the sending
+host and continues to its destination from there. The tunnel is stored in the connection, in the conntrack zone of the input port.
 """
 
 from __future__ import annotations
@@ -22,9 +22,9 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 AGAIN = int(LogicalFlag.LOOKED_UP_AGAIN)
 ETH_IPV4 = 0x0800
 INVALID = 0x10
-"""The connection tracking state is invalid."""
+"""The `inv` bit of `ct_state`."""
 TUNNEL_OF_CONNECTION = 80
-"""The bits of the connection's label with the tunnel."""
+"""The offset in `ct_label` of the 16 bits that hold the tunnel's OpenFlow port."""
 
 
 def _tunnel(_: Engine, tunnel: Tunnel) -> Iterator[tuple[str, int]]:
@@ -36,18 +36,19 @@ _TUNNELS = index((TUNNEL_PORTS, _tunnel))
 
 def function_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The additional flows for a network function's port on this host."""
-    row, spot = db.get(sb.PortBinding, ref), port_keys(db, ref)
-    if row is None or spot is None or plug_of(db, ref) is None:
+    row, keys = db.get(sb.PortBinding, ref), port_keys(db, ref)
+    if row is None or keys is None or plug_of(db, ref) is None:
         return
-    # On its datapath, the egress pipeline stores the tunnel that the packet came through.
+    # On this datapath, keep the tunnel's port number when the registers are cleared, because the egress pipeline stores it in the
+    # connection.
     cleared = tuple(put(register, 0, 0xFFFF if register == TUNNEL_PORT else None) for register in _cleared())
-    here = Match.of({"metadata": spot.datapath})
+    here = Match.of({"metadata": keys.datapath})
     yield Rule(OFTable.CHECK_LOOPBACK, 1, here, (*cleared, resubmit(OFTable.EGRESS)), cookie_of(row.datapath))
     other = linked_to(db, row)
-    there, zone, other_zone = port_keys(db, other) if other else None, port_zone(db, ref), port_zone(db, other) if other else None
-    if there is not None and zone and other_zone and localnet_of(db, row.datapath):
-        yield from _returned(db, spot, other_zone)
-        yield from _returned(db, there, zone)
+    other_keys, zone, other_zone = port_keys(db, other) if other else None, port_zone(db, ref), port_zone(db, other) if other else None
+    if other_keys is not None and zone and other_zone and localnet_of(db, row.datapath):
+        yield from _returned(db, keys, other_zone)
+        yield from _returned(db, other_keys, zone)
 
 
 def _cleared() -> tuple[str, ...]:

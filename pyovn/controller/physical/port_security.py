@@ -1,4 +1,4 @@
-"""The flows of port security: the conditions for a port, in the tables that actions look up."""
+"""Translates port security conditions to OpenFlow flows, in the tables that `check_in_port_sec` and `check_out_port_sec` look up."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ ACTIONS: dict[Outcome, Actions] = {
 
 def port_security_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows of one port that is plugged in here; none without port security."""
-    row, spot = db.get(sb.PortBinding, ref), port_keys(db, ref)
-    if row is None or spot is None or row.type != VIF or plug_of(db, ref) is None:
+    row, keys = db.get(sb.PortBinding, ref), port_keys(db, ref)
+    if row is None or keys is None or row.type != VIF or plug_of(db, ref) is None:
         return
     for condition in conditions(row.port_security):
         table, register = PLACES[condition.table]
-        yield Rule(table, condition.priority, spot.match(register, **condition.asked), ACTIONS[condition.outcome], spot.cookie)
+        yield Rule(table, condition.priority, keys.match(register, **condition.asked), ACTIONS[condition.outcome], keys.cookie)

@@ -44,7 +44,7 @@ VIF, LOCALPORT, LOCALNET, L2GATEWAY, L3GATEWAY, PATCH, REDIRECT, EXTERNAL, MIRRO
 
 QTAG, STAG = 0x8100, 0x88A8
 TAG_TYPES = {"802.1q": QTAG, "802.1ad": STAG, "802.11q": QTAG, "802.11ad": STAG}
-"""The values of a localnet port's `ethtype`; the last two are errors that were once documented."""
+"""The TPID for each value of a localnet port's `ethtype`. The last two values are misspellings that were once documented."""
 
 
 def is_function(row: sb.PortBinding) -> bool:
@@ -88,7 +88,7 @@ def port_zone(db: Engine, ref: str) -> int | None:
 
 @query
 def zones(db: Engine, ref: str) -> Actions:
-    """Load the conntrack zones of a port and its datapath."""
+    """The actions that load the conntrack zones of a port and its datapath into registers."""
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return ()
@@ -97,7 +97,9 @@ def zones(db: Engine, ref: str) -> Actions:
 
 
 def _datapath_zones(db: Engine, datapath: str) -> Actions:
-    """A datapath that is no longer local can still have zones (`grace.py`), but no packet may use them."""
+    """The actions that load a datapath's DNAT and SNAT zones. Empty if it is no longer local: it may still have zones (`grace.py`), but no
+    packet may use them.
+    """
     if not is_local(db, datapath):
         return ()
     name = datapath_name(db, datapath)
@@ -164,28 +166,28 @@ def plug_of(db: Engine, ref: str) -> Plug | None:
 
 def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """All physical flows of one port."""
-    row, spot = db.get(sb.PortBinding, ref), port_keys(db, ref)
-    if row is None or spot is None:
+    row, keys = db.get(sb.PortBinding, ref), port_keys(db, ref)
+    if row is None or keys is None:
         return
     plug = plug_of(db, ref)
     if plug:
-        yield from _plugged(db, ref, spot, plug)
+        yield from _plugged(db, ref, keys, plug)
         # During a migration, packets for the port go to both hosts.
-        yield from _tunnelled(db, spot, remote_bindings(db, ref) if row.additional_chassis else ())
+        yield from _tunnelled(db, keys, remote_bindings(db, ref) if row.additional_chassis else ())
     elif row.type == PATCH or (row.type == L3GATEWAY and is_here(db, ref)):
-        yield from _peered(db, ref, spot)
+        yield from _peered(db, ref, keys)
     elif row.type == REDIRECT:
-        yield from _redirect(db, row, spot)
+        yield from _redirect(db, row, keys)
     else:
-        yield from _remote(db, row, spot)
+        yield from _remote(db, row, keys)
     if row.type == EXTERNAL:
-        yield from _external(db, row, spot)
+        yield from _external(db, row, keys)
     if row.type == VTEP:
-        yield from _from_gateway(db, row, spot)
+        yield from _from_gateway(db, row, keys)
     if row.type == VIF and not row.parent_port:
         # A port that has left can still have a zone (`grace.py`), but no packet may use it.
         loads = zones(db, ref) if plug or is_here(db, ref) else _datapath_zones(db, row.datapath)
-        yield Rule(OFTable.CT_ZONE_LOOKUP, 100, spot.match(INPORT), (*loads, resubmit(OFTable.INGRESS)), spot.cookie)
+        yield Rule(OFTable.CT_ZONE_LOOKUP, 100, keys.match(INPORT), (*loads, resubmit(OFTable.INGRESS)), keys.cookie)
 
 
 def _here(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
@@ -203,7 +205,7 @@ def _here(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
 
 
 def _hides_inport(db: Engine, ref: str) -> Iterator[int]:
-    """The flags, any of which allows a packet to leave by its input interface; 0: always allowed."""
+    """The logical flags, any of which allows a packet to leave by its input interface. The flag 0 matches every packet."""
     row = db.get(sb.PortBinding, ref)
     if row and parent_name(row):
         yield 0
@@ -248,7 +250,7 @@ def _arrivals(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug) -> It
         return
     yield Rule(table, 100, Match.of(wire), actions, spot.cookie)
     if SwitchConfig.vlan_passthru(row.options):
-        # Frames with the VMs' own VLAN tags, which the switch passes through.
+        # With `vlan-passthru`, also accept frames that carry the VMs' own VLAN tags.
         yield Rule(table, 100, Match.of({"in_port": plug.ofport}), actions, spot.cookie)
         return
     # A priority tag (VLAN 0) counts as no tag.
@@ -263,7 +265,7 @@ def untagged(plug: Plug) -> tuple[dict[str, Asked], Actions]:
 
 
 def enter(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug, also: Actions = ()) -> Actions:
-    """Enter the ingress pipeline with the port as input port; `also` runs before."""
+    """The actions that enter the ingress pipeline with the port as input port. The actions `also` run just before the resubmit."""
     flag = LogicalFlag.LOCALPORT if row.type == LOCALPORT else 0
     return (
         *zones(db, row.uuid), put("metadata", spot.datapath), put(INPORT, spot.port),
@@ -293,7 +295,7 @@ def _remote(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
         return
     localnet = localnet_of(db, row.datapath)
     through = db.get(sb.PortBinding, localnet) if localnet else None
-    # The physical network would deliver a frame to only one of several hosts.
+    # Tunnel to a port that is on several hosts, because the physical network would deliver the frame to only one of them.
     tunnelled = row.additional_chassis or is_function(row) or is_enabled(db, GlobalOptions.always_tunnel)
     if through is not None and not tunnelled:
         by_wire = (put(OUTPORT, through.tunnel_key), resubmit(OFTable.LOCAL_OUTPUT))
@@ -316,7 +318,7 @@ def _tunnelled(
 
 
 def _from_gateway(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
-    """A VTEP gateway sends the datapath but no port: the packet enters by the gateway's port."""
+    """The flows for packets from a VTEP gateway. Its tunnel key names only the datapath, so the gateway's port becomes the input port."""
     gateway = db.get(sb.Chassis, row.chassis) if row.chassis else None
     read = (
         move(bits("tun_id", 0, 24), bits("metadata", 0, 24)), put(INPORT, spot.port, 0x7FFF),
@@ -329,8 +331,9 @@ def _from_gateway(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[R
 
 
 def _external(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
-    """The flows for an `external` port that this host serves. Even a port that exists only on this host may answer it over the physical
-    network."""
+    """The flow for an `external` port that this host serves. It lets replies from a localport, which normally stay on this host, reach the
+    port over the physical network.
+    """
     localnet, mac = localnet_of(db, row.datapath), first_mac(row.mac)
     through = port_keys(db, localnet) if localnet else None
     if through is not None and mac is not None and is_here(db, row.uuid):
@@ -341,12 +344,12 @@ def _external(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]
 
 
 def _redirect(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
-    """A gateway's chassisredirect port: on the active chassis, the distributed port itself; elsewhere, a tunnel to the active chassis."""
+    """The flows of a chassisredirect port. The active chassis outputs to the distributed port; other hosts tunnel to the active chassis."""
     if is_here(db, row.uuid):
         distributed = port_ref(db, PortOptions.distributed_port(row.options))
         other = db.get(sb.PortBinding, distributed) if distributed else None
         if other is not None:
-            # The packet may leave by the physical network that it came from.
+            # Clear the input port, because the packet may have to leave by the physical network that it came from.
             hidden = put("in_port", ports.NONE)
             actions = (put(OUTPORT, other.tunnel_key), *zones(db, other.uuid), hidden, resubmit(OFTable.CHECK_LOOPBACK))
             yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), actions, spot.cookie)

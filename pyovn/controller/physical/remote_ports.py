@@ -1,5 +1,6 @@
-"""Ports on other hosts: which hosts and tunnels packets for a port are sent to. If this host has several tunnel addresses, a packet leaves
-from the one that its input port requests, whose number it carries."""
+"""Chooses the hosts and tunnels for packets to ports on other hosts. If this host has several tunnel addresses, a packet leaves from the
+address that its input port requests; a register carries the index of that address.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +25,7 @@ class RemoteBinding(NamedTuple):
 
 @query
 def bindings_of(db: Engine, ref: str) -> tuple[RemoteBinding, ...]:
-    """All chassis of a port, several during a migration; the main one first."""
+    """The chassis to which a port is bound, with the main chassis first. There are several during a migration."""
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return ()
@@ -38,13 +39,13 @@ def bindings_of(db: Engine, ref: str) -> tuple[RemoteBinding, ...]:
 
 
 def remote_bindings(db: Engine, ref: str) -> tuple[RemoteBinding, ...]:
-    """All other chassis of a port."""
+    """The chassis to which a port is bound, except this one."""
     return tuple(place for place in bindings_of(db, ref) if place.chassis != chassis_ref(db))
 
 
 @query
 def encap_number(db: Engine, ref: str) -> int:
-    """The number of the tunnel address from which packets of a local port leave."""
+    """The index in `encap_ips` of the tunnel address from which a local port's packets leave."""
     found = bound_encap(db, ref)
     encap = db.get(sb.Encap, found) if found else None
     ips = encap_ips(db)

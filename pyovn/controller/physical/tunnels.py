@@ -41,12 +41,12 @@ def arrival_rules(_: Engine, tunnel: Tunnel) -> Iterator[Rule]:
 
 
 def decap(tunnel: Tunnel) -> Actions:
-    """Load the encoded ports into the logical registers."""
+    """The actions that load the datapath and ports from the tunnel header into the logical registers."""
     return _from_option(tunnel) if tunnel.type == "geneve" else _from_key()
 
 
 def _from_option(tunnel: Tunnel) -> Actions:
-    """Geneve: the key is the datapath, the option has the ports."""
+    """Decode a Geneve header: the VNI holds the datapath's key, and the option holds the input and output ports."""
     return (
         move(bits("tun_id", 0, 24), bits("metadata", 0, 24)),
         move(bits("tun_metadata0", 16, 15), bits(INPORT, 0, 15)),
@@ -56,18 +56,18 @@ def _from_option(tunnel: Tunnel) -> Actions:
 
 
 def _from_key() -> Actions:
-    """VXLAN has only the key: twelve bits of datapath, twelve of output port."""
+    """Decode a VXLAN header: the VNI holds twelve bits of datapath key and twelve bits of output port."""
     return (move(bits("tun_id", 12, 12), bits(OUTPORT, 0, 12)), move(bits("tun_id", 0, 12), bits("metadata", 0, 12)))
 
 
 def _group_from_key() -> Actions:
-    """The highest bit of the key marks a multicast group."""
+    """Decode a VXLAN VNI whose highest bit is set, which marks the output port as a multicast group."""
     return (put(OUTPORT, FIRST_GROUP, FIRST_GROUP), move(bits("tun_id", 12, 11), bits(OUTPORT, 0, 11)),
             move(bits("tun_id", 0, 12), bits("metadata", 0, 12)), resubmit(OFTable.LOCAL_OUTPUT))  # fmt: skip
 
 
 class TunnelPath(NamedTuple):
-    """A tunnel; one that leads to every chassis needs source and destination addresses."""
+    """A tunnel port to send through. A flow-based tunnel also needs `addresses`, the source and destination of the outer header."""
 
     type: str
     ofport: int
@@ -75,7 +75,7 @@ class TunnelPath(NamedTuple):
 
     @property
     def out(self) -> Actions:
-        """Send the packet, whose ports are already encoded."""
+        """The actions that send a packet through the tunnel, after `encap` has encoded its ports."""
         if self.addresses is None:
             return (Output(self.ofport),)
         ends = zip(("src", "dst"), map(ip_number, self.addresses))
@@ -94,7 +94,7 @@ def send(ways: Iterable[TunnelPath], datapath_key: int, outport_key: int) -> Act
 
 
 def encap(kind: str, datapath_key: int, outport_key: int) -> Actions:
-    """Encode the logical ports."""
+    """The actions that encode the datapath and logical ports in the header of a tunnel of type `kind`."""
     if kind == VTEP:
         return (put("tun_id", datapath_key, 0xFFFFFF),)
     if kind == "vxlan":
@@ -109,7 +109,9 @@ def encap(kind: str, datapath_key: int, outport_key: int) -> Actions:
 
 @query
 def tunnel_to(db: Engine, chassis: str, encap: str | None, local_ip: str | None = None) -> TunnelPath | None:
-    """The tunnel to a chassis: to the address of `encap`, else its default one, and from `local_ip`, if these are given and exist."""
+    """The tunnel to a chassis, or None. It prefers the remote address of `encap`, or else the chassis' default, and the local address
+    `local_ip`.
+    """
     row = db.get(sb.Chassis, chassis)
     wanted = db.get(sb.Encap, encap) if encap else None
     if row and shares_tunnels(db):
@@ -124,7 +126,7 @@ def tunnel_to(db: Engine, chassis: str, encap: str | None, local_ip: str | None 
 
 
 def _shared_way(db: Engine, row: sb.Chassis, wanted: sb.Encap | None, local_ip: str | None) -> TunnelPath | None:
-    """The shared tunnel of the best common type, to the requested endpoint, else to the one that the chassis prefers."""
+    """The flow-based tunnel of the best common type. It leads to the endpoint `wanted`, or else to the chassis' default endpoint."""
     encaps = [encap for encap in (db.get(sb.Encap, ref) for ref in row.encaps) if encap]
     for kind in TUNNEL_TYPES:
         theirs = [encap for encap in encaps if encap.type == kind]

@@ -42,7 +42,7 @@ def remote_zone_output_rules(db: Engine, _: str) -> Iterator[Rule]:
 
 
 def _written(kind: str) -> Actions:
-    """The encoded ports: the input port, and no output port."""
+    """The actions that encode the datapath and the input port, but no output port, in the tunnel header."""
     if kind == "vxlan":
         return (move(bits(INPORT, 0, 12), bits("tun_id", 12, 12)), move(bits("metadata", 0, 12), bits("tun_id", 0, 12)))
     return (
@@ -61,9 +61,9 @@ def remote_zone_input_rules(db: Engine, tunnel: Tunnel) -> Iterator[Rule]:
         chosen: dict[str, Asked] = {"tun_metadata0": (0, 0xFFFF)} if tunnel.type == "geneve" else {}
         also = () if tunnel.type == "geneve" else (resubmit(OFTable.LOCAL_OUTPUT),)
         entering = (put(FLAGS, FROM_TUNNEL, FROM_TUNNEL), *decap(tunnel), resubmit(OFTable.INGRESS), *also)
-        for what in (
+        for advertisement in (
             {"eth_type": ARP, "arp_op": REPLY},
             {"eth_type": IPV6, "nw_proto": ICMPV6, "icmpv6_type": NEIGHBOR_ADVERTISEMENT, "icmpv6_code": 0},
         ):
-            match = Match.of({"in_port": tunnel.ofport, **what, **chosen})
+            match = Match.of({"in_port": tunnel.ofport, **advertisement, **chosen})
             yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 120, match, entering, cookie_of(ref))

@@ -29,7 +29,7 @@ def line(request: Request) -> str | None:
 
 
 def write(request: Request) -> bool:
-    """Log the packet."""
+    """Log the packet; returns False if the request is invalid."""
     text = line(request)
     if text is not None:
         log.info("%s", text)

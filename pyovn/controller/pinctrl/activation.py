@@ -34,7 +34,9 @@ class Activations:
         return True
 
     def operations(self) -> Iterator[Operation]:
-        """The operations that report activated ports; ports that have moved completely, or away again, are forgotten."""
+        """The operations that add this chassis to `additional-chassis-activated`. A port is forgotten once this is its main chassis, or it
+        has left.
+        """
         for ref in tuple(self._spoken):
             row, name = self._db.get(sb.PortBinding, ref), chassis_name(self._db)
             if row is None or name is None or not is_here(self._db, ref) or is_main(self._db, ref):

@@ -25,7 +25,7 @@ from pyovn.schemas.sb_settings import PortOptions
 
 ALL_NODES, ALL_NODES_MAC = 0xFF02 << 112 | 1, bytes.fromhex("333300000001")
 FIRST, FIRST_S = 3, 16.0
-"""The number and maximum interval of the first advertisements, so that a new router is soon known (RFC 4861 6.2.4)."""
+"""The first three advertisements are at most 16 seconds apart, so that hosts soon learn of a new router (RFC 4861 6.2.4)."""
 MAX_INTERVAL_S, MIN_INTERVAL_S = 600, 200
 TEXTS = (RouterAdvertisements.dnssl, RouterAdvertisements.route_info)
 
@@ -39,7 +39,7 @@ class Advertised(NamedTuple):
     mac: int
     src: int
     options: str
-    """The options in the form of the logical action."""
+    """The options in the syntax of the arguments of `put_nd_ra_opts`."""
     shortest_s: float
     longest_s: float
 
@@ -54,7 +54,8 @@ def _advertised(db: Engine, ref: str) -> Iterator[Advertised]:
     mac, source = parse_mac(ra_options.get("src_eth", "")), ip_number(ra_options.get("src_addr", ""))
     if peer is None or key is None or mac is None or source is None or source[0] != 6:
         return
-    # VMs elsewhere get advertisements from their own chassis, the physical network from the gateway's.
+    # The advertisement stays on this host, because each chassis serves its own VMs. Only the gateway chassis also sends it to the physical
+    # network.
     gateway = gateway_of(db, row)
     flags = LogicalFlag.LOCAL_ONLY | (LogicalFlag.NOT_LOCAL_ONLY if gateway and is_here(db, gateway) else 0)
     pace = (
@@ -86,7 +87,7 @@ ADVERTISED = each((some(sb.PortBinding, lambda row: PortOptions.ipv6_ra_send_per
 
 
 def announcement(of: Advertised) -> PacketOut | None:
-    """The advertisement as a packet at its port; None for invalid options."""
+    """The packet-out that injects the advertisement at its switch port; None if the options are invalid."""
     try:
         message = advertisement(of.options)
     except LogicalError:
@@ -96,7 +97,7 @@ def announcement(of: Advertised) -> PacketOut | None:
 
 
 class Advertiser:
-    """Sends the advertisements."""
+    """Schedules the periodic router advertisements of all local router ports."""
 
     def __init__(self, db: Engine) -> None:
         self._timers = Timers(db, ADVERTISED)
@@ -110,12 +111,11 @@ class Advertiser:
                 yield packet
 
     def due(self) -> float:
-        """When the next advertisement is due."""
         return self._timers.due()
 
 
 def _wait_s(of: Advertised, count: int) -> float:
-    """A random time between minimum and maximum interval, so that routers do not synchronise."""
+    """A pseudo-random delay in seconds between the minimum and maximum interval, so that routers do not synchronize."""
     draw = crc32(f"{of.mac} {count}".encode()) / 2**32
     wait = of.shortest_s + draw * max(0.0, of.longest_s - of.shortest_s)
     return min(wait, FIRST_S) if count < FIRST else wait

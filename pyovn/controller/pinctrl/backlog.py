@@ -22,12 +22,14 @@ log = logging.getLogger("pinctrl")
 OVERFLOW = counter("pinctrl_drop_packet_in_overflow")
 
 MAX_PACKETS = 1000
-"""The length of each queue."""
+"""The maximum number of packets in each queue."""
 WARNING_INTERVAL_S = 60.0
 
 
 class Backlog:
-    """A set of queues. Its length is the number of packets that can be served now."""
+    """Three queues of packet-ins: urgent, ordinary, and waiting for southbound rows. `len` counts only the packets that
+    can be served now.
+    """
 
     def __init__(self, db: Engine) -> None:
         self._db = db

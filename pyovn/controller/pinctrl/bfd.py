@@ -34,11 +34,11 @@ BROADCAST = b"\xff" * 6
 HOPS = 255
 """The TTL of packets that have not crossed a router (RFC 5881 5)."""
 MIN_SETTLING_S = 3.0
-"""The time for the three-way handshake."""
+"""The minimum number of seconds that a new session gets for its three-way handshake."""
 
 
 class Watch(NamedTuple):
-    """A session of this chassis, with the headers of its packets."""
+    """The settings of a BFD session that this chassis runs, with the header fields of its packets."""
 
     row: str
     datapath: int
@@ -83,7 +83,7 @@ def _source(port: sb.PortBinding, version: int) -> int | None:
 
 
 WATCHED = each((sb.BFD, _watched))
-"""The sessions of this chassis."""
+"""The BFD sessions that this chassis must run."""
 
 
 @dataclass(slots=True, eq=False)
@@ -91,18 +91,18 @@ class Running:
     watch: Watch
     session: Session
     settles_at: float = NEVER
-    """Until then, the row keeps the status `up` that it had when the session started."""
+    """Until this time, the row keeps the status `up` that it had when the session started."""
 
 
 @dataclass(slots=True, eq=False)
 class Sessions:
-    """Runs the sessions."""
+    """Runs this chassis' BFD sessions and writes their state to the BFD table."""
 
     db: Engine
     running: dict[str, Running] = field(default_factory=dict)
-    """The sessions by row."""
+    """The sessions, keyed by the UUID of their BFD row."""
     to_write: dict[str, None] = field(default_factory=dict)
-    """Rows whose state must be updated."""
+    """The UUIDs of the BFD rows whose status may need an update."""
 
     def receive(self, request: Request, now: float) -> bool:
         """Receive a packet for a session; False if it belongs to none or may have crossed a router."""
@@ -122,7 +122,7 @@ class Sessions:
         return False
 
     def tick(self, now: float) -> Iterator[PacketOut]:
-        """The packets that are due."""
+        """Start and stop sessions to match the BFD table, and yield the packets that are due."""
         gained, lost = self.db.take(WATCHED)
         kept = {watch.row for watch in gained}
         for gone in lost:
@@ -164,7 +164,7 @@ class Sessions:
         self.to_write.clear()
 
     def repeat(self) -> None:
-        """Let the next operations update all sessions."""
+        """Make the next call of `operations` check the rows of all sessions, after a lost transaction."""
         self.to_write.update(dict.fromkeys(self.running))
 
 

@@ -29,7 +29,7 @@ MIN_DEPTH, MAX_DEPTH = 4, 32
 
 
 class Hop(NamedTuple):
-    """A next hop with its router port, as numbers."""
+    """A next hop's IP address, with the tunnel keys of the router and its output port."""
 
     datapath: int
     port: int
@@ -66,7 +66,7 @@ def hold(buffers: Buffers, hop: Hop, packet: PacketIn, now: float) -> None:
 def release(db: Engine, buffers: Buffers, now: float) -> Iterator[Resume]:
     """Take the packets whose next hop is resolved, and drop those that waited too long."""
     for hop, queue in list(buffers.items()):
-        # A scan leaves hundreds of next hops without any binding.
+        # Check for any binding of the address first. This is cheap, and an address scan leaves hundreds of next hops without one.
         mac = _resolve(db, hop) if db.find(sb.MACBinding, "ip", hop.ip) else None
         if mac is not None:
             del buffers[hop]
@@ -77,7 +77,7 @@ def release(db: Engine, buffers: Buffers, now: float) -> Iterator[Resume]:
 
 
 def _resolve(db: Engine, hop: Hop) -> bytes | None:
-    """MAC bindings belong to the router port, also for packets that leave by its gateway (`cr-PORT`)."""
+    """The next hop's MAC address, or None. For a gateway port (`cr-PORT`), the MAC binding is looked up on its router port."""
     port = port_by_key(db, hop.datapath, hop.port)
     row = find_neighbor(db, port.options.get(PortOptions.distributed_port, port.logical_port), hop.ip) if port else None
     mac = parse_mac(row.mac) if row else None
@@ -92,5 +92,5 @@ def _addressed(packet: PacketIn, mac: bytes) -> PacketIn:
 
 
 def next_expiry(buffers: Buffers) -> float:
-    """When the first packet has waited too long."""
+    """The time at which the oldest queue expires, or NEVER."""
     return min((queue.until for queue in buffers.values()), default=NEVER)

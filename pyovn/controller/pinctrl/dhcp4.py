@@ -21,9 +21,9 @@ DISCOVER, OFFER, REQUEST, DECLINE, ACK, NAK, RELEASE, INFORM = range(1, 9)
 PAD, END = 0, 255
 REQUESTED_ADDRESS, MESSAGE_TYPE, BOOTFILE, IPXE = 50, 53, 67, 175
 OF_A_LEASE = {1, 51, 58, 59}
-"""Netmask, lease time, renewal and rebinding times."""
+"""The codes of the options that describe a lease: netmask, lease time, renewal time and rebinding time."""
 NEXT_SERVER, BOOTFILE_ALT = 253, 254
-"""Codes in flows that do not stand for a real option."""
+"""Pseudo option codes that occur only in flows and are never sent as options."""
 KEPT_APART = {BOOTFILE, BOOTFILE_ALT, NEXT_SERVER}
 BROADCAST_FLAG = 0x80
 TAIL = bytes(4) + bytes((END,)) + bytes(4)
@@ -54,15 +54,16 @@ def parse_offer(payload: bytes) -> Offer | None:
     while at < len(payload):
         if at + 2 > len(payload) or at + 2 + payload[at + 1] > len(payload):
             return None
-        # Long options are split (RFC 3396).
+        # Join the parts of an option that was split because it is long (RFC 3396).
         options[payload[at]] = options.get(payload[at], b"") + payload[at + 2 : at + 2 + payload[at + 1]]
         at += 2 + payload[at + 1]
     return Offer(payload[:4], tuple(options.items()))
 
 
 def boot_file(offered: Mapping[int, bytes], code: int, *, is_ipxe: bool) -> bytes | None:
-    """The boot file (ovn-nb(5), bootfile_name_alt). Firmware gets the alternative one, which loads iPXE, and iPXE gets the other. If there
-    is only one, all clients get it."""
+    """The boot file (ovn-nb(5), bootfile_name_alt). Firmware gets the alternative file, which loads iPXE, and iPXE gets the main file. If
+    only one is configured, all clients get it.
+    """
     first, second = (code, BOOTFILE_ALT) if is_ipxe else (BOOTFILE_ALT, code)
     return offered.get(first, offered.get(second))
 
@@ -82,7 +83,7 @@ def parse_message(frame: bytes, operation: int = BOOT_REQUEST) -> Message | None
 
 
 def _options(data: bytes) -> Iterator[tuple[int, bytes]]:
-    """The options up to the end or to a truncated one."""
+    """The (code, value) pairs of the options, up to the end option or the first truncated option."""
     at = 0
     while at < len(data) and data[at] != END:
         if data[at] == PAD:

@@ -14,10 +14,10 @@ log = logging.getLogger("pinctrl")
 
 SOLICIT, ADVERTISE, REQUEST, CONFIRM, RENEW, REBIND, REPLY, RELEASE, DECLINE, RECONFIGURE, INFORMATION = range(1, 12)
 ANSWERS = {SOLICIT: ADVERTISE, REQUEST: REPLY, CONFIRM: REPLY, DECLINE: REPLY, INFORMATION: REPLY, RELEASE: REPLY}
-"""The reply to each type of message. Renewals get no reply, as in OVN, so clients solicit again."""
+"""The reply type for each message type. Renewals get no reply, as upstream, so clients solicit again."""
 CLIENT_ID, SERVER_ID, IA_NA, IA_ADDRESS, STATUS, USER_CLASS, DOMAINS, NAME, BOOTFILE = 1, 2, 3, 5, 13, 15, 24, 39, 59
 SERVER_UPDATES, OVERRIDDEN, NO_UPDATES = 1, 2, 4
-"""The flags that say who updates the DNS (RFC 4704 4.1)."""
+"""The flags of the Client FQDN option, which say whether the server updates the DNS (RFC 4704 4.1)."""
 IPXE = b"\0\4iPXE"
 """The user class of iPXE (RFC 8415 21.15)."""
 FOR_EVER = b"\xff" * 4
@@ -48,7 +48,7 @@ def parse_options(data: bytes) -> Options | None:
 
 
 def format_option(code: int, value: bytes) -> bytes:
-    """An option as bytes."""
+    """Encode an option as code, length and value."""
     return code.to_bytes(2, "big") + len(value).to_bytes(2, "big") + value
 
 
@@ -111,6 +111,6 @@ def _offer(offered: Options, asked: Mapping[int, bytes]) -> Iterator[bytes]:
 
 
 def _name(name: bytes, asked: bytes | None) -> Iterator[bytes]:
-    """The client's name, if it requests one; the server does not update the DNS."""
+    """The Client FQDN option, if the client requests it. Its flags say that the server does not update the DNS."""
     if asked:
         yield format_option(NAME, bytes((NO_UPDATES | (OVERRIDDEN if asked[0] & SERVER_UPDATES else 0),)) + name)

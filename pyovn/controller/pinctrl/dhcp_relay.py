@@ -47,7 +47,7 @@ def to_client(frame: bytes, payload: bytes) -> bytes | None:
 
 
 def _is_beside(address: bytes, relay: bytes, netmask: bytes) -> bool:
-    """Whether both addresses are in one network."""
+    """Whether `address` is in the same subnet as `relay`."""
     return all((one ^ other) & mask == 0 for one, other, mask in zip(address, relay, netmask))
 
 

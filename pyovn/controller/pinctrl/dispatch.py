@@ -69,17 +69,17 @@ class Counters:
 
 
 class PeriodicService(Protocol):
-    """A service that sends packets by itself."""
+    """A service that sends packets on a timer, rather than only in reply to a packet-in."""
 
     def tick(self, now: float) -> Iterator[Message]:
-        """The packets that are due."""
+        """Run the timers, and yield the messages for the switch that are due."""
 
     def due(self) -> float:
         """When the next packet is due."""
 
 
 class Dispatcher:
-    """Serves packet-ins."""
+    """Queues packet-ins, passes each to its service, and collects the resulting OpenFlow messages and southbound operations."""
 
     def __init__(self, db: Engine) -> None:
         self.counters = Counters()
@@ -107,7 +107,7 @@ class Dispatcher:
         self._buffers: Buffers = {}
         self._learned: dict[LearnedEntry, None] = {}
         self._written: dict[LearnedEntry, None] = {}
-        """The learned entries in the latest operations."""
+        """The learned entries that the last call of `operations` wrote, kept in case that transaction is lost."""
         self._out: list[Message] = []
         self._backlog = Backlog(db)
 
@@ -127,7 +127,7 @@ class Dispatcher:
         return bool(self._backlog)
 
     def take(self, packet: PacketIn, now: float) -> None:
-        """Serve one packet."""
+        """Serve one packet-in immediately, bypassing the queues."""
         PACKET_INS.count += 1
         request = parse_request(packet)
         if request is None:
@@ -179,7 +179,7 @@ class Dispatcher:
         return (*speakers, self._refresher, self._delegations, self._claims)
 
     def messages(self) -> list[Message]:
-        """The messages to the switch."""
+        """Take the messages that are waiting to be sent to the switch."""
         out, self._out = self._out, []
         return out
 
@@ -208,11 +208,13 @@ class Dispatcher:
         return True
 
     def _answer(self, request: Request, service: Callable[[bytes, bytes], bytes | None]) -> bool:
-        """A paused packet always continues: with the reply in its place and the result bit set, or unchanged."""
-        place = read_answer(request.payload)
-        if place is None:
+        """Run a service on a paused packet and resume it. The reply replaces the packet and sets the result bit; without a reply, the
+        packet continues unchanged.
+        """
+        parsed = read_answer(request.payload)
+        if parsed is None:
             return False
-        answer, payload = place
+        answer, payload = parsed
         reply = None
         with _answer_left_out(request):
             reply = service(request.frame, payload)
@@ -239,9 +241,9 @@ class Dispatcher:
 
     def _learn(self, request: Request) -> bool:
         learn = LEARNED.get(request.opcode)
-        thing = learn(request) if learn else None
-        remember(self._learned, thing)
-        return thing is not None
+        entry = learn(request) if learn else None
+        remember(self._learned, entry)
+        return entry is not None
 
 
 def _answer_left_out(request: Request) -> LeftOut:

@@ -26,11 +26,11 @@ OTHER_TYPES = counter("dns_query_type_other")
 
 
 class Recorded(NamedTuple):
-    """The records of a name."""
+    """The value that a DNS row holds for one name."""
 
     value: str
     is_owned: bool
-    """Whether OVN is authoritative: types without a record get an empty answer (`options:ovn-owned`)."""
+    """Whether OVN is authoritative (`options:ovn-owned`): an A or AAAA query without a matching record is refused instead of forwarded."""
 
 
 def _records(db: Engine, ref: str) -> Iterator[tuple[tuple[int, str], Recorded]]:
@@ -63,7 +63,7 @@ def parse_question(frame: bytes) -> Question | None:
     if ip is None or ip.protocol != UDP or ip.end - ip.data < 8 + HEADER:
         return None
     message = frame[ip.data + 8 : ip.end]
-    # A query without answers, with opcode QUERY and a single question.
+    # Accept only a query, not a response, with opcode QUERY and a single question.
     if message[2] & 0xF8 or message[4:6] != b"\0\x01":
         return None
     end = HEADER
@@ -89,7 +89,7 @@ def answer(db: Engine, datapath: int, frame: bytes) -> bytes | None:
     BY_TYPE.get(question.type, OTHER_TYPES).count += 1
     (KNOWN if records else UNKNOWN).count += 1
     answers = [_record(question, kind, data) for record in records for kind, data in _data(record.value, question.type)]
-    # An empty answer for the other address family saves clients from waiting for a time-out.
+    # Refuse a query for the missing address family of an owned name, so that the client does not wait for a timeout.
     refused = not answers and question.type in (A, AAAA) and any(record.is_owned for record in records)
     if not answers and not refused:
         return None

@@ -47,12 +47,12 @@ def read(payload: bytes) -> Event | None:
 
 @dataclass(slots=True, eq=False)
 class Events:
-    """Events that have not been written."""
+    """Collects controller events and writes each distinct event as a Controller_Event row."""
 
     db: Engine
     waiting: dict[Event, None] = field(default_factory=dict)
     last: dict[Event, None] = field(default_factory=dict)
-    """The events of the latest operations."""
+    """The events that the last call of `operations` handled, kept in case that transaction is lost."""
     written: int = 0
 
     def receive(self, request: Request) -> bool:
@@ -65,7 +65,9 @@ class Events:
         return True
 
     def operations(self) -> Iterator[Operation]:
-        """Rows for new events. Existing rows are known to the cloud management system, which deletes them when done."""
+        """The operations that insert a row for each new event. An event that already has a row is skipped; the cloud management system
+        deletes rows once it has handled them.
+        """
         waiting, self.waiting = self.waiting, {}
         self.last = waiting
         ours = chassis_ref(self.db)
@@ -80,5 +82,5 @@ class Events:
                 yield Insert(sb.ControllerEvent, columns)
 
     def repeat(self) -> None:
-        """Let the next operations include the latest events."""
+        """Make the next call of `operations` write the last events again, after a lost transaction."""
         self.waiting = self.last | self.waiting

@@ -38,11 +38,11 @@ from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
 from pyovn.schemas.vswitch_settings import HostIds
 
 FIRST_S, LAST_S = 1.0, 16.0
-"""The first interval, which doubles each time, and the one at which announcements stop."""
+"""In seconds: the first interval, which doubles each time, and the interval at which announcements stop."""
 FLOODS_A_SECOND, FLOOD_BURST = 2.0, 16.0
-"""The rate of announcements that also reach the ports of this host."""
+"""The rate and burst size for announcements that are also flooded to the ports of this host."""
 DOUBLINGS = 40
-"""The maximum number of doublings."""
+"""The limit on the exponent of the backoff, so that endless announcements do not overflow it."""
 RARP = 0x8035
 REQUEST, REVERSE_REQUEST = 1, 3
 BROADCAST = b"\xff" * 6
@@ -56,9 +56,9 @@ class Garp(NamedTuple):
     port: int
     mac: int
     ip: int | None
-    """None: a MAC address without a known IPv4 address."""
+    """The IPv4 address, or None if only the MAC address is known."""
     resident: str = ""
-    """The Port_Binding whose chassis has the address."""
+    """The Port_Binding whose chassis currently owns the address."""
 
 
 def _announced(db: Engine, ref: str) -> Iterator[Garp]:
@@ -85,7 +85,9 @@ ANNOUNCED = each((some(sb.PortBinding, lambda row: row.type == VIF or bool(row.n
 
 
 def _rivals(db: Engine, of: Garp) -> Iterator[tuple[Garp, str, bool]]:
-    """The chassis that has claimed the port from this one (True), and the backups to which BFD is down (False)."""
+    """The other chassis that may announce the same address: a chassis that has claimed the port (True), and each backup whose BFD session
+    is down (False).
+    """
     row, ours = db.get(sb.PortBinding, of.resident), chassis_ref(db)
     if row is not None and row.chassis is not None and row.chassis != ours:
         yield of, row.chassis, True
@@ -112,7 +114,7 @@ Addresses = tuple[int, tuple[int, ...]]
 
 
 def _machine(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresses]]:
-    """The first address of a VM that is bound here, except during a migration to here."""
+    """The MAC address and first IPv4 address of a VM whose main chassis is this host."""
     found = next((addresses for addresses in map(parse_addresses, row.mac) if addresses), None)
     if found is not None and is_main(db, row.uuid):
         yield row.uuid, (found[0], found[1][:1])
@@ -150,7 +152,7 @@ def announcement(of: Garp, *, floods: bool = True) -> PacketOut:
 
 
 class GarpSender:
-    """Sends the announcements."""
+    """Schedules gratuitous ARP and RARP announcements with exponential backoff."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
@@ -178,7 +180,7 @@ class GarpSender:
 
     def learned(self) -> tuple[Neighbor, ...]:
         """The MAC bindings for new announcements."""
-        # An address may have moved elsewhere since a write failed.
+        # Repeat only the entries that are still valid, because an address may have moved elsewhere since the write failed.
         again = [each for each in self._again if each in self._db.items(LEARNED)]
         self._last_learned, self._again = (*again, *self._db.take(LEARNED).gained), ()
         return self._last_learned
@@ -188,7 +190,6 @@ class GarpSender:
         self._again = self._last_learned
 
     def due(self) -> float:
-        """When the next announcement is due."""
         return self._timers.due()
 
 

@@ -14,7 +14,9 @@ PORT4, PORT6 = 3, 4
 
 
 def icmp_error(frame: bytes, *, port: bool = False, loopback: bool = False) -> bytes | None:
-    """An error for the frame; unless `loopback`, its addresses stay and the flow exchanges them."""
+    """An ICMP error for the frame, or None if it must not get one. With `loopback`, source and destination are exchanged here; otherwise
+    the flow exchanges them.
+    """
     ip = parse_ip(frame)
     if ip is None or _is_error(frame, ip) or not may_be_answered(frame, ip):
         return None
@@ -28,7 +30,7 @@ def icmp_error(frame: bytes, *, port: bool = False, loopback: bool = False) -> b
 NOTE = b"ovn\0"
 """The header of a flow's note with a value for the message; the field's number, padding and the value follow."""
 MTUS = {0: 2, 1: 4}
-"""The notes with the next hop's MTU, and its size in bytes (RFC 1191 4, RFC 4443 3.2)."""
+"""The size in bytes of the next hop's MTU, for each kind of note that carries one (RFC 1191 4, RFC 4443 3.2)."""
 
 
 def mtu_of(actions: Actions | None) -> int | None:
@@ -42,7 +44,7 @@ def mtu_of(actions: Actions | None) -> int | None:
 
 
 def with_mtu(frame: bytes | None, mtu: int | None) -> bytes | None:
-    """The error with the MTU: the last two bytes of its IPv4 header, or the last four of its IPv6 header."""
+    """The ICMP error with `mtu` written to the second word of its ICMP header. The frame is unchanged if `mtu` is None."""
     ip = parse_ip(frame) if frame is not None and mtu is not None else None
     if frame is None or mtu is None or ip is None or ip.protocol not in (ICMP, ICMPV6):
         return frame
@@ -52,9 +54,10 @@ def with_mtu(frame: bytes | None, mtu: int | None) -> bytes | None:
 
 
 def with_inner_source(frame: bytes, address: bytes) -> bytes | None:
-    """An ICMPv4 error whose quoted packet has another source address (RFC 5508, 4.2); None if it quotes no valid header.
+    """An ICMPv4 error with the source address of its quoted packet replaced (RFC 5508, 4.2); None if it quotes no valid header.
 
-    The quoted header gets a new checksum, so its sum stays, and with it the checksum of the message."""
+    The quoted header gets a new checksum, so its one's complement sum is unchanged, and the ICMP checksum stays valid.
+    """
     ip = parse_ip(frame)
     if ip is None or ip.version != 4 or len(address) != 4 or not _is_error(frame, ip) or ip.end < ip.data + 28:
         return None

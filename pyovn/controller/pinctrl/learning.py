@@ -1,5 +1,6 @@
-"""Learns from packets: MAC bindings (MAC_Binding), FDB entries (FDB) and the locations of virtual ports (Port_Binding). Limited in
-number."""
+"""Learns MAC bindings (MAC_Binding), FDB entries (FDB) and the locations of virtual ports (Port_Binding) from packets. The number of
+entries that wait to be written is limited.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +26,7 @@ LIMIT = 1024
 
 
 class Neighbor(NamedTuple):
-    """A MAC binding on a router port, as numbers."""
+    """A MAC binding that was learned on a router port. `datapath` and `port` are tunnel keys."""
 
     datapath: int
     port: int
@@ -121,17 +122,17 @@ def port_by_key(db: Engine, datapath: int, key: int) -> sb.PortBinding | None:
 
 def learning_operations(db: Engine, waiting: Iterable[LearnedEntry], wall_ms: int, postpone: Postpone) -> Iterator[Operation]:
     """The operations for learned entries; none for rows that exist already."""
-    for thing in waiting:
-        if isinstance(thing, Neighbor):
-            yield from _neighbor_row(db, thing, wall_ms)
-        elif isinstance(thing, FdbEntry):
-            yield from _station_row(db, thing, wall_ms)
+    for entry in waiting:
+        if isinstance(entry, Neighbor):
+            yield from _neighbor_row(db, entry, wall_ms)
+        elif isinstance(entry, FdbEntry):
+            yield from _station_row(db, entry, wall_ms)
         else:
-            yield from _virtual_row(db, thing, wall_ms, postpone)
+            yield from _virtual_row(db, entry, wall_ms, postpone)
 
 
 def find_neighbor(db: Engine, logical_port: str, ip: str) -> sb.MACBinding | None:
-    """The row of an address on a port."""
+    """The MAC_Binding row for an IP address on a logical port, or None."""
     for ref in db.find(sb.MACBinding, "ip", ip):
         row = db.get(sb.MACBinding, ref)
         if row and row.logical_port == logical_port:
@@ -163,7 +164,9 @@ def _station_row(db: Engine, learned: FdbEntry, wall_ms: int) -> Iterator[Operat
 
 
 def _moved_station(db: Engine, learned: FdbEntry, row: sb.FDB, wall_ms: int) -> Iterator[Operation]:
-    """A VM's packets reach other hosts by the physical network. That does not move its address, even if its own host writes meanwhile."""
+    """Move an FDB entry to a new port, but never from a VM's port to a localnet port: other hosts see a VM's packets arrive from the
+    physical network. The update's condition covers a concurrent write by the VM's own host.
+    """
     old, new = (port.type if (port := port_by_key(db, learned.datapath, key)) else None for key in (row.port_key, learned.port))
     unchanged = [Condition("port_key", "==", row.port_key)] if new == "localnet" else []
     if (old, new) != ("", "localnet"):
@@ -184,9 +187,9 @@ def _virtual_row(db: Engine, learned: VportClaim, wall_ms: int, postpone: Postpo
         longer = min(backoff + BACKOFF_MS, MAX_BACKOFF_MS)
         log.info("Postponing virtual lport %s claim by %d ms", row.logical_port, longer)
         options = {PortOptions.vport_backoff: str(longer)}
-        # The clock of the host that made the last claim may be ahead.
+        # Limit the delay, because the clock of the host that made the last claim may be ahead.
         postpone(learned, min(last + longer - wall_ms + 1, MAX_BACKOFF_MS) / 1000)
-    # The other keys belong to ovn-northd.
+    # Set only these keys, because the other options belong to ovn-northd.
     yield set_keys(sb.PortBinding, row.uuid, "options", row.options, options)
 
 

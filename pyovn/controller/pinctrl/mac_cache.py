@@ -81,7 +81,7 @@ AGES = each((sb.DatapathBinding, _ages))
 
 
 class Refresher:
-    """Requests statistics and updates time stamps."""
+    """Polls the switch's flow statistics, and refreshes the time stamps of the MAC_Binding and FDB rows that are in use."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
@@ -89,7 +89,7 @@ class Refresher:
         self._used: dict[tuple[int, Ageing], None] = {}
         self._questions: list[PacketOut] = []
         self._unanswered: Counter[tuple[str, int]] = Counter()
-        """The requests for each MAC binding since its time stamp was updated, by uuid and time stamp."""
+        """The number of unanswered requests for each MAC binding, keyed by its UUID and time stamp."""
 
     def tick(self, now: float) -> Iterator[Message]:
         """Request statistics, and send ARP or ND requests to neighbors that only receive."""
@@ -105,11 +105,11 @@ class Refresher:
         yield from questions
 
     def due(self) -> float:
-        """When statistics are requested next."""
+        """The time of the next statistics request."""
         return self._at
 
     def receive(self, flows: Iterable[FlowStats]) -> None:
-        """Receive flow statistics."""
+        """Record which rows the flow statistics show to be in use."""
         for flow in flows:
             for ageing in AGEING(self._db, (flow.table, flow.cookie)):
                 # A new flow, as after a restart, has counted nothing yet, so its neighbor is probed.

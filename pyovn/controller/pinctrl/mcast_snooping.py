@@ -30,7 +30,7 @@ FLOOD, ROUTERS, FLOOD_L2 = 32768, 32770, 32772
 ROUTER_IDLE_S = 180.0
 """Seconds after the last query until a port no longer counts as a multicast router's."""
 ROUTERS_ADDRESS = "mrouters"
-"""The address of the row with the ports of multicast routers."""
+"""The `address` of the IGMP_Group row that lists the ports of multicast routers."""
 
 
 class Snooped(NamedTuple):
@@ -89,7 +89,7 @@ def _own_group(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, ...]]]:
 
 
 OWN_GROUPS = each((sb.IGMPGroup, _own_group))
-"""This chassis's rows with their ports. They must be written again if another client deletes them, the chassis or a port binding."""
+"""This chassis' IGMP_Group rows with their ports. They are rewritten if another client deletes a row, the chassis or a port binding."""
 SNOOPED = each((sb.IPMulticast, _snooped))
 ASKING = each((sb.IPMulticast, _asking))
 
@@ -113,13 +113,13 @@ class Table:
 
 @dataclass(slots=True, eq=False)
 class Snooper:
-    """Snoops for all switches of this chassis."""
+    """Keeps the snooping tables of all local switches, and acts as their querier."""
 
     db: Engine
     tables: dict[int, Table] = field(default_factory=dict)
     """The snooping tables, keyed by the switch's tunnel key."""
     asking: dict[Querier, float] = field(default_factory=dict)
-    """When each querier sends next."""
+    """The time of each querier's next query."""
     changed: bool = True
     _forwarded: list[PacketOut] = field(default_factory=list)
 
@@ -161,7 +161,7 @@ class Snooper:
         self._forwarded.append(PacketOut(request.frame, actions, CONTROLLER))
 
     def tick(self, now: float) -> Iterator[PacketOut]:
-        """Forwarded packets and queries that are due; expired members are removed."""
+        """Remove expired members, and yield the forwarded packets and the queries that are due."""
         self._follow(now)
         yield from self._forwarded
         self._forwarded.clear()
@@ -198,7 +198,7 @@ class Snooper:
         return min((*(until for group in groups for until in group.ports.values()), *self.asking.values()), default=NEVER)
 
     def operations(self) -> Iterator[Operation]:
-        """The operations that create, change and delete rows."""
+        """The operations that make this chassis' IGMP_Group rows match the snooping tables."""
         ours = chassis_ref(self.db)
         self.changed |= bool(self.db.take(OWN_GROUPS).lost)
         if not self.changed or ours is None:
@@ -217,7 +217,7 @@ class Snooper:
             yield Insert(sb.IGMPGroup, {**place, **columns})
 
     def repeat(self) -> None:
-        """Let the next operations check all rows."""
+        """Make the next call of `operations` check all rows, after a lost transaction."""
         self.changed = True
 
     def _wanted(self) -> Iterator[tuple[tuple[str, str], dict[str, object]]]:

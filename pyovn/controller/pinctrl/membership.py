@@ -34,7 +34,7 @@ class Query(NamedTuple):
 
 
 Parsed = tuple[Member, ...] | Query | None
-"""Reports, a query, or nothing."""
+"""The result of `read`: the joins and leaves of a report, a query, or None for any other packet."""
 
 
 def read(frame: bytes) -> Parsed:
@@ -89,7 +89,7 @@ def _records(records: tuple[igmp.Record, ...] | tuple[mld.Record, ...], version:
 
 
 def _groups(members: list[Member]) -> Iterator[Member]:
-    """Only groups that can be joined: not those of the local link, which are always flooded (RFC 4541 2.1.2)."""
+    """Filter out invalid groups and link-local groups, which are always flooded (RFC 4541 2.1.2)."""
     for member in members:
         multicast = member.group >> 28 == 0xE and member.group >> 8 != 0xE00000 if member.version == 4 else member.group >> 120 == 0xFF
         if multicast and member.group != ALL_HOSTS6:

@@ -28,7 +28,7 @@ DOUBLINGS = 40
 
 
 class NeighborRequest(NamedTuple):
-    """A request: router port, source and target; addresses are (version, number)."""
+    """An ARP or ND request that a router port sends. `source` and `target` are (IP version, number) pairs."""
 
     datapath: int
     port: int
@@ -67,5 +67,4 @@ class NextHopResolver:
                 self._timers.schedule(question, now + min(FIRST_S * 2 ** min(times - 1, DOUBLINGS), longest_s or MAX_S))
 
     def due(self) -> float:
-        """When the next request is due."""
         return self._timers.due()

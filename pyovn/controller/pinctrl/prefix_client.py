@@ -28,7 +28,7 @@ from pyovn.core.machine import NEVER
 ELAPSED, PREFIXES, PREFIX = 8, 25, 26
 """Options: elapsed time, IA_PD and IA prefix."""
 FIRST_S, MAX_S = 1.0, 30.0
-"""The first interval between retransmissions, which doubles each time."""
+"""In seconds: the first interval between retransmissions, which doubles each time, and the maximum interval."""
 MAX_REQUESTS = 10
 FOR_EVER = 0xFFFFFFFF
 
@@ -45,7 +45,7 @@ class Prefix(NamedTuple):
 
 
 class State(Enum):
-    """The client's state, by the message that it sends in it."""
+    """The client's state. Its value is the type of message that the client sends in that state."""
 
     ASKING = SOLICIT
     ACCEPTING = REQUEST
@@ -101,7 +101,7 @@ class PrefixClient:
         return bytes((self.state.value or 0,)) + self.transaction + options
 
     def _wanted(self) -> bytes:
-        """The prefix that the client has, had, or was offered."""
+        """The IA Prefix option with the prefix that the client has, had or was offered; empty if there is none."""
         if self.prefix is None:
             return b""
         return format_option(PREFIX, bytes(8) + bytes((self.prefix.length,)) + self.prefix.address.to_bytes(16, "big"))

@@ -35,7 +35,7 @@ GIVEN = PortOptions.ipv6_ra_pd_list
 
 
 class Uplink(NamedTuple):
-    """Where requests are sent: the switch next to a router port, the port by which they enter it, and its MAC address."""
+    """The switch port through which a router port's requests enter its switch, as tunnel keys, and the router port's MAC address."""
 
     datapath: int
     port: int
@@ -96,11 +96,10 @@ class Delegations:
                 yield enter(frame_of(wish.uplink, message), wish.uplink.datapath, wish.uplink.port)
 
     def due(self) -> float:
-        """When the next DHCPv6 message is due."""
         return self._timers.due()
 
     def receive(self, request: Request, now: float) -> bool:
-        """Receive a server's message."""
+        """Pass a server's message to the client that awaits it; False if there is none."""
         message = parse_message(request.frame)
         for wish in self._db.items(WISHES) if message else ():
             client = self._clients.get(wish)

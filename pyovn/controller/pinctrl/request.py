@@ -33,7 +33,7 @@ class Request(NamedTuple):
     packet: PacketIn
 
     def read(self, field: Field) -> int:
-        """The packet's value of a field."""
+        """The value of a metadata field or register in the packet-in."""
         return self.packet.metadata.get(field)[0]
 
 
@@ -115,7 +115,7 @@ def answered(packet: PacketIn, answer: Answer, yes: bool, frame: bytes, flags: i
 
 
 def describe(request: Request) -> str:
-    """A log line as in OVN: the flow, the service, and the packet's addresses."""
+    """The debug log line for a packet-in, in upstream's format: the flow, the service, and the packet's addresses."""
     packet, flow = request.packet, parse_flow(request.frame)
     in_port = packet.metadata.get(FIELDS["in_port"])[0]
     parts = [f"pinctrl received  packet-in | opcode={request.opcode.name}", f"OF_Table_ID={packet.table}"]

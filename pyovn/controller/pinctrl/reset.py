@@ -15,7 +15,7 @@ INIT, ABORT, REFLECTED = 1, 6, 1
 
 
 def tcp_reset(frame: bytes, *, loopback: bool = False) -> bytes | None:
-    """The reset for a segment; None for a reset or an incomplete TCP header. Addresses as in `icmp_error`."""
+    """The TCP reset for a segment; None for a reset or an incomplete TCP header. `loopback` works as in `icmp_error`."""
     ip = parse_ip(frame)
     if ip is None or ip.protocol != TCP or ip.end - ip.data < 20 or not may_be_answered(frame, ip):
         return None
@@ -35,7 +35,7 @@ def tcp_reset(frame: bytes, *, loopback: bool = False) -> bytes | None:
 
 
 def sctp_abort(frame: bytes, *, loopback: bool = False) -> bytes | None:
-    """The abort for an SCTP packet; None for an abort, or without a complete first chunk. Addresses as in `icmp_error`."""
+    """The ABORT for an SCTP packet; None if the packet is an ABORT or has no complete first chunk. `loopback` works as in `icmp_error`."""
     ip = parse_ip(frame)
     if ip is None or ip.protocol != SCTP or ip.end - ip.data < 16 or not may_be_answered(frame, ip):
         return None

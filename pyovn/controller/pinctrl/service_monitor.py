@@ -46,9 +46,9 @@ class Target(NamedTuple):
     row: str
     datapath: int
     port: int
-    """The port from which replies come."""
+    """The tunnel key of the port from which replies come."""
     entry: int
-    """The port to which checks are sent. Equal to `port`, except for network functions."""
+    """The tunnel key of the port to which checks are sent. It equals `port`, except for network functions."""
     protocol: int
     version: int
     ip: int
@@ -109,7 +109,7 @@ def _pace(options: dict[str, str]) -> tuple[int, int, int, int]:
 
 
 TARGETS = each((sb.ServiceMonitor, _target))
-"""The targets of this chassis."""
+"""The health checks that this chassis must run."""
 
 
 @dataclass(slots=True, eq=False)
@@ -127,16 +127,18 @@ class Probe:
 
     @property
     def src_port(self) -> int:
-        """The source port of the latest check. UDP keeps one: a server that connects to its first client would refuse others."""
+        """The source port of the latest check. UDP checks always use the same port, because a server that connects to its first client
+        would refuse others.
+        """
         return EPHEMERAL + (int(self.target.row[:8], 16) + (0 if self.target.protocol == UDP else self.asked)) % PORTS
 
     @property
     def sequence(self) -> int:
-        """The number of the latest check."""
+        """The TCP sequence number, or the ICMP identifier and sequence number, of the latest check."""
         return (int(self.target.row[:8], 16) * 2654435761 + self.asked * 65537) & 0xFFFFFFFF
 
     def judge(self, answered: bool, now: float) -> None:
-        """Count the result of a check."""
+        """Record the result of a check, schedule the next one, and change the status once enough results have been counted."""
         self.until, self.next_at = NEVER, now + self.target.interval_s
         if answered:
             self.answers += 1
@@ -150,15 +152,15 @@ class Probe:
 
 @dataclass(slots=True, eq=False)
 class Prober:
-    """Runs all checks."""
+    """Runs the health checks of this chassis and writes their results to Service_Monitor."""
 
     db: Engine
     probes: dict[str, Probe] = field(default_factory=dict)
-    """The checks by row."""
+    """The checks, keyed by the UUID of their Service_Monitor row."""
     _resets: list[PacketOut] = field(default_factory=list)
 
     def tick(self, now: float) -> Iterator[PacketOut]:
-        """The packets that are due; time-outs count as results."""
+        """Count timeouts as results, and yield the checks and TCP resets that are due."""
         self._follow(now)
         yield from self._resets
         self._resets.clear()
@@ -219,7 +221,7 @@ class Prober:
         return None
 
     def operations(self) -> Iterator[Operation]:
-        """The operations that update statuses."""
+        """The operations that write changed results to `Service_Monitor.status`."""
         for ref, probe in self.probes.items():
             row = self.db.get(sb.ServiceMonitor, ref)
             if row is not None and probe.status is not None and row.status != probe.status:
@@ -227,7 +229,7 @@ class Prober:
 
 
 def _belongs(probe: Probe, frame: bytes, ip: Ip) -> bool:
-    """Whether the target's packet answers this check: by its ports, by its numbers, or as an ICMP error about it."""
+    """Whether a packet answers this check, judged by its TCP ports, its echo numbers, or the UDP header that an ICMP error quotes."""
     data, of = frame[ip.data : ip.end], probe.target
     if of.ip != ip.src and of.protocol in (TCP, UDP):
         return False
@@ -248,14 +250,14 @@ def _ports(src: int, dst: int) -> bytes:
 
 
 def _is_echo(probe: Probe, ip: Ip, data: bytes) -> bool:
-    """Network functions return the echo request itself, other targets an echo reply."""
+    """Whether an ICMP message answers the check. A network function forwards the echo request itself; other targets send an echo reply."""
     request, reply = ECHO[probe.target.version]
     kind = request if probe.target.ip == ip.dst else reply
     return probe.target.protocol in (ICMP, ICMPV6) and data[:2] == bytes((kind, 0)) and data[4:8] == probe.sequence.to_bytes(4, "big")
 
 
 def _question(probe: Probe) -> bytes:
-    """The packet's IP payload."""
+    """The IP payload of a check: a TCP SYN, a UDP datagram or an echo request."""
     of = probe.target
     if of.protocol == TCP:
         return _segment(probe, tcp.SYN, probe.sequence)

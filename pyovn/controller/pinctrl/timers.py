@@ -34,7 +34,7 @@ class Timers(Generic[Key]):
             yield key, self._times[key]
 
     def schedule(self, key: Key, until: float) -> None:
-        """Set an element's timer."""
+        """Make the element's timer expire at the time `until`."""
         self._queue.forget(key)
         self._queue.plan(key, until)
 
@@ -45,5 +45,4 @@ class Timers(Generic[Key]):
             self.schedule(key, now)
 
     def due(self) -> float:
-        """When the next timer expires."""
         return self._queue.earliest()

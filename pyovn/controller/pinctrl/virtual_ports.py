@@ -1,7 +1,7 @@
 """Retries postponed claims of virtual ports.
 
-A VM may have given up the address again while its claim waited, and no packet says so. So the claim is not simply repeated: the VM gets an
-ARP request or neighbor solicitation for the address, and its reply is a new claim.
+A VM may have given up the address again while its claim waited, without sending any packet. So the claim is not simply repeated: the VM
+gets an ARP request or neighbor solicitation for the address, and its reply counts as a new claim.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ class PostponedClaims:
         self._db = db
         self._now = 0.0
         self._waiting: dict[VportClaim, tuple[float, int]] = {}
-        """When the VM is asked next, and how many requests are left."""
+        """For each claim, the time of the next probe and the number of probes left."""
 
     def add(self, claim: VportClaim, wait_s: float) -> None:
         """Probe the VM this many seconds after the latest tick."""
@@ -49,7 +49,6 @@ class PostponedClaims:
                 yield request
 
     def due(self) -> float:
-        """When the next request is due."""
         return min((at for at, _ in self._waiting.values()), default=NEVER)
 
 
@@ -58,7 +57,7 @@ def _request(db: Engine, claim: VportClaim) -> PacketOut | None:
     port, parent = port_by_key(db, claim.datapath, claim.port), port_by_key(db, claim.datapath, claim.parent)
     if port is None or parent is None or not is_here(db, parent.uuid):
         return None
-    # ACLs always allow the service monitor's MAC address.
+    # Send from the service monitor's MAC address, because ACLs always allow it.
     mac = parse_mac(network_option(db, GlobalOptions.svc_monitor_mac) or "")
     address = ip_number(SwitchPortOptions.virtual_ip(port.options))
     if mac is None or address is None or (port.chassis, port.virtual_parent) == (parent.chassis, parent.logical_port):

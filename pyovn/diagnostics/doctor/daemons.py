@@ -18,7 +18,7 @@ from pyovn.schemas.sb_settings import GlobalOptions
 from pyovn.schemas.vswitch_settings import HostIds, SwitchSettings
 
 SETTLING_S = 0.5
-"""A daemon that is behind gets this much time to catch up."""
+"""The number of seconds that a daemon gets to catch up before it is reported as behind."""
 DAY_S = 86400
 
 
@@ -43,7 +43,7 @@ def read_sequence_numbers(node: Node) -> None:
 
 
 def _missed_number(node: Node, database: str, reached: Callable[[], float]) -> int | None:
-    """A database's sequence number, if a daemon does not catch up with it in time."""
+    """The database's sequence number if `reached` does not get there within `SETTLING_S`; otherwise None."""
     wanted, since = node.sequence_number(database)
     if reached() >= wanted:
         return None
@@ -91,7 +91,9 @@ def controller(node: Node) -> Iterator[Finding]:
 
 
 def _registration_failure(node: Node) -> str:
-    """The reason that pyovn's `ovn-controller` gives, such as a second machine with its name. Upstream's does not have the command."""
+    """The reason why pyovn's `ovn-controller` cannot register, such as a second machine with its name. Empty for upstream's, which lacks
+    the command.
+    """
     with suppress(CannotCheck):
         return node.system.ask("ovn-controller", CHASSIS_STATUS).partition(CHASSIS_UNREGISTERED)[2].strip()
     return ""
@@ -102,7 +104,7 @@ def _is_paused(node: Node) -> bool:
 
 
 def all_controllers(node: Node) -> Iterator[Finding]:
-    """Check the `nb_cfg` that each host has reported."""
+    """Check that every other host has reported the current `nb_cfg`."""
     own = HostIds.system_id(node.settings) if node.is_host else ""
     return _late_hosts(node, [row["name"] for row in node.all_chassis if row["name"] != own and "is-remote" not in row["other_config"]])
 

@@ -1,4 +1,4 @@
-"""The rows and devices that several checks need. Each is read once, and only if a check asks for it."""
+"""Reads and caches the database rows and devices that several checks need. Each is read once, and only when a check asks for it."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 
 SWITCH, NORTHBOUND, SOUTHBOUND = "Open_vSwitch", "OVN_Northbound", "OVN_Southbound"
 TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert"}
-"""The options of a daemon, each with its column of the table SSL."""
+"""Maps each TLS command-line option to its column in the SSL table."""
 _SEQUENCE_NUMBERS = {SWITCH: (SWITCH, "next_cfg"), NORTHBOUND: ("NB_Global", "nb_cfg"), SOUTHBOUND: ("SB_Global", "nb_cfg")}
 _BINDING = "logical_port type datapath tunnel_key chassis additional_chassis options mac nat_addresses tag"
 _INTERFACE = "name type ofport error admin_state link_state mtu options external_ids bfd_status"
@@ -56,15 +56,15 @@ class Node:
     def expects_northd(self) -> bool:
         """Whether `ovn-northd` should be in OVN's run directory. A database socket elsewhere may belong to a container."""
         directory = self.remotes[NORTHBOUND].removeprefix("unix:").rpartition("/")[0].rstrip("/")
-        # /var/run is a link to /run.
+        # Ignore a leading /var, because /var/run is a link to /run.
         return self.has_northbound_server and directory.removeprefix("/var") == self._ovn_rundir.removeprefix("/var")
 
     @property
     def is_central(self) -> bool:
-        """Whether the whole network is to be checked."""
+        """Whether to check the whole network: the northbound database is on this machine, or `--nb` names it."""
         return self.has_northbound_server or bool(self._options.get("nb"))
 
-    # Databases
+    # Access to the three databases
 
     def remote(self, database: str) -> str:
         """The remote of a database. A host uses the same southbound server as its `ovn-controller`."""
@@ -105,14 +105,14 @@ class Node:
     def tls_files(self, daemon: str, database: str) -> dict[str, str]:
         """The TLS files in a database's table SSL, and those on a daemon's command line, which take precedence."""
         rows = self.rows(database, "SSL", " ".join(TLS_OPTIONS.values())) if database != SWITCH or self.has_switch else []
-        found = {option: row[column] for row in rows for option, column in TLS_OPTIONS.items() if row[column]}
+        files = {option: row[column] for row in rows for option, column in TLS_OPTIONS.items() if row[column]}
         try:
-            words = (word.removeprefix("--").partition("=") for word in self.system.command_line(daemon))
-            return found | {name: value for name, _, value in words if name in TLS_OPTIONS and not value.startswith("db:")}
+            options = (word.removeprefix("--").partition("=") for word in self.system.command_line(daemon))
+            return files | {name: value for name, _, value in options if name in TLS_OPTIONS and not value.startswith("db:")}
         except CannotCheck:
-            return found
+            return files
 
-    # The switch
+    # Cached state of the local switch
 
     @cached_property
     def settings(self) -> dict[str, str]:
@@ -144,7 +144,7 @@ class Node:
         """The kernel's network devices, as `ip -j address` describes them."""
         return {row["ifname"]: row for row in json.loads(self.system.run("ip", "-j", "address"))}
 
-    # The southbound database
+    # Cached rows of the southbound database
 
     @cached_property
     def all_chassis(self) -> list[Row]:
@@ -167,7 +167,7 @@ class Node:
         return self.rows(SOUTHBOUND, "Port_Binding", _BINDING, column, values)
 
     def ports_on(self, datapaths: Iterable[str]) -> list[Row]:
-        """The port bindings of some switches or routers."""
+        """The port bindings of the switches or routers with these datapath UUIDs."""
         return self.bindings("datapath", (["uuid", uuid] for uuid in sorted(set(datapaths))))
 
     @cached_property
@@ -193,5 +193,5 @@ class Node:
         return [(row, found) for row in ports if (found := self.localnets.get(switches.get(PortOptions.peer(row["options"]), "")))]
 
     def host_name(self, uuid: Any) -> str:
-        """The name of the chassis in an optional column."""
+        """The name of the chassis that an optional reference column points to; empty if there is none."""
         return next((str(row["name"]) for row in self.all_chassis if row["_uuid"] == only(uuid)), "")

@@ -1,4 +1,4 @@
-"""The faults of this machine that bear on an answer of `pyovn why`."""
+"""Finds the local faults that can change an answer of `pyovn why`."""
 
 from __future__ import annotations
 
@@ -14,15 +14,16 @@ from pyovn.diagnostics.doctor.tunnels import rivals
 from pyovn.diagnostics.why.result import Answer
 
 CHECKS = ("switch", "ovn-controller", "identity", "tunnels", "uplinks", "flows", "VM devices", "conntrack", "MAC bindings")
-"""The checks that `pyovn why` runs. It finds the faults of the other checks in the databases by itself."""
+"""The checks that `pyovn why` runs. It does not need the others, because it finds their faults in the databases."""
 HIDDEN_CAUSES = ("switch", "ovn-controller", "identity", "MAC bindings")
-"""These faults can be the real cause of a *no*."""
+"""The checks whose faults can be the real cause when `pyovn why` answers *no*."""
 MISLEADING = ("switch", "identity")
-"""With these faults, the host's BFD sessions and port bindings in the databases may not be those that forward packets."""
+"""The checks whose faults make the databases unreliable: the BFD sessions and port bindings there may not be the ones that forward packets.
+"""
 
 
 class LocalFault(NamedTuple):
-    """A fault of a host, or with an empty `host` of the central node."""
+    """A finding on this machine. `host` is empty if it concerns the central node."""
 
     host: str
     check: str
@@ -35,7 +36,7 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
         yield LocalFault("", "", finding)
     if not as_host or not node.is_host:
         return
-    # A central node does not need these modules, and importing them would delay every answer.
+    # Import late: a central node does not need these modules, and loading them would delay every answer.
     from pyovn.diagnostics.doctor.report import BOTH, HOST, result_of
 
     with suppress(CannotCheck):
@@ -51,7 +52,9 @@ def _host_name(node: Node) -> str:
 
 
 def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
-    """Add a note for each fault on the path. A host fault turns a *yes* into *unknown*; a `MISLEADING` fault does that to a *no* too."""
+    """Add a note for each fault on the path. Any host fault turns a *yes* into *unknown*; a `MISLEADING` fault also turns a *no* into
+    *unknown*.
+    """
     possible = (fault for fault in faults if not fault.host or answer.reached or fault.check in HIDDEN_CAUSES)
     relevant = [fault for fault in possible if not fault.host or _is_on_path(answer, fault)]
     notes = (f"{f'on {host}, ' if host else ''}{finding.problem}: {finding.fix}" for host, _, finding in relevant)

@@ -60,9 +60,9 @@ def flows(node: Node) -> Iterator[Finding]:
     """Check that the integration bridge and the provider bridges have OpenFlow flows."""
     node.system.ask("ovs-vswitchd", "version")
     for bridge in sorted({node.integration_bridge, *mapped_bridges(node).values()} & node.bridges.keys()):
-        said = node.system.run("ovs-ofctl", "-O", "OpenFlow10,OpenFlow13,OpenFlow15", "dump-aggregate", bridge, "table=0")
+        output = node.system.run("ovs-ofctl", "-O", "OpenFlow10,OpenFlow13,OpenFlow15", "dump-aggregate", bridge, "table=0")
         is_provider = bridge != node.integration_bridge
-        if "flow_count=0" in said.split() and (is_provider or node.plugged):
+        if "flow_count=0" in output.split() and (is_provider or node.plugged):
             add_flow = command("ovs-ofctl", "add-flow", bridge, "priority=0,actions=NORMAL") + "  # unless a controller manages it"
             fix = add_flow if is_provider else "ovn-ctl restart_controller"
             yield Finding(f"the bridge {bridge} has no flows, so it drops all packets", "its table 0 is empty", fix)
@@ -82,7 +82,7 @@ def mappings(node: Node) -> Iterator[Finding]:
             missing.setdefault(network_of(localnets[0]), reason)
     for network, reason in missing.items():
         bridge = next((each[network] for each in map(bridge_mappings, node.all_chassis) if network in each), "BRIDGE")
-        # A bridge that served two physical networks would join them.
+        # Do not suggest a bridge that is already mapped, because it would join two physical networks.
         fix = _mapping(node, network, "BRIDGE" if bridge in mapped.values() else bridge)
         yield Finding(f"this host maps no bridge to the physical network {network}", reason, fix)
 
@@ -90,7 +90,7 @@ def mappings(node: Node) -> Iterator[Finding]:
 def _needed_localnets(node: Node) -> Iterator[tuple[list[Row], str]]:
     yield from ((localnets, f"it is the gateway of {port['logical_port']}") for port, localnets in node.gateway_ports)
     vms = {row["logical_port"]: row["datapath"] for row in node.bound_ports if not row["type"]}
-    # If no host maps a switch's network, its VMs use the tunnels.
+    # Require only networks that some host maps. If no host maps a switch's network, its VMs use the tunnels.
     elsewhere = {network for row in node.all_chassis for network in bridge_mappings(row)}
     for name, switch in vms.items():
         if any(network_of(row) in elsewhere for row in node.localnets.get(switch, ())):

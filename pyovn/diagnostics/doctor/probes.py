@@ -26,10 +26,10 @@ _NEXT_HOP = re.compile(r'\breg0 = (\d+\.\d+\.\d+\.\d+);.*\boutport = "([^"]+)"')
 
 
 def tunnel_traffic(node: Node) -> Iterator[Finding]:
-    """Each tunnel carries packets in both directions.
+    """Check that each tunnel carries packets in both directions.
 
-    A tunnel's other end answers nothing by itself. So the probe is a ping from a local VM to its router, which is put into the tunnel.
-    The other host's copy of the router answers, and the VM gets one echo reply that it has not asked for.
+    A tunnel endpoint answers nothing by itself, so the probe is a ping from a local VM to its router, injected into the tunnel. The
+    other host's instance of the router answers, and the VM receives one unsolicited echo reply.
     """
     wanted = [tunnel for tunnel in tunnels(node) if not tunnel["bfd_status"] and not only(tunnel["error"])]
     pings = dict(_pings(node, wanted)) if wanted else {}

@@ -35,7 +35,7 @@ PROBES: dict[str, Check] = {"tunnel probes": probes.tunnel_traffic, "path MTUs":
 
 
 class Result(NamedTuple):
-    """The outcome of one check."""
+    """The outcome of one check. It has passed if there are no findings and `not_checked` is empty."""
 
     check: str
     findings: list[Finding]
@@ -53,7 +53,7 @@ def examine(node: Node, *, probe: bool) -> list[Result]:
 
 
 def result_of(name: str, check: Check, node: Node) -> Result:
-    """Run one check."""
+    """Run one check, and record a `CannotCheck` as the reason why it did not finish."""
     findings: list[Finding] = []
     try:
         # Unlike `list`, this keeps the findings from before an exception.

@@ -20,7 +20,7 @@ class Finding(NamedTuple):
     problem: str
     evidence: str
     fix: str
-    """A command; words in capitals must be replaced."""
+    """A command that fixes the fault. Upper-case words in it are placeholders."""
     port: str = ""
     """The logical port, if the fault concerns only one port."""
 
@@ -29,10 +29,10 @@ class System(Protocol):
     """Access to the machine. Every method raises `CannotCheck` if it fails or times out."""
 
     def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
-        """Connect to a database."""
+        """Connect to a database, and return the function that fetches its rows."""
 
     def close(self) -> None:
-        """Close the database connections."""
+        """Close the connections that `database` has opened."""
 
     def ask(self, daemon: str, *words: str) -> str:
         """A local daemon's reply to a management command."""
@@ -41,7 +41,7 @@ class System(Protocol):
         """The arguments of a local daemon."""
 
     def run(self, *words: str) -> str:
-        """The output of a program."""
+        """Run a program and return its standard output."""
 
     def read(self, path: str) -> str:
         """The text of a file."""
@@ -50,10 +50,10 @@ class System(Protocol):
         """Whether there is such a file or socket."""
 
     def ask_for_mac(self, device: str, vlan: int, address: str) -> str:
-        """Send an ARP probe by a device; returns the MAC address that answers, or an empty string."""
+        """Send an ARP probe for `address` from a device; returns the MAC address that answers, or an empty string."""
 
     def now(self) -> float:
-        """Seconds since 1970."""
+        """The current Unix time, in seconds."""
 
     def sleep(self, seconds: float) -> None:
-        """Wait."""
+        """Pause between two samples. This is part of the interface so that tests need not wait."""

@@ -20,7 +20,7 @@ from pyovn.schemas.vswitch_settings import HostIds, InterfaceOptions
 
 UDP_PORTS = {"geneve": 6081, "vxlan": 4789}
 MAX_PEERS = 16
-"""The number of tunnel peers whose routes are looked up, or that are probed."""
+"""The maximum number of tunnel peers whose routes are looked up, or that are probed."""
 
 
 def _endpoints(node: Node) -> list[str]:
@@ -62,7 +62,7 @@ def gateways(node: Node) -> Iterator[Finding]:
 
 def endpoint(node: Node) -> Iterator[Finding]:
     """Check that the host has its tunnel endpoint and a usable tunnel type, and that BFD is up wherever it runs."""
-    # A wrong endpoint also takes BFD down, so the BFD state is then no evidence of a firewall.
+    # Check BFD only if the endpoints are right. A wrong endpoint also takes BFD down, which would be mistaken for a firewall.
     yield from list(_wrong_endpoints(node)) or _broken_tunnels(node)
     yield from _wrong_types(node)
 
@@ -89,7 +89,7 @@ def _wrong_endpoints(node: Node) -> Iterator[Finding]:
 
 
 def _broken_tunnels(node: Node) -> Iterator[Finding]:
-    # Only a running switch keeps `bfd_status` up to date.
+    # Raise `CannotCheck` unless ovs-vswitchd answers, because only a running switch keeps `bfd_status` up to date.
     node.system.ask("ovs-vswitchd", "version")
     for tunnel in tunnels(node):
         if error := only(tunnel["error"]):
@@ -128,7 +128,7 @@ def underlay_device(node: Node, tunnel: Row) -> Row:
 
 
 def largest_vm(node: Node) -> tuple[str, int] | None:
-    """Of the VMs whose switch uses tunnels, the port with the largest MTU, and that MTU."""
+    """The name and MTU of the VM port with the largest MTU, among the ports whose switch uses tunnels."""
     ports = (row["logical_port"] for row in node.bound_ports if row["datapath"] not in node.localnets)
     found = [(name, mtu) for name in ports if name in node.plugged and (mtu := only(node.plugged[name]["mtu"]))]
     return max(found, key=lambda each: each[1], default=None)
