@@ -1,4 +1,4 @@
-"""From Python functions to operations; `language.py` says what is allowed.
+"""Translates Python functions into operations; `language.py` describes the allowed subset.
 
 An expression evaluates to a `Var` (a number), to a `Ref` (typed memory), or to any other object, which is a constant.
 """
@@ -39,12 +39,12 @@ _ATOMICS: dict[object, int] = {Atomic.add: o.ATOMIC_ADD, Atomic.fetch_add: o.FET
 
 
 class CompileError(Exception):
-    """The source is not in the subset. The text begins with file and line."""
+    """The source is outside the supported subset. The message begins with the file and line."""
 
 
 @dataclass(frozen=True)
 class Ref:
-    """Memory of a ctypes type."""
+    """A reference to memory of the ctypes type `kind`, at `offset` bytes from the address in `base`."""
 
     kind: Any
     base: Var
@@ -55,7 +55,7 @@ class Ref:
         return not issubclass(self.kind, ctypes.Structure | ctypes.Array)
 
     def pieces(self) -> list[Ref]:
-        """Its memory as numbers, as large as its alignment allows."""
+        """Split the memory into the largest integers that its alignment allows, for copying, comparing and clearing."""
         step = ctypes.alignment(self.kind)
         kind = {1: ctypes.c_uint8, 2: ctypes.c_uint16, 4: ctypes.c_uint32, 8: ctypes.c_int64}[step]
         return [Ref(kind, self.base, self.offset + at) for at in range(0, ctypes.sizeof(self.kind), step)]
@@ -63,13 +63,13 @@ class Ref:
 
 @dataclass
 class _Scope:
-    """One expansion of a function."""
+    """The state of one inline expansion of a function."""
 
     source: Any
     assignments: Counter[str]
     names: dict[str, Any] = field(default_factory=dict)
     loops: list[tuple[Label, Label]] = field(default_factory=list)
-    """Where `continue` and `break` go."""
+    """The targets of `continue` and `break` for each enclosing loop, innermost last."""
     end: Label = field(default_factory=Label)
     result: Var | Ref | None = None
 
@@ -121,7 +121,7 @@ class _Translator:
         self.place, self.loops, self.stack = source.__name__, 0, 0
         self.failure = Label()
         self.changing: set[Var] = set()
-        """The variables of names that get another value later."""
+        """The variables that back Python names which are reassigned later."""
         self.limits: dict[Var, int] = {}
         """The exclusive upper bound of each loop counter."""
         arguments = [self.parameter(each.annotation) for each in inspect.signature(source, eval_str=True).parameters.values()]
@@ -214,7 +214,7 @@ class _Translator:
         self.emit("label", label=end)
 
     def bind(self, name: str, value: Any) -> None:
-        """A name that is assigned in one place just stands for its value, unless that may change."""
+        """Bind a name. A name with a single assignment becomes an alias of its value; the value is copied if either can change later."""
         scope, again = self.scope, self.scope.assignments[name] > 1
         if again or _var_of(value) in self.changing:
             value = self.assign(scope.names.get(name), value)
@@ -223,7 +223,7 @@ class _Translator:
         scope.names[name] = value
 
     def assign(self, target: Var | Ref | None, value: Any) -> Var | Ref:
-        """Copy a number or a reference; to a new variable if there is no target."""
+        """Copy a number or a reference into `target`, or into a new variable if `target` is None."""
         target = target or (Ref(value.kind, Var()) if isinstance(value, Ref) else Var())
         if getattr(target, "kind", int) is not getattr(value, "kind", int):
             raise self.error("a variable or result must keep its type")
@@ -233,7 +233,7 @@ class _Translator:
     # Conditions
 
     def branch(self, node: ast.expr, when: bool, label: Label) -> None:
-        """Jump if the condition's truth is `when`."""
+        """Jump to `label` if the condition evaluates to `when`."""
         match node:
             case ast.UnaryOp(ast.Not(), inner):
                 self.branch(inner, not when, label)
@@ -414,7 +414,7 @@ class _Translator:
     # Calls
 
     def callee(self, node: ast.expr) -> tuple[Any, list[Any]]:
-        """A function, and its `self` if that is a Struct or a map."""
+        """The function being called, and its `self` argument if it is a method of a Struct or a map."""
         if not isinstance(node, ast.Attribute):
             return self.value(node), []
         owner = self.value(node.value)

@@ -1,4 +1,4 @@
-"""From operations to eBPF instructions, for little-endian machines."""
+"""Encodes operations as eBPF instructions, for little-endian machines."""
 
 from __future__ import annotations
 
@@ -24,12 +24,12 @@ class Encoded(NamedTuple):
     places: list[str]
     """Each instruction's file and line."""
     relocations: dict[int, Function | Map[Any]]
-    """The instructions that name a function or a map."""
+    """The function or map that an instruction refers to, by instruction index. The linker and the loader fill in the operand."""
 
 
 @cache
 def encode(function: Function) -> Encoded:
-    """Encode a function, once for all programs that call it."""
+    """Encode a function. The result is cached and shared by all programs that call the function."""
     encoder, places = _Encoder(function), list[str]()
     homes = encoder.homes
     encoder.shuffle({homes[var]: register for register, var in enumerate(function.parameters, 1)})
@@ -54,7 +54,7 @@ class _Encoder:
         self.homes, self.maps = allocate(function), function.maps
 
     def operation(self, op: Op, out: int) -> int:
-        """Returns the register that has the result: `out` if possible."""
+        """Emit one operation, and return the register that holds its result: `out` if possible."""
         label = op.label or 0
         match op.kind, op.ins:
             case "move", [source]:

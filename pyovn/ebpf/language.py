@@ -27,7 +27,7 @@ be32 = Annotated[int, ctypes.c_uint32.__ctype_be__]
 
 
 def _c_type(annotation: Any) -> Any:
-    """A field is a number, a Struct, or an array: `Annotated[list[u8], 6]`."""
+    """The ctypes type for a field annotation: a number, a Struct, or an array such as `Annotated[list[u8], 6]`."""
     if isinstance(annotation, type):
         return annotation
     plain, detail = get_args(annotation)
@@ -45,7 +45,7 @@ else:
             cls._fields_ = [(name, _c_type(kind)) for name, kind in fields if get_origin(kind) is not ClassVar]
 
     class Struct(ctypes.Structure, metaclass=_Layout):
-        """Memory whose fields are the class's annotations, laid out as in C."""
+        """A C structure whose fields are the annotations of the class."""
 
         def __eq__(self, other):
             return bytes(self) == bytes(other)
@@ -66,14 +66,16 @@ HELPERS: dict[object, int] = {}
 
 
 def separate(function: Function) -> Function:
-    """The verifier checks this function once, whoever calls it. It takes up to five numbers or Structs, and returns a number. Such calls
-    nest at most eight deep, and share 512 bytes of stack."""
+    """Compile the function as a BPF subprogram instead of inlining it, so that the verifier checks it only once.
+
+    It takes up to five numbers or Structs, and returns a number. Such calls nest at most eight deep, and share 512 bytes of stack.
+    """
     SEPARATE.add(function)
     return function
 
 
 def helper(number: int) -> Callable[[Function], Function]:
-    """This function is the kernel's helper with that number (bpf-helpers(7))."""
+    """Declare the function as the kernel helper with this number (bpf-helpers(7))."""
 
     def register(function: Function) -> Function:
         HELPERS[function] = number
@@ -88,13 +90,16 @@ def sizeof(memory: Struct | type[Struct]) -> int:
 
 
 def offsetof(kind: type[Struct], name: str) -> int:
-    """The offset of a field in bytes; not for programs."""
+    """The offset of a field in bytes. eBPF programs cannot call this."""
     return int(getattr(kind, name).offset)
 
 
 def as_dataclass(kind: type[Value]) -> type[Value]:
-    """A class with the same fields, which CPython reads faster; not for programs. The fields are numbers or arrays of Structs. It does
-    not cut numbers to the size of their fields."""
+    """A dataclass with the fields of a Struct, which CPython reads faster. eBPF programs cannot call this.
+
+    The fields must be numbers or arrays of Structs. Unlike a Struct, the dataclass does not truncate numbers to the size of their
+    fields.
+    """
     return make_dataclass(kind.__name__, [(name, Any, _zero(each)) for name, each, *_ in kind._fields_], slots=True)
 
 
@@ -106,35 +111,35 @@ def _zero(kind: Any) -> Any:
 
 
 def wrap(number: int) -> int:
-    """The low 64 bits, with a sign."""
+    """Truncate a number to a signed 64-bit integer."""
     return ctypes.c_int64(number).value
 
 
 def swap16(number: int) -> int:
-    """The low two bytes in the other order."""
+    """Swap the two low bytes of a number."""
     return (number & 0xFF) << 8 | number >> 8 & 0xFF
 
 
 def below(number: int, limit: int) -> int:
-    """The number, of which the verifier then knows that it is in `range(limit)`; IndexError if it is not."""
+    """Return `number` after a bounds check that proves to the verifier that it is in `range(limit)`. Raises IndexError otherwise."""
     if not 0 <= number < limit:
         raise IndexError(number)
     return number
 
 
 def view(memory: Struct, kind: type[Value]) -> Value:
-    """The same memory as another type."""
+    """Reinterpret the memory as another Struct, without copying."""
     return kind.from_buffer(memory)
 
 
 def clear(memory: Struct) -> None:
-    """Fill with zeros."""
+    """Fill a Struct with zeros."""
     ctypes.memset(ctypes.byref(memory), 0, ctypes.sizeof(memory))
 
 
 @helper(5)
 def monotonic_ns() -> int:
-    """CLOCK_MONOTONIC."""
+    """The time of CLOCK_MONOTONIC, in nanoseconds."""
     raise NotImplementedError
 
 
@@ -146,28 +151,29 @@ def coarse_ns() -> int:
 
 @helper(7)
 def random32() -> int:
-    """A pseudo-random number."""
+    """A pseudo-random 32-bit number."""
     raise NotImplementedError
 
 
 @helper(8)
 def cpu() -> int:
-    """The number of the processor."""
+    """The index of the processor that runs the program."""
     raise NotImplementedError
 
 
 KEEPS_ORDER = platform.machine() == "x86_64"
-"""Whether the processor keeps loads in order, and stores. Arm keeps only a load behind the one that gave its address."""
+"""Whether the processor never reorders loads with loads, or stores with stores. Arm orders only loads with an address dependency."""
 
 
 class Atomic(Struct):
-    """A number that several processors change. No access to memory moves past `fetch_add`, or past a `compare_exchange` that stores.
-    Under CPython, the methods are not atomic."""
+    """A number that several processors update. `fetch_add` and a successful `compare_exchange` are full memory barriers.
+
+    Under CPython, the methods are not atomic.
+    """
 
     value: i64
 
     def add(self, amount: int) -> None:
-        """Add to the number."""
         self.value += amount
 
     def fetch_add(self, amount: int) -> int:
@@ -176,7 +182,7 @@ class Atomic(Struct):
         return self.value - amount
 
     def acquire(self) -> int:
-        """The number. Later loads see all that was stored before the `change` that gave it this value."""
+        """Load the number with acquire semantics: later loads see every store made before the `change` that set this value."""
         return self.value if KEEPS_ORDER else self.fetch_add(0)
 
     def release(self) -> None:
@@ -194,12 +200,12 @@ class Atomic(Struct):
         return found
 
     def change(self, old: int, new: int) -> bool:
-        """Like `compare_exchange`, but returns whether it has stored."""
+        """Like `compare_exchange`, but return whether the new value was stored."""
         return self.compare_exchange(old, new) == old
 
 
 class Map(Generic[Value]):
-    """The declaration of memory that outlasts a run of a program. The loader creates the map."""
+    """The declaration of an eBPF map: memory that persists between runs of a program. The loader creates the map."""
 
     def __init__(self, name: str, value: type[Value], length: int) -> None:
         self.name, self.value, self.length = name, value, length
@@ -213,7 +219,7 @@ class Array(Map[Value]):
 
 
 class PerCpu(Array[Value]):
-    """An array of which each processor has its own."""
+    """An array with a separate copy for each processor."""
 
 
 class Hash(Map[Value], Generic[Key, Value]):
@@ -225,5 +231,5 @@ class Hash(Map[Value], Generic[Key, Value]):
 
     @helper(1)
     def get(self, key: Key) -> Value | None:
-        """The value, if there is one."""
+        """The value for `key`, or None."""
         raise NotImplementedError

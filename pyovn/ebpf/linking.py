@@ -22,16 +22,16 @@ class Image:
     name: str
     code: bytes
     maps: dict[int, Map[Any]]
-    """The instructions that lack the descriptor of a map."""
+    """The map that each instruction refers to, by instruction index. `relocated` fills in the file descriptors."""
     btf: bytes
-    """The functions' signatures."""
+    """The signatures of the functions, in BPF Type Format (BTF)."""
     functions: bytes
     """Each function's first instruction and signature (struct bpf_func_info)."""
     places: list[str]
     """Each instruction's file and line."""
 
     def relocated(self, descriptor_of: Callable[[Map[Any]], int]) -> bytes:
-        """The code for some instances of its maps."""
+        """The code with the file descriptors of its maps filled in."""
         code = bytearray(self.code)
         for at, declared in self.maps.items():
             _set_immediate(code, at, descriptor_of(declared))
@@ -39,7 +39,7 @@ class Image:
 
 
 def link(main: Function) -> Image:
-    """The program that consists of a function and all that it calls."""
+    """Link a function and all functions that it calls into one program."""
     functions = [main]
     for function in functions:
         targets = dict.fromkeys(encode(function).relocations.values())
@@ -61,7 +61,7 @@ def _set_immediate(code: bytearray, at: int, value: int) -> None:
 
 
 class _Signatures:
-    """As much BTF as makes the verifier check functions one by one. Of a Struct it needs only the size."""
+    """Builds the minimal BTF that lets the verifier check each function separately. A Struct is described only by its size."""
 
     INTEGER, POINTER, STRUCT, FUNCTION, PROTOTYPE = 1, 2, 4, 12, 13
     GLOBAL = 1

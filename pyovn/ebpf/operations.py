@@ -1,4 +1,4 @@
-"""Functions as operations on any number of variables, and the assignment of registers to these."""
+"""The intermediate representation (operations on any number of variables), with liveness analysis and register allocation."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ class Var:
 
 
 class Label:
-    """A place to jump to."""
+    """A jump target."""
 
 
 FRAME = Var()
@@ -29,7 +29,7 @@ Operand: TypeAlias = Var | int
 Kind: TypeAlias = Literal[
     "move", "alu", "swap", "map", "value", "load", "store", "label", "jump", "branch", "bound", "call", "atomic", "return"
 ]
-"""A "value" is the address of an array's only element, which needs no look-up."""
+"""The kinds of operation. "value" yields the address of the element of a one-element array, which needs no map lookup."""
 
 
 @dataclass(slots=True)
@@ -49,7 +49,7 @@ class Op:
 
 @dataclass(eq=False)
 class Function(Label):
-    """A program's first function, or a separate one."""
+    """The main function of a program, or a `@separate` function."""
 
     name: str
     parameters: dict[Var, type] = field(default_factory=dict)
@@ -68,7 +68,7 @@ def _successors(ops: list[Op]) -> list[list[int]]:
 
 
 def reachable(ops: list[Op]) -> list[Op]:
-    """Without code that nothing leads to, which the verifier refuses, and without jumps to the next operation."""
+    """Remove unreachable operations, which the verifier rejects, and jumps to the next operation."""
     successors, seen, waiting = _successors(ops), set(), [0]
     while waiting:
         if (index := waiting.pop()) not in seen:
@@ -84,7 +84,7 @@ def reachable(ops: list[Op]) -> list[Op]:
 
 
 def _live_after(ops: list[Op], bits: dict[Var, int]) -> list[int]:
-    """For each operation, the variables that may be read later."""
+    """For each operation, the bit mask of the variables that may be read after it."""
     edges = [(index, successor) for index, successors in enumerate(_successors(ops)) for successor in successors][::-1]
     before, after = [0] * len(ops), [0] * len(ops)
     for index, op in enumerate(ops):
@@ -112,26 +112,26 @@ def allocate(function: Function) -> dict[Var, int]:
             if isinstance(variable, Var):
                 uses[variable] = uses.get(variable, 0) + 4**op.loops
     bits = {var: 1 << position for position, var in enumerate(uses)}
-    rivals = defaultdict(int, dict.fromkeys(function.parameters, (1 << len(function.parameters)) - 1))
-    friends: dict[Var, list[Var]] = defaultdict(list)
+    conflicts = defaultdict(int, dict.fromkeys(function.parameters, (1 << len(function.parameters)) - 1))
+    related: dict[Var, list[Var]] = defaultdict(list)
     outlive_calls = 0
     for op, live in zip(function.ops, _live_after(function.ops, bits)):
         if op.out:
-            rivals[op.out] |= live
+            conflicts[op.out] |= live
         if op.out and op.kind in ("call", "atomic"):
             outlive_calls |= live & ~bits[op.out]
         if op.out and op.ins and isinstance(op.ins[0], Var):
-            friends[op.out].append(op.ins[0])
-            friends[op.ins[0]].append(op.out)
+            related[op.out].append(op.ins[0])
+            related[op.ins[0]].append(op.out)
     homes, stack = {FRAME: FRAME_POINTER}, range(-function.stack - 8, -4096, -8)
-    residents, their_rivals = defaultdict[int, int](int), defaultdict[int, int](int)
+    residents, home_conflicts = defaultdict[int, int](int), defaultdict[int, int](int)
     for var in sorted(uses.keys() - {FRAME}, key=lambda var: (-uses[var], bits[var])):
-        liked = [homes[friend] for friend in friends[var] if friend in homes]
+        preferred = [homes[friend] for friend in related[var] if friend in homes]
         groups = (_CALLEE_SAVED,) if bits[var] & outlive_calls else (_CALLER_SAVED, _CALLEE_SAVED)
-        choices = chain((home for group in groups for home in (*liked, *group) if home in group), stack)
+        choices = chain((home for group in groups for home in (*preferred, *group) if home in group), stack)
         home = homes[var] = next(
-            variable for variable in choices if not (residents[variable] & rivals[var] or their_rivals[variable] & bits[var])
+            variable for variable in choices if not (residents[variable] & conflicts[var] or home_conflicts[variable] & bits[var])
         )
         residents[home] |= bits[var]
-        their_rivals[home] |= rivals[var]
+        home_conflicts[home] |= conflicts[var]
     return homes
