@@ -71,7 +71,7 @@ TLS = (
         "bootstrap-ca-cert",
         "required",
         metavar="FILE",
-        help="the same, but if the file is missing, trust the first peer's CA and save it there",
+        help="like --ca-cert, but if the file is missing, trust the first peer's CA and save it there",
     ),
     Option("peer-ca-cert", "required", metavar="FILE", help="file with a CA certificate to send to clients"),
     Option("ssl-protocols", "required", metavar="LIST", help="versions of TLS to allow, such as TLSv1.2,TLSv1.3"),

@@ -17,11 +17,11 @@ SECONDS_UNTIL = 2**31
 """A `_date` below this is in seconds, as in old files; otherwise in milliseconds."""
 
 Names = dict[str, dict[str, str]]
-"""By table: the name of each existing row, or its short uuid."""
+"""For each table, the display name of each existing row by uuid: its name, or else its short uuid."""
 
 
 def log_lines(records: Iterable[Mapping[str, Any]], more: int = 0) -> Iterator[str]:
-    """The lines for a file's records; `more` = 1 shows rows, 2 columns too."""
+    """Format a standalone file's records. With `more` = 1 the changed rows are shown, with 2 also their columns."""
     schema: DatabaseSchema | None = None
     names: Names = {}
     for number, record in enumerate(records):

@@ -50,7 +50,7 @@ RELEASE = "3.7.0"
 
 
 class UsageError(Exception):
-    """The command line or a file named in it is wrong; the text is the whole message."""
+    """The command line, or a file that it names, is invalid. The exception's text is the complete message."""
 
 
 class _NotKnownYet(Exception):
@@ -145,7 +145,7 @@ def _loaded(invocation: Invocation, path: str) -> Database:
 
 
 def _warn(warning: str | None) -> None:
-    """Say that the end of a file, which no server can have acknowledged, is left out."""
+    """Log the warning, if any, that an incomplete record at the end of the file is ignored. No server can have acknowledged that record."""
     if warning:
         log.warning("%s", warning)
 
@@ -205,7 +205,7 @@ def _about_schema(what: Callable[[DatabaseSchema], str]) -> Callable[[Invocation
 
 
 def _is(magic: bytes) -> Callable[[Invocation, Sequence[str]], int]:
-    """Exit status 0 if the file is of this kind, 2 if of the other."""
+    """Build a command that exits with status 0 if the file begins with `magic`, and with 2 if it has the other database format."""
 
     def check(invocation: Invocation, operands: Sequence[str]) -> int:
         data = _first_bytes(invocation, operands[0])
@@ -233,7 +233,7 @@ def db_name(invocation: Invocation, operands: Sequence[str]) -> int:
 
 
 def _about_cluster(member: str) -> Callable[[Invocation, Sequence[str]], int]:
-    """Print a field of a clustered database's header; status 2 if it is not known yet."""
+    """Build a command that prints a field of a clustered database's header, and exits with status 2 if the field is not known yet."""
 
     def show(invocation: Invocation, operands: Sequence[str]) -> int:
         (path,) = operands
@@ -310,7 +310,7 @@ def _clustered(invocation: Invocation, path: str) -> bytes:
 
 
 def check_cluster(invocation: Invocation, operands: Sequence[str]) -> int:
-    """Check the files of a cluster's servers, each in itself and against the others."""
+    """Check that each server's file is valid, and that the files of the cluster agree with each other."""
     joined = []
     for path in operands:
         data = _clustered(invocation, path)
@@ -333,7 +333,7 @@ OPERATORS: dict[str, Callable[[Any, Any], bool]] = {
 
 
 def compare_versions(invocation: Invocation, operands: Sequence[str]) -> int:
-    """Status 0 if the comparison of two schema versions holds, 2 if not."""
+    """Exit with status 0 if the comparison of two schema versions holds, and with 2 otherwise."""
     left, function, right = operands
     for version in (left, right):
         if not VERSION.match(version):
@@ -429,19 +429,19 @@ COMMANDS: Mapping[str, Command] = {
     "compact": Command(compact, "[db [dst]]", 0, 2, "rewrite a database without its history"),
     "convert": Command(convert, "[db [schema [dst]]]", 0, 3, "convert a database to another schema"),
     "needs-conversion": Command(needs_conversion, "", 0, 2, "print yes if a database's schema differs from a schema file"),
-    "db-name": Command(db_name, "[db]", 0, 1, "a database's name"),
-    "db-version": Command(_about_db(lambda schema: schema.version), "[db]", 0, 1, "the version of its schema"),
-    "db-cksum": Command(_about_db(lambda schema: schema.cksum), "[db]", 0, 1, "the checksum of its schema"),
-    "db-cid": Command(_about_cluster("cluster_id"), "db", 1, 1, "the id of its cluster"),
-    "db-sid": Command(_about_cluster("server_id"), "db", 1, 1, "the id of its server in the cluster"),
-    "db-local-address": Command(_about_cluster("local_address"), "db", 1, 1, "the address of its server in the cluster"),
-    "db-is-clustered": Command(_is(CLUSTER_MAGIC), "db", 1, 1, "exit with 0 if it belongs to a cluster, else with 2"),
-    "db-is-standalone": Command(_is(MAGIC), "db", 1, 1, "exit with 0 if it does not, else with 2"),
-    "schema-name": Command(_about_schema(lambda schema: schema.name), "[schema]", 0, 1, "a schema's name"),
-    "schema-version": Command(_about_schema(lambda schema: schema.version), "[schema]", 0, 1, "its version"),
-    "schema-cksum": Command(_about_schema(lambda schema: schema.cksum), "[schema]", 0, 1, "its checksum"),
+    "db-name": Command(db_name, "[db]", 0, 1, "print a database's name"),
+    "db-version": Command(_about_db(lambda schema: schema.version), "[db]", 0, 1, "print a database's schema version"),
+    "db-cksum": Command(_about_db(lambda schema: schema.cksum), "[db]", 0, 1, "print a database's schema checksum"),
+    "db-cid": Command(_about_cluster("cluster_id"), "db", 1, 1, "print a clustered database's cluster id"),
+    "db-sid": Command(_about_cluster("server_id"), "db", 1, 1, "print a clustered database's server id"),
+    "db-local-address": Command(_about_cluster("local_address"), "db", 1, 1, "print this server's address in the cluster"),
+    "db-is-clustered": Command(_is(CLUSTER_MAGIC), "db", 1, 1, "exit with 0 if the database is clustered, else with 2"),
+    "db-is-standalone": Command(_is(MAGIC), "db", 1, 1, "exit with 0 if the database is standalone, else with 2"),
+    "schema-name": Command(_about_schema(lambda schema: schema.name), "[schema]", 0, 1, "print a schema's name"),
+    "schema-version": Command(_about_schema(lambda schema: schema.version), "[schema]", 0, 1, "print a schema's version"),
+    "schema-cksum": Command(_about_schema(lambda schema: schema.cksum), "[schema]", 0, 1, "print a schema's checksum"),
     "query": Command(query, "[db] trns", 1, 2, "run a transaction given as JSON on a file, without saving its changes"),
-    "transact": Command(transact, "[db] trns", 1, 2, "the same, and save the changes"),
+    "transact": Command(transact, "[db] trns", 1, 2, "run a transaction given as JSON on a file, and save its changes"),
     "show-log": Command(show_log, "[db]", 0, 1, "print the transactions in the file"),
     "check-cluster": Command(check_cluster, "db...", 1, 1000, "check that the files of a cluster's servers are consistent"),
     "compare-versions": Command(compare_versions, "a op b", 3, 3, "exit with 0 if version A is OP (such as <=) B, else with 2"),

@@ -21,7 +21,7 @@ def row_values(row: Table) -> str:
 
 
 def change_title(change: Change) -> str:
-    """The kind of a change, and its row."""
+    """The sign of a change (`+`, `-` or `~`), followed by the title of its row."""
     row = change.new or change.old
     assert row is not None
     return f"{'+' if change.old is None else '-' if change.new is None else '~'} {row_title(row)}"

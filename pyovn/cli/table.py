@@ -44,7 +44,7 @@ class Style:
 
 
 class Cell:
-    """One value in its three forms; `json` is a JSON value. A `plain` cell is text in every form."""
+    """One value in the three formats of --data: string, bare and JSON. A `plain` cell is printed as text even with --data=json."""
 
     __slots__ = ("bare", "json", "plain", "string")
 

@@ -79,7 +79,7 @@ class Line:
 
 
 def parse(argv: list[str]) -> Line:
-    """Parse a command line; options may stand anywhere before `--`."""
+    """Parse a command line; options may appear anywhere before `--`."""
     line = Line()
     given, line.operands = getopt(OPTIONS, SHORT, argv)
     for name, value in given:
@@ -112,7 +112,7 @@ def _destination(text: str) -> Endpoint:
 
 
 def make_request(line: Line, words: Line) -> Request:
-    """The trace to run. `words` contain the packet and output options, which a daemon receives with each request."""
+    """Build the trace request. `words` has the microflow and output options: the command line itself, or a request sent to the daemon."""
     from pyovn.diagnostics.trace.engine import Assumptions
     from pyovn.diagnostics.trace.request import Request
 
@@ -156,7 +156,7 @@ def default_bridge(env: Mapping[str, str]) -> str:
 
 
 def target_of(line: Line, env: Mapping[str, str]) -> Target:
-    """The database of a command line."""
+    """The southbound database that the options or the environment select."""
     return Target(
         line.flags.get("db") or default_remote(env),
         DATABASE,

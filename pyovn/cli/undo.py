@@ -70,7 +70,9 @@ def _listing(commits: Sequence[PastCommit], *, as_json: bool) -> list[str]:
 
 
 def configuring(commits: Sequence[PastCommit]) -> list[PastCommit]:
-    """The commits that changed the configuration: not those of ovn-northd, and without `nb_cfg`, which must only grow."""
+    """The commits that changed the configuration. ovn-northd's commits are dropped, and so are changes of `nb_cfg`, which must never
+    decrease.
+    """
     found = (commit._replace(changes=tuple(_without_counter(commit))) for commit in commits)
     return [commit for commit in found if commit.changes and not _is_of_northd(commit)]
 
@@ -91,14 +93,14 @@ def _is_of_northd(commit: PastCommit) -> bool:
 
 
 def summary(commit: PastCommit) -> str:
-    """A commit in one line: name, local time, and the command that made it or else its rows."""
+    """Describe a commit in one line: its id, local time, and its comment (the command line) or else its rows."""
     text = printable(commit.comment.replace("\n", "; ")) or ", ".join(map(change_title, commit.changes[:MAX_SUMMARY]))
     shortened = text if len(text) <= MAX_SUMMARY else f"{text[:MAX_SUMMARY]}…"
     return f"{commit.name}  {datetime.fromtimestamp(commit.date_ms / 1000, UTC).astimezone():%Y-%m-%d %H:%M:%S}  {shortened}"
 
 
 def named(commits: Sequence[PastCommit], words: Sequence[str]) -> list[PastCommit]:
-    """The commits that these words name, oldest first."""
+    """The commits that the arguments (ID, ID.. or `last`) select, oldest first."""
     chosen = set[int]()
     for word in words:
         name = word.removesuffix("..")
@@ -112,7 +114,9 @@ def named(commits: Sequence[PastCommit], words: Sequence[str]) -> list[PastCommi
 
 
 def plan(copy: Database, commits: Sequence[PastCommit], chosen: Sequence[PastCommit]) -> tuple[list[Operation], Sequence[Change]]:
-    """The transaction that takes the chosen commits back, and all that it changes. It is tried on `copy`, which has the file's rows."""
+    """The transaction that reverts the chosen commits, and the changes that it makes. It is first tried on `copy`, which has the file's
+    rows.
+    """
     try:
         operations = list(guarded_operations(reverted(copy, chosen, STATUS_COLUMNS), STATUS_COLUMNS))
     except UndoConflict as conflict:
@@ -142,16 +146,16 @@ def _identifiers(row: Table | None) -> set[str]:
 
 
 def _reused_identifiers(copy: Database, changes: Sequence[Change], chosen: Sequence[PastCommit]) -> Iterator[str]:
-    """The restored names and addresses that another row has taken meanwhile."""
+    """Describe each name or address that the undo would restore, but that another row has taken in the meantime."""
     restored = {change.uuid for commit in chosen for change in commit.changes}
     for change in changes:
-        back, rows = _identifiers(change.new) - _identifiers(change.old), copy.tables[change.table.__table__].rows
-        beside: Iterable[str] = rows if back else ()
-        if back and change.table.__table__ not in NAMED:
+        regained, rows = _identifiers(change.new) - _identifiers(change.old), copy.tables[change.table.__table__].rows
+        candidates: Iterable[str] = rows if regained else ()
+        if regained and change.table.__table__ not in NAMED:
             ports = (getattr(switch, "ports", ()) for switch in copy.tables["Logical_Switch"].rows.values())
-            beside = next((some for some in ports if change.uuid in some), ())
-        for other in (rows[uuid] for uuid in beside if uuid not in restored):
-            yield from (f"{row_title(other)} ({other.uuid[:8]}) has the {each}" for each in sorted(back & _identifiers(other)))
+            candidates = next((some for some in ports if change.uuid in some), ())
+        for other in (rows[uuid] for uuid in candidates if uuid not in restored):
+            yield from (f"{row_title(other)} ({other.uuid[:8]}) has the {each}" for each in sorted(regained & _identifiers(other)))
 
 
 def _explained(conflict: UndoConflict, commits: Sequence[PastCommit], chosen: Sequence[PastCommit]) -> str:

@@ -1,7 +1,7 @@
-"""The options and management commands that are accepted because scripts for OVN and Open vSwitch use them, and that pyovn ignores.
+"""The options and management commands that pyovn accepts but ignores, because scripts for OVN and Open vSwitch use them.
 
-This is the only list of them. Daemons take theirs from it, and say in `--help`, in `list-commands` and in their log that they have no
-effect; ovn-ctl and ovs-ctl say so when they are given one; the manual prints it. Whatever else a program accepts has to work.
+This is the only such list. Daemons mark these entries as having no effect in `--help`, in `list-commands` and in their log. ovn-ctl and
+ovs-ctl print a note when one is given, and the manual lists them. Any other option or command that a program accepts must work.
 """
 
 from __future__ import annotations
@@ -109,7 +109,7 @@ def usages(program: str) -> Iterator[tuple[str, str]]:
 
 
 def options(program: str) -> tuple[Option, ...]:
-    """A program's options in the table; the description of each says so."""
+    """A program's ignored options, each with a help text that says why it has no effect."""
     return tuple(_option(usage, reason) for usage, reason in usages(program) if usage.startswith("--"))
 
 
@@ -119,7 +119,9 @@ def _option(usage: str, reason: str) -> Option:
 
 
 def offer_without_effect(commands: Commands, program: str) -> None:
-    """Register a daemon's commands in the table. One that the daemon registers itself, because only an argument is listed, replaces it."""
+    """Register a daemon's ignored commands. If only one argument of a command is ignored, the daemon's own registration replaces
+    this one.
+    """
     for usage, reason in usages(program):
         name, *arguments = usage.split()
         if not name.startswith("--"):

@@ -33,7 +33,7 @@ COMPACT_SIZE = 10 * 1024 * 1024
 
 @dataclass(slots=True)
 class Offer:
-    """A served database with its `key` in the configuration, its file, its source, or both."""
+    """A served database. `key` identifies it in the configuration. It has a file, a source server that it replicates, or both."""
 
     key: str
     name: str
@@ -41,11 +41,11 @@ class Offer:
     file: DatabaseFile | None = None
     source: Source | None = None
     link: Link | None = None
-    """The task that runs the source."""
+    """The task that runs the connection to the source server."""
 
     @property
     def connected(self) -> bool:
-        """Whether it is synchronized with its source."""
+        """Whether the database is synchronized with its source server."""
         return self.source is not None and self.source.replica.connected
 
     def leave_source(self) -> None:
@@ -60,7 +60,7 @@ class DatabaseServer:
     """A task that serves the configured databases and compacts their files."""
 
     def __init__(self, network: Transport, world: World, *, remembers: bool = False, trim: Callable[[], None] = lambda: None) -> None:
-        """`remembers` as in `Server`. `trim` is called after work that has left much free memory."""
+        """`remembers` is passed on to `Server`. `trim` returns free memory to the system, and is called after bulk work."""
         self.world, self._trim = world, trim
         own = Database(schema_of(server_schema), tables_of(server_schema), self.world.new_uuid)
         self.server = Server(own, self.world.new_uuid, remembers=remembers)
@@ -83,7 +83,7 @@ class DatabaseServer:
 
     @property
     def files(self) -> dict[str, DatabaseFile]:
-        """The open files, keyed by database's name."""
+        """The open database files, by database name."""
         return {name: offer.file for name, offer in self.offers.items() if offer.file is not None}
 
     @property
@@ -112,7 +112,7 @@ class DatabaseServer:
         return problems
 
     def check_remotes(self) -> list[str]:
-        """Errors in remotes and TLS files that databases are to provide."""
+        """Check the remotes and TLS files that are read from database columns (`db:...`); returns the errors."""
         problems = []
         for spec in (*self.endpoints.remotes, *_texts(self._tls)):
             try:
@@ -194,17 +194,16 @@ class DatabaseServer:
         return True
 
     def close(self) -> None:
-        """Stop listening and close the files."""
         self.endpoints.close()
         for offer in self.offers.values():
             offer.leave_source()
             if offer.file is not None:
                 offer.file.close()
 
-    # Sources
+    # Replication from other servers
 
     def _follow(self, offer: Offer, config: DatabaseConfig) -> None:
-        """Start or stop replication from another server."""
+        """Start, stop or reconfigure a database's replication from another server, to match `config`."""
         old, offer.config = offer.config, config
         if with_fields(old, source_options=config.source_options) != config:
             offer.leave_source()
@@ -223,7 +222,7 @@ class DatabaseServer:
             return Relay(self.server, name, remotes, lambda schema: Database(schema, world.classes(schema), world.new_uuid))
         return Backup(self.server, name, remotes, config.exclude) if config.backup else None
 
-    # TLS
+    # TLS settings from database rows
 
     def _read_identity(self) -> None:
         """Apply the TLS files that rows name (`--private-key=db:DB,TABLE,COLUMN`)."""
@@ -241,7 +240,7 @@ class DatabaseServer:
     # Compaction and conversion
 
     def compact(self, name: str, done: Callable[[str], None]) -> None:
-        """Compact a database's file, one step per iteration; `done` is called with "" or the error."""
+        """Start to compact a database's file, one step per loop iteration. `done` is called with the error, or "" on success."""
         self._compactions.append((self.files[name].compaction("compacting database online"), done))
 
     def _convert(self, database: Database, schema: object) -> None:
@@ -262,7 +261,7 @@ class DatabaseServer:
                 self.endpoints.update()
 
     def _compact_some(self) -> bool:
-        """One step of the first compaction in progress; True if it was the last step."""
+        """Run one step of the oldest pending compaction; returns whether that compaction has ended."""
         if not self._compactions:
             return False
         steps, done = self._compactions[0]
@@ -317,7 +316,7 @@ def exists(world: World, path: str) -> bool:
 
 
 def _texts(settings: object) -> list[str]:
-    """The settings that databases provide."""
+    """The TLS settings that refer to a database column (`db:...`) instead of a file."""
     return [text for name in getattr(settings, "__dataclass_fields__", ()) if (text := getattr(settings, name)).startswith("db:")]
 
 

@@ -1,5 +1,6 @@
-"""The remotes of a database server: listens and connects as the configuration and databases say. Failures are retried, and the status is
-written to the remotes' rows (ovsdb-server(1), --remote)."""
+"""The remotes of a database server: listens and connects as the configuration and the databases specify. Failures are retried, and the
+status is written to the remotes' rows (ovsdb-server(1), --remote).
+"""
 
 from __future__ import annotations
 
@@ -21,13 +22,14 @@ from pyovn.ovsdb.serving.session import Session
 log = logging.getLogger("ovsdb_jsonrpc_server")
 
 STATUS_INTERVAL_S = 2.5
-"""Seconds between updates of the connections' duration in rows."""
+"""How often the connection times in the remotes' status columns are updated."""
 
 
 @dataclass(slots=True)
 class Endpoint:
-    """A remote in use: its listener or connection, its retries and its sessions. `error` says why it does not work; `since` has the start
-    of each session."""
+    """A remote in use, with its listener or outgoing connection, retry state and sessions. `error` says why it does not work. `since` maps
+    each session's number to its start time.
+    """
 
     remote: str
     options: RemoteOptions
@@ -39,12 +41,11 @@ class Endpoint:
 
     @property
     def sessions(self) -> tuple[int, ...]:
-        """The numbers of its sessions."""
         return tuple(self.since)
 
 
 class Endpoints:
-    """A task beside the `Service` of a `Server`; `remotes` are the wanted ones, applied by `update`."""
+    """The task that opens and closes a `Server`'s remotes. Set `remotes` to the wanted ones, then call `update`."""
 
     def __init__(self, network: Transport, server: Server, databases: Callable[[], Mapping[str, Database]]) -> None:
         self.remotes: dict[str, RemoteOptions] = {}
@@ -56,7 +57,7 @@ class Endpoints:
         self._server = server
         self._databases = databases
         self._read: dict[str, str | None] = {}
-        """The last transactions of the databases that name remotes, when these were read."""
+        """For each database that lists remotes, the id of its last transaction when the list was read. A different id triggers `update`."""
         self._unreported = True
         """Whether connections have changed since rows were last updated."""
         self._next_report = NEVER
@@ -118,7 +119,7 @@ class Endpoints:
         return earliest
 
     def _report(self, now: float) -> None:
-        """Update the rows of remotes with their status, except in copies, whose rows are their source's."""
+        """Write each remote's status to its row. Backups and relays are skipped, because their rows belong to the source server."""
         self._unreported = False
         connected = {remote: _status(endpoint, self._server, now) for remote, endpoint in self.open.items()}
         own = {name: served.database for name, served in self._server.databases.items() if not served.read_only and not served.forward}
@@ -169,7 +170,7 @@ class Endpoints:
             self._server.plan(session)
 
     def _admit(self, session: Session) -> None:
-        """Start a session whose stream took time to open (TLS handshake or outgoing connection)."""
+        """Apply the remote's options to a session whose stream took time to open (TLS handshake or outgoing connection)."""
         for endpoint in self.open.values():
             if session.port in endpoint.since:
                 _settle(session, endpoint.options)

@@ -1,4 +1,4 @@
-"""Runs state machines on byte streams: carries out `Open`, `Close` and bytes, and reports the stream's events.
+"""Runs state machines on byte streams: carries out their `Open` and `Close` effects, sends their bytes, and delivers the streams' events.
 
 When too many bytes wait to be sent, nothing more is read from the peer and the machine receives `Slow`, until the peer has caught up.
 """
@@ -42,10 +42,12 @@ class Link:
         self._disconnect()
 
     def turn(self, now: float) -> bool:
-        """See `Task`. Input since the last turn needs no further iteration, because other tasks run in this one, too."""
+        """See `Task`. Returns whether input arrived during this turn. Earlier input needs no extra iteration, because the other tasks also
+        run in this one.
+        """
         self._has_input = False
         if self.machine.due() <= now:
-            # Tasks before this one may have taken long, and a probe's time runs from when it is sent.
+            # Read the clock again: earlier tasks may have taken long, and a probe's timeout must start when it is really sent.
             self.machine.tick(max(now, self._network.loop.now()))
         self._watch_backlog(now)
         effects = self.machine.take()
@@ -77,7 +79,7 @@ class Link:
         self._has_input = True
 
     def is_slow(self) -> bool:
-        """Whether the peer takes bytes slower than they come."""
+        """Whether output is queued faster than the peer reads it."""
         return self._slow
 
     def _watch_backlog(self, now: float) -> None:
@@ -101,7 +103,7 @@ class Link:
             self._disconnect()
             self._end()
         else:
-            assert self._carry is not None, f"{effect!r} is for nobody"
+            assert self._carry is not None, f"{effect!r} has no handler"
             self._carry(effect)
 
     def _disconnect(self) -> None:
@@ -162,7 +164,7 @@ class Service:
         return self._count
 
     def drop(self, number: int, reason: str = "") -> None:
-        """End a session and tell the machine."""
+        """End a session, and deliver `Closed` to the machine."""
         self._close(number)
         self.machine.receive(number, Closed(reason), self._network.loop.now())
 
@@ -181,7 +183,7 @@ class Service:
         """See `Task`, and `Link.turn` for the result."""
         self._has_input = False
         if self.machine.due() <= now:
-            # Tasks before this one may have taken long, and a probe's time runs from when it is sent.
+            # Read the clock again: earlier tasks may have taken long, and a probe's timeout must start when it is really sent.
             self.machine.tick(max(now, self._network.loop.now()))
         touched: dict[int, None] = {}
         for number, effect in self.machine.take():
@@ -235,7 +237,7 @@ class Service:
         stream.want_reading(number not in self._slow and number not in self._held)
 
     def _watch_backlogs(self, now: float) -> None:
-        """Only streams with new output or a backlog can have changed."""
+        """Update which sessions are slow. Only streams with new output or a backlog can have changed, so only these are checked."""
         for number in tuple(self._watched):
             stream = self._streams[number]
             slow = stream.is_slow(was_slow=number in self._slow)

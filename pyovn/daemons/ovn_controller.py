@@ -1,4 +1,6 @@
-"""The setup of `ovn-controller`: the host's agent as a daemon between two databases and a switch (ovn-controller(8))."""
+"""The setup of `ovn-controller`, which connects the southbound database, the host's database and the integration bridge
+(ovn-controller(8)).
+"""
 
 from __future__ import annotations
 
@@ -40,7 +42,7 @@ log = logging.getLogger("main")
 
 
 class Agent:
-    """A task that runs the agent after each wait, and applies connection settings."""
+    """The task that runs the ovn-controller state machine in each loop iteration, and applies its connection settings."""
 
     def __init__(self, process: DaemonProcess, machine: Controller, southbound: Replica, switch: SwitchSession) -> None:
         self.machine = machine
@@ -114,7 +116,7 @@ def identity(db: Engine, given: TlsSettings, current: TlsSettings) -> TlsSetting
 
 
 def interests() -> dict[type, Interest]:
-    """The tables and columns of the host's database that the agent needs."""
+    """The tables and columns of the host's database that ovn-controller monitors."""
     tables = (
         vswitch.OpenvSwitch, vswitch.Bridge, vswitch.Port, vswitch.Interface, vswitch.Mirror, vswitch.QoS, vswitch.Queue,
         vswitch.FlowTable, vswitch.Datapath, vswitch.CTZone, vswitch.FlowSampleCollectorSet, vswitch.SSL,
@@ -143,7 +145,7 @@ def setup(process: DaemonProcess) -> Controller:
 
 
 def offer_observe(process: DaemonProcess, machine: Controller) -> None:
-    """Describe packets for `pyovn observe`. Its modules are loaded at the first question."""
+    """Register the command that describes packets for `pyovn observe`. Its modules are imported on the first request."""
     flows: dict[int, str] = {}
 
     def answer(words: list[str]) -> str:
@@ -173,5 +175,5 @@ def _inject(machine: Controller, microflow: str) -> str:
 
 
 def _local_mac(uuid: str) -> str:
-    """A unicast MAC address, marked as locally administered, from the random end of a uuid."""
+    """A locally administered unicast MAC address, made from the last 48 bits of a random uuid."""
     return format_mac(int(uuid[-12:], 16) & 0xFCFF_FFFF_FFFF | 0x0200_0000_0000)

@@ -25,7 +25,9 @@ log = logging.getLogger("main")
 
 
 class GatewayTask:
-    """Runs the machine after each wait, logs rows without effect, and ends the program once the machine has removed its rows."""
+    """Runs the gateway state machine in each loop iteration, logs warnings about unusable rows, and exits once the machine has removed its
+    rows.
+    """
 
     def __init__(self, process: DaemonProcess, machine: Gateway, southbound: Replica) -> None:
         self._process = process
@@ -60,7 +62,7 @@ def setup(process: DaemonProcess) -> Gateway:
     process.loop.add(GatewayTask(process, machine, replicas[sb]))
 
     def leave(_words: Sequence[str]) -> str:
-        # Without both databases nothing can be removed.
+        # Removing the gateway's rows needs both databases; without them, exit at once.
         if machine.is_active:
             machine.leave()
         else:

@@ -20,9 +20,9 @@ from pyovn.schemas import ic_nb, ic_sb, nb, sb
 
 OPTIONS = (
     Option("ovnnb-db", "required", "D", help="remotes of the zone's northbound database, separated by commas", metavar="REMOTES"),
-    Option("ovnsb-db", "required", "d", help="remotes of its southbound database", metavar="REMOTES"),
+    Option("ovnsb-db", "required", "d", help="remotes of the zone's southbound database", metavar="REMOTES"),
     Option("ic-nb-db", "required", "I", help="remotes of the interconnection's northbound database", metavar="REMOTES"),
-    Option("ic-sb-db", "required", "i", help="remotes of its southbound database", metavar="REMOTES"),
+    Option("ic-sb-db", "required", "i", help="remotes of the interconnection's southbound database", metavar="REMOTES"),
 )
 
 GlobalTable = type[nb.NBGlobal] | type[ic_nb.ICNBGlobal]
@@ -35,8 +35,9 @@ LOOP = "ovn-ic-loop"
 
 
 class InterconnectTask:
-    """Runs the machine after each wait, logs status changes, and applies connection settings. `replicas`: for each global row with such
-    settings, the northbound and the southbound connection that they apply to."""
+    """Runs the ovn-ic state machine in each loop iteration, logs status changes, and applies connection settings. `replicas` maps each
+    global table with such settings to the northbound and southbound connections that they apply to.
+    """
 
     def __init__(self, machine: Interconnect, replicas: Mapping[GlobalTable, Sequence[Replica]]) -> None:
         self._machine = machine

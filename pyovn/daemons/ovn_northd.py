@@ -40,8 +40,8 @@ log = logging.getLogger("ovn_northd")
 
 
 class NorthdTask:
-    """Runs ovn-northd after each wait, logs status changes, and applies the settings of `replicas`: both, or none. `trim` is called after
-    work that has left much free memory.
+    """Runs ovn-northd in each loop iteration, logs status changes, and applies connection settings to `replicas`. That has the northbound
+    and southbound replica, or is empty if the databases are in this process. `trim` returns free memory to the system after bulk work.
     """
 
     def __init__(self, machine: Northd, replicas: Sequence[Replica], trim: Callable[[], None] = lambda: None) -> None:
@@ -84,7 +84,7 @@ class NorthdTask:
             machine.count_problems(reported_mistakes(machine.nb.rows(nb.NBGlobal).values()))
 
     def _tidy_up(self) -> None:
-        """The work after a round that can wait until its transactions are sent."""
+        """Log problems and trim memory. This work is deferred until a round's transactions have been sent."""
         machine = self._machine
         if not self._is_checked and self._was_active:
             self._log_problems(machine.problems)
@@ -115,7 +115,7 @@ def setup(process: DaemonProcess) -> Northd:
 
 
 def offer_why(process: DaemonProcess, machine: Northd, remotes: Sequence[str]) -> None:
-    """Answer `pyovn why` about the databases at these remotes. Its modules are loaded at the first question."""
+    """Register the command that answers `pyovn why` about the databases at these remotes. Its modules are imported on the first request."""
 
     def answer(words: Sequence[str]) -> str:
         with LeftOut(lambda: "the answer to pyovn why"):
@@ -147,12 +147,12 @@ def offer_previews(process: DaemonProcess, machine: Northd, southbound: str) -> 
 
 
 def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: Callable[[str | None], None]) -> Northd:
-    """Run ovn-northd whenever something changed; `want_lock` as for `register`."""
+    """Create the ovn-northd state machine on these stores, and add it to the loop with its commands. For `want_lock`, see `register`."""
     machine = Northd(nb_store, sb_store, process.world.now_ms() / 1000 - process.loop.now())
     machine.paused = "dry-run" in process.options
     replicas = [store for store in (nb_store, sb_store) if isinstance(store, Replica)]
     process.add_timed(LOOP, NorthdTask(machine, replicas, process.trim), *stopwatches.ALL)
-    # Log this only once the loop runs: console output during start-up is taken for an error.
+    # Log this only once the loop runs, because callers treat console output during start-up as an error.
     process.loop.post(lambda: log.info("OVN internal version is : [%s]", INTERNAL_VERSION))
     register(process, machine, want_lock)
     return machine

@@ -74,7 +74,7 @@ class Starting:
 
 
 class Answers:
-    """A task that runs management commands, and the rest of long ones in turns."""
+    """A task that runs the switch's management commands. Long output is produced a few parts per turn, so that the loop is not blocked."""
 
     def __init__(self, process: DaemonProcess, switch: Switch) -> None:
         self._process, self._switch = process, switch

@@ -31,13 +31,13 @@ from pyovn.ovsdb.serving.remotes import RemoteOptions, RemoteSpecError
 log = logging.getLogger("ovsdb_server")
 
 HIDDEN_COLUMNS = 2
-"""`_uuid` and `_version`."""
+"""The number of columns that every table has implicitly: `_uuid` and `_version`."""
 
 UNSUPPORTED_COUNTERS = "performance counter is not supported on this platform\n"
 
 
 class RestartState(Protocol):
-    """A text that outlasts a crash of the process, for the one that its monitor starts."""
+    """Storage for a text that survives a crash, so that the process restarted by the monitor can read it."""
 
     def read(self) -> str:
         """The text written last, or ""."""
@@ -48,7 +48,9 @@ class RestartState(Protocol):
 
 @dataclass(slots=True)
 class Sync:
-    """The active server from which the databases are copied (--sync-from and its commands); `backup` tells whether replication is on."""
+    """The replication settings (--sync-from and its management commands). `source` is the active server; `backup` is whether replication is
+    on.
+    """
 
     source: str = ""
     excluded: str = ""
@@ -76,7 +78,7 @@ class ServerCommands:
     sync: Sync = field(default_factory=Sync)
     logged: set[tuple[str, str]] = field(default_factory=set)
     reserved: tuple[str, ...] = ()
-    """Databases that the program cannot do without."""
+    """Databases that `ovsdb-server/remove-db` must not remove, because the program needs them."""
 
     def reload(self) -> str:
         """Apply the configuration file; returns "" or the errors."""
@@ -94,7 +96,7 @@ class ServerCommands:
         return f"failed to load configuration from {self.file}" if problems else ""
 
     def follow(self) -> list[str]:
-        """Apply `sync` to the databases in files."""
+        """Apply the replication settings in `sync` to all databases that have a file; returns the errors."""
         now = self.databases.configuration
         wanted = {offer.key: offer.config if offer.file is None else self.sync.config(offer.name) for offer in self._offers()}
         return self.databases.configure(Configuration(wanted, now.remotes))
@@ -118,7 +120,7 @@ class ServerCommands:
     def _offers(self) -> list[Offer]:
         return [offer for _, offer in sorted(self.databases.offers.items())]
 
-    # Databases and remotes
+    # Commands that add, remove and list databases and remotes
 
     def add_remote(self, words: list[str]) -> str:
         try:
@@ -151,15 +153,15 @@ class ServerCommands:
         return self._done()
 
     def list_dbs(self, words: list[str]) -> str:
-        """The databases, including relays without a connection."""
+        """List the databases, including relays that are not connected yet."""
         return _lines({*self.databases.databases(), *self.databases.offers})
 
     def list_remotes(self, words: list[str]) -> str:
-        """The remotes as they were given."""
+        """List the remotes as they were configured, without expanding `db:` references."""
         return _lines(self.databases.endpoints.remotes)
 
     def remote_errors(self, words: list[str]) -> str:
-        """The remotes that do not work, and why."""
+        """List the remotes that do not work, with their errors."""
         return _lines(f"{remote}: {endpoint.error}" for remote, endpoint in self.databases.endpoints.open.items() if endpoint.error)
 
     def reconnect(self, words: list[str]) -> str:
@@ -180,7 +182,7 @@ class ServerCommands:
         self.remember()
         return ""
 
-    # Active and backup
+    # Commands for active-backup replication
 
     def set_active(self, words: list[str]) -> str:
         """Set the active server to copy from."""
@@ -233,7 +235,7 @@ class ServerCommands:
         return self.sync.excluded + ("\n" if self.sync.excluded else "")
 
     def sync_status(self, words: list[str]) -> str:
-        """Which databases are active and which are replicated from which server."""
+        """Report which databases are active, and which are replicated from which server."""
         text = "".join(map(_sync_status, self._offers()))
         return text or "state: active\n"
 
@@ -241,7 +243,7 @@ class ServerCommands:
         self.follow()
         return self._done()
 
-    # Maintenance
+    # Commands for maintenance and diagnosis
 
     def compact(self, words: list[str]) -> Later:
         """Compact database files."""
@@ -265,7 +267,7 @@ class ServerCommands:
         return later
 
     def storage_status(self, words: list[str]) -> str:
-        """Whether a database's file can be written."""
+        """Report whether a database's file can be written."""
         offer = self.databases.offers.get(words[0])
         if offer is None and words[0] not in self.databases.databases():
             raise CommandError("Failed to find the database.")
@@ -298,7 +300,7 @@ class ServerCommands:
         parts = (f"{name}:{count}" for name, count in counts.items() if count or name in ("monitors", "n-weak-refs"))
         return " ".join(parts) + "\n"
 
-    # Logs of changes
+    # Commands that log changes of tables
 
     def log_table(self, words: list[str]) -> str:
         """Log the changes of a table, or stop logging them."""
@@ -322,7 +324,7 @@ class ServerCommands:
                 log.info("%s: %s %s %s: %r", name, table, word, change.uuid, change.new or change.old)
 
     def list_logged(self, words: list[str]) -> str:
-        """Every table, and whether its changes are logged."""
+        """List every table, and whether its changes are logged."""
         lines = [f"{'database':<16}{'table':<28}logging", f"{'--------':<16}{'-----':<28}-------"]
         for name, database in sorted(self.databases.databases().items()):
             lines.append(f"{name:<16} ")
@@ -367,7 +369,7 @@ def _register_changes(commands: Commands, server_commands: ServerCommands) -> No
 
 
 def _atoms(data: TableData) -> tuple[int, int]:
-    """The number of atoms in a table's rows and the number of weak references; only columns with several atoms count."""
+    """Count the atoms and the weak references in a table's rows. Weak references are counted only in non-scalar columns."""
     several = [column for column in data.schema.columns.values() if not column.type.is_scalar]
     atoms = len(data.rows) * (len(data.schema.columns) - len(several) + HIDDEN_COLUMNS)
     weak_references = 0

@@ -1,4 +1,4 @@
-"""The interface against which every daemon is set up. The operating system's processes provide it, and so do the lab's."""
+"""The interface that a daemon's `setup` uses. Both real processes and the lab's simulated ones implement it."""
 
 from __future__ import annotations
 
@@ -37,11 +37,11 @@ class SwitchSession(Protocol):
         """Replace the remotes; does nothing if they are the same."""
 
     def probe_every(self, setting: str) -> None:
-        """Set the inactivity probe from an option in milliseconds."""
+        """Set the inactivity probe interval from the text of an option, in milliseconds."""
 
 
 class DaemonProcess(ABC):
-    """A running daemon, as its `setup` sees it. `world` has its files, its uuids and the time of day."""
+    """A running daemon, as its `setup` sees it. `world` provides file storage, new uuids and the time of day."""
 
     hostname: str
     pid: int
@@ -67,20 +67,20 @@ class DaemonProcess(ABC):
         return link
 
     def remotes(self, text: str) -> Sequence[str]:
-        """The remotes in a comma-separated list, in an order that is random but the same whenever this process asks."""
+        """The remotes in a comma-separated list, shuffled. The order is random, but stays the same for the life of the process."""
         # A uuid is the source of randomness, because a replay generates the same ones.
         if "," in text and not self._salt:
             self._salt = self.world.new_uuid()
         return remotes_of(text, self._salt)
 
     def replica(self, schema: ModuleType, remotes: str, **how: Any) -> Replica:
-        """A live copy of the database at `remotes` (comma-separated); `how` as in `Replica`."""
+        """A replica of the database at `remotes` (comma-separated). The keyword arguments are passed to `Replica`."""
         replica = Replica(schema, self.remotes(remotes), **how)
         self.link(replica)
         return replica
 
     def leave(self, words: list[str]) -> str:
-        """The command `exit`."""
+        """Handle the management command `exit`."""
         self.exit()
         return ""
 
@@ -90,23 +90,23 @@ class DaemonProcess(ABC):
 
     @abstractmethod
     def add_timed(self, name: str, task: Task, *parts: Stopwatch) -> None:
-        """Add a task whose turns `stopwatch/show` reports under this name, with the stopwatches of their parts, if they take time."""
+        """Add a task that `stopwatch/show` reports under this name. `parts` are further stopwatches, which time parts of the task."""
 
     @abstractmethod
     def switch_session(self) -> SwitchSession:
-        """A session in OpenFlow 1.5 that has no remote yet."""
+        """A new OpenFlow 1.5 session, which connects once it is given remotes."""
 
     @abstractmethod
     def absolute(self, path: str) -> str:
-        """A name for a file that stays right when the daemon changes its directory."""
+        """An absolute path, which stays valid when the daemon changes its working directory."""
 
     @abstractmethod
     def read_text(self, path: str) -> str:
-        """A file that an operator writes; `OSError` if it cannot be read."""
+        """Read a text file, such as a configuration file; raises `OSError`."""
 
     @abstractmethod
     def is_running(self, name: str) -> bool:
-        """Whether a daemon of Open vSwitch runs on this host."""
+        """Whether the Open vSwitch daemon with this name runs on this host."""
 
     @abstractmethod
     def trim(self) -> None:

@@ -1,4 +1,4 @@
-"""The commands about a daemon's databases, and of daemons that run as active and standby instances: pause, resume, status."""
+"""Management commands that report a daemon's database connections, and those for active and standby instances: pause, resume, status."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pyovn.ovsdb.store import Store
 
 
 class Daemon(Protocol):
-    """A machine that can be paused, and that is active while it holds the lock."""
+    """A state machine that can be paused, and that is active while it holds the southbound lock."""
 
     paused: bool
 
@@ -26,7 +26,7 @@ def offer_standby(
     """Register the commands; `want_lock` requests the lock or (None) releases it, `stores` are the databases by their short names."""
 
     def pause(paused: bool) -> str:
-        # A paused instance releases the lock to others.
+        # A paused instance releases the lock, so that a standby instance can take over.
         machine.paused = paused
         want_lock(None if paused else lock)
         return ""
@@ -41,8 +41,8 @@ def offer_standby(
 
 
 def _status(machine: Daemon, southbound: Store) -> str:
-    # A replica that requests no lock reports that it holds it. So report standby from the reconnection of another database until
-    # `follow_lock` requests the lock again.
+    # A replica that requests no lock claims to hold it. After another database reconnects, the lock is not requested again until
+    # `follow_lock` runs, so report "standby" in the meantime.
     is_asking = not isinstance(southbound, Replica) or southbound.lock is not None
     return "paused" if machine.paused else "active" if machine.is_active and is_asking else "standby"
 
@@ -56,12 +56,12 @@ def follow_lock(machine: Daemon, lock: str, southbound: Replica, others: Iterabl
 
 
 def offer_left_out(commands: Commands, lines: Callable[[], Iterable[str]]) -> None:
-    """Register the command that names the rows which databases refuse; `ovn-ctl status_…` prints them."""
+    """Register the command that lists the rows which the databases have refused; `ovn-ctl status_…` prints them."""
     commands.register(LEFT_OUT, lambda _: "".join(f"{line}\n" for line in lines()))
 
 
 def offer_cluster_reset(commands: Commands, stores: Mapping[str, object]) -> None:
-    """Register `NAME-cluster-state-reset` for each database, after which the daemon accepts a cluster that was made anew."""
+    """Register `NAME-cluster-state-reset` for each database. After it, the daemon accepts a cluster that was re-created or restored."""
     for name, store in stores.items():
         commands.register(f"{name}-cluster-state-reset", partial(_reset, store))
 
@@ -74,5 +74,5 @@ def _reset(store: object, _words: Sequence[str]) -> str:
 
 
 def connection(store: Store, _words: Sequence[str]) -> str:
-    """The command that says whether a database is connected."""
+    """Handle `NAME-connection-status`: report whether the database is connected."""
     return "connected\n" if store.connected else "not connected\n"

@@ -1,5 +1,4 @@
-"""`ovsdb-client backup` and `restore`. Each is one transaction: a backup is a state that the database had, and it is restored wholly or
-not at all."""
+"""`ovsdb-client backup` and `restore`. Each is a single transaction, so a backup is a consistent snapshot and a restore is atomic."""
 
 from __future__ import annotations
 
@@ -81,7 +80,7 @@ def _in_schema_of_server(job: Job, database: Database) -> Database:
 
 
 def _named(value: Any, names: Mapping[str, str]) -> Any:
-    """A JSON value with names in place of the uuids of inserted rows."""
+    """Replace the uuids of inserted rows in a JSON value with `named-uuid` references."""
     if isinstance(value, dict):
         return {key: _named(each, names) for key, each in value.items()}
     if not isinstance(value, list):

@@ -72,7 +72,7 @@ def _transact(job: Job) -> None:
 
 
 def _query(job: Job) -> None:
-    """The abort at the end rolls everything back; its own result is not printed."""
+    """Run a transaction with an `abort` appended, which rolls everything back. The result of the `abort` is not printed."""
     operations = _transaction(job)
     if not isinstance(operations[0], str):
         raise CommandError("not a valid OVSDB query")
@@ -106,7 +106,7 @@ def _dump(job: Job) -> None:
         columns = wanted[name]
         known = {column: column_of_json(column, tables[name]["columns"].get(column, {"type": "uuid"})) for column in columns}
         rows = [[cell(known[column], row[column]) for column in columns] for row in found]
-        # The columns are printed before the row's uuid.
+        # Rows are sorted by their ordinary columns first, and only then by `_uuid` and `_version`.
         order = sorted(range(len(columns)), key=lambda place: columns[place].startswith("_"))
         rows.sort(key=lambda row: [row[place].string for place in order])
         job.print(Grid(columns, rows), f"{name} table", first=name == chosen[0])
@@ -137,7 +137,9 @@ def _convert(job: Job) -> None:
 
 
 def _schema_file(job: Job) -> dict[str, Any]:
-    """The schema in a file as the server can have it; if the file does not exist, the built-in schema with that file name."""
+    """Read the schema file, or use the built-in schema of that name if the file is missing. For a clustered database, which has no
+    ephemeral columns, they become persistent.
+    """
     from pyovn.ovsdb.data.schema_json import schema_from_json
     from pyovn.ovsdb.errors import OvsdbError
     from pyovn.ovsdb.storage.cluster_file import without_ephemeral
@@ -157,7 +159,7 @@ def _schema_file(job: Job) -> dict[str, Any]:
 
 
 def _wait(job: Job) -> None:
-    """Wait until the server's `_Server` database reports the state asked for."""
+    """Wait until the server's `_Server` database reports that a database is added, connected or removed."""
     database, state = job.words
     if state not in ("added", "connected", "removed"):
         raise CommandError(f"{state}: unknown state")
@@ -221,15 +223,15 @@ COMMANDS: dict[str, tuple[Run, bool, int, int]] = {
 HELP = {
     "list-dbs": ("", "list the server's databases"),
     "get-schema": ("[DATABASE]", "print the schema as JSON"),
-    "get-schema-version": ("[DATABASE]", "its version"),
-    "get-schema-cksum": ("[DATABASE]", "its checksum"),
-    "list-tables": ("[DATABASE]", "the tables"),
-    "list-columns": ("[DATABASE] [TABLE]", "the columns of a table, or of all"),
+    "get-schema-version": ("[DATABASE]", "print the schema's version"),
+    "get-schema-cksum": ("[DATABASE]", "print the schema's checksum"),
+    "list-tables": ("[DATABASE]", "list the tables"),
+    "list-columns": ("[DATABASE] [TABLE]", "list the columns of a table, or of all tables"),
     "transact": ("TRANSACTION", "run a transaction given as JSON, and print its results"),
-    "query": ("TRANSACTION", "the same, but without committing it"),
+    "query": ("TRANSACTION", "run a transaction without committing it, and print its results"),
     "monitor": ("[DATABASE] TABLE [COLUMN,...]...", "print rows and their changes as they happen; ALL means every table"),
-    "monitor-cond": ("[DATABASE] CONDITIONS TABLE [COLUMN,...]...", "the same, for rows that meet conditions"),
-    "monitor-cond-since": ("[DATABASE] [LASTID] CONDITIONS TABLE [COLUMN,...]...", "the same, since a transaction"),
+    "monitor-cond": ("[DATABASE] CONDITIONS TABLE [COLUMN,...]...", "like monitor, for rows that meet conditions"),
+    "monitor-cond-since": ("[DATABASE] [LASTID] CONDITIONS TABLE [COLUMN,...]...", "like monitor-cond, since transaction LASTID"),
     "wait": ("DATABASE STATE", "return when the database is added, connected or removed"),
     "dump": ("[DATABASE] [TABLE [COLUMN]...]", "print all rows as tables"),
     "backup": ("[DATABASE]", "write a snapshot of the database to standard output"),
@@ -240,4 +242,4 @@ HELP = {
     "steal": ("NAME", "take a lock from its current owner"),
     "unlock": ("NAME", "release a lock"),
 }
-"""The operands of each command besides the server, and a description."""
+"""For each command, its operands after SERVER and its description, as --help shows them."""

@@ -1,4 +1,4 @@
-"""A command of `ovsdb-client` in progress."""
+"""The context in which an `ovsdb-client` command runs: its session, arguments and console."""
 
 from __future__ import annotations
 
@@ -13,9 +13,9 @@ from pyovn.cli.options import Options
 from pyovn.cli.table import Grid, Style, escaped, json_text, render
 
 OnNotification = Callable[[str, Any], None]
-"""Takes a notification's method and parameters."""
+"""A callback that receives a notification's method and parameters."""
 Asked = Mapping[str, tuple[Callable[[list[str]], str], int]]
-"""Management commands by name, with their numbers of arguments."""
+"""Management commands by name, each with its handler and number of arguments."""
 
 
 class RpcClient(Protocol):
@@ -56,9 +56,9 @@ class ClientConsole:
     """The content of a file; `-` is the standard input."""
     wall_s: Callable[[], float]
     ready: Callable[[], None]
-    """Lets the parent of a detached client exit."""
+    """Signals that start-up is complete, so that the parent process of a detached client can exit."""
     follow: Callable[[OnNotification, Asked], None]
-    """Passes on notifications until the command is ended."""
+    """Delivers notifications to a callback, and serves the given management commands, until the process ends."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,11 +96,11 @@ class Job:
         return answer
 
     def state_of(self, database: str) -> dict[str, Any]:
-        """See `database_states`."""
+        """The row of `_Server` for a database (`model`, `connected`, `leader`); empty if there is none."""
         return database_states(self.client).get(database, {})
 
     def select(self, columns: Mapping[str, Sequence[str]]) -> dict[str, list[dict[str, Any]]]:
-        """These columns of all rows of these tables, from one transaction, so that they are one state of the database."""
+        """Select these columns of all rows of these tables. One transaction is used, so the result is a consistent snapshot."""
         selects = [ops.select(table, [], wanted) for table, wanted in columns.items()]
         results = self.client.call("transact", [self.database, *selects])
         assert isinstance(results, list)

@@ -28,7 +28,7 @@ OPTIONS = (
 
 
 def command_of(options: Options, default_remote: str) -> tuple[str, str, list[str]]:
-    """The command's name, its server, and its other words."""
+    """Split the operands into the command's name, the server's remote and the remaining arguments."""
     if not options.operands:
         raise CommandError("missing command name; use --help for help")
     name, *words = options.operands
@@ -50,7 +50,7 @@ def carry_out(options: Options, remote: str, client: RpcClient, console: ClientC
 
 
 def unsuitable(options: Options, client: RpcClient) -> str:
-    """Why the command should go to another of several servers; "" if this one will do."""
+    """The reason to try another server instead of this one; empty if this server is suitable."""
     states = database_states(client)
     named = [name for name in states if any(word == name or f'"{name}"' in word for word in options.operands)]
     for name in named or states:
@@ -62,12 +62,12 @@ def unsuitable(options: Options, client: RpcClient) -> str:
 
 
 def refusal(name: str, error: Any) -> CommandError:
-    """The error of a command for a server's error reply."""
+    """Convert a server's error reply to the `CommandError` of command `name`."""
     return CommandError(f"{'transaction' if name in ('transact', 'query') else 'server'} returned error: {json_text(error)}")
 
 
 def _database(client: RpcClient, words: list[str]) -> str:
-    """The database: taken off the words if they name one, else Open_vSwitch or the only one."""
+    """Remove and return the first argument if it names a database. Otherwise use Open_vSwitch, or the server's only database."""
     names = database_names(client)
     if words and words[0] in names:
         return words.pop(0)

@@ -68,7 +68,9 @@ def _watch(job: Job, method: str, words: list[str], where: list[Any] | None, mor
 
 
 def _stay(job: Job, types: dict[str, dict[str, Column]], *, apart: bool) -> None:
-    """Print updates as they arrive, except while `ovsdb-client/block` is in force. `apart`: an empty line precedes the first."""
+    """Print updates as they arrive, and hold them while `ovsdb-client/block` is in force. With `apart`, an empty line precedes
+    the first.
+    """
     held: list[tuple[str, Any]] = []
     lines = ["\n" if apart else ""]
     blocked: list[bool] = []
@@ -123,7 +125,7 @@ def _request(
 
 
 def _show(job: Job, types: dict[str, dict[str, Column]], updates: Any, arrival: str) -> None:
-    """Print updates; `arrival` is the word for a new row."""
+    """Print updates; `arrival` is the action shown for a new row, "initial" or "insert"."""
     if "timestamp" in job.options:
         job.console.write(datetime.fromtimestamp(job.console.wall_s(), UTC).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3] + "\n")
     for name, rows in updates.items():

@@ -29,7 +29,7 @@ OPTIONS = "may-exist if-exists uuid ovs? stats vflows? inactivity-probe= bootstr
 
 
 def named(*tables: str) -> dict[str, tuple[Key, ...]]:
-    """The keys of tables whose rows have names."""
+    """Keys that identify the rows of these tables by their `name` column."""
     return {table: ((table, "name", None, None),) for table in tables}
 
 
@@ -54,7 +54,7 @@ KEYS: dict[str, tuple[Key, ...]] = {
 
 
 def default_remote(env: Mapping[str, str]) -> str:
-    """The southbound database on this machine."""
+    """The remote of the local southbound database."""
     return f"unix:{env.get('OVN_RUNDIR') or '/var/run/ovn'}/ovnsb_db.sock"
 
 

@@ -19,7 +19,7 @@ def find_binding(sb: Rows, lport: str) -> Row | None:
 
 
 def binding_of(sb: Rows, lport: str) -> Row:
-    """The binding of this logical port."""
+    """The Port_Binding of this logical port; raises `CommandError` if there is none."""
     return sb.named("Port_Binding", "logical_port", lport, "port")
 
 

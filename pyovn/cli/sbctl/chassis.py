@@ -18,7 +18,7 @@ def find_chassis(sb: Rows, name: str) -> Row | None:
 
 
 def chassis_of(sb: Rows, name: str) -> Row:
-    """The chassis with this name."""
+    """The chassis with this name; raises `CommandError` if there is none."""
     return sb.named("Chassis", "name", name, "chassis")
 
 

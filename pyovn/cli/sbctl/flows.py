@@ -32,14 +32,14 @@ class Placed:
 
 
 def datapath_name(datapath: Row) -> str:
-    """In the form `"NAME" aka "OTHER" (UUID)`."""
+    """Format a datapath as `"NAME" aka "OTHER" (UUID)`."""
     ids = datapath["external_ids"]
     names = [f'"{ids[key]}"' for key in ("name", "name2") if key in ids]
     return " aka ".join(names) + f" ({datapath.uuid})"
 
 
 def uuid_beginning(text: str) -> str:
-    """The digits of a full or abbreviated uuid, with or without 0x."""
+    """Normalize a full or abbreviated uuid for prefix matching: lower case, without 0x or leading zeros."""
     digits = text.removeprefix("0x")
     if not digits or len(digits) > 36 or not all(c in HEX or (c == "-" and i in (8, 13, 18, 23)) for i, c in enumerate(digits)):
         raise CommandError(f"{text} is not a UUID or the beginning of a UUID")
@@ -55,7 +55,7 @@ def flows_of(sb: Rows, datapath: Row) -> list[Row]:
 
 
 def placed(sb: Rows, datapath: Row | None) -> list[Placed]:
-    """Every flow in each of its datapaths, in the order of the list."""
+    """Each logical flow, once for each of its datapaths, sorted for lflow-list. With `datapath`, only that datapath's flows."""
     if datapath is not None:
         sb.fetch([datapath], ("external_ids",))
         return sorted((Placed(datapath, flow) for flow in flows_of(sb, datapath)), key=lambda one: one.order)

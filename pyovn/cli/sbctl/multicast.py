@@ -14,7 +14,7 @@ family = Family("IP multicast commands")
 
 
 def flush(row: Row) -> None:
-    """Tell every chassis to forget the groups it learned."""
+    """Increment `seq_no`, which makes every chassis forget the multicast groups that it has learned."""
     row["seq_no"] = row["seq_no"] + 1
 
 

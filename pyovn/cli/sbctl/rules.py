@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 class Rules:
-    """Prints the OpenFlow flows of rows; nothing without a switch."""
+    """Formats the OpenFlow flows of southbound rows. Without a switch, the output is empty."""
 
     def __init__(self, sb: Rows, switch: Switch | None = None, *, stats: bool = False) -> None:
         self.sb = sb

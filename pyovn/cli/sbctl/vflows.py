@@ -9,17 +9,17 @@ if TYPE_CHECKING:
     from pyovn.cli.sbctl.rules import Rules
 
     Line = tuple[Row, str]
-    """A row and its text."""
+    """A southbound row, and the text that is printed for it."""
 
 
 def datapath_text(datapath: Row) -> str:
-    """datapath="NAME" aka "OTHER", before a row if several datapaths are listed."""
+    """The prefix `datapath="NAME" aka "OTHER", ` that a row gets when all datapaths are listed."""
     ids = datapath["external_ids"]
     return "datapath=" + " aka ".join(f'"{ids[key]}"' for key in ("name", "name2") if key in ids) + ", "
 
 
 def home_text(sb: Rows, row: Row, datapath: Row | None) -> str:
-    """The datapath of a row, if several datapaths are listed."""
+    """The prefix that names a row's datapath; empty if only one datapath is listed."""
     home = sb.one("Datapath_Binding", row["datapath"], "external_ids") if datapath is None else None
     return datapath_text(home) if home is not None else ""
 

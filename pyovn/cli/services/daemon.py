@@ -12,9 +12,9 @@ class File:
     path: str
     schema: str
     cluster: tuple[str, ...] = ()
-    """For a member of a cluster: the command of ovsdb-tool that makes its file."""
+    """For a member of a cluster: the ovsdb-tool command that creates its file."""
     upgrade_at: str = ""
-    """For a member that is to upgrade its cluster's schema: where it listens."""
+    """For a member that should upgrade its cluster's schema: the remote at which the member listens."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,7 +26,7 @@ class Daemon:
     pidfile: str
     log: str
     control: str = ""
-    """Its control socket, if that is not named after the program and its process id."""
+    """The path of the daemon's control socket, if it is not named after the program and its process id."""
     priority: str = ""
     user: str = ""
     """`USER[:GROUP]`; empty to run as the user who starts it."""
@@ -34,6 +34,6 @@ class Daemon:
     oom_score: str = ""
     file: File | None = None
     init: tuple[str, ...] = ()
-    """A command to run once it listens."""
+    """A command to run as soon as the daemon accepts connections."""
     peers: tuple[tuple[str, str], ...] = ()
-    """The databases that it needs, each with the management command that answers "connected" if all is well."""
+    """The databases that the daemon needs, each with the management command that answers "connected" while it is connected."""

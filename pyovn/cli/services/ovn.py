@@ -1,4 +1,4 @@
-"""The daemons of OVN: servers of its databases, compiler, agent."""
+"""The command lines of OVN's daemons: the database servers, ovn-northd, ovn-ic and ovn-controller."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ FROM_DATABASE = {
     "private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert", "ssl-protocols": "ssl_protocols",
     "ssl-ciphers": "ssl_ciphers", "ssl-ciphersuites": "ssl_ciphersuites",
 }  # fmt: skip
-"""The columns of table SSL that are used for options that are not given."""
+"""For each TLS option, the column of table SSL that supplies its value if the option is not given."""
 
 NORTHBOUND, SOUTHBOUND = ("northbound", "nb-connection-status"), ("southbound", "sb-connection-status")
 PEERS = {
@@ -31,7 +31,7 @@ PEERS = {
 
 
 def server(name: str, settings: Settings) -> Daemon:
-    """The server of a database."""
+    """The ovsdb-server for one of `SCHEMAS`, such as "nb"."""
     database, table, client = SCHEMAS[name]
     get = {key.removeprefix(f"db-{name}-"): value for key, value in settings.options.items() if key.startswith(f"db-{name}-")}
     is_relay = name == "sb-relay"
@@ -48,7 +48,7 @@ def server(name: str, settings: Settings) -> Daemon:
         command.append(f"--remote=db:{database},{table},connections")
     columns = {option: f"db:{database},SSL,{column}" for option, column in FROM_DATABASE.items()}
     if is_cluster:
-        # Older releases of the reference's server do not have this option.
+        # Older releases of upstream's ovsdb-server, which runs clustered databases, do not have this option.
         del columns["ssl-ciphersuites"]
     command += settings.tls(f"ovn-{name}-db", columns)
     command += [f"--remote=ptcp:{get['port']}:{get['addr']}"] if get["create-insecure-remote"] == "yes" else []
@@ -72,7 +72,7 @@ def _address(get: dict[str, str], prefix: str) -> str:
 
 
 def _cluster(get: dict[str, str], database: str) -> Iterator[str]:
-    """The command of ovsdb-tool that makes the file of a member."""
+    """The ovsdb-tool command that creates a cluster member's database file."""
     if get["cluster-remote-addr"]:
         yield from ("join-cluster", get["file"], database, _address(get, "cluster-local"), _address(get, "cluster-remote"))
         return
@@ -94,25 +94,24 @@ def _program(name: str, settings: Settings, folders: Folders, *arguments: str, p
 
 
 def northd(settings: Settings, folders: Folders, databases: str = "") -> Daemon:
-    """The compiler; `databases` are the options from `ovn-northd-db-params.conf`, if there is one."""
+    """ovn-northd. `databases` holds the options from `ovn-northd-db-params.conf`, if that file exists."""
     remotes = databases.split() or [f"--ovnnb-db={settings['ovn-northd-nb-db']}", f"--ovnsb-db={settings['ovn-northd-sb-db']}"]
     return _program("ovn-northd", settings, folders, *remotes)
 
 
 def interconnect(settings: Settings, folders: Folders, databases: str = "") -> Daemon:
-    """The program that connects availability zones; `databases` are the options from `ovn-ic-db-params.conf`."""
+    """ovn-ic, which connects availability zones. `databases` holds the options from `ovn-ic-db-params.conf`."""
     names = {"ovnnb-db": "ovn-northd-nb-db", "ovnsb-db": "ovn-northd-sb-db", "ic-nb-db": "ovn-ic-nb-db", "ic-sb-db": "ovn-ic-sb-db"}
     remotes = databases.split() or [f"--{option}={settings[name]}" for option, name in names.items()]
     return _program("ovn-ic", settings, folders, *remotes)
 
 
 def controller_vtep(settings: Settings, folders: Folders) -> Daemon:
-    """The program that connects a hardware VTEP; it has the agent's options."""
+    """ovn-controller-vtep, which connects a hardware VTEP. It uses the `--ovn-controller-*` options of ovn-ctl."""
     remotes = (f"--vtep-db=unix:{settings['db-sock']}", f"--ovnsb-db={settings['ovn-northd-sb-db']}")
     return _program("ovn-controller-vtep", settings, folders, *remotes, prefix="ovn-controller")
 
 
 def controller(settings: Settings, folders: Folders) -> Daemon:
-    """`ovn-controller`."""
     name = settings["ovn-controller-system-id"]
     return _program("ovn-controller", settings, folders, f"unix:{settings['db-sock']}", *(["-n", name] if name else []))

@@ -1,4 +1,4 @@
-"""The daemons of Open vSwitch: the server of the host's database, and the switch."""
+"""The command lines of Open vSwitch's daemons: ovsdb-server, ovs-vswitchd and ovs-monitor-ipsec."""
 
 from __future__ import annotations
 
@@ -37,5 +37,4 @@ def ipsec_monitor(settings: Settings, folders: Folders) -> Daemon:
 
 
 def switch(settings: Settings, folders: Folders) -> Daemon:
-    """`ovs-vswitchd`."""
     return _daemon("ovs-vswitchd", settings, folders, f"unix:{settings['db-sock']}")

@@ -8,12 +8,12 @@ from dataclasses import dataclass, field
 from pyovn.cli.services.daemon import Daemon
 
 TLS = ("key", "cert", "ca-cert", "bootstrap-ca-cert", "protocols", "ciphers", "ciphersuites", "server-name")
-"""The endings of options for TLS."""
+"""The suffixes of the TLS options, as in `--ovn-controller-ssl-key`."""
 
 
 @dataclass(frozen=True, slots=True)
 class Folders:
-    """Where files are: sockets and pid files, databases, logs, and settings."""
+    """The directories for sockets and pid files, databases, logs, and configuration files."""
 
     run: str
     databases: str
@@ -28,7 +28,7 @@ class Settings:
     options: Mapping[str, str]
     words: tuple[str, ...] = ()
     extra: tuple[str, ...] = ()
-    """The words after `--`: arguments for the daemon."""
+    """The arguments after `--`, which are passed on to the daemon."""
     unknown: tuple[str, ...] = ()
     given: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
     """All values of each option on the command line."""
@@ -42,11 +42,11 @@ class Settings:
 
     @property
     def is_monitored(self) -> bool:
-        """Whether daemons get a monitor process; in a unit, systemd is that."""
+        """Whether daemons get a monitor process. Under systemd they do not, because systemd restarts them."""
         return self.is_on("monitor") and not self["supervised"]
 
     def chosen(self, daemons: Iterable[Daemon]) -> list[Daemon]:
-        """The daemons that the command concerns: in a unit, only the unit's own."""
+        """The daemons that the command applies to: all of them, or with --supervised only the named one."""
         return [daemon for daemon in daemons if self["supervised"] in ("", daemon.name)]
 
     def rotation(self) -> list[str]:
@@ -63,7 +63,7 @@ class Settings:
 
 
 def parse(arguments: Sequence[str], defaults: Mapping[str, str]) -> Settings:
-    """Parse a command line."""
+    """Parse a command line. `defaults` has every known option; other options are collected in `unknown`."""
     options, words, unknown = dict(defaults), list[str](), list[str]()
     given: dict[str, tuple[str, ...]] = {}
     for at, argument in enumerate(arguments):
@@ -85,7 +85,7 @@ def parse(arguments: Sequence[str], defaults: Mapping[str, str]) -> Settings:
 
 
 _SERVERS = {
-    # prefix: base name of files, port for clients, port between servers of a cluster
+    # For each option prefix: the base name of its files, the port for clients, and the port between cluster members.
     "nb": ("ovnnb_db", 6641, 6643), "sb": ("ovnsb_db", 6642, 6644), "ic-nb": ("ovn_ic_nb_db", 6645, 6647),
     "ic-sb": ("ovn_ic_sb_db", 6646, 6648), "sb-relay": ("ovnsb_relay_db", 6642, 6644),
 }  # fmt: skip
@@ -96,7 +96,7 @@ SHARE = "/usr/share/pyovn"
 
 
 def ovn_defaults(ovn: Folders, ovs: Folders) -> dict[str, str]:
-    """The options of ovn-ctl."""
+    """The options of ovn-ctl with their default values."""
     defaults = {
         "ovn-manage-ovsdb": "yes", "monitor": "yes", "ovn-user": "", "db-cluster-schema-upgrade": "yes", "db-sb-relay-remote": "",
         "db-sock": f"{ovs.run}/db.sock", "ovn-controller-system-id": "", "rotate": "no",
@@ -125,7 +125,7 @@ def ovn_defaults(ovn: Folders, ovs: Folders) -> dict[str, str]:
 
 
 def ovs_defaults(ovs: Folders) -> dict[str, str]:
-    """The options of ovs-ctl."""
+    """The options of ovs-ctl with their default values."""
     defaults = dict.fromkeys(
         ("system-id", "system-type", "system-version", "external-id", "ovs-user", "ovsdb-server-options", "ovs-vswitchd-options",
          "ovsdb-server-umask", "ovs-vswitchd-umask", "oom-score", "extra-dbs", "ovs-monitor-ipsec-options"), "",

@@ -11,7 +11,7 @@ from shlex import quote, split
 from typing import NamedTuple
 
 WATCHDOG_S = 180
-"""Longer than the longest turn of a daemon's loop: the first compilation of a very large network."""
+"""Must exceed the longest iteration of a daemon's event loop, which is ovn-northd's first run on a very large network."""
 
 HEAD = """\
 # Written by ovn-ctl install-units, which may write it again. Options are in {options}.
@@ -70,12 +70,12 @@ Before=podman-restart.service"""
 
 
 class Group(NamedTuple):
-    """A unit that stands for several daemons."""
+    """A systemd unit that starts and stops several daemons' units together."""
 
     title: str
     script: str
     command: str
-    """The script's command, with a place for the verb."""
+    """The script's command, with `{}` in place of the verb (start, stop, restart)."""
     variable: str
     order: str
 
@@ -87,7 +87,7 @@ class Member(NamedTuple):
     group: str
     daemon: str
     needs: str = ""
-    """The units that it wants and starts after. If one of them fails, this daemon goes on, and connects again."""
+    """The units that this one wants and starts after. If one of them fails, this daemon keeps running and reconnects."""
 
 
 GROUPS = {
@@ -109,7 +109,7 @@ MEMBERS = {
 
 
 def units(folder: str) -> Iterator[tuple[str, str]]:
-    """Names and contents of all units; the programs are in `folder`."""
+    """The file names and contents of all units; `folder` is the directory of ovn-ctl and ovs-ctl."""
     for name, group in GROUPS.items():
         members = _services(" ".join(unit for unit, member in MEMBERS.items() if member.group == name))
         yield f"{name}.service", (HEAD + GROUP).format(title=group.title, options=options_file(name), members=members, order=group.order)
@@ -137,7 +137,7 @@ def options_file(unit: str) -> str:
 
 
 def with_options(text: str, unit: str, options: Sequence[str]) -> str:
-    """The text of a unit's options file with these options in the place of earlier ones."""
+    """The text of a unit's options file, with its earlier options replaced by `options`."""
     variable = GROUPS[unit].variable
     # systemd removes quotes twice: when it reads the file, and when it splits the variable into words.
     value = _quoted(" ".join(word if quote(word) == word else _quoted(word) for word in options))

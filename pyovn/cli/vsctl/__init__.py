@@ -35,7 +35,7 @@ OPTIONS = "may-exist if-exists real fake with-iface fake-iface inactivity-probe=
 
 
 def named(*tables: str) -> dict[str, tuple[Key, ...]]:
-    """The keys of tables whose rows have names."""
+    """Keys that identify the rows of these tables by their `name` column."""
     return {table: ((table, "name", None, None),) for table in tables}
 
 
@@ -60,7 +60,7 @@ SET_UP_FAILED = 65
 
 
 def default_remote(env: Mapping[str, str]) -> str:
-    """The Open_vSwitch database on this host."""
+    """The remote of this host's Open_vSwitch database."""
     return f"unix:{env.get('OVS_RUNDIR') or '/var/run/openvswitch'}/db.sock"
 
 

@@ -17,4 +17,6 @@ ARGUMENTS = {
     "MODE": "secure standalone",
     "DATAPATH": "Open_vSwitch.datapaths",
 }  # fmt: skip
-"""[COMMAND or its prefix:]ARGUMENT → TABLE.COLUMN for its values, #TABLE for row names, @TABLE for columns to set, or the values."""
+"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is TABLE.COLUMN (that
+column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
+"""

@@ -15,7 +15,7 @@ family = Family("Auto Attach commands")
 
 
 def numbers(*texts: str) -> list[int]:
-    """Non-negative numbers."""
+    """Parse integer arguments; raises `CommandError` for the first invalid one."""
     values = []
     for text in texts:
         number = leading_integer(text)

@@ -59,7 +59,7 @@ def add_br(vs: Rows, bridge: str, parent: str | None = None, *given: str, may_ex
 
 
 def vlan_of(text: str) -> int:
-    """The VLAN of a fake bridge."""
+    """Parse the VLAN argument of add-br."""
     number = leading_integer(text) or 0
     if not 0 <= number <= 4095:
         raise CommandError("add-br: vlan must be between 0 and 4095")
@@ -67,7 +67,7 @@ def vlan_of(text: str) -> int:
 
 
 def check_same(bridge: Bridge, name: str, parent: str | None, tag: int) -> None:
-    """Raise if the existing bridge differs from what add-br --may-exist asks for."""
+    """Raise if the existing bridge differs from the arguments of `add-br --may-exist`."""
     if parent is None:
         if bridge.port is not None:
             raise CommandError(f'"--may-exist add-br {name}" but {name} is a VLAN bridge for VLAN {bridge.vlan}')

@@ -23,7 +23,7 @@ def find_datapath(vs: Rows, kind: str) -> Row | None:
 
 
 def datapath_of(vs: Rows, kind: str) -> Row:
-    """The datapath with this type."""
+    """The Datapath row of this type; raises `CommandError` if there is none."""
     found = find_datapath(vs, kind)
     if found is None:
         raise CommandError(f"datapath {kind} does not exist")
@@ -31,7 +31,7 @@ def datapath_of(vs: Rows, kind: str) -> Row:
 
 
 def listed_datapath(vs: Rows, kind: str) -> Row:
-    """The datapath with this type, for lists."""
+    """Like `datapath_of`, but with the error message that the list commands use."""
     found = find_datapath(vs, kind)
     if found is None:
         raise CommandError(f"datapath: {kind} record not found")
@@ -39,7 +39,7 @@ def listed_datapath(vs: Rows, kind: str) -> Row:
 
 
 def zone_argument(text: str) -> int:
-    """zone=N."""
+    """Parse an argument of the form zone=N."""
     number = leading_integer(text.removeprefix("zone="))
     if not text.startswith("zone=") or number is None:
         raise CommandError(f"invalid zone argument, {text}")
@@ -117,7 +117,7 @@ def list_dp_cap(vs: Rows, datapath: str) -> str:
 
 
 def limit_zone(text: str) -> int | None:
-    """A zone, or None for `default`."""
+    """Parse a zone number; None for `default`."""
     if text == "default":
         return None
     number = leading_integer(text)

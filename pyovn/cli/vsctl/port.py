@@ -72,7 +72,7 @@ def make_port(vs: Rows, bridge: str, name: str, wanted: tuple[list[str], list[st
 
 
 def check_same(vs: Rows, existing: tuple[Row, Bridge], bridge: str, wanted: tuple[str, str, list[str]]) -> None:
-    """Raise if the existing port differs from what --may-exist asks for."""
+    """Raise if the existing port is on another bridge, or has other interfaces, than the arguments of --may-exist."""
     asked, name, interfaces = wanted
     port, home = existing
     if home.name != bridge:

@@ -1,4 +1,4 @@
-"""A host's bridges, ports and interfaces, including fake bridges, which stand for a VLAN of a real one."""
+"""A host's bridges, ports and interfaces, including fake bridges, each of which represents one VLAN of a real bridge."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def find_bridge(vs: Rows, name: str) -> Bridge | None:
 
 
 def bridge_of(vs: Rows, name: str) -> Bridge:
-    """The bridge with this name."""
+    """The real or fake bridge with this name; raises `CommandError` if there is none."""
     found = find_bridge(vs, name)
     if found is None:
         raise CommandError(f"no bridge named {name}")
@@ -47,7 +47,6 @@ def bridge_of(vs: Rows, name: str) -> Bridge:
 
 
 def real_bridges(vs: Rows) -> list[Bridge]:
-    """All real bridges."""
     open_vswitch = vs.singleton("Open_vSwitch")
     return [Bridge(row["name"], row) for row in vs.rows("Bridge", open_vswitch["bridges"], "name", "ports")]
 

@@ -40,7 +40,7 @@ KEYS: dict[str, tuple[Key, ...]] = {
 
 
 def default_remote(env: Mapping[str, str]) -> str:
-    """The hardware VTEP database on this host."""
+    """The remote of this host's hardware VTEP database."""
     return f"unix:{env.get('OVS_RUNDIR') or '/var/run/openvswitch'}/db.sock"
 
 

@@ -22,7 +22,7 @@ def find(vtep: Rows, table: str, name: str) -> Row | None:
 
 
 def of_name(vtep: Rows, table: str, name: str) -> Row:
-    """The row with this name."""
+    """The row with this name; raises `CommandError` if there is none."""
     return vtep.named(table, "name", name, WORDS[table])
 
 
@@ -47,7 +47,7 @@ def delete(vtep: Rows, table: str, name: str, if_exists: bool) -> None:
 
 
 def listed(vtep: Rows, table: str) -> str:
-    """The names of a table's rows."""
+    """The sorted names of a table's rows, one per line."""
     return "".join(f"{name}\n" for name in sorted(row["name"] for row in vtep.all(table, "name")))
 
 

@@ -16,7 +16,7 @@ USUAL_ENCAP = "vxlan_over_ipv4"
 
 
 def place(rest: tuple[str, ...]) -> tuple[str, str]:
-    """The encapsulation and address in [ENCAP] IP."""
+    """Parse the arguments [ENCAP] IP into (encapsulation, address)."""
     return (rest[0], rest[1]) if len(rest) == 2 else (USUAL_ENCAP, rest[0])
 
 
@@ -110,7 +110,7 @@ def listing(vtep: Rows, ls: str, side: str) -> str:
 
 
 def places(vtep: Rows, uuids: list[str]) -> list[str]:
-    """ENCAP/IP of locators."""
+    """Format each of these locators as ENCAP/IP."""
     rows = vtep.rows("Physical_Locator", uuids, "encapsulation_type", "dst_ip")
     return [f"{row['encapsulation_type']}/{row['dst_ip']}" for row in rows]
 
@@ -141,12 +141,12 @@ def declare(side: str) -> None:
 
     @family.with_usage("LS", name=f"clear-{word}-macs")
     def _clear(vtep: Rows, ls: str) -> None:
-        """Delete all these addresses of LS."""
+        """Delete all local (or remote) MAC addresses of LS."""
         clear(vtep, ls, side)
 
     @family.with_usage("LS", name=f"list-{word}-macs")
     def _list(vtep: Rows, ls: str) -> str:
-        """Print all these addresses of LS."""
+        """Print all local (or remote) MAC addresses of LS."""
         return listing(vtep, ls, side)
 
 

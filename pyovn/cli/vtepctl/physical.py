@@ -18,7 +18,7 @@ def find_switch(vtep: Rows, name: str) -> Row | None:
 
 
 def switch_of(vtep: Rows, name: str) -> Row:
-    """The physical switch with this name."""
+    """The physical switch with this name; raises `CommandError` if there is none."""
     return vtep.named("Physical_Switch", "name", name, "physical switch")
 
 
@@ -32,7 +32,7 @@ def find_port(vtep: Rows, switch: str, name: str) -> Row | None:
 
 
 def port_of(vtep: Rows, switch: str, name: str) -> Row:
-    """The port with this name on the given switch."""
+    """The port with this name on the given switch; raises `CommandError` if there is none."""
     found = find_port(vtep, switch, name)
     if found is None:
         raise CommandError(f"no port named {name}")

@@ -48,7 +48,7 @@ or if a host has not applied the latest changes. The output ends with a list of 
 
 STATUS = {OK: YES, FAILED: NO, UNCLEAR: WRONG}
 POLLS_A_SECOND = 20
-"""How often the northbound database is polled while waiting for the southbound one."""
+"""How many times a second --watch checks for changes. It waits on the southbound session, and polls the northbound one in between."""
 
 
 def run(argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer, connect: Connect, host: HostAccess | None = None) -> int:

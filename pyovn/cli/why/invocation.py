@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from pyovn.ovsdb.client.local import Local
 
 YES, NO, WRONG = 0, 1, 2
-"""The exit statuses for yes, no, and an error or unknown answer."""
+"""The exit statuses for "yes", for "no", and for an error or an unknown answer."""
 NORTHBOUND, SOUTHBOUND = "OVN_Northbound", "OVN_Southbound"
 
 OPTIONS = "nb= sb= json all no-hosts no-leader-only timeout= help private-key= certificate= ca-cert="
@@ -66,12 +66,12 @@ class HostAccess:
         return False
 
     def ask_compiler(self, request: str) -> str | None:
-        """The reply of this machine's ovn-northd to `pyovn/why`; None if there is none."""
+        """The reply of the local ovn-northd to the command `pyovn/why`; None if it does not answer."""
         return None
 
 
 class QuestionRun:
-    """One run of a command."""
+    """One run of `pyovn why` or `pyovn check`, with its options and database connections."""
 
     def __init__(self, env: Mapping[str, str], out: Writer, err: Writer, connect: Connect, host: HostAccess | None) -> None:
         self.env, self.out, self.err, self._connect, self.host = env, out, err, connect, host or HostAccess()
@@ -104,7 +104,7 @@ class QuestionRun:
             self.options["no-hosts"] = ""
 
     def seconds(self, option: str) -> int:
-        """The value of an option that is a time; 0 without one."""
+        """The value of an option that is a number of seconds; 0 if it is not given."""
         seconds = whole_number(self.options.get(option) or "0", -1)
         if not 0 <= seconds <= MAX_TIMEOUT_S:
             raise CommandError(f"{self.options[option]}: the time must be a number of seconds")
@@ -116,19 +116,18 @@ class QuestionRun:
         return self.options.get(short) or self.env.get(f"OVN_{short.upper()}_DB") or f"unix:{folder}/ovn{short}_db.sock"
 
     def open(self, database: str, remote: str = "", *, retry: bool = False) -> ServedDatabase:
-        """Connect to a database until `close`."""
+        """Connect to a database. The connection stays open until `close` is called."""
         tls, leader_only = {name: value for name, value in self.options.items() if name in TLS}, "no-leader-only" not in self.options
         remotes, timeout_s = remote or self.remote(database), self.seconds("timeout")
         self._clients.append(self._connect(Target(remotes, database, leader_only=leader_only, retry=retry, timeout_s=timeout_s, tls=tls)))
         return ServedDatabase(self._clients[-1], database)
 
     def close(self) -> None:
-        """End all connections."""
         while self._clients:
             self._clients.pop().close()
 
     def network(self) -> ReadNetwork:
-        """The network in both databases."""
+        """The network model, read from the northbound and southbound databases or their files."""
         from pyovn.diagnostics.reach.network import ReadNetwork
 
         if self._is_compiled_here():
@@ -157,7 +156,7 @@ class QuestionRun:
         return fetch_in(self._file(schema), tables_of(schema))
 
     def copy(self) -> Preview:
-        """Copies of both databases, compiled here."""
+        """In-memory copies of both databases, with logical flows computed in this process. They are made on first use."""
         reach_packages()
         from pyovn.cli.copies import scratch
         from pyovn.diagnostics.why.preview import Preview
@@ -168,7 +167,7 @@ class QuestionRun:
         return self._copy
 
     def _rows(self, schema: ModuleType) -> list[Change]:
-        """All rows of a database but logical flows."""
+        """All rows of a database except logical flows."""
         from pyovn.cli.copies import selected, whole_tables
 
         if is_file(self.remote(schema.SCHEMA)):

@@ -43,16 +43,16 @@ class Trial(NamedTuple):
     preview: str
     check: str
     expected: str
-    """The text of the file `check`."""
+    """The contents of the --check file."""
     json: bool
     well_behaved: bool
 
 
 def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str]], list[Change]]) -> tuple[str, str]:
-    """The output, and the reason why the transaction must not be committed, if any.
+    """Preview a transaction on copies made in this process; returns the output, and the reason to refuse the commit, if any.
 
-    `southbound` reads some tables of the database that has a `mac_prefix`. Raises `CommandError`, and `ServerError` if a server would
-    refuse the transaction.
+    `southbound` reads the given tables of the southbound database, provided that it has the given `mac_prefix`. Raises `CommandError`,
+    or `ServerError` if a server would refuse the transaction.
     """
     expectations = _expectations(trial)
     if not trial.tables:
@@ -64,9 +64,9 @@ def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str
 
 
 def on_compiler(compiler: Northd, southbound: str, request: str) -> str:
-    """Like `on_own_copies`, as JSON and with the server's error, in a fork of `ovn-northd` that is discarded afterwards.
+    """Like `on_own_copies`, but runs in a disposable fork of `ovn-northd`. Returns JSON: the output, the refusal and the server's error.
 
-    Returns nothing if the request is from another release, or about other databases than the daemon's.
+    The result is empty if the request comes from another release, or is about other databases than the daemon's.
     """
     version, remote, asked = json.loads(request)
     if version != pyovn.__version__ or remote not in ("", southbound):

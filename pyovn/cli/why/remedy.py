@@ -44,17 +44,17 @@ def tried(original: Answer, preview: Preview, source: str, destination: str, *, 
     """Try the remedy of a negative answer, which must be `is_complete`. Returns the answer with any further commands needed, and with their
     effect on some ordinary traffic or, if `thoroughly`, as `ovn-nbctl --preview` reports it.
     """
-    # The copy is compiled afresh, so it has the changes that ovn-northd has not compiled.
+    # The copy's logical flows are computed afresh, so they include changes that the real ovn-northd has not processed yet.
     if answer(*preview.fetches, source, destination, original.traffic, on_hosts=on_hosts).reached:
         sentence = f"the northbound database allows it, but {NOT_COMPILED}"
         notes = (f"at present, {original.sentence}", *(note for note in original.notes if note != NOT_COMPILED))
         return replace(original, sentence=sentence, row=None, remedy=(), owner=(), notes=notes)
-    commands, after, said = list[str](), original, StringIO()
+    commands, after, output = list[str](), original, StringIO()
     while not after.reached and is_complete(after.remedy) and after.remedy[0] not in commands and len(commands) < MAX_COMMANDS:
         commands.append(after.remedy[0])
-        if nbctl.run(shlex.split(commands[-1])[1:], {}, out=said, err=said, connect=lambda target: _PreviewClient(preview)):
+        if nbctl.run(shlex.split(commands[-1])[1:], {}, out=output, err=output, connect=lambda target: _PreviewClient(preview)):
             return replace(
-                original, remedy=tuple(commands), effect=f"a copy of the database rejects the fix: {said.getvalue().splitlines()[-1]}"
+                original, remedy=tuple(commands), effect=f"a copy of the database rejects the fix: {output.getvalue().splitlines()[-1]}"
             )
         try:
             after = answer(*preview.fetches, source, destination, original.traffic, on_hosts=False)

@@ -38,7 +38,9 @@ def about_pair(
     *,
     amend: Callable[[Answer], Answer] = lambda decision: decision,
 ) -> tuple[int, str] | None:
-    """The answer about one packet between two endpoints. None if the question is broader, or if a remedy must be tried without `copy`."""
+    """Answer a question about one packet between two endpoints: (exit status, output). None if the question is broader, or if a fix must be
+    tried and `copy` is None.
+    """
     traffic = traffic_of(words[2:] or ["icmp"])
     start = single_end(network, words[0]) if is_one_kind(traffic) and "packets" not in options else None
     goal = single_end(network, words[1], start) if start else None
@@ -61,7 +63,7 @@ def about_pair(
 
 
 def about_groups(network: ReadNetwork, words: Sequence[str], options: Collection[str]) -> tuple[int, str]:
-    """The table of the pairs that can reach each other."""
+    """Answer a question about groups with a table of the pairs that can reach each other: (exit status, output)."""
     found = table_of(network, words[0], words[1], SurveyTerms(traffic_of(words[2:]), "no-hosts" not in options, by_aliases=True))
     lines = table_lines(found, everything="all" in options, packets="packets" in options)
     return YES if found.reached else NO if found.certain else WRONG, as_json(found) if "json" in options else as_text(lines)

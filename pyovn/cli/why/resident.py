@@ -25,10 +25,10 @@ def _readers(northbound: Store, southbound: Store) -> tuple[Fetch, Fetch, RowLis
 
 
 def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request: str) -> str:
-    """Exit status and text as JSON.
+    """Answer a `pyovn why` request with the exit status and output, as JSON.
 
     An empty reply makes the client compute the answer itself. That happens if the question is about other databases than those at
-    `remotes`, if the replicas may be out of date, or if groups or a fix to try would delay `ovn-northd` too long.
+    `remotes`, if the replicas may be out of date, or if a question about groups, or trying a fix, would block `ovn-northd` for too long.
     """
     asked, words, options, interfaces = json.loads(request)
     if asked != list(remotes) or not all(store.connected and store.synced for store in (northbound, southbound)):
@@ -40,6 +40,6 @@ def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request:
     except Unclear:
         return ""
     finally:
-        # The results refer back to the network, and `ovn-northd` seldom collects such cycles.
+        # The results and the network form a reference cycle. `ovn-northd` seldom runs the garbage collector, so break the cycle here.
         network.memory.results.clear()
     return json.dumps(result) if result else ""

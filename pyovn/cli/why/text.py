@@ -30,7 +30,7 @@ def as_json(answer: object, indent: int | None = 2) -> str:
 
 
 def fields_of(value: Any) -> dict[str, Any]:
-    """The members of a value's JSON."""
+    """The fields of an answer that appear in its JSON; the abbreviated `*_briefly` fields are left out."""
     return {name: getattr(value, name) for name in value.__struct_fields__ if not name.endswith("_briefly")}
 
 

@@ -49,7 +49,7 @@ class Coverage:
         return NEVER
 
     def show(self, now: float) -> str:
-        """The nonzero counters, and the number of the others."""
+        """The output of `coverage/show`: the nonzero counters with their rates, and how many counters are zero."""
         self.turn(now)
         risen = {name: each for name, each in self._counters.items() if each.total}
         ranked = sorted(risen.values(), key=lambda each: (-each.total, each.name))

@@ -10,7 +10,9 @@ MAX_LINES, PERIOD_S = 100, 60.0
 
 
 class LogRate:
-    """Counts the lines of each kind for one destination. How many were dropped is logged before the first line of a later period."""
+    """Rate-limits one log destination, separately for each message format. The number of dropped lines is logged when the next period
+    begins.
+    """
 
     def __init__(self, handler: logging.Handler) -> None:
         self._handler = handler
@@ -18,7 +20,7 @@ class LogRate:
         self._counts: Counter[str] = Counter()
 
     def admits(self, record: logging.LogRecord) -> bool:
-        """Whether the line may be written; debug lines always may."""
+        """Whether the line may be written. Debug lines are never limited."""
         if record.levelno <= logging.DEBUG:
             return True
         if not 0 <= record.created - self._since < PERIOD_S:

@@ -37,7 +37,7 @@ USUAL_PATTERNS = {
     "console": ("none", "%D{%Y-%m-%dT%H:%M:%SZ}|%05N|%c%T|%p|%m"),
     "file": ("none", "%D{%Y-%m-%dT%H:%M:%S.###Z}|%05N|%c%T|%p|%m"),
 }
-"""The default pattern of each destination."""
+"""The default (prefix, pattern) of each destination, as `vlog/list-pattern` shows them."""
 EMER = logging.CRITICAL
 
 
@@ -90,7 +90,7 @@ class Log:
     limited: frozenset[str] = LIMITED_MODULES
     """The modules whose rate limit is enabled."""
     patterns: dict[str, str] = field(default_factory=dict)
-    """Patterns set for destinations."""
+    """The patterns that the user has set, by destination."""
     facility: int = LOCAL0
     """The syslog facility shown by patterns (`%B`)."""
     handlers: dict[str, logging.Handler] = field(default_factory=dict)
@@ -110,7 +110,7 @@ def start_log(program: str) -> Log:
 
 
 class _LogFile(logging.handlers.RotatingFileHandler):
-    """A log file; the descriptor for stack traces follows when another is begun."""
+    """A rotating log file. When a new file is opened, the descriptor for crash traces is redirected to it."""
 
     def __init__(self, log: Log, file: str) -> None:
         self._log = log
@@ -259,7 +259,7 @@ def list_patterns(log: Log) -> str:
 
 
 def known_modules() -> set[str]:
-    """The log modules by vlog's names."""
+    """The names of this process's loggers, in the form that vlog commands use."""
     ours = (name for name in logging.root.manager.loggerDict if not name.startswith(("pyroute2", "asyncio", "concurrent")))
     return {"vlog", *map(_module, ours)}
 

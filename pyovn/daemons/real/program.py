@@ -54,7 +54,7 @@ from pyovn.runtime.process.privileges import CAP_NET_BIND_SERVICE, ids_of
 from pyovn.runtime.process.title import set_title
 
 MANY = 1000
-"""Any number of operands or arguments."""
+"""The value of `max_operands` that means no practical limit."""
 
 COUNTS = {0: "zero non-option arguments", 1: "one non-option argument", MANY: f"{MANY} non-option arguments"}
 
@@ -74,7 +74,7 @@ class Program:
     options: tuple[Option, ...] = ()
     """The daemon's own options, in addition to the common ones."""
     operands: str = ""
-    """As shown by `--help`, for example `[DATABASE...]`."""
+    """The operands as `--help` shows them, for example `[DATABASE...]`."""
     max_operands: int = 0
     ready_after_setup: bool = True
     """Whether the daemon is ready when `setup` returns; otherwise `process.ready()` is called later."""
@@ -114,7 +114,7 @@ class Process(DaemonProcess):
         self.loop.add(TimedTask(task, whole))
 
     def switch_session(self) -> SwitchSession:
-        """OpenFlow's modules are imported on first use, because few daemons need them."""
+        """Create an OpenFlow session. The OpenFlow modules are imported here, because few daemons need them."""
         from pyovn.openflow.connection import READ_SIZE, Connection
 
         session = Connection(Reconnect((), probe_interval_s=0.0, max_backoff_s=SWITCH_BACKOFF_S), (OF15,))
@@ -135,7 +135,7 @@ class Process(DaemonProcess):
         return True
 
     def fork(self, title: str, work: Callable[[], str]) -> Later | None:
-        """Run work in a fork. A replay makes no fork, because it has no clients."""
+        """Run `work` in a forked process. During a replay there is no fork, because there are no real clients."""
         from pyovn.runtime.process.forked import Forked
 
         with suppress(OSError):
@@ -200,9 +200,9 @@ def run_program(program: Program, arguments: Sequence[str] | None = None, env: M
 
 
 def run_until_child_ends(process: Process, command: str) -> None:
-    """Run a shell command and end with it: with its exit status, or 1 if a signal ended it."""
+    """Run a shell command, and exit when it ends: with status 0 if it succeeded, and otherwise with 1."""
     if process.loop.player is not None:
-        # The recording ends where the process did.
+        # A replay does not run the command; the recording ends at the point where the command ended.
         return
     child = subprocess.Popen(["/bin/sh", "-c", command])
 
@@ -216,7 +216,7 @@ def run_until_child_ends(process: Process, command: str) -> None:
 def shared_options(program: Program) -> dict[str, tuple[Option, ...]]:
     """The options that a program has without declaring them, keyed by headings."""
     groups = {"Daemon options": DAEMON, "Logging options": LOGGING, "TLS options": TLS, "Other options": COMMON}
-    # A command line that runs as a daemon has a log, so its logging options work.
+    # The ctl programs ignore logging options except in daemon mode, so an option declared here must not be listed as ignored.
     declared = {option.name for option in chain(program.options, *groups.values())}
     return {**groups, WITHOUT_EFFECT: tuple(option for option in without_effect.options(program.name) if option.name not in declared)}
 
@@ -246,7 +246,7 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
     network = Network(loop, ovs_paths(env).rundir, Tls(settings_from(options)), OVSDB_PORT)
     process = Process(program.name, options, env, network, log)
     process.daemon = daemon
-    # Console output of a daemon that has not detached yet is taken for an error.
+    # Warn only after start-up, because callers treat console output before the daemon detaches as an error.
     process.after_start = lambda: _warn_of_ignored_options(program, options)
     try:
         _serve_commands(process)
@@ -314,7 +314,7 @@ def configure_log(log: vlog.Log, options: Options, paths: Paths) -> None:
 
 
 def daemon_of(name: str, options: Options, paths: Paths) -> daemons.Daemon:
-    """The daemon settings in the options."""
+    """The settings for daemonizing (--detach, --pidfile, --monitor, --user and so on) from the options."""
     pidfile = ""
     if "pidfile" in options:
         pidfile = in_folder(paths.rundir, options.last("pidfile", f"{name}.pid"))
@@ -329,7 +329,7 @@ def daemon_of(name: str, options: Options, paths: Paths) -> daemons.Daemon:
 
 
 def _serve_commands(process: Process) -> None:
-    """Serve the commands, with those that only real processes have; `setup` registers further ones."""
+    """Open the control socket, and register the commands that only real processes have. The daemon's `setup` registers its own."""
     register = process.commands.register
     register("set-options", lambda _: "", max_args=2, usage="[--format text|json]")
     offer_log_commands(process.commands, process.log)
@@ -363,7 +363,7 @@ HELP_AT = 30
 
 
 def _line(option: Option) -> str:
-    """An option with its description."""
+    """The --help line of an option."""
     front = f"  {shown(option)}"
     return f"{front:<{HELP_AT}}{option.help}" if len(front) < HELP_AT - 1 else f"{front}\n{'':<{HELP_AT}}{option.help}"
 

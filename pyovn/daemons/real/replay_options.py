@@ -12,7 +12,7 @@ OPTIONS = (
 
 
 def tape_of(options: Options) -> Recorder | Player | None:
-    """The recording that the options ask for."""
+    """The recorder for --record, the player for --replay, or None."""
     if "record" in options and "replay" in options:
         raise TapeError("--record and --replay exclude each other")
     if "record" in options:

@@ -34,7 +34,7 @@ class ControlServer:
         self._in_json: set[int] = set()
         self._awaited: list[tuple[int, object, Later]] = []
         self._long_replies: dict[int, Iterator[bytes]] = {}
-        """By connection: the rest of a long reply, and the replies behind it."""
+        """For each connection: the unsent rest of a long reply, followed by the replies queued behind it."""
         self._effects: list[tuple[int, bytes | Close]] = []
 
     def receive(self, port: int, data: object, now: float) -> None:
@@ -113,7 +113,9 @@ class ControlServer:
         return encode(Reply(ident, None, _line(problem)) if problem else Reply(ident, result, None))
 
     def _in_parts(self, port: int, ident: object, later: Later) -> Iterator[bytes]:
-        """An empty reply, with the parts between the quotes of its text, which is the last empty string."""
+        """Encode a long reply piece by piece: encode an empty reply, and insert the parts between the quotes of its text, the last `""` in
+        it.
+        """
         head, _, tail = self._encode(port, ident, "", "").rpartition(b'""')
         yield head + b'"'
         while later.parts:
@@ -155,5 +157,4 @@ def socket_file(rundir: str, program: str, unixctl: str) -> str:
 
 
 def to_json(value: object) -> str:
-    """A value as text for a command's reply."""
     return json.dumps(value)

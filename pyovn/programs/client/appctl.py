@@ -20,7 +20,7 @@ class AppctlError(Exception):
 
 
 def known_options() -> tuple[Option, ...]:
-    """The options of both programs."""
+    """The options of `ovs-appctl` and `ovn-appctl`."""
     from pyovn.cli.options import COMMON, LOGGING, Option
 
     return (
@@ -57,7 +57,7 @@ def socket_of(name: str, target: str, env: Mapping[str, str]) -> str:
 
 
 def ask(socket: str, target: str, output: str, words: Sequence[str]) -> object:
-    """A daemon's reply to a command, as text or (`output`) JSON."""
+    """Send a command to a daemon and return the reply. `output` is the requested format, "text" or "json"."""
     from pyovn.programs.client.blocking import CallError, ConnectError, connect
 
     try:
@@ -76,7 +76,7 @@ def ask(socket: str, target: str, output: str, words: Sequence[str]) -> object:
 
 
 def shown(answer: object, *, pretty: bool) -> str:
-    """A reply as it is printed."""
+    """Format a reply for printing: JSON values as text, with a final newline."""
     if not isinstance(answer, str):
         from pyovn.cli.table import json_text
 

@@ -1,7 +1,7 @@
 """A JSON-RPC client for command lines: one connection, one call at a time.
 
-It imports almost nothing (only the C parts of `os` and `socket`), because it determines how fast short commands start. `dial` serves other
-protocols, too, which do without JSON.
+It imports almost nothing (only the C parts of `os` and `socket`), because it determines how fast short commands start. OpenFlow clients
+also use `dial`, so the JSON modules are imported only when needed.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from typing import Protocol
 
     class SocketLike(Protocol):
-        """The part of a socket's interface that a client uses; a recording has it, too."""
+        """The socket methods that a client uses. `Taped`, which records or replays a connection, implements them too."""
 
         def recv(self, size: int, /) -> bytes: ...
         def sendall(self, data: bytes, /) -> None: ...
@@ -33,12 +33,12 @@ _ENDS = (b"}", b"\n")
 
 
 class ConnectError(Exception):
-    """There is no connection; the text is the reason, as in `database connection failed (…)`."""
+    """The connection failed or has ended. The text is the reason, as it appears in `database connection failed (…)`."""
 
     def __init__(self, text: str, log: tuple[tuple[str, str, str], ...] = ()) -> None:
         super().__init__(text)
         self.log = log
-        """Log entries about it: module, level, text."""
+        """Log entries about the failure, as (module, level, text)."""
 
 
 class CallError(Exception):
@@ -91,7 +91,7 @@ class BlockingClient:
         self._take_unasked(message)
 
     def take(self) -> list[tuple[str, object]]:
-        """The notifications that have arrived."""
+        """Remove and return the notifications that have arrived, without waiting."""
         while True:
             known = len(self.notifications)
             self._sock.settimeout(1e-6)
@@ -137,7 +137,9 @@ class BlockingClient:
         return None
 
     def _receive(self) -> dict[str, object]:
-        """The next message. Parsing starts over each time, so a long message is only parsed when its size has doubled or no data comes."""
+        """Wait for the next message. Each parse starts from the beginning, so a long message is parsed again only when the buffer has
+        doubled or no more data arrives.
+        """
         tried = 0
         while True:
             if self._text.endswith(_ENDS):
@@ -150,13 +152,13 @@ class BlockingClient:
             self._text += self._recv()
 
     def _is_quiet(self) -> bool:
-        """Whether no more data arrives for a moment."""
+        """Wait up to `QUIET_S` for more data and buffer it; returns True if none came."""
         timeout = self._sock.gettimeout()
         self._sock.settimeout(QUIET_S)
         try:
             self._text += self._recv()
         except (TimeoutError, ConnectError):
-            # The data before the end may be a whole message.
+            # The connection may have ended right after a complete message, so let the caller parse the buffer.
             return True
         finally:
             self._sock.settimeout(timeout)
@@ -188,7 +190,7 @@ class BlockingClient:
 
 
 def _lost(error: OSError) -> ConnectError:
-    """The reason why a connection has ended. A TLS error has a `reason`, such as an expired certificate, and no errno."""
+    """Convert a socket error to a `ConnectError`. A TLS error has no errno, but a `reason` such as an expired certificate."""
     reason = getattr(error, "reason", None)
     return ConnectError(f"Protocol error: {reason.lower().replace('_', ' ')}" if reason else posix.strerror(error.errno or 0))
 
@@ -238,7 +240,7 @@ def _dial(remote: str, default_port: int, secure: Secure | None) -> socket:
 
 
 def _accept(scheme: str, place: str) -> socket:
-    """The first connection to a file or to PORT[:HOST]."""
+    """Listen at `place`, which is a socket file or PORT[:HOST], and return the first connection."""
     from socket import create_server
     from socket import socket as full_socket
 

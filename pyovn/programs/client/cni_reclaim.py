@@ -17,11 +17,13 @@ if TYPE_CHECKING:
     from pyovn.cli.containers.host import Host
 
 SUFFIXES = (".conflist", ".conf", ".json")
-"""Of the files that runtimes read."""
+"""The file name suffixes of the network configurations that container runtimes read."""
 
 
 def run(words: Sequence[str], env: Mapping[str, str], host: Host) -> int:
-    """Returns the exit status. All files are read before anything is changed. A database that fails does not keep the others."""
+    """Run `ovn-cni reclaim`; returns the exit status. All files are read before anything is changed. If one database fails, the others are
+    still processed.
+    """
     try:
         requests = _requests(words, env)
     except CniError as error:
@@ -42,7 +44,7 @@ def _report(error: CniError) -> int:
 
 
 def _requests(words: Sequence[str], env: Mapping[str, str]) -> list[Request]:
-    """One for each northbound database."""
+    """Parse the command line and read the configuration files; returns one request for each northbound database."""
     command, *paths = words
     for word in words:
         if command != "reclaim" or word.startswith("-"):

@@ -1,4 +1,4 @@
-"""Sends management commands to this machine's `ovn-northd`, which has both databases compiled in memory, or to another OVN daemon."""
+"""Sends management commands to the local `ovn-northd`, which has both databases in memory, or to another OVN daemon."""
 
 from __future__ import annotations
 
@@ -11,8 +11,9 @@ PATIENCE_S = 2.0
 
 
 def ask(command: str, *arguments: str, is_long: bool = False, daemons: tuple[str, ...] = COMPILERS) -> str | None:
-    """The reply to a management command; None if there is no such daemon, or it is busy or is the C implementation. Once it has shown
-    that it answers, a command that `is_long` may take any time."""
+    """The reply to a management command; None if the daemon does not run, is busy, or lacks the command (as upstream's does). With
+    `is_long`, there is no time limit once `list-commands` has shown that the daemon has the command.
+    """
     directory = os.environ.get("OVN_RUNDIR") or "/var/run/ovn"
     for name in daemons:
         try:

@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 
 
 SPARE_S = 1.0
-"""For each further wait after a limit, such as that for the reason."""
+"""After the deadline, the alarm repeats at this interval. That bounds later waits, such as fetching the reason for a failure."""
 
 
 class ThisHost:
-    """The environment says where the daemons' sockets are."""
+    """The `Host` on a real machine. It finds the daemons' sockets through the environment."""
 
     def __init__(self, env: Mapping[str, str]) -> None:
         self._env = env

@@ -66,14 +66,14 @@ def open_switch(remote: str, tls: Mapping[str, str]) -> Switch:
 
 
 def ask_for_preview(request: str) -> str | None:
-    """The reply of this machine's ovn-northd to `pyovn/preview`; None if there is none."""
+    """The reply of the local ovn-northd to `pyovn/preview`; None if it does not answer."""
     from pyovn.programs.client import compiler
 
     return compiler.ask("pyovn/preview", request, is_long=True)
 
 
 def ask_controller(command: str) -> str | None:
-    """The reply of this machine's ovn-controller to a management command; None if there is none."""
+    """The reply of the local ovn-controller to a management command; None if it does not answer."""
     from pyovn.programs.client import compiler
 
     return compiler.ask(command, daemons=("ovn-controller",))
@@ -128,7 +128,7 @@ def complete(program: Program, words: list[str], env: Mapping[str, str]) -> int:
 
 
 def concerns(program: Program, argv: list[str], env: Mapping[str, str]) -> bool:
-    """Whether a command line could be for a daemon: a cheap test."""
+    """A cheap test of whether the command line may involve daemon mode, which avoids importing that code otherwise."""
     if not program.daemon_variable:
         return False
     return bool(env.get(program.daemon_variable)) or any(word.startswith(("-u", "--u", "--det")) for word in argv)

@@ -29,7 +29,6 @@ class CtlClient:
         self._connection = connection
 
     def call(self, method: str, params: list[Any], /) -> Any:
-        """The result of a request."""
         try:
             return self._connection.call(method, params)
         except CallError as error:
@@ -50,7 +49,7 @@ class CtlClient:
 
 
 class DeadlineClient:
-    """A client that waits for its server and for changes until the command's time limit, for a process that runs several commands."""
+    """A client that enforces the command's time limit without SIGALRM, for a daemon that runs several command lines at once."""
 
     def __init__(self, target: Target, timeout_s: int) -> None:
         self._end = time.monotonic() + timeout_s if timeout_s else NEVER
@@ -66,7 +65,7 @@ class DeadlineClient:
 
 
 def connect_to(target: Target) -> CtlClient:
-    """Connect as `target` says; its time limit holds for this process."""
+    """Connect to `target`. Its time limit applies to the whole process, and is enforced by SIGALRM."""
     if target.timeout_s:
         limit(target.timeout_s)
     return reach(target)
@@ -102,7 +101,7 @@ def reach(target: Target, until: float = NEVER) -> CtlClient:
 
 
 def first_contact(target: Target, remote: str, secure: Secure | None, *, alone: bool) -> CtlClient:
-    """A client at this remote; `ConnectError` if it is not suitable."""
+    """Connect to one remote; `ConnectError` if that server is unsuitable. The check is skipped if it is the only remote (`alone`)."""
     client = CtlClient(target.remotes, connect(remote, secure=secure))
     if alone or not (problem := unsuitable(client, target)):
         return client
@@ -111,7 +110,7 @@ def first_contact(target: Target, remote: str, secure: Secure | None, *, alone: 
 
 
 def unsuitable(client: CtlClient, target: Target) -> str:
-    """Why another server of the list should be used: this one has no current copy, or is not the leader. Standalone servers are both."""
+    """The reason to try another server (this one is not the leader, or has no current copy of the database); empty if it is suitable."""
     select = ops.select("Database", [["name", "==", target.database]], ["leader", "connected"])
     try:
         rows = client.call("transact", ["_Server", select])[0]["rows"]

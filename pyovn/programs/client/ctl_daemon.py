@@ -55,7 +55,7 @@ def detach(session: Session, words: list[str], rest: list[str]) -> int:
 
 
 def stays_here(session: Session) -> str:
-    """The option that keeps a command line from being sent to a daemon, or empty."""
+    """The name of an option that prevents sending the command line to a daemon; empty if there is none."""
     options = session.options
     if options.database is not None:
         return "db"

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 
 def serve(session: Session, words: list[str]) -> int:
-    """Become the daemon that these words ask for; its exit status."""
+    """Run as a daemon with the options in `words`; returns its exit status."""
     target = target_of(session)
     # In daemon mode, a command waits until the database is reachable.
     target.retry = True

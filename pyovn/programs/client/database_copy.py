@@ -39,15 +39,15 @@ OTHER_FORMATS = {
     rb"\s*\{": "JSON, such as a schema, and no database",
     rb"\Z": "empty",
 }
-"""Descriptions of other kinds of files, by their first bytes."""
+"""Patterns for the first bytes of files that are not databases, each with the description that the error message gives."""
 
 
 class CopyError(Exception):
-    """There is no copy; the text says why."""
+    """A database cannot be read from its file or server; the text gives the reason."""
 
 
 def is_remote(where: str) -> bool:
-    """Whether this names servers and not a file."""
+    """Whether `where` is a list of remotes rather than a file name."""
     return where.startswith(SCHEMES)
 
 
@@ -90,7 +90,7 @@ def read_records(name: str, path: str) -> tuple[Database, Contents]:
 
 
 def _contents(world: World, data: bytes, path: str) -> Contents:
-    """The whole records in a file's bytes, as those of a standalone file."""
+    """Decode the complete records of a file, which may be gzipped or clustered, as those of a standalone file."""
     data, warning = _unpacked(data, path) if data.startswith(GZIP_MAGIC) else (data, None)
     if not data.startswith((MAGIC, CLUSTER_MAGIC)):
         kinds = (kind for start, kind in OTHER_FORMATS.items() if re.match(start, data, re.DOTALL))
@@ -133,5 +133,5 @@ def fetch(module: ModuleType, where: str, tables: Mapping[type[Table], Interest]
 
 
 def only(*tables: type[Table]) -> dict[type[Table], Interest]:
-    """Whole tables, as `Replica` and `fetch` take them."""
+    """The `tables` argument of `Replica` or `fetch` that selects all rows and columns of these tables."""
     return dict.fromkeys(tables, EVERYTHING)

@@ -21,7 +21,7 @@ Ask = Callable[[list[str]], str]
 
 
 class Killed(Exception):
-    """Ended by the signal `args[0]`."""
+    """The process received the signal `args[0]`, and should end by it after cleaning up."""
 
 
 def die_of(number: int) -> None:
@@ -37,7 +37,7 @@ def pause(seconds: float) -> None:
 def follow(client: BlockingClient, program: str, notify: OnNotification, asked: Mapping[str, tuple[Ask, int]]) -> None:
     """Call `notify` for every notification, until the server disconnects (`ConnectError`) or a signal or `exit` ends the program.
 
-    `asked` are further commands with their numbers of arguments. Notifications that a command causes are handled at once.
+    `asked` has further management commands, each with its number of arguments. Notifications that a command causes are handled at once.
     """
     loop, commands, ends = Loop(), Commands(), list[ConnectError]()
 

@@ -33,15 +33,16 @@ ARP_TRIES, ARP_WAIT_S = 3, 0.3
 
 
 class LocalSystem:
-    """See `System`."""
+    """The `System` that `pyovn doctor` uses on a real machine."""
 
     def __init__(self, timeout_s: int) -> None:
         self._timeout_s = timeout_s
         self._silent: dict[str, CannotCheck] = {}
 
     def _bounded(self, peer: str, *calls: Callable[[], _Result]) -> _Result:
-        """The outcome of the call that ends first. A peer that has not answered in time is not asked again. The threads that wait for it
-        end with the process."""
+        """Run `calls` in threads, and return the outcome of the first to finish. A peer that times out is not asked again. Threads that
+        still wait for it end with the process.
+        """
         if peer in self._silent:
             raise self._silent[peer]
         future: Future[_Result] = Future()
@@ -67,7 +68,9 @@ class LocalSystem:
             raise CannotCheck(f"{peer}: {error}") from None
 
     def database(self, name: str, remote: str, tls: Mapping[str, str]) -> Fetch:
-        """One attempt starts at each member of a cluster, so that a silent member does not use up the time."""
+        """Connect to a database. One attempt starts at each cluster member in parallel, so that a hung member does not use up
+        the time-out.
+        """
         members = remote.split(",")
         orders = (",".join(members[at:] + members[:at]) for at in range(len(members)))
         targets = (Target(order, name, leader_only=False, shuffle=False, tls=dict(tls)) for order in orders)
@@ -75,7 +78,7 @@ class LocalSystem:
         return lambda table, conditions, columns: self._bounded(remote, partial(fetch, table, conditions, columns))
 
     def close(self) -> None:
-        """The connections end with the process, because a thread may still wait on one."""
+        """Do nothing: a thread may still be waiting on a connection, so connections stay open until the process ends."""
 
     def ask(self, daemon: str, *words: str) -> str:
         """See `System`. The control sockets of OVN's database servers have no process id in their names."""

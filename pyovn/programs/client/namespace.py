@@ -55,7 +55,7 @@ class LinuxNamespace:
             return None
 
     def _addresses(self) -> Iterator[tuple[int, str, int]]:
-        """All addresses, each between its device's index and its prefix length."""
+        """Yield (device index, address, prefix length) for every address."""
         for body in self._request("list addresses", _GET_ADDRESS, bytes(_ADDRESS.size), DUMP):
             family, length, _, _, index = _ADDRESS.unpack_from(body)
             attrs = dict(attributes(body[_ADDRESS.size :]))
@@ -67,7 +67,7 @@ class LinuxNamespace:
         return [f"{address}/{length}" for index, address, length in self._addresses() if index == wanted]
 
     def mtu_at(self, address: str, /) -> int | None:
-        """See `Namespace`. An address on the loopback device is routed by other devices."""
+        """See `Namespace`. For an address on the loopback device the result is None, because its packets leave through other devices."""
         index = next((index for index, each, _ in self._addresses() if each == address), _LOOPBACK)
         return None if index == _LOOPBACK else _link_in(self._request("find a device", _GET_LINK, _LINK.pack(0, 0, index, 0, 0))[0]).mtu
 
@@ -81,7 +81,9 @@ class LinuxNamespace:
         return routes
 
     def add_veth(self, name: str, peer: str, there: str, mtu: int, mac: str = "", /) -> None:
-        """See `Namespace`. The host's end gets no IPv6 address, with which the host would talk past the switch."""
+        """See `Namespace`. The host's end gets no IPv6 link-local address, which would let the host reach the container without
+        the switch.
+        """
         size = attribute(_IFLA_MTU, _NUMBER.pack(mtu))
         with open(there or OWN, "rb") as namespace:
             place = attribute(_IFLA_NET_NS_FD, _NUMBER.pack(namespace.fileno()))
@@ -100,14 +102,14 @@ class LinuxNamespace:
                 raise
 
     def silence(self, name: str, /) -> None:
-        """See `Namespace`. /proc/sys can be read-only, and IPv6 absent."""
+        """See `Namespace`. Errors are ignored, because /proc/sys may be read-only and IPv6 may be absent."""
         with within(self._file), suppress(OSError):
             for setting in ("accept_ra", "accept_dad"):
                 with open(f"/proc/sys/net/ipv6/conf/{name}/{setting}", "wb") as file:
                     file.write(b"0")
 
     def set_up(self, name: str, mac: str, /) -> None:
-        """See `Namespace`. The kernel sets the address first, so the link-local address of IPv6 follows from it."""
+        """See `Namespace`. The kernel sets the MAC address first, so the IPv6 link-local address is derived from the new one."""
         self._request(f"set {name} up", _NEW_LINK, _named(name, _IFF_UP) + _with_mac(mac))
 
     def add_address(self, name: str, address: str, /) -> None:
@@ -123,7 +125,7 @@ class LinuxNamespace:
 
 
 def _named(name: str, flags: int = 0) -> bytes:
-    """The beginning of a request about a device, which sets these flags."""
+    """The start of a link request that selects a device by name and sets these interface flags."""
     return _LINK.pack(0, 0, 0, flags, flags) + attribute(_IFLA_IFNAME, os.fsencode(name) + b"\0")
 
 
@@ -137,7 +139,7 @@ def _link_in(body: bytes) -> Link:
 
 
 def _packed(network: str) -> tuple[int, bytes, int]:
-    """Family, address and prefix length."""
+    """Parse ADDRESS/LENGTH into (address family, packed address, prefix length)."""
     address, _, length = network.partition("/")
     family = AF_INET6 if ":" in address else AF_INET
     return family, inet_pton(family, address), int(length)

@@ -29,7 +29,7 @@ _LEVELS = {"DBG": logging.DEBUG, "INFO": logging.INFO, "WARN": logging.WARNING, 
 
 
 class OfctlDaemon:
-    """Sets up the log; ValueError if its options are wrong."""
+    """Logging and daemon mode for `ovs-ofctl`. The constructor raises ValueError if the logging options are invalid."""
 
     def __init__(self, options: OfctlOptions) -> None:
         self._options = options
@@ -42,7 +42,6 @@ class OfctlDaemon:
         return [f"--{name}={value}" if value else f"--{name}" for name, value in self._options.among(usages)]
 
     def log(self, module: str, level: str, text: str) -> None:
-        """Write a line of the log."""
         logging.getLogger(module).log(_LEVELS[level], "%s", text)
 
     def serve(self, watcher: SwitchWatcher) -> int:

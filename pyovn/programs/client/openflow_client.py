@@ -1,4 +1,4 @@
-"""The socket and the clock of command lines that talk to a switch."""
+"""Connects command lines to OpenFlow switches, and provides their clock."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def now() -> float:
 
 
 def dial_switch(remote: str, tls: Mapping[str, str]) -> socket:
-    """A blocking socket; `Unreachable` says why there is none."""
+    """Connect a blocking socket to a switch; raises `Unreachable`."""
     secure = None
     if remote.startswith("ssl:"):
         from pyovn.programs.client.ctl_tls import secure_with

@@ -1,4 +1,4 @@
-"""Commands that ask a daemon again and again, until they are interrupted."""
+"""Support for commands that poll a daemon until they are interrupted."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ now = time.time
 
 
 def poll_until_ended(poll: Callable[[], None], interval_s: float) -> None:
-    """Returns at SIGINT or SIGTERM, or when the output is closed."""
+    """Call `poll` at this interval until SIGINT or SIGTERM arrives, or the output pipe is closed."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with suppress(KeyboardInterrupt, BrokenPipeError):
         while True:
@@ -20,5 +20,5 @@ def poll_until_ended(poll: Callable[[], None], interval_s: float) -> None:
 
 
 def time_of_day(seconds: float) -> str:
-    """`12:01:07`, in the local zone."""
+    """Format a time stamp as local time, such as `12:01:07`."""
     return time.strftime("%H:%M:%S", time.localtime(seconds))

@@ -57,13 +57,11 @@ class Taped:
             self._sock.sendall(data)
 
     def settimeout(self, seconds: float | None) -> None:
-        """Set the time-out of `recv`."""
         self._timeout = seconds
         if self._sock is not None:
             self._sock.settimeout(seconds)
 
     def gettimeout(self) -> float | None:
-        """The time-out of `recv`."""
         return self._timeout
 
     def fileno(self) -> int:

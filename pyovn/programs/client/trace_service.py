@@ -26,11 +26,11 @@ if TYPE_CHECKING:
 
 TAKES: Mapping[bool | None, Literal["no", "required", "optional"]] = {True: "required", False: "no", None: "optional"}
 PRINTED = {"detailed", "summary", "minimal", "all"}
-"""The options that a single trace may set."""
+"""The output options, which are the only options that an individual `trace` request may set."""
 
 
 def serve(line: Line, argv: list[str], env: Mapping[str, str]) -> int:
-    """Become the daemon; returns its exit status."""
+    """Run as a daemon; returns its exit status."""
     if line.operands:
         sys.stderr.write(f"{NAME}: non-option arguments not supported with --detach (use --help for help)\n")
         return 1

@@ -16,7 +16,7 @@ from pyovn.schemas.setting import Settings, setting_docs
 
 
 class Database(NamedTuple):
-    """A page about a database."""
+    """The man page of a database: its name, the schema's module, the one-line summary and the description."""
 
     page: str
     module: str
@@ -95,14 +95,14 @@ def _table(name: str, table: type[Table], settings: dict[str, type[Settings]]) -
 
 
 def _options(column: str) -> Iterator[Part]:
-    """The DHCP options, from their declarations."""
+    """The entries for the DHCP options, if `column` is `DHCP_Options.options`."""
     for family, options in (("DHCPv4", DHCPV4_OPTIONS), ("DHCPv6", DHCPV6_OPTIONS)) if column == "DHCP_Options.options" else ():
         for name, option in sorted(options.items()):
             yield Entry(f"options:{name}", f"{family} option {option.code}.", option.kind, depth=1)
 
 
 def type_text(type_: Type) -> str:
-    """The type of a column, in words."""
+    """Describe a column's type in English, such as "set of string, at most 4"."""
     key = _atom_text(type_.key)
     if type_.value is not None:
         return f"pairs of {key} and {_atom_text(type_.value)}"

@@ -1,4 +1,4 @@
-"""A page as HTML, complete in one file; other pages are links."""
+"""Renders a page as a self-contained HTML file, with links to the other pages."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ h2 { border-bottom: 1px solid #ccc; margin-top: 2rem } nav { font-size: .9em }
 
 
 def write(page: Page, others: Collection[str]) -> str:
-    """The file's text; `others` are the pages that can be linked to, as `name.section`."""
+    """Render a page as HTML; `others` are the pages that can be linked to, as `name.section`."""
     title = f"{page.name}({page.section})"
     sections = [part.text for part in page.parts if isinstance(part, Heading) and part.level == 1]
     links = " · ".join(f'<a href="#{_anchor(text)}">{escape(text)}</a>' for text in sections)

@@ -14,7 +14,7 @@ from pyovn.northd.pipeline import Stage
 from pyovn.programs.manual.page import Entry, Example, Heading, Page, Paragraph, Part
 
 _SYNTAX_AND_MEANING = re.compile(r"((?:`[^`]*`|[^:`])*): (.*)")
-"""Terms in backquotes, with their meaning."""
+"""Splits an action's docstring into its syntax and its meaning, at the first colon outside backquotes."""
 
 PIPELINES = {"LS_IN": "Switch, ingress", "LS_OUT": "Switch, egress", "LR_IN": "Router, ingress", "LR_OUT": "Router, egress"}
 

@@ -7,7 +7,7 @@ from typing import NamedTuple, TypeAlias
 
 
 class Heading(NamedTuple):
-    """A section, or with `level` 2 a part of one."""
+    """A section heading, or with `level` 2 a subsection heading."""
 
     text: str
     level: int = 1
@@ -26,7 +26,7 @@ class Entry(NamedTuple):
     text: str
     note: str = ""
     depth: int = 0
-    """1 for a part of the previous entry."""
+    """The nesting level: 1 for an entry that is listed under the previous one."""
 
 
 class Example(NamedTuple):
@@ -39,7 +39,7 @@ Part: TypeAlias = Heading | Paragraph | Entry | Example
 
 
 class Page(NamedTuple):
-    """`name(section)`, as in `ovn-nb(5)`."""
+    """A man page, which other pages refer to as `name(section)`, such as `ovn-nb(5)`."""
 
     name: str
     section: int
