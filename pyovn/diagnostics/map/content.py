@@ -115,7 +115,9 @@ def _drawn(parts: Parts, picture: Picture, drawing: Drawing) -> Content:
 
 
 def _located(places: Iterable[Element]) -> Iterator[tuple[Problem, str]]:
-    """The problems of boxes and of their ports and rules, each with a box id. Hosts come first, so switches override them in a dict."""
+    """The problems of boxes and of their ports and rules, each with the box's id. Hosts come first, so that in a dict a port's problem ends
+    up at its switch.
+    """
     for place in sorted(places, key=lambda place: place.kind != "host"):
         found = (*place.problems, *(each for port in place.ports for each in port.problems))
         yield from ((problem, place.id) for problem in (*found, *(each for some in place.rules for each in some.problems)))
@@ -129,7 +131,7 @@ def _problems(places: Iterable[Element], problems: Iterable[Problem] | None = No
 
 
 def _port(port: ShownPort, asked: str) -> Content:
-    """A port for the page; `asked` is its name in a question."""
+    """The JSON object for a port. `asked` is the name by which a reachability question refers to it."""
     return {
         "name": port.name, "title": port.title, "ask": asked, "switch": port.switch, "state": port.state, "addresses": port.addresses,
     }  # fmt: skip

@@ -11,7 +11,7 @@ from urllib.parse import parse_qs, urlsplit
 import h11
 
 MAX_HEAD, MAX_WAITING = 16 * 1024, 64 * 1024
-"""The size limits for a request, and for the further requests that wait for its answer."""
+"""The maximum size in bytes of a request's header, and of the pipelined requests that wait behind it."""
 WORTH_PACKING = 1024
 
 
@@ -48,7 +48,6 @@ class Connection:
         self._takes_gzip = False
 
     def receive(self, data: bytes) -> None:
-        """Buffer bytes received from the client."""
         if data:
             self._h11.receive_data(data)
 
@@ -70,7 +69,7 @@ class Connection:
         return request
 
     def _skip_empty_lines(self) -> None:
-        """Drop empty lines before a request, as a server should (RFC 9112, section 2.2); h11 does not."""
+        """Drop empty lines before a request. RFC 9112, section 2.2, recommends this, but h11 does not do it."""
         if self._h11.their_state is h11.IDLE and (waiting := self._h11.trailing_data[0]).startswith((b"\r", b"\n")):
             self._h11 = _server()
             self.receive(waiting.lstrip(b"\r\n"))

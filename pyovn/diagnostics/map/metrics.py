@@ -21,7 +21,7 @@ Samples = Iterable[tuple[Labels, float]]
 
 
 class Metric(NamedTuple):
-    """A Prometheus metric with its samples."""
+    """A Prometheus metric family. `kind` is its type, `gauge` or `counter`."""
 
     name: str
     kind: str
@@ -33,17 +33,17 @@ TRAFFIC = {
     "rx_bytes": "receive_bytes", "tx_bytes": "transmit_bytes", "rx_packets": "receive_packets", "tx_packets": "transmit_packets",
     "rx_dropped": "receive_drop", "tx_dropped": "transmit_drop", "rx_errors": "receive_errs", "tx_errors": "transmit_errs",
 }  # fmt: skip
-"""Interface counters, with the node exporter's names for the same counters of kernel devices."""
+"""Maps each key of `Interface.statistics` to the name that Prometheus' node exporter uses for the same counter."""
 
 
 def metrics(stores: Mapping[str, Store], network: Picture) -> str:
     """All metrics. `stores` has the northbound, the southbound and this host's database, keyed by name."""
-    found = [connections({name: store.connected for name, store in stores.items()})]
+    families = [connections({name: store.connected for name, store in stores.items()})]
     readers = {"OVN_Northbound": _northbound, "OVN_Southbound": _southbound, "Open_vSwitch": _traffic}
     for name, store in stores.items():
-        found += readers[name](store) if store.synced else []
-    found += _network(network)
-    return exposition(found)
+        families += readers[name](store) if store.synced else []
+    families += _network(network)
+    return exposition(families)
 
 
 def _northbound(store: Store) -> Iterator[Metric]:

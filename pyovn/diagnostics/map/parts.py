@@ -12,11 +12,11 @@ from pyovn.diagnostics.picture.picture import Element, Picture, ShownPort
 OWNERS = ("project", "namespace")
 GROUPINGS = ("router", *OWNERS, "host")
 MAX_NEIGHBORS = 6
-"""A switch with more routers is shown without them."""
+"""A switch's routers are drawn beside it only if there are at most this many. The same limit applies to a router's shared neighbors."""
 
 
 class Group(NamedTuple):
-    """A part of the network."""
+    """The boxes that belong to one router, project, namespace or host."""
 
     id: str
     kind: str
@@ -27,7 +27,7 @@ class Group(NamedTuple):
 
 
 class Parts:
-    """The parts of one picture."""
+    """Indexes a picture by box, link and owner, and extracts the smaller pictures that the page shows."""
 
     def __init__(self, whole: Picture) -> None:
         self.whole = whole
@@ -44,7 +44,7 @@ class Parts:
         self._groups: dict[str, dict[str, Group]] = {}
 
     def word_for(self, port: ShownPort) -> str:
-        """The word that names only this port in a question."""
+        """The name by which a reachability question refers to this port: its title if that is unique, otherwise its logical port name."""
         return port.title if self._titles[port.title] == 1 else port.name
 
     def groupings(self) -> list[str]:
@@ -94,7 +94,7 @@ class Parts:
         return self.only(outside | shown, pinned)
 
     def only(self, shown: dict[str, Element], pinned: Iterable[str] = ()) -> Picture:
-        """The picture of some boxes, by their ids. Each says how many of its links are left out."""
+        """The picture of only the boxes in `shown`. Each box gets a note with the number of its links that are left out."""
         places = []
         for place in (shown[ref] for ref in self.places if ref in shown):
             hidden = sum(each.id not in shown for each in self._near[place.id])
@@ -103,13 +103,15 @@ class Parts:
         return Picture(tuple(places), links, self.whole.problems, frozenset(pinned))
 
     def path(self, way: Collection[str], ends: set[str], row: str) -> Picture:
-        """The boxes on a path and the switches of its ends. These ports and the deciding row are listed even among many others."""
-        found = [
+        """The picture of the boxes on a path and of its endpoints' switches. The endpoints and the deciding row are pinned, so they are
+        always listed.
+        """
+        endpoints = [
             (port, switch) for port, switch in self.ports
             if ends & {port.name, self.word_for(port), *((port.title, *port.addresses) if switch in way else ())}
         ]  # fmt: skip
-        refs = (*way, *(switch for _, switch in found))
-        return self.only({ref: self.places[ref] for ref in refs if ref in self.places}, (row, *(port.name for port, _ in found)))
+        refs = (*way, *(switch for _, switch in endpoints))
+        return self.only({ref: self.places[ref] for ref in refs if ref in self.places}, (row, *(port.name for port, _ in endpoints)))
 
 
 def alone(place: Element) -> Group:

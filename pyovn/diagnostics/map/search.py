@@ -14,7 +14,7 @@ MAX_LISTED = 200
 
 class _Entry(NamedTuple):
     text: str
-    """The searchable text."""
+    """The text that search words are matched against."""
     title: str
     detail: str
     places: list[str]
@@ -22,7 +22,7 @@ class _Entry(NamedTuple):
     view: dict[str, str]
     """The parameters of a view that shows the entry."""
     word: str = ""
-    """For a port, its name in a question."""
+    """For a port, the name by which a reachability question refers to it."""
     owners: tuple[str, ...] = ()
     """The projects, namespaces and hosts that the entry belongs to, as `KIND TITLE`."""
 

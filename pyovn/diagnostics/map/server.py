@@ -26,14 +26,14 @@ FIELDS = {
 """The header fields of every response."""
 
 MAX_STREAMS, IDLE_S = 200, 60.0
-"""The maximum number of clients, and the idle timeout."""
+"""The maximum number of clients, and the idle timeout in seconds."""
 
 NOT_FOUND = Response(b"There is no such page.\n", status=404)
 
 
 @dataclass(slots=True)
 class Stream:
-    """A client's connection."""
+    """A client's connection. `heard` is the time at which it last sent data."""
 
     heard: float
     connection: Connection = field(default_factory=Connection)
@@ -56,7 +56,7 @@ class Server(ABC):
     # The `Machine` interface
 
     def receive(self, port: int, data: Any, now: float) -> None:
-        """Handle bytes from a client."""
+        """Handle a new connection, a closed connection, or bytes from a client."""
         if isinstance(data, Opened):
             if len(self._streams) >= MAX_STREAMS:
                 self._effects.append((port, Close("there are too many connections")))
@@ -90,14 +90,14 @@ class Server(ABC):
         self._streams.pop(port, None)
         self._effects.append((port, Close(reason)))
 
-    # Requests
+    # Serving requests
 
     def _serve(self, port: int, stream: Stream) -> None:
         """Answer the requests that have arrived, one after the other."""
         try:
             while port in self._streams and (request := stream.connection.take_request()):
-                if said := self._refusal(request.headers):
-                    self._send(port, Response(f"{said}\n".encode(), status=403))
+                if reason := self._refusal(request.headers):
+                    self._send(port, Response(f"{reason}\n".encode(), status=403))
                 else:
                     self._answer(port, request)
         except BadRequest as error:

@@ -15,7 +15,7 @@ from pyovn.diagnostics.map.view import refusal
 JSON, SVG, EVENTS = "application/json", "image/svg+xml", "text/event-stream"
 
 LOOK_S, BEAT_S = 1.0, 20.0
-"""How often watchers are notified of changes, and how often they get a keepalive."""
+"""The seconds between checks for a changed picture, and between keepalives on an event stream."""
 
 Then = Callable[[bytes], None]
 Ask = Callable[[str, str, str, Then], bool]
@@ -23,10 +23,10 @@ Ask = Callable[[str, str, str, Then], bool]
 
 
 class Seen(Protocol):
-    """The data that the site shows."""
+    """The part of `View` that the site uses."""
 
     def look(self) -> int:
-        """The picture's version number."""
+        """Update the picture and return its version number."""
 
     def state(self, query: Mapping[str, str]) -> bytes:
         """The view of the page that the parameters choose, as JSON."""
@@ -48,7 +48,7 @@ class Site(Server):
         self._look_at = self._beat_at = 0.0
 
     def tick(self, now: float) -> None:
-        """Notify watchers of changes."""
+        """Send the picture's version to the event streams if it has changed or a keepalive is due, and disconnect idle clients."""
         self._watchers = {port: told for port, told in self._watchers.items() if port in self._streams}
         if self._watchers and now >= self._look_at:
             self._look_at = now + LOOK_S

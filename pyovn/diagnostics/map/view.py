@@ -15,12 +15,12 @@ from pyovn.northd.problems.finder import Finder
 from pyovn.ovsdb.store import Store
 
 PLACES = {"outside": "physical network", "switch": "switch", "router": "router"}
-"""The kinds of hops on a packet's path, with the picture's names for them."""
+"""Maps each kind of hop on a packet's path to the picture's kind of box."""
 KEPT_VIEWS = 16
 
 
 class View:
-    """The network of two databases; without a southbound database, there are no hosts."""
+    """The picture of the network in a northbound and a southbound database. Without a southbound database, there are no hosts."""
 
     def __init__(self, northbound: Store, southbound: Store | None, *, is_live: bool = True) -> None:
         self.picture = Picture((), ())
@@ -35,7 +35,7 @@ class View:
         self.show(northbound, southbound)
 
     def show(self, northbound: Store, southbound: Store | None) -> None:
-        """Switch to other databases."""
+        """Show the network of these databases from now on."""
         self.northbound, self.southbound = northbound, southbound
         self.stores = [store for store in (northbound, southbound) if store is not None]
         self._finder = Finder(*self.stores)
@@ -87,7 +87,7 @@ class View:
         }).encode()  # fmt: skip
 
     def _places(self, way: Sequence[Hop]) -> list[str]:
-        """The ids of the boxes on a path. Several switches or routers may have one name."""
+        """The ids of the boxes on a path. A hop's UUID is preferred to its name, because switches and routers may share a name."""
         named = {(str(place.kind), place.title): place.id for place in self.picture.places}
         return [ref for hop in way if (ref := hop.uuid or named.get((PLACES.get(hop.kind, ""), hop.name)))]
 

@@ -34,7 +34,7 @@ def _local_daemons(node: Node) -> list[str]:
 
 
 def _replies(node: Node, *words: str) -> dict[str, str]:
-    """The replies of the daemons that run and have a command."""
+    """The reply of each local daemon to a management command. Daemons that are down or lack the command are omitted."""
     replies = {}
     for daemon in _local_daemons(node):
         with suppress(CannotCheck):
@@ -43,7 +43,7 @@ def _replies(node: Node, *words: str) -> dict[str, str]:
 
 
 def daemons(node: Node) -> Iterator[Metric]:
-    """Whether the daemons answer, are responsive, and get their rows written."""
+    """For each daemon: whether it answers, its long main loop iterations, and the rows that a database refuses."""
     answering = _replies(node, "version")
     samples = [({"daemon": name}, int(name in answering)) for name in _local_daemons(node)]
     yield Metric("ovn_daemon_up", "gauge", "Whether the daemon answers.", samples)
@@ -54,7 +54,7 @@ def daemons(node: Node) -> Iterator[Metric]:
 
 
 def databases(node: Node) -> Iterator[Metric]:
-    """Whether the node's databases answer. A host does not connect to the southbound one: `controller` reports its connection."""
+    """Whether the node's databases answer. On a host, the southbound database is not queried; `controller` reports that connection."""
 
     def answers(database: str, table: str) -> bool:
         with suppress(CannotCheck):
@@ -67,19 +67,19 @@ def databases(node: Node) -> Iterator[Metric]:
 
 
 def certificates(node: Node) -> Iterator[Metric]:
-    """The ends of the certificates."""
+    """The expiry time of each certificate."""
     samples = [({"file": path}, end_s) for path, _, end_s in certificate_ends(node)]
     yield Metric("ovn_certificate_expiry_timestamp_seconds", "gauge", "When the certificate expires.", samples)
 
 
 def controller(node: Node) -> Iterator[Metric]:
-    """The connection of ovn-controller."""
+    """Whether ovn-controller is connected to the southbound database."""
     is_connected = node.system.ask("ovn-controller", "connection-status").strip() == "connected"
     yield Metric("ovn_controller_connected", "gauge", "Whether ovn-controller has its southbound database.", [({}, is_connected)])
 
 
 def datapath(node: Node) -> Iterator[Metric]:
-    """The lookups of packets."""
+    """Each datapath's hit, missed and lost packets, and its number of megaflows."""
     found = _DATAPATH.findall(node.system.ask("ovs-vswitchd", "dpctl/show"))
     for at, (name, kind, text) in enumerate(_OF_A_DATAPATH, 1):
         yield Metric(name, kind, text, [({"datapath": each[0]}, int(each[at])) for each in found])

@@ -17,11 +17,11 @@ from pyovn.schemas.sb_settings import FlowIds
 
 MAX_ACL_PRIORITY = 32767
 _REFUSING = re.compile(r"\b(?:drop;|drop \*/|(?:reject|tcp_reset|sctp_abort|icmp[46](?:_error)?) *\{)")
-"""Actions after which the packet itself goes no further, though it may be answered."""
+"""Matches the actions that drop the packet, with or without sending a reset or an ICMP error."""
 
 
 class TraceStep(NamedTuple):
-    """A logical flow that a packet has matched, and the switch or router, as `switch web`."""
+    """A logical flow that a packet has matched. `place` names its switch or router, as in `switch web`."""
 
     flow: sb.LogicalFlow
     place: str
@@ -41,7 +41,7 @@ def is_refusal(last: TraceStep) -> bool:
 
 
 def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
-    """The reason for a drop by the last of these flows."""
+    """The reason why the last logical flow in `passed` dropped the packet."""
     last = passed[-1]
     stage, flow = last.stage, last.flow
     if stage in (*ACL_EVAL, *ACL_ACTION):
@@ -73,19 +73,19 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
 def _by_acl(passed: Sequence[TraceStep]) -> Cause:
     """The cause of a drop in an ACL stage. The ACL's own flow is earlier in the trace, because it only stores a verdict."""
     last = passed[-1]
-    judge = next((each for each in reversed(passed) if each.stage in ACL_EVAL), last)
-    flow, direction = judge.flow, "from-lport" if last.flow.pipeline == "ingress" else "to-lport"
-    if not (is_refusal(judge) or any(f"{bit} = 1" in flow.actions for bit in (ACL_DROP, ACL_REJECT))) or judge.stage not in ACL_EVAL:
+    deciding = next((each for each in reversed(passed) if each.stage in ACL_EVAL), last)
+    flow, direction = deciding.flow, "from-lport" if last.flow.pipeline == "ingress" else "to-lport"
+    if not (is_refusal(deciding) or any(f"{bit} = 1" in flow.actions for bit in (ACL_DROP, ACL_REJECT))) or deciding.stage not in ACL_EVAL:
         return last.cause("acl-default", f"no {direction} ACL of {last.place} allows it, and default_acl_drop is set")
     if not 0 <= flow.priority - ABOVE_DEFAULTS <= MAX_ACL_PRIORITY:
-        return judge.cause("conntrack", f"conntrack of {last.place}: the packet is invalid, or an ACL has ended its connection")
+        return deciding.cause("conntrack", f"conntrack of {last.place}: the packet is invalid, or an ACL has ended its connection")
     group = re.search(r"@([\w.]+)", flow.match)
     whose = f"for port group {group[1]} on {last.place}" if group else f"of {last.place}"
-    return judge.cause("acl", f"ACL {direction} {flow.priority - ABOVE_DEFAULTS} {whose}")
+    return deciding.cause("acl", f"ACL {direction} {flow.priority - ABOVE_DEFAULTS} {whose}")
 
 
 def _balancer(db: Engine, packet: Sampled, last: TraceStep) -> str:
-    """The load balancer's name, if the host has its row."""
+    """The name of the load balancer for the packet's destination, or `for ADDRESS` if the host does not have its row."""
     vips = {packet.dst, f"[{packet.dst}]:{packet.dst_port}" if ":" in packet.dst else f"{packet.dst}:{packet.dst_port}"}
     rows = [row for ref in db.every(sb.LoadBalancer) if (row := db.get(sb.LoadBalancer, ref)) and not vips.isdisjoint(row.vips)]
     hint = FlowIds.stage_hint(last.flow.external_ids)

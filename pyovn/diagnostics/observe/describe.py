@@ -19,7 +19,7 @@ from pyovn.schemas.sb_settings import FlowIds
 
 MAX_COOKIES = 10_000
 _NEIGHBOR_DISCOVERY = range(130, 144)
-"""ICMPv6 types, with those of MLD."""
+"""The ICMPv6 types of neighbor discovery and MLD."""
 _ON_PURPOSE = ("acl", "acl-default", "port-security")
 
 

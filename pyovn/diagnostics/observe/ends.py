@@ -41,13 +41,13 @@ class Directory:
         return next((self._db.get(sb.PortBinding, ref) for ref in self._db.find(sb.PortBinding, "logical_port", name)), None)
 
     def behind(self, interface: str) -> sb.PortBinding | None:
-        """The logical port of one of the switch's interfaces, unless containers share it."""
+        """The logical port of an interface. None if it has none, or if nested containers share the interface."""
         rows = (self._db.get(vswitch.Interface, ref) for ref in self._db.find(vswitch.Interface, "name", interface))
         name = next((InterfaceIds.iface_id(row.external_ids) for row in rows if row is not None), None)
         return self.port(name) if name and not self._db.find(sb.PortBinding, "parent_port", name) else None
 
     def owner(self, address: str, near: sb.DatapathBinding | None) -> sb.PortBinding | None:
-        """The nearest port with an IP or Ethernet address."""
+        """The port that has an IP or Ethernet address, found by a breadth-first search from the datapath `near`."""
         datapaths: list[str] = [] if near is None else [near.uuid]
         seen = set(datapaths)
         for datapath in datapaths:
@@ -59,7 +59,7 @@ class Directory:
         return None
 
     def end(self, address: str, port: sb.PortBinding | None) -> End:
-        """An address with its port, if that is known."""
+        """The `End` for an address, with the names, switch and port groups of its port if that is known."""
         datapath = None if port is None else self._db.get(sb.DatapathBinding, port.datapath or "")
         if port is None or datapath is None:
             return End(address)

@@ -46,9 +46,9 @@ class End(Struct, frozen=True):
     switch: str = ""
     groups: tuple[str, ...] = ()
     names: tuple[str, ...] = ()
-    """The cloud system's names for the VM; the first one is shown."""
+    """The cloud management system's names for the VM. The first one is displayed."""
     switch_names: tuple[str, ...] = ()
-    """Both names of a Neutron network."""
+    """The switch's display name and its northbound name, which differ for a Neutron network."""
 
 
 class Cause(Struct, frozen=True):

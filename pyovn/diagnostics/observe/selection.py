@@ -14,14 +14,14 @@ ANY, INTERNET = "any", "internet"
 
 
 class Selection:
-    """Lists of senders and receivers, and traffic; raises `BadTraffic`."""
+    """Selects packets by comma-separated lists of senders and receivers, and by traffic. The constructor raises `BadTraffic`."""
 
     def __init__(self, senders: str, receivers: str, traffic: Sequence[str]) -> None:
         self._senders, self._receivers = senders.split(","), receivers.split(",")
         self._traffic = parse_traffic(traffic) if traffic else None
 
     def names(self) -> Iterator[str]:
-        """The words that must be the names of ports, switches or port groups."""
+        """The senders and receivers that are names of ports, switches or port groups, rather than addresses or keywords."""
         words = (word.removeprefix("-") for word in (*self._senders, *self._receivers))
         return (word for word in words if word not in (ANY, INTERNET) and _network(word) is None)
 
@@ -37,7 +37,7 @@ class Selection:
 
 
 def _is_among(end: End, words: Sequence[str]) -> bool:
-    """Whether the words select an endpoint. The last matching word decides, and a leading `-` excludes."""
+    """Whether a list of selectors includes an endpoint. The last matching selector decides, and a leading `-` excludes."""
     return next((not word.startswith("-") for word in reversed(words) if _means(word.removeprefix("-"), end)), False)
 
 

@@ -17,7 +17,7 @@ from pyovn.diagnostics.picture.picture import Element, Line, Link, Picture, limi
 from pyovn.diagnostics.picture.tree import Trees, trees
 
 WIDTH, MAX_WIDTH, GAP = 232, 900, 36
-"""The minimum and maximum width of a box, and the gap between boxes."""
+"""In pixels: the minimum and maximum width of a box, and the gap between boxes."""
 TITLE_LETTER, NAME_LETTER, NOTE_LETTER = 9.0, 7.6, 7.0
 """Upper bounds for the average character width in titles, names and notes."""
 TITLE_ROOM, LINE_ROOM, NOTE_ROOM = 64, 52, 24
@@ -25,7 +25,7 @@ TITLE_ROOM, LINE_ROOM, NOTE_ROOM = 64, 52, 24
 RULE_LETTERS = 30
 """The minimum number of characters that a box shows of a load balancer's backends."""
 HEAD, NOTE, LINE, FOOT = 30, 17, 22, 8
-"""The heights of a box's title, of a note, of a port, and of the space below."""
+"""In pixels: the heights of a box's title, of a note and of a port's line, and the padding at the bottom."""
 MARGIN, HEADING = 24, 44
 MIN_WIDTH, ASPECT = 5 * (WIDTH + GAP), 1.6
 """The width that a subtree's rectangle may always use, and the aspect ratio of larger rectangles."""
@@ -125,7 +125,7 @@ def _detail_letters(line: Line) -> int:
 
 
 def _room(blocks: Sequence[_Block]) -> int:
-    """How wide the rows of these rectangles should be."""
+    """The row width in pixels that packs these rectangles into roughly the aspect ratio `ASPECT`."""
     return max(MIN_WIDTH, int(sqrt(ASPECT * sum((block.width + GAP) * (block.height + GAP) for block in blocks))))
 
 

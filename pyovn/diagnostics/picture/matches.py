@@ -1,8 +1,8 @@
 """Shortens the matches of the ACLs in one box, so that each row shows the part in which it differs from the others.
 
-The matches of clouds begin alike, with long generated names. A match that is too long first has these names abbreviated. Then it loses
-terms, starting with those that most rows have, but none that it needs to differ from another row. If a single term is still too long, the
-text starts shortly before its first difference.
+Matches that a cloud management system writes often begin alike, with long generated names. In a match that is too long, these names are
+abbreviated first. Then terms are dropped, the most common ones first, except terms that distinguish it from another row. If a single
+term is still too long, the text starts shortly before its first difference.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _LONG_NAME = re.compile(r"[@$]\w{20,}")
 
 
 def shortened(matches: Sequence[str]) -> list[str]:
-    """A short text for each match."""
+    """The shortened form of each match, in the same order."""
     names = {name: f"{name[:10]}{GAP}{name[-4:]}" for match in matches for name in _LONG_NAME.findall(match)}
     uses = Counter(names.values())
     rows = [[_LONG_NAME.sub(lambda found: _name(found[0], names, uses), term) for term in _terms(match)] for match in matches]

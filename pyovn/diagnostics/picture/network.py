@@ -120,7 +120,7 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Itera
     ports = store.rows(nb.LogicalRouterPort)
     for row in sorted(store.rows(nb.LogicalRouter).values(), key=lambda row: (natural(title(row)), row.uuid)):
         held = [ports[ref] for ref in row.ports if ref in ports]
-        # A gateway router is bound with all its ports, a gateway port by its chassisredirect port.
+        # Check both names: all ports of a gateway router are bound to its host, but a distributed gateway port is bound as `cr-PORT`.
         gateways = dict.fromkeys(host for port in held if (host := hosts.of(f"cr-{port.name}") or hosts.of(port.name)))
         notes = [f"gateway on {host}" for host in gateways]
         notes += [f"{len(row.nat)} NAT rule{'s' if len(row.nat) > 1 else ''}"] if row.nat else []
@@ -131,7 +131,7 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules) -> Itera
 
 
 def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Problem]:
-    """The problems of a switch or router, and of its ports and rules."""
+    """The problems of a switch or router, and of the rows in its `OWNED` columns."""
     owned = (ref for column in OWNED for ref in getattr(row, column, ())) if faults else ()
     for ref in (row.uuid, *owned):
         yield from faults.get(ref, ())

@@ -60,7 +60,7 @@ class Element(NamedTuple):
     """A box of the picture."""
 
     id: str
-    """Unique in the picture: the row's uuid, or the name of a physical network."""
+    """An id that is unique in the picture: the row's UUID, or `network NAME` for a physical network."""
     kind: Kind
     title: str
     notes: tuple[str, ...] = ()
@@ -74,7 +74,7 @@ class Link(NamedTuple):
     """A connection between two places."""
 
     ends: tuple[str, str]
-    """The ids of the places."""
+    """The ids of the two boxes."""
     titles: tuple[str, ...] = ()
     """The ports and addresses at its ends; several links between two places are shown as one."""
 
@@ -98,9 +98,9 @@ class Line(NamedTuple):
     state: State | RuleKind
     problems: tuple[Problem, ...] = ()
     port: str = ""
-    """The port's name; empty for several ports."""
+    """The logical port's name; empty if the line summarizes several ports."""
     uuid: str = ""
-    """The row of an ACL or load balancer."""
+    """The UUID of the ACL or load balancer; empty for other lines."""
     brief: str = ""
     """For an ACL, the part of `detail` in which it differs from the other ACLs of the box."""
 
@@ -116,8 +116,9 @@ def limit_of(picture: Picture) -> int:
 
 
 def lines(place: Element, limit: int, pinned: Container[str] = ()) -> list[Line]:
-    """The lines of a box: its ports, load balancers and ACLs. Of more than `limit`, it names only those that are pinned or have
-    problems."""
+    """The lines of a box: its ports, load balancers and ACLs. If a kind has more than `limit` entries, only entries that are pinned or have
+    problems get their own line.
+    """
     return [*_ports(place, limit, pinned), *_rules(place, "load balancer", limit, pinned), *_rules(place, "ACL", limit, pinned)]
 
 

@@ -13,7 +13,7 @@ from pyovn.schemas import nb
 
 
 class Rules:
-    """The rules of one database; `faults` are problems by the uuid of their row."""
+    """Finds the ACLs and load balancers of each switch and router. `faults` maps a row's UUID to its problems."""
 
     def __init__(self, store: Store, faults: Mapping[str, Sequence[Problem]]) -> None:
         self._store, self._faults = store, faults

@@ -1,4 +1,4 @@
-"""The style sheets of this package."""
+"""Loads the style sheet of SVG pictures."""
 
 from __future__ import annotations
 

@@ -12,7 +12,7 @@ from pyovn.northd.flow import Problem
 
 BOLD, DIM, RED, YELLOW, END = "\x1b[1m", "\x1b[2m", "\x1b[31m", "\x1b[33m", "\x1b[0m"
 KINDS = {"physical network": "33", "switch": "34", "router": "35", "host": "32"}
-"""The color of each kind of place."""
+"""The ANSI color code for each kind of box."""
 
 
 def text(picture: Picture, *, color: bool = False) -> str:
@@ -39,7 +39,7 @@ def _plain(_: str, words: str) -> str:
 
 Paint = Callable[[str, str], str]
 Indent = tuple[str, str]
-"""The prefixes of the first line of a place, and of its other lines."""
+"""The prefix of a box's first line, and the prefix of its other lines."""
 
 
 def _tree(forest: Trees, limit: int, paint: Paint) -> Iterator[str]:

@@ -10,7 +10,7 @@ from pyovn.packet.address import format_ipv4, format_ipv6
 from pyovn.packet.address_list import IpAddress, parse_address_lists, parse_ip
 
 UNKNOWN_MAC = 0x0A0000000001
-"""A placeholder for a MAC address that is in no database."""
+"""A placeholder for a MAC address that no database row provides."""
 
 
 class PortAddress(Value, frozen=True):

@@ -36,7 +36,7 @@ def vips_of(network: ReadNetwork, balancer: Row) -> Iterator[tuple[str, str]]:
 @remembered
 def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, int]:
     """The `hairpin_snat_ip` for each VIP of a switch that has one."""
-    northbound, found = network.northbound, dict[int, int]()
+    northbound, sources_by_vip = network.northbound, dict[int, int]()
     owner = network.datapath(switch).northbound
     rows = northbound.where("Logical_Switch", "_uuid", owner, columns="load_balancer load_balancer_group") if owner else []
     groups = northbound.among("Load_Balancer_Group", "_uuid", [uuid for row in rows for uuid in as_list(row["load_balancer_group"])])
@@ -45,5 +45,5 @@ def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, 
         sources = filter(None, map(parse_address, LoadBalancerOptions.hairpin_snat_ip(balancer["options"]).split()))
         if source := next((each for each in sources if each.ipv6 == ipv6), None):
             vips = (parse_address(without_port(vip)) for vip, _ in vips_of(network, balancer))
-            found |= {vip.ip: source.ip for vip in vips if vip and vip.ipv6 == ipv6}
-    return found
+            sources_by_vip |= {vip.ip: source.ip for vip in vips if vip and vip.ipv6 == ipv6}
+    return sources_by_vip

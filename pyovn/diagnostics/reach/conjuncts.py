@@ -11,7 +11,7 @@ from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 _STRUCTURE = re.compile(r'"(?:[^"\\]|\\.)*"|[()]|&&|\|\||/[/*]')
 _IN_GROUP = re.compile(r"(in|out)port == @([A-Za-z_][\w.]*)")
 KEPT = 1 << 15
-"""The size of the caches that are keyed by the text of matches or actions."""
+"""The maximum number of entries in each cache that is keyed by the text of a match or of actions."""
 
 
 def conjuncts(match: str) -> Iterator[str]:

@@ -11,7 +11,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ICMP, ICMPV6
 
 NEW, ESTABLISHED, REPLY, INVALID, TRACKED, SNAT, DNAT = 0x01, 0x02, 0x08, 0x10, 0x20, 0x40, 0x80
-"""Bits of ct_state."""
+"""The flag bits of `ct_state`."""
 ANSWERS = {ICMP: (8, 0), ICMPV6: (128, 129)}
 """The ICMP types of an echo request and its reply, by protocol."""
 
@@ -21,7 +21,7 @@ _SLOTS = (slot.NW_PROTO, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST,
 ORIGINAL = (
     slot.CT_NW_PROTO, slot.CT_NW_SRC, slot.CT_NW_DST, slot.CT_IPV6_SRC, slot.CT_IPV6_DST, slot.CT_TP_SRC, slot.CT_TP_DST,
 )  # fmt: skip
-"""The slots that hold the connection's original tuple, in the same order."""
+"""The slots that hold the connection's original tuple, in the order of `Ends`."""
 CT_SLOTS = (slot.CT_STATE, slot.CT_ZONE, slot.CT_MARK, slot.CT_LABEL, *ORIGINAL)
 """The slots that `ct_clear` resets."""
 
@@ -35,9 +35,9 @@ class CommittedConnection(NamedTuple):
 
     zone: Zone
     sent: Ends
-    """The tuple of the first packet, before NAT."""
+    """The connection tuple of the first packet, before NAT."""
     answer: Ends
-    """The tuple that replies will have when they arrive."""
+    """The connection tuple that replies have when they arrive in this zone."""
     mark: Bits = 0
     label: Bits = 0
     is_answered: bool = False

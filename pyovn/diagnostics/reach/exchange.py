@@ -29,11 +29,11 @@ _SYN, _SYN_ACK = (bits_of(Tabulated(PROTOCOL, 12, dict.fromkeys(range(256), 0) |
 
 
 class Sending(Value, frozen=True):
-    """Packets that were sent to one next hop, with the result."""
+    """Packets that were sent to one next hop, with their walk and the subsets that arrived."""
 
     packets: PacketSet
     next_hop: Bits | None = None
-    """The receiver's address or a router's; None if the sender has no router."""
+    """The address of the receiver or of a router; None if the sender has no router."""
     walk: SetWalk | None = None
     """The packets' walk, or that of the ARP request if the next hop did not answer."""
     arrivals: tuple[PacketSet, ...] = ()
@@ -41,7 +41,7 @@ class Sending(Value, frozen=True):
 
 
 def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
-    """Send the first packets of connections. The senders are on one switch."""
+    """Send the first packet of each connection in `traffic`. All senders must be on the same switch."""
     sender, target = context.sender, context.receiver
     port, boxes = next(iter(sender.members.values())).port, [(sender.everybody, target.everybody, *box[PROTOCOL:]) for box in traffic]
     assert port is not None
@@ -57,7 +57,7 @@ def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
 
 
 def replies(context: WalkContext, arrival: PacketSet) -> Iterator[Sending]:
-    """Reply to packets that have arrived."""
+    """Send the receiver's replies to the packets in `arrival`."""
     port = arrival.fields[OUTPORT]
     host = ANY_HOST if _kind(context, port) == "localnet" else arrival.fields[HOST]
     packets = entering(arrival.datapath, port, host, arrival.boxes)
@@ -96,7 +96,7 @@ def _with_headers(packets: PacketSet, mac: Bits, flags: Bits, *, ipv6: bool) -> 
 
 
 def _kind(context: WalkContext, number: Bits) -> str:
-    """The type of a port."""
+    """The type of the port with this number; empty if the port is unknown or the number is symbolic."""
     port = context.network.port_at(number) if isinstance(number, int) else None
     return port.kind if port else ""
 
@@ -117,10 +117,10 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
     elif port and _is_bystander(context, port, last):
         anywhere = output.owned(context, port, last.copy(anywhere))[0]
     elif port and (port.kind in OUTWARD or "unknown" in port.addresses) and last.destination == sent.destination:
-        # No machine has the address of a router, a NAT rule or a load balancer.
+        # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
         anywhere = divide(anywhere, TARGET, target.virtual)[1]
     elif port and port.kind in PHYSICAL:
-        # A backend or NAT rule has the address of a VM, but a route or policy has sent the packet outside.
+        # Exclude packets for a VM's address: a load balancer or NAT rule chose the VM, but a route or policy has sent them outside.
         anywhere = within(last.destination, vm_addresses(context.network, last.ipv6), anywhere)[1]
     return equal(outport, target.port, boxes)[0] + anywhere
 
@@ -136,7 +136,7 @@ def _is_bystander(context: WalkContext, port: LogicalPort, last: PacketSet) -> b
 def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
     """Send packets directly if their receiver is in the sender's subnet. Otherwise try each router of the subnet until they arrive."""
     routers = [address for _, address in context.network.routers(packets.datapath.uuid) if address.ipv6 == packets.ipv6]
-    # A VM uses the routers of its own subnet. An external router can use any.
+    # A VM can use only the routers in its own subnet, whereas an external router can use every router on the switch.
     forwards = _kind(context, packets.fields[INPORT]) in OUTWARD
     routed, alone = (packets.boxes, []) if forwards and routers else _within(packets.source, routers, packets.boxes)
     if context.answering and routers and alone:
@@ -163,7 +163,9 @@ def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet
 
 
 def _from_internet(context: WalkContext, packets: PacketSet, routers: list[PortAddress]) -> list[Box]:
-    """The packets of `internet`, and the replies of public addresses beyond the physical network."""
+    """The packets that come from the internet: requests from the `internet` endpoint, and replies from public addresses beyond the physical
+    network.
+    """
     if context.answering:
         return _within(packets.source, [*PRIVATE, *routers], packets.boxes)[1]
     return divide(packets.boxes, context.sender.dimension, context.sender.internet)[0]

@@ -24,7 +24,9 @@ _COMPARISON = re.compile(
     rf' == (?:"([^"]+)"|({_OCTET}(?:\.{_OCTET}){{3}}|(?:[0-9a-f]{{2}}:){{5}}[0-9a-f]{{2}})|\{{?([0-9a-f:./]+(?:, [0-9a-f:./]+)*)\}}?)'
     r"(?= &&|\)|$)"
 )
-"""Groups: the field, and then a port name, an address in canonical form, or a list of addresses and prefixes that must be parsed."""
+"""Matches a comparison that can be indexed. Its groups are the field, and then a port name, an address in canonical form, or a list of
+addresses and prefixes that must be parsed.
+"""
 _ODD_NAME = re.compile(r'"(?![ ,)}]|$)[^"]*[&()]')
 _NEGATION = re.compile(r"![\s(]")
 _INNERMOST = re.compile(r"\([^()]*\)")
@@ -71,7 +73,7 @@ def _networks(field: str, text: str, ipv6: bool) -> tuple[tuple[str, int, str], 
 
 
 class FlowIndex:
-    """Flows of one table by uuid."""
+    """The flows of one table by UUID, with an index by the address or port that each flow requires."""
 
     __slots__ = ("_filed", "_sorted", "flows", "top")
 

@@ -45,7 +45,7 @@ class PossibleFlows(NamedTuple):
     flows: list[Row]
     """The unindexed flows that the packets may match, by precedence."""
     loads: tuple[Term, ...] | None
-    """The register writes of the first flow, if all packets match it and it does nothing else."""
+    """The register writes of the first flow, if all packets match that flow and it only sets registers; otherwise None."""
     by_group: dict[int, dict[str, list[Row]]]
     """Further flows, which apply only to members of a port group. Keyed by the slot of the port field, then by group name."""
 
@@ -109,16 +109,16 @@ class LogicalTables:
     def __init__(self, southbound: FetchedRows, kept: RowListCache) -> None:
         self._southbound, self._kept = southbound, kept
         self._flows: dict[str, dict[TableId, FlowIndex]] = {}
-        """Keyed by datapath or datapath group."""
+        """The flow indexes of each datapath or datapath group, by table."""
         self._owners: dict[str, set[str]] = {}
         self._parts: dict[str, dict[TableId, list[FlowIndex]]] = {}
-        """`_owners` and `_parts` are keyed by datapath."""
+        """For each datapath, `_owners` has the datapath itself and its groups, and `_parts` has their flow indexes by table."""
         self._tables: dict[tuple[str, TableId], LogicalTable] = {}
         self._shared: dict[frozenset[FlowIndex], LogicalTable] = {}
         """The tables, keyed by their flow indexes, so that switches with equal flows share one table."""
 
     def table(self, place: tuple[str, TableId]) -> LogicalTable:
-        """One table of a datapath."""
+        """The table for a (datapath, table id) pair. Its flows are fetched on first use."""
         found = self._tables.get(place)
         if found is None:
             parts = (self._parts.get(place[0]) or self._parts_of(place[0])).get(place[1], [])

@@ -24,7 +24,7 @@ FIRST, LATER, REASSEMBLES = slot.FRAG_ANY, slot.FRAG_ANY | slot.FRAG_LATER, 4
 _FRAGMENTS = (0, FIRST, LATER, FIRST | REASSEMBLES, LATER | REASSEMBLES)
 AS_SENT = bits_of(Tabulated(FRAGMENT, 2, {each: each & ~REASSEMBLES for each in _FRAGMENTS}))
 AS_TRACKED = bits_of(Tabulated(FRAGMENT, 2, {each: 0 if each & REASSEMBLES else each for each in _FRAGMENTS}))
-"""The value of `ip.frag` on the wire, and after conntrack."""
+"""The value of `ip.frag` on the wire (`AS_SENT`), and after conntrack (`AS_TRACKED`)."""
 VALID, INVALID = 1, 2
 """The one-element sets of the `VALIDITY` dimension."""
 
@@ -39,7 +39,7 @@ _EXTENSIONS = sum(1 << number for number in (0, 43, 44, 51, 60))
 ANY_MAC, UNICAST = matching(0, 0, 48), matching(0, 1 << 40, 48)
 ANY_ADDRESS = {False: matching(0, 0, 32), True: matching(0, 0, 128)}
 MULTICAST = {False: RangeSet.of([(0xE0000000, 0xEFFFFFFF), (0xFFFFFFFF, 0xFFFFFFFF)]), True: matching(0xFF << 120, 0xFF << 120, 128)}
-"""Keyed by whether the addresses are IPv6. IPv4 includes the limited broadcast address."""
+"""The multicast addresses, keyed by whether they are IPv6. For IPv4, they include the limited broadcast address."""
 _ZERO = exactly([0])
 _TAGS = _ZERO | matching(slot.VLAN_PRESENT, slot.VLAN_PRESENT, 16)
 
@@ -78,7 +78,7 @@ def all_packets(*, ipv6: bool) -> list[Box]:
 
 
 def restricted(boxes: list[Box], allowed: dict[int, object]) -> list[Box]:
-    """The packets that have allowed values in some dimensions."""
+    """Restrict `boxes` to the values that `allowed` gives for some dimensions."""
     for dimension, values in allowed.items():
         boxes = divide(boxes, dimension, values)[0]
     return boxes
@@ -96,7 +96,7 @@ def opening(boxes: list[Box], *, ipv6: bool) -> Iterator[Box]:
 
 
 def well_behaved(boxes: list[Box], *, ipv6: bool) -> list[Box]:
-    """The packets with which unprivileged programs open connections."""
+    """The subset of `boxes` that an unprivileged program can send to open a connection."""
     usual = {VLAN: _ZERO, TOS: ONLY_ZERO, TTL: 1 << USUAL_TTL, FRAGMENT: ONLY_ZERO, VALIDITY: VALID, TCP_FLAGS: ONLY_ZERO | 1 << SYN}
     found = restricted(list(opening(boxes, ipv6=ipv6)), usual | {ETH_DST: UNICAST})
     ported, others = divide(found, PROTOCOL, 1 << TCP | 1 << UDP | 1 << SCTP)

@@ -1,4 +1,4 @@
-"""Which switches and routers are linked to each other."""
+"""The graph of links between switches and routers."""
 
 from __future__ import annotations
 

@@ -82,12 +82,14 @@ CHECKS: dict[str, Callable[[SetWalk, PacketSet], Divided]] = {
     "chk_lb_hairpin": _to_own_backend,
     "chk_lb_hairpin_reply": _from_own_backend,
 }
-"""Each function splits packets by whether its check returns 1. The other checks concern earlier connections, so they return 0."""
+"""Maps each modeled check to a function that splits packets by whether it returns 1. The other checks concern earlier connections, so they
+return 0.
+"""
 
 
 @effect(checks.Check)
 def check(walk: SetWalk, packets: PacketSet, action: checks.Check) -> Sequence[PacketSet] | None:
-    """`R = check_in_port_sec();` and the like."""
+    """Run an action such as `R = check_in_port_sec();`, splitting the packets by its result."""
     target, (boxes, others) = subfield_of(action.target), CHECKS[action.keyword](walk, packets) if action.keyword in CHECKS else ([], [])
     write(packets.fields, target, 0)
     if not boxes:

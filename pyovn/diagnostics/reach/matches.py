@@ -28,7 +28,7 @@ from pyovn.logical.tables import Pipeline
 _IN_SET = re.compile(r"ip([46])\.(src|dst) == \$([A-Za-z_][\w.]*)")
 _SET = re.compile(r"([$@])([A-Za-z_][\w.]*)")
 _IN_LABEL = re.compile(r"\bct_label\.(blocked|natted|skip_snat|force_snat|ecmp_reply_port)\b")
-"""Bits that releases up to 24.03 may keep in a connection's label, and later ones keep in its mark."""
+"""Matches the bits that releases up to 24.03 may keep in `ct_label`, and that later releases keep in `ct_mark`."""
 
 
 @lru_cache(maxsize=KEPT)
@@ -92,7 +92,7 @@ def _ports_for_host(network: ReadNetwork, group: Row, host: int) -> list[str]:
 
 
 def groups_of(network: ReadNetwork, packets: PacketSet, at: int, names: Collection[str]) -> Collection[str]:
-    """Of these port groups, those that contain a port that the packets have in a slot. Returns all if the packets have many ports."""
+    """The port groups in `names` that contain a port that the packets have in slot `at`. If the packets have many ports, all of `names`."""
     ports = few_numbers(packets.fields[at], packets.boxes, len(names) // 2)
     if ports is None:
         return names

@@ -13,7 +13,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 T = TypeVar("T")
 WORTH_KEEPING = 50
 KEPT_ROWS = 60_000
-"""Enough for the flows of a large router and a few switches."""
+"""The capacity of a `RowListCache`, in rows: enough for the flows of a large router and a few switches."""
 
 
 class ResultCache:
@@ -43,7 +43,7 @@ class ResultCache:
             self.current = outer
 
     def forget(self, keys: Iterable[Hashable]) -> None:
-        """Drop these results, and all that were computed from them."""
+        """Drop the results with these keys, and every result that was computed from them."""
         left = list(keys)
         while left:
             key = left.pop()
@@ -89,9 +89,9 @@ class RowListCache:
         if len(rows) < WORTH_KEEPING:
             return make()
         old, kept = self._made.pop(key, ((), None))
-        made: T = kept if kept is not None and (old is rows or old == rows) else make()
-        self._made[key] = rows, made
+        value: T = kept if kept is not None and (old is rows or old == rows) else make()
+        self._made[key] = rows, value
         self._room += len(old) - len(rows)
         while self._room < 0:
             self._room += len(self._made.pop(next(iter(self._made)))[0])
-        return made
+        return value

@@ -51,7 +51,7 @@ class Resolution:
         self.left = asker.boxes
         """The packets whose next hop is unresolved."""
         self.found: list[tuple[Bits, list[Box], tuple[tuple[Bits, str], ...]]] = []
-        """For the other packets: the MAC address, the packets, and the assumptions that were needed."""
+        """The resolved packets, as tuples of the next hop's MAC address, the packets, and the assumptions that were needed."""
         self.request = _request(asker, target)
         self.walk = SetWalk(context, [self.request], self._port)
         """The walk of the request, or of the last reply."""
@@ -72,8 +72,9 @@ class Resolution:
             yield ready
 
     def _take_replies(self, assumed: tuple[tuple[Bits, str], ...], *, is_watched: bool) -> None:
-        """Record the replies that have reached the requesting port. The first reply wins, but a watched port is assumed able to be
-        first."""
+        """Record the replies that have reached the requesting port. The first reply wins, except that a watched port's reply always counts,
+        because it might arrive first.
+        """
         for packets in filter(_is_reply, self.walk.delivered):
             boxes = equal(packets.fields[OUTPORT], self._port, packets.boxes)[0]
             if self._gateway > NO_HOST and packets.fields[HOST] not in (ANY_HOST, NO_HOST):
@@ -100,7 +101,7 @@ class Resolution:
                 # On a provider network, addresses without an owner are external, even if the physical network is unreachable.
                 may_be_inside = self._scene.watched or not self._scene.network.localnets(port.datapath)
                 if port.kind in PHYSICAL or ("unknown" in port.addresses and (may_be_inside or port.kind not in MACHINES)):
-                    # No machine has the address of a router, a NAT rule or a load balancer.
+                    # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
                     inside = equal(receiver.ip, self._target, divide(others, receiver.dimension, receiver.virtual)[0])[0] + answered
                     others = subtract(others, inside) if inside else others
                     candidates.append((1 if port.kind in PHYSICAL else 2, there.copy(others), ((self._target, port.name),)))
@@ -117,7 +118,7 @@ class Resolution:
 
 
 def _at_parent(context: WalkContext, port: LogicalPort, received: PacketSet) -> PacketSet:
-    """A request for the address of a virtual port is answered by the VM that has claimed it, with its own MAC address."""
+    """Redirect a request for a virtual port's address to the VM that has claimed the port, which answers with its own MAC address."""
     row = context.network.southbound.one("Port_Binding", "logical_port", port.name) if port.kind == "virtual" else None
     if row and (parent := context.network.port(only(row["virtual_parent"]) or "")):
         received.fields[OUTPORT] = context.network.port_number(parent.name)
@@ -130,8 +131,8 @@ def _request(asker: PacketSet, target: Bits) -> PacketSet:
     fields, request.hops = request.fields, asker.hops
     fields[slot.ETH_SRC] = fields[slot.ARP_SHA] = asker.fields[slot.ETH_SRC]
     if asker.ipv6:
-        # Solicit a freely chosen target by unicast, which routers and VMs also answer. Its low 24 bits alone are not a short list of
-        # ranges.
+        # Solicit a freely chosen target by unicast, which routers and VMs also answer. The solicited-node address would need the target's
+        # low 24 bits, and these cannot be expressed as a short list of ranges.
         low = 0 if is_chosen(target) else cut(target, 0, 24), 24
         fields[slot.ETH_DST], fields[slot.ETH_TYPE], fields[slot.NW_TTL] = join((low, (GROUPS, 24))), ETH_IPV6, 255
         fields[slot.NW_PROTO], fields[slot.TP_SRC], fields[slot.ND_TARGET] = ICMPV6, SOLICIT, target
@@ -160,8 +161,9 @@ def _is_reply(packets: PacketSet) -> bool:
 
 @effect(Nested)
 def replace(walk: SetWalk, packets: PacketSet, action: Nested) -> Sequence[PacketSet]:
-    """`nd_na { … };` answers a solicitation. Other nested actions reject the packet or request an unresolved next hop, so the packet is
-    lost."""
+    """Run an action with a nested block. `nd_na { … };` answers a solicitation. The other actions reject the packet or request an
+    unresolved next hop, so the packet is lost.
+    """
     if action.keyword in ("nd_na", "nd_na_router"):
         _turn(packets, packets.fields[slot.ETH_DST])
         walk.act(packets, action.actions)
@@ -200,7 +202,9 @@ def get_mac(walk: SetWalk, packets: PacketSet, action: neighbors.GetMac) -> Sequ
 
 
 def _asker(context: WalkContext, waiting: PacketSet, side: LogicalPort, source: PortAddress, host: int) -> PacketSet:
-    """The source of a router's ARP request on a switch. Without `host`, it is sent on the host of the waiting packets."""
+    """The packet set from which a router's ARP request on a switch is built. If `host` is `ANY_HOST`, the request is sent on the host of
+    the waiting packets.
+    """
     network = context.network
     asker = entering(network.datapath(side.datapath), network.port_number(side.name), host or waiting.fields[HOST], waiting.boxes)
     asker.fields[slot.ETH_SRC], asker.fields[slot.ETH_TYPE], asker.hops = source.mac, ETH_IPV6 if source.ipv6 else 0, waiting.hops + 1

@@ -39,7 +39,7 @@ class Numbering:
         self._numbers = {name: number for number, name in enumerate(first)}
 
     def __call__(self, name: str) -> int:
-        """The number of a name."""
+        """The number of `name`, which is assigned now if the name is new."""
         number = self._numbers.setdefault(name, len(self.names))
         if number == len(self.names):
             self.names.append(name)
@@ -47,7 +47,9 @@ class Numbering:
 
 
 class ReadNetwork:
-    """A view of both databases. It numbers ports, multicast groups and chassis globally, not for each datapath."""
+    """A lazily fetched view of the northbound and southbound databases. It numbers ports, multicast groups and chassis globally rather than
+    per datapath.
+    """
 
     def __init__(self, northbound: Fetch, southbound: Fetch, *, watching: bool = False, indexes: RowListCache | None = None) -> None:
         self.memory = ResultCache(watching=watching)
@@ -80,7 +82,7 @@ class ReadNetwork:
 
     @remembered
     def switches(self) -> list[Datapath]:
-        """All switches, by name."""
+        """All switches, sorted by name."""
         rows = self.southbound.where("Datapath_Binding")
         self.southbound.note("Datapath_Binding", "_uuid", rows)
         return sorted((each for row in rows if not (each := self.datapath(row["_uuid"])).is_router), key=lambda each: each.name)
@@ -106,7 +108,7 @@ class ReadNetwork:
 
     @remembered
     def ports(self, datapath: str) -> list[LogicalPort]:
-        """The ports of a datapath, by name."""
+        """The ports of a datapath, sorted by name."""
         rows = self.southbound.where("Port_Binding", "datapath", datapath)
         self.southbound.note("Port_Binding", "logical_port", rows)
         dynamic = [row["logical_port"] for row in rows if is_dynamic(row)]
@@ -171,14 +173,14 @@ class ReadNetwork:
             return False
         return any(TRANSLATED in row["tags"] for row in self.southbound.where("Logical_Flow", "_uuid", flow["_uuid"], columns="tags"))
 
-    # Hosts
+    # Chassis and their tunnels
 
     def host_of(self, port: LogicalPort) -> int:
         """The chassis where packets enter and leave by a port."""
         return ANY_HOST if port.kind in EVERYWHERE else self.host_number(port.chassis)
 
     def chassis(self, host: int) -> Row | None:
-        """The row of a chassis."""
+        """The Chassis row for a host number; None for `ANY_HOST` and `NO_HOST`."""
         return self.southbound.row("Chassis", self.host_number.names[host]) if host > NO_HOST else None
 
     @remembered
@@ -195,7 +197,6 @@ class ReadNetwork:
         return [row["variables"] for row in sorted(rows, key=lambda row: row["chassis"])] or [{}]
 
     def encapsulations(self, chassis: Row) -> list[Row]:
-        """The `Encap` rows of a chassis."""
         return self.southbound.among("Encap", "_uuid", as_list(chassis["encaps"]))
 
     def tunnel_types(self, chassis: Row) -> set[str]:

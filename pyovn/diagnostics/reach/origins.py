@@ -17,15 +17,15 @@ class BitSource:
         self.dimension, self.bits = dimension, bits
 
     def at(self, element: int) -> int:
-        """The bits for one element of the dimension."""
+        """The value that this source has for one element of the dimension."""
         return element
 
     def having(self, value: int, mask: int) -> int | RangeSet:
-        """The elements that have these bits."""
+        """The set of elements whose value equals `value` under `mask`."""
         return _numbers_with(value, mask, self.bits)
 
     def within(self, ranges: Sequence[Range]) -> int | RangeSet:
-        """The elements whose bits are a number in one of the ranges."""
+        """The set of elements whose value is in one of the ranges."""
         return numbers(ranges)
 
 
@@ -70,7 +70,8 @@ class Tabulated(BitSource):
 
     def within(self, ranges: Sequence[Range]) -> int:
         if id(ranges) not in self._within:
-            # Address sets are too long to hash on each call. Keeping a reference ensures that the id is not reused.
+            # Cache by identity, because address sets are too long to hash on each call. Keeping a reference ensures that the id is not
+            # reused.
             self._within[id(ranges)] = ranges, self._find(ranges)
         return self._within[id(ranges)][1]
 

@@ -52,7 +52,7 @@ def mirror(walk: SetWalk, packets: PacketSet, action: flow.Mirror) -> None:
 
 
 def alternatives(packets: PacketSet, count: int) -> Iterator[PacketSet]:
-    """One copy for each of several alternatives, among which a hash chooses for each connection."""
+    """One copy of the packets for each of `count` alternatives, such as ECMP routes, among which the switch would choose by a hash."""
     for choice in range(count):
         further = packets.onward()
         further.choices += (choice,) if count > 1 else ()
@@ -88,7 +88,7 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         if name != port.name and PortOptions.redirect_type(port.options) == "bridged":
             _bridge(walk, packets, network.port(name), network.host_of(port))
         if context.watched and name in context.watched and network.host_of(port) == NO_HOST and packets.fields[HOST] != ANY_HOST:
-            # The port may be bound to any host, so its packets may also take the physical network.
+            # An unbound port may later be bound to any host, so also follow its packets through the physical network.
             for localnet in network.localnets(packets.datapath.uuid)[:1]:
                 _to_egress(walk, packets.copy(), network.port_number(localnet.name), ANY_HOST)
         _to_port(walk, packets, network.port_number(name), network.host_of(port), is_redirected=name != port.name)
@@ -101,7 +101,7 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         if boxes:
             member = symbolic(network.port_number(port.name), context.receiver.port, boxes)
             further, host = packets.copy(boxes), network.host_of(port) if isinstance(member, int) else context.receiver.host
-            # The localnet port is in the multicast group too, and carries the copies for other hosts.
+            # Skip the copies for other hosts, because the localnet port is in the multicast group too and carries them.
             further.boxes = subtract(boxes, (box for _, some in by_localnet(network, further, member, host) for box in some))
             _to_egress(walk, further, member, host)
 

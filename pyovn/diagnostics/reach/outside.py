@@ -24,7 +24,7 @@ PUBLIC = {ipv6: ANY_ADDRESS[ipv6] - subnets([*PRIVATE, *map(parse_address, NO_UN
 
 @remembered
 def physical_ports(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
-    """The ports to physical networks by datapath."""
+    """The ports that lead to physical networks, keyed by datapath."""
     rows = network.southbound.among("Port_Binding", "type", PHYSICAL)
     network.southbound.note("Port_Binding", "logical_port", rows)
     by_datapath: dict[str, list[LogicalPort]] = {}
@@ -35,6 +35,8 @@ def physical_ports(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
 
 @remembered
 def routed_to(network: ReadNetwork, switch: str, ipv6: bool) -> RangeSet:
-    """The destinations that routers outside may send to a switch: its own subnets, and public addresses."""
+    """The destinations that external routers may send to a switch: its own subnets, and public addresses. Without a router, any unicast
+    address.
+    """
     own = [address for _, address in network.routers(switch)]
     return PUBLIC[ipv6] | subnets(own, ipv6=ipv6) if own else ANY_ADDRESS[ipv6] - MULTICAST[ipv6]

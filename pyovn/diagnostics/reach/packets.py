@@ -13,8 +13,9 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV6
 
 Trail: TypeAlias = "tuple[Trail, Datapath, Row, list[Bits]] | None"
-"""A linked list of visited tables: the earlier ones, then the datapath, the matching flow, and the fields before its actions. If no flow
-matched, the flow has only the `_uuid` of some flow of the table."""
+"""A linked list of visited tables. Each node holds the previous node, the datapath, the matching flow, and the fields before its actions.
+If no flow matched, the flow is a stub with only the `_uuid` of some flow of that table.
+"""
 
 
 class PacketSet:
@@ -45,11 +46,11 @@ class PacketSet:
 
     def copy(self, boxes: list[Box] | None = None) -> PacketSet:
         """A copy of all or some of the packets, with its own fields."""
-        made = PacketSet(self.datapath, self.fields.copy(), self.boxes if boxes is None else boxes)
-        made.pipeline, made.table, made.hops, made.connections = self.pipeline, self.table, self.hops, self.connections
-        made.stack, made.choices, made.assumed, made.trail = self.stack, self.choices, self.assumed, self.trail
-        made.doubt = self.doubt
-        return made
+        duplicate = PacketSet(self.datapath, self.fields.copy(), self.boxes if boxes is None else boxes)
+        duplicate.pipeline, duplicate.table, duplicate.hops, duplicate.connections = self.pipeline, self.table, self.hops, self.connections
+        duplicate.stack, duplicate.choices, duplicate.assumed, duplicate.trail = self.stack, self.choices, self.assumed, self.trail
+        duplicate.doubt = self.doubt
+        return duplicate
 
     def onward(self) -> PacketSet:
         """A copy that is forwarded instead of these packets."""
@@ -57,7 +58,7 @@ class PacketSet:
         return self.copy()
 
     def as_tracked(self) -> PacketSet:
-        """The packets with their destination port from before load balancing."""
+        """The packets with the destination port that they had before load balancing."""
         first = self.fields[slot.CT_TP_DST]
         if not first or first == self.fields[slot.TP_DST]:
             return self
@@ -66,7 +67,7 @@ class PacketSet:
         return made
 
     def state(self) -> tuple[Any, ...]:
-        """Sets at the same position can be merged if their states are equal."""
+        """The key for merging: two sets at the same position can be merged if their keys are equal."""
         return (*self.fields, self.connections, self.stack, self.choices, self.assumed, self.doubt, id(self.trail))
 
     @property

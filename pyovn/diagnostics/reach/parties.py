@@ -19,7 +19,7 @@ class PartyMember(Value, frozen=True):
     """An endpoint with one of its addresses, or an address without a known port."""
 
     port: LogicalPort | None
-    """None for a target whose location is unknown."""
+    """The endpoint's port; None for a target whose location is unknown."""
     address: PortAddress
     is_internet: bool = False
     """Whether the endpoint is on the internet, which has no routes to private addresses."""
@@ -42,7 +42,7 @@ class Party:
         self.internet = self._those(lambda each: each.is_internet)
         self.virtual = self._those(lambda each: each.is_virtual)
         self.entitled = self._those(_is_entitled)
-        """The members whose port security is known to allow their own addresses, so that it need not be evaluated."""
+        """The set of members whose port security is known to allow their own addresses, so that it need not be evaluated."""
 
     def _bits(self, bits: int, of: Callable[[PartyMember], int]) -> Bits:
         values = {element: of(member) for element, member in self.members.items()}

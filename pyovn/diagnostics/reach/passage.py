@@ -50,7 +50,7 @@ class Passage:
                 self._note_risk(back)
                 self._note_strays(self.context.turned(), back)
                 answered = answered + [box for reply in back.arrivals for box in self._established(sending, reply)]
-            # A VM ignores packets from its own address.
+            # Exclude packets whose source and destination are equal, because a VM ignores packets from its own address.
             answered = subtract(answered, equal(arrival.source, arrival.destination, arrival.boxes)[0])
             self.arrives += arrival.boxes
             self.answered += answered

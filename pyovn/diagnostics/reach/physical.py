@@ -1,11 +1,12 @@
-"""Physical networks and tunnels: how packets get from one host to another, which no logical flow tells.
+"""Models physical networks and tunnels, which carry packets between hosts and appear in no logical flow.
 
 `ovn-controller` sends a packet for a port on another host through a tunnel, unless the port's switch has a localnet port whose network
-this host has a bridge to. Then the packet leaves by the localnet port, and enters the ingress pipeline again on the other hosts, with the
-localnet port as its input port. So does a packet that the switch itself sends to that port, on all switches of the same *segment*: the
-same physical network and VLAN. Packets that have just entered are on `ANY_HOST`, until a flow or a port ties them to one.
+is bridged on this host. In that case the packet leaves by the localnet port, and enters the ingress pipeline again on the other hosts,
+with the localnet port as its input port. A packet that the switch itself sends to the localnet port enters again in the same way, on all
+switches of the same *segment*: the same physical network and VLAN. Packets that have just entered are on `ANY_HOST`, until a flow or a
+port ties them to a host.
 
-A frame is followed back in only on the switches that may take it. Otherwise each ARP request for the physical router would visit the
+A frame is followed back in only on the switches that may accept it. Otherwise each ARP request for the physical router would visit the
 gateway routers of all hosts.
 """
 
@@ -39,7 +40,7 @@ def host_pairs(packets: PacketSet, far: Bits) -> Iterator[tuple[int, int, list[B
 
 
 def by_localnet(network: ReadNetwork, packets: PacketSet, outport: Bits, far: Bits) -> Iterator[tuple[LogicalPort, list[Box]]]:
-    """The packets for a port on another host that do not take a tunnel, by the localnet port that they leave through."""
+    """The packets for a port on another host that do not take a tunnel, grouped by the localnet port through which they leave."""
     localnets = [] if far == ANY_HOST or packets.datapath.is_router else network.localnets(packets.datapath.uuid)
     if not localnets or packets.fields[HOST] == ANY_HOST or _always_tunnels(network):
         return
@@ -53,7 +54,7 @@ def by_localnet(network: ReadNetwork, packets: PacketSet, outport: Bits, far: Bi
 
 
 def localnet_on(network: ReadNetwork, localnets: list[LogicalPort], host: int) -> LogicalPort | None:
-    """Of a switch's localnet ports, the one whose network a host has a bridge to."""
+    """The first of a switch's localnet ports whose physical network is bridged on `host`, or None."""
     return next((port for port in localnets if is_mapped(network, host, port)), None)
 
 
@@ -95,7 +96,7 @@ class Attachment(NamedTuple):
     localnet: LogicalPort
     macs: Sequence[Range]
     ips: Mapping[bool, Sequence[Range]]
-    """Keyed by whether the addresses are IPv6."""
+    """The IP addresses, keyed by whether they are IPv6."""
     has_routers: bool
 
 
@@ -109,7 +110,7 @@ def attachments(network: ReadNetwork, segment: tuple[str, int]) -> list[Attachme
 
 
 def _attachment(network: ReadNetwork, localnet: LogicalPort) -> Attachment:
-    # The machine of an `external` port is on the physical network.
+    # Leave out `external` ports, because their machines are on the physical network rather than behind the switch.
     ports = [port for port in network.ports(localnet.datapath) if port.kind in ("", "virtual")]
     routers = [address for _, address in network.routers(localnet.datapath)]
     addresses = [*routers, *(address for port in ports for address in addresses_in(port.addresses))]
@@ -149,7 +150,7 @@ class Distribution(NamedTuple):
     """The destinations of frames that have left by a localnet port."""
 
     inside: list[tuple[LogicalPort, list[Box]]]
-    """The localnet ports by which they enter again."""
+    """The localnet ports by which frames enter OVN again, each with its frames."""
     outside: list[Box]
     """The frames that an external host may receive."""
 
@@ -171,7 +172,7 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
         for_routers, outside = within(mac, floating_macs(network), outside) if outside and mac != UNKNOWN_MAC else ([], outside)
     for switch in (each for each in switches if each.has_routers and for_routers):
         entering[switch.localnet] = entering.get(switch.localnet, []) + for_routers
-    # The receiver may have addresses that are in no database.
+    # Also follow the remaining frames to the receiver's switch, because the receiver may have addresses that are in no database.
     for port, machines in on_segments(network, context.receiver).items() if outside else ():
         if network.segment(port) == network.segment(localnet):
             boxes = subtract(divide(outside, context.receiver.dimension, machines)[0], entering.get(port, ()))
@@ -189,7 +190,7 @@ def _is_next_hop(network: ReadNetwork, address: Bits, *, ipv6: bool) -> bool:
 
 @remembered
 def physical_routers(network: ReadNetwork, switch: str) -> list[PortAddress]:
-    """The next hops on a switch's physical network that its routers have default routes to."""
+    """The next hops of the default routes of a switch's routers, if they are on the switch's physical network."""
     localnets, routers = network.localnets(switch), network.routers(switch)
     if not localnets or not routers:
         return []

@@ -9,7 +9,7 @@ from functools import lru_cache
 from pyovn.logical.sets import Range, merge
 
 SHORT = 400
-"""Operations on sets with fewer bounds than this are cached."""
+"""Operations are cached if the two sets together have fewer bounds than this."""
 MAX_SCATTER = 12
 """The maximum number of wildcard bits above a mask's lowest set bit. Each doubles the number of ranges."""
 
@@ -37,7 +37,7 @@ class RangeSet(tuple[int, ...]):
         return bisect_right(self, number) % 2 == 1
 
     def nearest(self, number: int) -> int:
-        """The number if it is in the set, else the next one above it, else the last."""
+        """`number` if it is in the set; otherwise the next higher element, or the highest element if there is none."""
         at = bisect_right(self, number)
         return number if at % 2 else self[at] if at < len(self) else self[-1] - 1
 

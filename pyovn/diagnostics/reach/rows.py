@@ -37,7 +37,7 @@ NORTHBOUND = {
     "Network_Function": "inport outport",
     "Port_Group": "name ports acls",
 }
-"""The columns that are read of each table, besides `_uuid`."""
+"""For each northbound table, the columns that are fetched besides `_uuid`."""
 SOUTHBOUND = {
     "Address_Set": "name addresses",
     "Chassis": "name hostname encaps other_config transport_zones",
@@ -60,7 +60,7 @@ SOUTHBOUND = {
 }
 
 _REFERENCES = ("_uuid", "datapath", "datapaths", "acls", "ports", "nat")
-"""The columns with uuids by which rows are looked up."""
+"""The reference columns by which rows are looked up. Their values must be sent as `["uuid", VALUE]`."""
 _SETS = ("datapaths", "acls", "ports", "nat")
 MANY = 400
 """After this many look-ups by one column, the whole table is fetched instead."""
@@ -79,7 +79,7 @@ class _Lookups:
         self.is_complete = False
 
     def values(self, row: Row | None) -> set[Any]:
-        """The keys of a row."""
+        """The keys under which a row is cached: one for each element of the column."""
         return set() if row is None else set(as_list(row[self.column])) if self.column else {""}
 
     def condition(self, value: Any) -> list[Any]:
@@ -110,7 +110,7 @@ class FetchedRows:
         self._lookups: dict[str, dict[tuple[str, str | None], _Lookups]] = {table: {} for table in tables}
 
     def where(self, table: str, column: str = "", value: Any = "", *, columns: str | None = None) -> list[Row]:
-        """The rows whose column has a value or includes it; all rows without a column."""
+        """The rows whose `column` equals or includes `value`. Without a column, all rows."""
         return self.among(table, column, (value,), columns=columns)
 
     def among(self, table: str, column: str, values: Sequence[Any], *, columns: str | None = None) -> list[Row]:
@@ -150,15 +150,13 @@ class FetchedRows:
         return known[column, columns]
 
     def one(self, table: str, column: str, value: Any) -> Row | None:
-        """A row whose column has a value or includes it."""
+        """The first row whose `column` equals or includes `value`, or None."""
         return next(iter(self.where(table, column, value)), None)
 
     def named(self, table: str, name: str) -> Row | None:
-        """The row with a name."""
         return self.one(table, "name", name)
 
     def row(self, table: str, uuid: str) -> Row | None:
-        """The row with a uuid."""
         return self.one(table, "_uuid", uuid)
 
     def hinted(self, table: str, hint: str) -> Row | None:

@@ -23,13 +23,13 @@ SENDER, TARGET, PROTOCOL, SOURCE_PORT, PORT = range(5)
 LAST = 0xFFFF
 
 Box: TypeAlias = tuple[Any, ...]
-"""The values of each dimension; none is empty."""
+"""A tuple with a nonempty set of values for each dimension. It stands for every combination of these values."""
 Divided: TypeAlias = tuple[list[Box], list[Box]]
 """The packets for which a condition holds, and the others."""
 
 
 def numbers(ranges: Iterable[Range]) -> int:
-    """The set of the ports or protocols in some ranges."""
+    """The bit set of the L4 ports or protocols in the inclusive `ranges`."""
     found = 0
     for first, last in ranges:
         found |= -1 << first if last >= LAST else (2 << last) - (1 << first)
@@ -65,7 +65,7 @@ def spread(boxes: Iterable[Box], dimension: int) -> int:
 
 
 def divide(boxes: list[Box], dimension: int, allowed: Any) -> Divided:
-    """The packets whose value is allowed, and the others."""
+    """Split `boxes` into the packets whose value in `dimension` is in the set `allowed`, and the others."""
     inside, outside = [], []
     for box in boxes:
         inner = box[dimension] & allowed

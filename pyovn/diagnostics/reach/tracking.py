@@ -27,7 +27,9 @@ _UNKNOWN = ct.NEW | ct.TRACKED
 
 
 def _zone(walk: SetWalk, packets: PacketSet, of_router: str) -> Zone:
-    """The conntrack zone in use: one for each port of a switch, two for each router. A router and its ports have them on each host."""
+    """The conntrack zone that the packets use. A switch has one for each port, and a router has two. The zones of routers and of router
+    ports exist separately on each host.
+    """
     if packets.datapath.is_router:
         return nat_zone(packets, of_router)
     number = packets.fields[INPORT if packets.pipeline is Pipeline.INGRESS else OUTPORT]

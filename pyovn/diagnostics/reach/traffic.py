@@ -14,7 +14,7 @@ PROTOCOLS = {"tcp": TCP, "udp": UDP, "sctp": SCTP}
 """The protocols that have ports."""
 NAMES = {number: name for name, number in PROTOCOLS.items()}
 ANY_PORT = numbers([(1, LAST)])
-"""Excludes port 0, which conntrack treats as invalid."""
+"""All L4 ports except port 0, which conntrack treats as invalid."""
 CLIENT_PORTS = numbers([(1024, LAST)])
 """The source ports of clients. Lower ports are excluded because some flows match them for services such as DHCP."""
 CLIENT_PORT = 50000
@@ -25,7 +25,7 @@ OTHERS = numbers([(0, 255)]) & ~sum(1 << number for number in (0, ICMP, 2, TCP, 
 
 
 def with_ports(protocol: int, ports: int = ANY_PORT, sources: int = CLIENT_PORTS) -> Box:
-    """First packets of connections to these ports."""
+    """The box of the first packets of `protocol` connections from the ports `sources` to the ports `ports`."""
     return ANYBODY, ANYBODY, 1 << protocol, sources, ports
 
 
@@ -52,7 +52,7 @@ def as_traffic(boxes: Iterable[Box]) -> list[Box]:
 
 
 class BadTraffic(ValueError):
-    """The text describes no traffic; the message says what is wrong."""
+    """A traffic description, such as `tcp/443`, is invalid. The message says why."""
 
 
 def parse_traffic(words: Iterable[str]) -> tuple[Box, ...]:

@@ -25,7 +25,7 @@ class Piece(NamedTuple):
 
     bits: int
     origin: BitSource | None
-    """None for constant bits."""
+    """The source of the bits; None for constant bits."""
     at: int
     """The offset of the bits in their origin, or the value of constant bits."""
 
@@ -208,7 +208,7 @@ def cases(value: Bits, boxes: list[Box]) -> Iterator[tuple[int, list[Box]]]:
         yield from [(value, boxes)] if boxes else []
         return
     dimension = dimension_of(value)
-    assert dimension is not None and dimension <= TARGET, "it belongs to the sender or to the target"
+    assert dimension is not None and dimension <= TARGET, "the value must depend only on the sender or only on the target"
     alike: dict[int, int] = {}
     for element in members(spread(boxes, dimension)):
         number = number_at(value, element)
@@ -244,7 +244,9 @@ def looked_up(value: Bits, keys: Collection[int], boxes: list[Box]) -> tuple[lis
 
 
 def equal(one: Bits, other: Bits, boxes: list[Box]) -> Divided:
-    """Split packets by whether two addresses or ports are equal. Those of the sender and of the target always differ."""
+    """Split packets by whether two addresses or ports are equal. Two different symbolic values, such as the sender's and the target's
+    address, are assumed to differ.
+    """
     if one == other:
         return boxes, []
     if isinstance(other, int):

@@ -64,7 +64,7 @@ class WalkContext(Value, frozen=True):
 Effect: TypeAlias = Callable[["SetWalk", PacketSet, Any], Sequence[PacketSet] | None]
 """Implements an action. It changes the packets in place and returns None, or returns the parts that run the next action."""
 EFFECTS: dict[type, Effect] = {}
-"""Keyed by action class. Actions without an entry do not affect forwarding."""
+"""The implementation of each action class. Actions without an entry do not affect forwarding."""
 
 
 def effect(*kinds: type) -> Callable[[Effect], Effect]:
@@ -168,7 +168,7 @@ class SetWalk:
             return self._try_template(flow, packets, boxes)
         self.network.steps += 1 + len(boxes) // 8
         inside, outside = self._split(flow, packets, boxes)
-        # Ignore matches of only a VM's packets to itself. Splitting them off would leave one box for each VM.
+        # Ignore a flow that matches only the packets from a VM to itself. Splitting those off would leave one box for each VM.
         if not inside or (outside and all(map(is_to_itself, inside))):
             return boxes
         if flow["actions"] == "next;" and packets.fields[HOST] != ANY_HOST:

@@ -29,7 +29,7 @@ INPORT, OUTPORT, FLAGS = slot.REG0 + 14, slot.REG0 + 15, slot.REG0 + 10
 MULTICAST_FROM = 32768
 """The first tunnel key of multicast groups."""
 MAX_DEPTH = 4096 // 16
-"""Maximum depth of nested table look-ups."""
+"""The maximum depth of nested table lookups, after which the trace reports a loop."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -39,24 +39,24 @@ class Assumptions:
     ct_states: tuple[int, ...] = ()
     """The connection states that successive passes through conntrack report."""
     lb_destination: Endpoint | None = None
-    """The backend that load balancers choose; without a port, the packet keeps its own."""
+    """The backend that load balancers choose. If it has no port, the packet keeps its destination port."""
     select_id: int | None = None
     choose: Callable[[int], int] = lambda count: 0
-    """Chooses a number below the given one."""
+    """Given `count`, chooses an index below it, for example among the backends of a load balancer."""
 
 
 @dataclass(slots=True)
 class Trace:
-    """The state of a trace."""
+    """The state that all branches of a trace share."""
 
     network: Network
     names: Names
     assumptions: Assumptions
     warn: Callable[[str], None]
     rules: Callable[[str], list[str]] | None = None
-    """Returns the OpenFlow flows of a logical flow by its uuid, for --ovs; raises `LookupError` if they are not available."""
+    """For --ovs: maps a logical flow's UUID to its OpenFlow flows. It raises `LookupError` if they are not available."""
     rows: Callable[[str, str], Iterable[str]] | None = None
-    """Returns lines about the northbound rows behind a logical flow, by its uuid and the datapath's, for --rows."""
+    """For --rows: maps the UUIDs of a logical flow and its datapath to lines that describe the northbound rows behind the flow."""
     ct_used: int = 0
     """How many of the assumed connection states have been used."""
     lb_used: bool = False
@@ -76,12 +76,12 @@ class Trace:
 
 
 CT_DEFAULT = 0x22
-"""Established and tracked."""
+"""The `ct_state` that is assumed by default: established and tracked."""
 
 
 @dataclass(slots=True)
 class Step:
-    """A packet at one position in a pipeline; `node` is where the trace is added."""
+    """A packet at one position in a pipeline. New lines of the trace are added below `node`."""
 
     trace: Trace
     datapath: Datapath
@@ -97,7 +97,7 @@ class Step:
         return Step(self.trace, self.datapath, self.pipeline, self.table, list(self.flow), node, self.stack, self.depth)
 
     def add_node(self, kind: Kind, text: str, brief: str = "") -> Node:
-        """Add to the trace, with friendly names."""
+        """Add a line to the trace, with generated names replaced by friendly names."""
         names = self.trace.names
         return self.node.add(kind, names.friendly(text), names.friendly(brief))
 
@@ -119,7 +119,7 @@ class Step:
         return group[0] if group else f"(key {key})" if key else ""
 
     def scope(self) -> Scope:
-        """The address sets and port groups."""
+        """The address sets and port groups that matches on this datapath can name."""
         return Scope(self.trace.network.address_sets, self.trace.network.port_groups(self.datapath))
 
     def port_key(self, name: str) -> int | None:
@@ -144,7 +144,7 @@ def simulates(*kinds: type) -> Callable[[S], S]:
 
 
 def run(step: Step, actions: Sequence[Action]) -> None:
-    """Run each action and show it."""
+    """Add each action to the trace, and simulate it."""
     if not actions:
         step.add_node(Kind.ACTION, "drop;")
     for action in actions:
@@ -246,7 +246,7 @@ def enter(step: Step, node: Node, datapath: Datapath, pipeline: Pipeline, flow: 
 
 
 def pipeline_title(step: Step, datapath: Datapath, pipeline: Pipeline) -> str:
-    """`ingress(dp="…", inport="…")`."""
+    """The heading of a pipeline in the trace, such as `ingress(dp="…", inport="…")`."""
     inport, outport = step.port_name(INPORT), step.port_name(OUTPORT)
     parts = [f'dp="{step.trace.names.datapath(datapath)}"'] + ([f'inport="{inport}"'] if inport else [])
     parts += [f'outport="{outport}"'] if pipeline is Pipeline.EGRESS else []

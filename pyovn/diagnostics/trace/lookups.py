@@ -23,7 +23,7 @@ def _address(step: Step, ref: FieldRef) -> str:
 
 
 def _neighbor(step: Step, port: FieldRef, address: FieldRef) -> str | None:
-    """The neighbor's MAC address as text."""
+    """The MAC address in the MAC binding for a port and an IP address, or None."""
     found = step.trace.network.ports(step.datapath).get(read_bits(step.flow, subfield_of(port)))
     if found is None:
         return None

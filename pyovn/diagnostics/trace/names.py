@@ -14,7 +14,7 @@ _QUOTED = re.compile(r'"([^"]*)"')
 
 
 class Names:
-    """Replaces names within quotes by friendly ones."""
+    """Chooses the displayed names of ports and datapaths. If `wanted` is false, friendly names are not used."""
 
     def __init__(self, network: Network, wanted: bool = True) -> None:
         self._network = network
@@ -22,7 +22,7 @@ class Names:
         self._known: dict[str, str] = {}
 
     def friendly(self, text: str) -> str:
-        """The text with friendly names."""
+        """`text` with each quoted port name replaced by its friendly name, and each quoted UUID shortened."""
         return _QUOTED.sub(lambda found: f'"{self._name(found[1])}"', text) if self._wanted and '"' in text else text
 
     def datapath(self, datapath: Datapath) -> str:

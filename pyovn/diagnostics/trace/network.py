@@ -42,9 +42,9 @@ class LogicalPort(Value, frozen=True, eq=False):
     options: Mapping[str, str]
     security: tuple[str, ...]
     chassis: str = ""
-    """The uuid of the chassis that it is bound to."""
+    """The UUID of the chassis that the port is bound to; empty if it is unbound."""
     addresses: tuple[str, ...] = ()
-    """`MAC [IP…]` or `unknown`; for a router's port with prefix lengths."""
+    """The entries of `Port_Binding.mac`: `MAC [IP…]` or `unknown`. A router port's addresses have prefix lengths."""
 
 
 class LogicalFlow(Value, frozen=True, eq=False):
@@ -67,14 +67,14 @@ def as_list(value: Any) -> list[Any]:
 
 
 def datapath_of(row: Row) -> Datapath:
-    """The datapath of a row of Datapath_Binding."""
+    """Convert a Datapath_Binding row."""
     ids = row["external_ids"]
     northbound = ids.get("logical-switch") or ids.get("logical-router") or row["_uuid"]
     return Datapath(row["_uuid"], row["tunnel_key"], northbound, ids.get("name", northbound), ids.get("name2", ""), "logical-router" in ids)
 
 
 def port_of(row: Row) -> LogicalPort:
-    """The port of a row of Port_Binding."""
+    """Convert a Port_Binding row."""
     friendly = row["external_ids"].get("name", "")
     security, chassis = tuple(as_list(row["port_security"])), "".join(as_list(row["chassis"]))
     return LogicalPort(
@@ -132,7 +132,7 @@ class Network:
         return self._of_datapath[datapath.uuid]
 
     def multicast_groups(self, datapath: Datapath) -> dict[int, tuple[str, tuple[str, ...]]]:
-        """The multicast groups of a datapath by key, with name and ports' uuids."""
+        """Maps the key of each multicast group of a datapath to the group's name and the UUIDs of its ports."""
         if datapath.uuid not in self._groups:
             rows = self._select("Multicast_Group", [["datapath", "==", ["uuid", datapath.uuid]]], ("name", "tunnel_key", "ports"))
             self._groups[datapath.uuid] = {row["tunnel_key"]: (row["name"], tuple(as_list(row["ports"]))) for row in rows}
@@ -168,7 +168,7 @@ class Network:
             flow = LogicalFlow(row["_uuid"], row["table_id"], row["priority"], row["match"], row["actions"], *origin)
             tables.setdefault((Pipeline[row["pipeline"].upper()], row["table_id"]), []).append(flow)
         for flows in tables.values():
-            # Which of two matching flows with the same priority applies is undefined; like OVN, choose the one with the lower uuid.
+            # OVN does not define which of two matching flows with the same priority applies. Like upstream, choose the lower UUID.
             flows.sort(key=lambda flow: (-flow.priority, flow.uuid))
         return tables
 

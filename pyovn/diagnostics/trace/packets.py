@@ -1,4 +1,6 @@
-"""Simulates the actions that make a new packet from the current one, such as `arp` and `icmp4`: the fields these packets start with."""
+"""Simulates the actions that create a new packet from the current one, such as `arp` and `icmp4`, by setting the new packet's initial
+fields.
+"""
 
 from __future__ import annotations
 
@@ -55,13 +57,13 @@ def _nd_na(packet: Flow) -> None:
 
 
 def _icmp4(packet: Flow) -> None:
-    """Destination unreachable, host unreachable."""
+    """Turn the packet into an ICMPv4 destination unreachable error, with the code host unreachable."""
     _clear_transport(packet)
     packet[slot.NW_PROTO], packet[slot.NW_TTL], packet[slot.TP_SRC], packet[slot.TP_DST] = ICMP, 255, 3, 1
 
 
 def _icmp6(packet: Flow) -> None:
-    """Destination unreachable, administratively prohibited."""
+    """Turn the packet into an ICMPv6 destination unreachable error, with the code administratively prohibited."""
     _icmp6_message(packet, 1)
     packet[slot.TP_DST] = 1
 

@@ -1,4 +1,4 @@
-"""A trace request and its answer as text."""
+"""Runs a trace request and formats its output."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from pyovn.openflow.text.match_text import format_flow
 from pyovn.packet.flow import Flow
 
 SIMULATED = (fields, lookups, output, packets, tracking)
-"""The modules that simulate actions."""
+"""Importing these modules registers the simulations of the actions."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +28,7 @@ class Request:
 
     microflow: str
     datapath: str = ""
-    """Name or uuid of the datapath; empty for the one of the microflow's `inport`."""
+    """The name or UUID of the datapath. If it is empty, the datapath of the microflow's `inport` is used."""
     forms: tuple[str, ...] = ("detailed",)
     assumptions: Assumptions = field(default_factory=Assumptions)
     friendly_names: bool = True

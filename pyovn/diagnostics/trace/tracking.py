@@ -22,7 +22,7 @@ _ORIGINAL = {
     slot.CT_NW_PROTO: slot.NW_PROTO, slot.CT_NW_SRC: slot.NW_SRC, slot.CT_NW_DST: slot.NW_DST, slot.CT_IPV6_SRC: slot.IPV6_SRC,
     slot.CT_IPV6_DST: slot.IPV6_DST, slot.CT_TP_SRC: slot.TP_SRC, slot.CT_TP_DST: slot.TP_DST,
 }  # fmt: skip
-"""The slots that hold a tracked packet's original fields."""
+"""Maps each slot of the connection's original tuple to the packet field that it is copied from."""
 
 
 def _track(packet: Flow, state: int, before: Flow) -> None:
@@ -53,7 +53,9 @@ def ct_next(step: Step, action: conntrack.CtNext) -> None:
 
 
 def _through(step: Step, title: str, state: int) -> Step:
-    """Continue in the next table on a copy with more bits in its state; an untracked packet also gets an assumed state."""
+    """Branch the trace with a copy of the packet that has the `ct_state` bits `state`. An untracked packet also gets the next assumed
+    state.
+    """
     is_default = False
     if not state & CT_FLAGS["trk"]:
         assumed, is_default = step.trace.next_ct_state()

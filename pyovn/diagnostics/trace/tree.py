@@ -8,15 +8,15 @@ from enum import Enum
 
 
 class Kind(Enum):
-    """The kind of a node."""
+    """The kind of a line in a trace, which decides the output formats that show it."""
 
     PIPELINE = "a pipeline of a datapath, or a multicast group"
     TABLE = "a flow that matched"
     ACTION = "an action as written"
-    CHANGE = "what became of the packet's own fields"
-    OUTPUT = "where the packet left"
+    CHANGE = "a change to a header field"
+    OUTPUT = "an output to a port"
     REMARK = "an assumption or a fault"
-    TRANSFORMATION = "what happened to a packet that is another from here on"
+    TRANSFORMATION = "a new or transformed packet, such as a clone or an ARP request"
 
 
 _TITLED = (Kind.PIPELINE, Kind.TRANSFORMATION)
@@ -26,7 +26,7 @@ INDENT = "    "
 
 @dataclass(slots=True)
 class Node:
-    """One step. `text` is the detailed form, `brief` the minimal one if that differs."""
+    """One step of a trace. `text` is its detailed form, and `brief` its minimal form if that differs."""
 
     kind: Kind
     text: str
@@ -43,7 +43,7 @@ class Node:
 
 
 def _detailed(nodes: list[Node], depth: int) -> Iterator[str]:
-    """Every step. The last of several siblings is not indented, like a tail call."""
+    """The lines of `--detailed`, which show every step. The last of several siblings is not indented, like a tail call."""
     shown = [node for node in nodes if node.kind is not Kind.CHANGE]
     for node in shown:
         inner = node is not nodes[-1] or node.indented or node.kind in _LEAVES
@@ -68,7 +68,7 @@ def _block(title: str, inner: list[str], margin: str) -> Iterator[str]:
 
 
 def _summary(nodes: list[Node], depth: int) -> Iterator[str]:
-    """Pipelines and actions as blocks."""
+    """The lines of `--summary`, which show pipelines and actions as nested blocks."""
     for node in nodes:
         margin = INDENT * depth
         if node.kind is Kind.TABLE:
@@ -83,7 +83,7 @@ def _summary(nodes: list[Node], depth: int) -> Iterator[str]:
 
 
 def _minimal(nodes: list[Node], depth: int) -> Iterator[str]:
-    """Only the steps that are visible outside the network."""
+    """The lines of `--minimal`, which show only the steps that are visible outside the network."""
     for node in nodes:
         margin = INDENT * depth
         if node.kind in (Kind.TABLE, Kind.PIPELINE):

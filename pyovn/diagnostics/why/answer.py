@@ -56,8 +56,9 @@ def is_one_kind(traffic: tuple[Box, ...]) -> bool:
 
 
 def decide(question: Question) -> Answer:
-    """Like `explain`, but after a no, try the receiver's other addresses. For an external sender they can change the answer; otherwise they
-    add a note."""
+    """Like `explain`, but if the answer is *no*, try the receiver's other addresses. If one of them works, it becomes the answer for an
+    external sender, and a note for any other sender.
+    """
     start, goal, first = question.start, question.goal, explain(question)
     if first.reached:
         return _by_family(question, first)
@@ -79,7 +80,7 @@ def _is_stopped_at(found: Answer, goal: End) -> bool:
 
 
 def _by_family(question: Question, first: Answer) -> Answer:
-    """Qualify a yes as "by IPv4 only" if both endpoints have IPv6 too, and that fails."""
+    """Add "by IPv4 only" to a *yes* if both endpoints also have IPv6 addresses, and IPv6 fails."""
     if len(question.families) < 2:
         return first
     other = explain(replace(question, goal=question.goal._replace(addresses=tuple(question.goal.family(ipv6=True)))))

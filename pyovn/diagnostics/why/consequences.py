@@ -15,7 +15,7 @@ NOT_EXAMINED = (
     "replies to unusual packets; replies from external addresses other than the two that stand for `internet`",
     "whether hosts and tunnels work; VM addresses that are in no database",
 )
-"""The limits of every preview."""
+"""The traffic and conditions that no preview examines."""
 
 
 class FlowChange(Value, frozen=True):
@@ -40,7 +40,7 @@ class Consequences(Value, frozen=True):
     """The result of a preview."""
 
     verdict: str
-    """`unchanged` only if all pairs were compared and there are no dependencies."""
+    """`changed`, `unknown` or `unchanged`. It is `unchanged` only if all pairs were compared and there are no dependencies."""
     flows: tuple[FlowChange, ...]
     problems: tuple[NewProblem, ...]
     reachability: tuple[TrafficChange, ...]
@@ -48,9 +48,9 @@ class Consequences(Value, frozen=True):
     """Changes in which VMs receive the traffic for VIPs, NAT addresses and external addresses."""
     dependencies: tuple[Dependency, ...]
     left_out: tuple[str, ...]
-    """The parts that this run has skipped."""
+    """Descriptions of the traffic that this run skipped."""
     not_examined: tuple[str, ...] = NOT_EXAMINED
-    """The parts that no preview covers."""
+    """Descriptions of the traffic that no preview covers."""
 
 
 def consequences(preview: Preview, known: set[Problem] | None, max_steps: int | None, *, unusual: bool = True) -> Consequences:

@@ -34,7 +34,7 @@ FOLLOWED = {
     ROUTE: "route_table ip_prefix policy nexthop output_port selection_fields",
     ROUTER_PORT: "enabled peer options:route_table",
 }
-"""The columns and keys whose effects the comparison covers, or that have none. `external_ids` never has any."""
+"""For each table, the columns and keys whose effects the comparison covers, or that have no effect. `external_ids` never has any."""
 
 _LEASE = "its VMs get different DHCP replies, or none, when their leases expire"
 _GATEWAY = "the new gateway host must be up and connected to the physical network"
@@ -59,9 +59,9 @@ NEEDS = {
     ("DHCP_Options", ""): _LEASE,
     ("NAT", "external_ip"): "external routers must route {new} to this network",
 }
-"""The requirement that follows from a change of a column or key. The empty name stands for any column."""
+"""Maps (table, column or key) to the requirement that a change of it creates. An empty column name stands for any column."""
 OWN_ADDRESSES = ("addresses", "dynamic_addresses", "networks")
-"""Columns in which only a removed value matters."""
+"""The address columns. Adding an address is harmless, so only a removal is reported."""
 
 
 class Dependency(Value, frozen=True):
@@ -72,11 +72,11 @@ class Dependency(Value, frozen=True):
     column: str
     sentence: str
     ports: tuple[str, ...] = ()
-    """The ports that lose their traffic if it does not hold, where known."""
+    """The ports that lose their traffic if the condition does not hold, where they are known."""
 
 
 def dependencies(after: Store, southbound: Store, changes: Sequence[Change]) -> list[Dependency]:
-    """The dependencies of changes that `after` already contains."""
+    """The dependencies of `changes`. `after` is the northbound database with these changes applied."""
     found = [each for change in _by_name(changes) for each in (*_of_columns(after, southbound, change), *_of_way_out(after, change))]
     return sorted(set(found), key=lambda each: (each.table, each.row, each.column, each.sentence))
 

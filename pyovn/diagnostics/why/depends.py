@@ -1,4 +1,4 @@
-"""Lists the conditions of a yes: the rows that allow the traffic, and the assumptions beyond the databases."""
+"""Lists the conditions on which a *yes* depends: the rows that allow the traffic, and assumptions about things outside the databases."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ DESCRIPTIONS = {
     "Logical_Router_Static_Route": "route {ip_prefix} via {nexthop} of router {router}",
     "NAT": "{type} of router {router}: {logical_ip} has the external address {external_ip}",
 }
-"""The text for a row of each table."""
+"""For each table, the format string that describes one of its rows."""
 
 DECIDING: dict[Stage | None, tuple[str, ...]] = {
     Stage.LS_IN_LB: ("Load_Balancer",),
@@ -43,7 +43,7 @@ _NEXT_HOP = {False: SYMBOLS["reg0"].subfield(), True: SYMBOLS["xxreg0"].subfield
 
 
 def depends(question: Question) -> Iterator[str]:
-    """The conditions for the request and the reply. Some lines are repeated."""
+    """The conditions for the request and the reply to pass. The result may contain duplicates."""
     for leg in question.legs:
         yield from deciding_rows(question, leg)
         routers = {port.name for port, _ in question.routers(question.network.datapath(leg.port.datapath))}

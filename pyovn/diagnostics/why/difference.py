@@ -47,7 +47,7 @@ class FlowText(NamedTuple):
     match: str
     actions: str
     is_for_row: bool
-    """Whether it comes from a northbound row, rather than being a default flow."""
+    """Whether the flow comes from a northbound row, rather than being a default flow."""
 
 
 class TrafficChange(Value, frozen=True):
@@ -90,7 +90,7 @@ class Comparison:
         self._parts: list[tuple[bool, Reachability, Reachability]] = []
         self._arrivals: list[list[Arrival]] = [[], []]
         self.left_out: list[str] = []
-        """Describes the traffic that the change may affect but that was not compared."""
+        """Descriptions of the traffic that the change may affect but that was not compared."""
 
     def _note(self, change: Change) -> None:
         for row in (change.old, change.new):
@@ -215,7 +215,7 @@ class Comparison:
 def _ordinary(parts: list[Pair]) -> dict[str, dict[Reachability, list[Box]]]:
     lost = {before: _less(before.answered, after.answered) for before, after in parts}
     gained = {after: _less(after.answered, before.answered) for before, after in parts}
-    # A VM that moves to another switch appears in two parts.
+    # A VM that moves to another switch appears in two parts, so cancel losses against the gains of all parts.
     all_lost, all_gained = ([box for boxes in side.values() for box in boxes] for side in (lost, gained))
     return {
         "lost": {part: subtract(boxes, all_gained) if boxes else [] for part, boxes in lost.items()},

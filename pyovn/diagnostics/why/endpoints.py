@@ -50,7 +50,8 @@ class End(NamedTuple):
 INTERNET = End("internet", "the internet", None, ("1.1.1.1", "2606:4700:4700::1111"))
 """For single packets, the internet is represented by these two addresses."""
 NEIGHBOR = End("physical", "a neighbor outside", None, ())
-"""Any host on a physical network or in another availability zone. It has no addresses, and only `never` lines accept it."""
+"""The endpoint for any host on a physical network or in another availability zone. It has no addresses, and only `never` lines accept it.
+"""
 
 
 def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End | None:
@@ -86,7 +87,7 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
 def end_of(network: ReadNetwork, port: LogicalPort) -> End:
     """The endpoint for a port."""
     if port.kind in (*PAIRED, "chassisredirect"):
-        # The endpoint is the router itself.
+        # A router port stands for the router itself, so use the router's addresses.
         own = port if network.datapath(port.datapath).is_router else network.peer(port) or port
         return End(port.name, port.name, None, ips_of(own))
     name, addresses = port.friendly or port.name, ips_of(port) or tuple(map(str, allowed_by(port.security)))
@@ -132,7 +133,7 @@ def member_of(end: End, address: str, port: LogicalPort | None, *, is_virtual: b
 def owners(network: ReadNetwork, address: str) -> list[LogicalPort]:
     """The VM ports that have an IP address."""
     rows = network.southbound.where("Port_Binding", columns="logical_port mac")
-    # An IPv6 address has several spellings, but all of them contain its last group.
+    # Filter cheaply by the last group first: an IPv6 address has several spellings, but all of them contain that group.
     digits = address.rpartition(":")[2]
     near = [row for row in rows if digits in "".join(row["mac"]).lower()]
     names = {row["logical_port"] for row in near if address in map(str, addresses_in(tuple(as_list(row["mac"]))))}

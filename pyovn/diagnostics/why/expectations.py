@@ -30,7 +30,7 @@ NOT_EXAMINED = (
     "packets of existing connections, and OVN's own replies to forged addresses",
     "packets that VMs forward on their own, and VM addresses that are in no database",
 )
-"""The limits of every `never` line."""
+"""The traffic that no `never` line covers."""
 TRUSTED = (
     "senders that forge addresses or headers, or send to broadcast or link-local addresses; machines on physical networks (--well-behaved)"
 )
@@ -51,7 +51,7 @@ class Expectation(NamedTuple):
 
 
 class CheckResult(Value, frozen=True):
-    """Whether an expectation holds."""
+    """The result of checking one expectation: `ok`, `failed` or `unclear`."""
 
     line: int
     expectation: str
@@ -65,7 +65,7 @@ class CheckResult(Value, frozen=True):
     unknown: tuple[TrafficLine, ...] = ()
     """Traffic that may pass over a path outside OVN."""
     not_examined: tuple[str, ...] = ()
-    """The limits of a result that is `ok`."""
+    """For a result that is `ok`, the traffic that the check did not cover."""
     only_ipv4: tuple[TrafficLine, ...] = ()
     only_ipv6: tuple[TrafficLine, ...] = ()
     """For `must`: traffic that passes in only one address family, although both endpoints have both."""
@@ -94,7 +94,7 @@ def _expectation(number: int, words: list[str]) -> Expectation:
 
 
 def check(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_behaved: bool = False) -> CheckResult:
-    """Check one expectation. A `never` line does not hold merely because a host is down or replies are lost."""
+    """Check one expectation. A `never` line is not satisfied merely because a host is down or replies are lost."""
     found = _by_flows(network, expected, on_hosts, well_behaved)
     doubt = _outdated(network, expected) if found.result == OK and on_hosts else ""
     return CheckResult(expected.line, expected.text, UNCLEAR, doubt) if doubt else found
@@ -159,7 +159,9 @@ def _outdated(network: ReadNetwork, expected: Expectation) -> str:
 
 
 def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachability], *, on_hosts: bool) -> CheckResult:
-    """A line fails only on certain results. Otherwise it is unclear if the outcome of any packet is unknown."""
+    """Turn the survey results into a verdict. The line fails only if a violation is certain; otherwise it is unclear if the outcome of any
+    packet is unknown.
+    """
     doubts = {part: undecided(network, part) for part in parts}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     wrong = {part: subtract(part.missing, unknown[part]) if expected.must else part.arrives for part in parts}

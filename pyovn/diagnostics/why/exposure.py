@@ -81,7 +81,7 @@ def _is_same(sender: End, target: End, watch: Watch) -> bool:
 @remembered
 def _attack(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms, ipv6: bool) -> Attack | None:
     spoofers = _plan(network, senders, targets, terms, ipv6).spoofers
-    # Send to all L4 ports, because a load balancer may change the port.
+    # Send to all L4 ports, because a load balancer may translate another port to one that the line names.
     packets = divide(headers.all_packets(ipv6=ipv6), PROTOCOL, sum(protocols_of(box, ipv6=ipv6) for box in _by_protocol(terms.traffic)))[0]
     packets = headers.well_behaved(packets, ipv6=ipv6) if terms.well_behaved else packets
     return Attack(network, spoofers, watch_of(network, targets, ipv6), packets, max_steps=terms.max_steps) if spoofers else None
@@ -183,7 +183,7 @@ def _at_targets(attack: Attack, targets: EndSet, terms: ExposureTerms) -> Iterat
 
 
 def _for_end(attack: Attack, end: End, port: LogicalPort, packets: PacketSet, terms: ExposureTerms) -> list[Box]:
-    """Of the packets that leave by one of an endpoint's ports, those that count for it."""
+    """The subset of the packets that leave by one of an endpoint's ports that counts as delivered to that endpoint."""
     ipv6 = attack.watch.ipv6
     if not is_whole(attack.network, end):
         wanted = span_of(end, ipv6=ipv6) - (attack.watch.translated if end.port is None else RangeSet())

@@ -73,7 +73,8 @@ class Gate:
         yield from (f"it would need {name} to listen on port {port}" for name, _, port in sorted(served) if ports and port not in ports)
         named = {end.port.name for ends in _ends(self._after, expected) for end in ends if end.port}
         for need, network in self._doubtful:
-            # Without a localnet port, a VM with `unknown` addresses is assumed to be the next hop. That is no alternative path.
+            # The line relies on the dependency if it fails without these ports, or then needs a new assumed next hop. That happens when a
+            # VM with `unknown` addresses stands in for a missing localnet port, which is not a real alternative path.
             if named.intersection(need.ports) or check(network, expected, False).result != OK or _assumed(_parts(network, expected)) - hops:
                 yield _depending(need)
         yield from (f"it would pass only by IPv{6 if ipv6 else 4}" for ipv6 in (False, True) if _is_left_with(after, before, ipv6=ipv6))

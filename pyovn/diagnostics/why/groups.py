@@ -15,7 +15,7 @@ from pyovn.diagnostics.why.words import some_of
 
 EndSet: TypeAlias = frozenset[End]
 EndGroup: TypeAlias = dict[str, EndSet]
-"""Endpoints by the datapath of their ports. Those without a port have the key `OUTSIDE`."""
+"""Endpoints grouped by the datapath of their ports. Endpoints without a port have the key `OUTSIDE`."""
 OUTSIDE = ""
 
 
@@ -49,9 +49,9 @@ def everybody(network: ReadNetwork) -> EndGroup:
 
 
 def single_end(network: ReadNetwork, text: str, asker: End | None = None) -> End | None:
-    """The endpoint that a word names, or None if it names a group.
+    """The endpoint that `text` names, or None if it names a group.
 
-    A port's own name takes precedence. Tenants choose the other names, so one that matches both a VM and a group raises `Unclear`.
+    A port's own name takes precedence. Tenants choose the other names, so a name that matches both a VM and a group raises `Unclear`.
     """
     if text == "any" or text.startswith(("@", "switch:")):
         return None
@@ -64,7 +64,7 @@ def single_end(network: ReadNetwork, text: str, asker: End | None = None) -> End
 
 
 def _groups_called(network: ReadNetwork, name: str) -> list[str]:
-    """Unambiguous words for the switches and the port group that have a name."""
+    """The unambiguous names, `switch:NAME` and `@NAME`, of the switches and the port group that are called `name`."""
     switches = _switches(network, name)
     words = [f"switch:{name if len(switches) == 1 else network.datapath(each).northbound}" for each in switches]
     return words if _port_group(network, name) is None else [*words, f"@{name}"]

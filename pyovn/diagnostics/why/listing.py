@@ -29,12 +29,12 @@ class TrafficLine(Value, frozen=True):
     traffic: str
     pairs: int
     senders_briefly: tuple[str, ...]
-    """For display: `switch NAME` replaces the list of all its VMs."""
+    """The senders for display, with `switch NAME` in place of the list of all VMs of a switch."""
     targets_briefly: tuple[str, ...]
     packet: str = ""
     """The microflow of an example packet, if the traffic arrives."""
     how: str = ""
-    """Describes the example packet if an ordinary sender would not send it."""
+    """The unusual properties of the example packet; empty if an ordinary sender would send it."""
 
 
 class Part(Protocol):
@@ -90,7 +90,8 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
     unbound = {end.port.friendly or end.port.name for end in ends if end.port and network.host_of(end.port) == NO_HOST}
     doubt, reached = next((answer for part in parts for _, answer in doubts[part]), None), bool(passes or sometimes)
     example = doubt or (explained(network, *first, on_hosts=terms.on_hosts) if first else None)
-    # For an external sender, `explained` targets the VM's floating IP, which has its own line. A yes would not explain this line.
+    # Drop an example that succeeds, because it would not explain this line. That happens for an external sender, for which `explained`
+    # targets the VM's floating IP.
     example = None if example and example.reached else example
     return TrafficTable(
         source, destination, describe(terms.traffic), reached, passes, sometimes,

@@ -42,7 +42,7 @@ class TraceStep(Value, frozen=True):
 
     @property
     def stage(self) -> Stage | None:
-        """None for a stage that this release does not know."""
+        """The flow's stage; None if this release does not know the stage's name."""
         return stage_named(self.stage_name)
 
     @property
@@ -59,7 +59,7 @@ class Leg(Value, frozen=True):
     """The trace of one packet between two endpoints."""
 
     port: LogicalPort
-    """The port that sent the packet."""
+    """The logical port that sent the packet."""
     source: str
     destination: str
     next_hop: str = ""
@@ -67,7 +67,7 @@ class Leg(Value, frozen=True):
     resolved: bool = False
     """Whether the next hop answered. If not, the remaining fields describe the ARP request."""
     tables: tuple[TraceStep, ...] = ()
-    """The path of the copy that got furthest."""
+    """The tables that the packet visited. If it was copied, this is the path of the copy that got furthest."""
     departed: LogicalPort | None = None
     """The port by which the packet left the network."""
     arrived: bool = False

@@ -25,13 +25,15 @@ class Preview:
     """Two in-process databases and an ovn-northd that compiles each transaction immediately."""
 
     def __init__(self, northbound: Local, southbound: Local, compiler: Northd | None = None) -> None:
-        """`compiler` is an existing ovn-northd that has compiled this southbound database. It is moved to the given stores."""
+        """If given, `compiler` is an existing ovn-northd that has already compiled this southbound database. It is moved to the given
+        stores.
+        """
         if compiler is not None:
             compiler.move_to(northbound, southbound)
         self.compiler = compiler or Northd(northbound, southbound)
         self.compiler.tick(0.0)
         self.stores = northbound, southbound
-        """Read only. Only ovn-northd may call `take_changes()`."""
+        """Callers may only read these stores. Only ovn-northd may call their `take_changes()`."""
         self.fetches = fetch_in(northbound, tables_of(nb)), fetch_in(southbound, tables_of(sb), KEPT_ROWS)
         self.rows: list[Change] = []
         """The changes made by the transactions themselves."""

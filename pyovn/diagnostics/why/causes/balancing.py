@@ -22,11 +22,11 @@ from pyovn.diagnostics.why.words import atom, called, nbctl, place
 from pyovn.northd.pipeline import Stage
 
 STAGES = (Stage.LS_IN_LB, Stage.LR_IN_DNAT)
-"""The stages that choose backends."""
+"""The stages in which load balancers choose a backend."""
 
 
 def used(question: Question, leg: Leg) -> Columns | None:
-    """The load balancer that has chosen a packet's receiver."""
+    """The load balancer that chose the packet's backend, or None."""
     hints = (table.hint for table in leg.tables if table.stage in STAGES)
     return next((row for hint in hints if (row := question.northbound.hinted("Load_Balancer", hint)) is not None), None)
 
@@ -127,8 +127,9 @@ def _services(question: Question, row: Columns) -> set[str]:
 
 
 def _home(question: Question, leg: Leg) -> Datapath:
-    """The datapath that must have the load balancer: the packet's first switch, or a router for external senders and for VIPs that need
-    ARP."""
+    """The datapath that must have the load balancer: the packet's first switch, or a router if the sender is external or the VIP needs an
+    ARP reply.
+    """
     switch = question.network.datapath(leg.port.datapath)
     routers = question.routers(switch) if leg.port.kind in PHYSICAL or not leg.resolved else []
     return question.network.datapath(routers[0][0].datapath) if routers else switch

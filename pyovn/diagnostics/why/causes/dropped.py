@@ -29,7 +29,7 @@ def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Cause:
 
 
 def _for_router(question: Question, leg: Leg, last: TraceStep) -> Cause:
-    """The cause for a packet to the router's own address, on which no service runs."""
+    """The cause for a packet to the router's own address, where no service runs."""
     port = next((port for port in question.network.ports(last.datapath.uuid) if leg.destination in ips_of(port)), None)
     if port is None or leg is question.back:
         return _unexplained(last)

@@ -129,7 +129,7 @@ def _unmapped(question: Question, port: LogicalPort, host: str, mapped: dict[str
     fact = f"{host} maps no bridge to the physical network {network or '(none is named)'} of {port.name}"
     bridge = next((each[network] for each in map(bridge_mappings, question.southbound.where("Chassis")) if network in each), "")
     if not bridge and len(mapped) == 1:
-        # The host maps exactly one network, so the port's name for it is probably wrong.
+        # The host maps exactly one network, so the port's `network_name` is probably wrong.
         (name,) = mapped
         remedy = set_port(port.name, "options:network_name", name)
         return Cause(f"{fact}, only to {name}", Row("Logical_Switch_Port", port.name, "options"), (remedy,))

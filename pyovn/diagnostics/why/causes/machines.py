@@ -38,7 +38,7 @@ def disabled(question: Question, port: LogicalPort, row: Columns) -> Iterator[Ca
 
 
 def no_addresses(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """The port has no addresses, so its switch cannot deliver to it."""
+    """The cause if the port has no addresses, so that its switch cannot deliver to it."""
     listed = ", ".join(as_list(row["addresses"]))
     if port.kind or "unknown" in port.addresses or parse_address_lists(port.addresses):
         return
@@ -55,7 +55,7 @@ def no_addresses(question: Question, port: LogicalPort, row: Columns) -> Iterato
 
 
 def missing_type(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """The port has the options of a type, but not that type."""
+    """The cause if the port has the options of a localnet or router port, but no type."""
     for option, kind in ((SwitchPortOptions.network_name, "localnet"), (SwitchPortOptions.router_port, "router")):
         if option in row["options"] and not row["type"] and not port.chassis:
             remedy = nbctl("lsp-set-type", port.name, kind)
@@ -63,14 +63,14 @@ def missing_type(question: Question, port: LogicalPort, row: Columns) -> Iterato
 
 
 def missing_tag(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """A container port has no VLAN tag."""
+    """The cause if a container port has no VLAN tag."""
     if only(row["parent_name"]) and not only(row["tag"]):
         fact = f"{port.name} is a container in {only(row['parent_name'])}, and has no VLAN tag"
         yield Cause(fact, _of(row, "tag_request"), (set_port(port.name, "tag_request", "VLAN"),))
 
 
 def wrong_mac(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """The `attached-mac` of the local interface differs from the port's MAC address."""
+    """The cause if the `attached-mac` of the local interface differs from the port's MAC address."""
     macs = {mac_in((each,)) for each in port.addresses}
     for ids in (each["external_ids"] for each in question.interfaces if InterfaceIds.iface_id(each["external_ids"]) == port.name):
         mac = parse_mac(ids.get("attached-mac", ""))
@@ -81,7 +81,7 @@ def wrong_mac(question: Question, port: LogicalPort, row: Columns) -> Iterator[C
 
 
 def unbound(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """The port is not bound to a host."""
+    """The cause if the port is not bound to a host."""
     if port.kind not in ("", "virtual") or port.chassis or not question.on_hosts:
         return
     if port.kind == "virtual":
@@ -141,7 +141,7 @@ def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
         reason = only(broken["error"]) or f"is ovn-controller running, and the interface on its bridge?{requested}"
         fact = f"{port.name} is not bound to a host, although interface {broken['name']} on this host names it: {reason}"
         return Cause(fact, Row("Interface", broken["name"], "error" if only(broken["error"]) else "external_ids"))
-    # An `iface-id` that names another port is not a misspelling.
+    # Ignore interfaces whose `iface-id` names an existing port, because that is not a misspelling.
     iface_ids = {name: iface_id for name, iface_id in iface_ids.items() if question.network.port(iface_id) is None}
     near = nearest(port.name, iface_ids.values(), 0.7)
     device = (
@@ -157,13 +157,13 @@ def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
 
 
 def not_up(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """The port is bound, but not yet up."""
+    """The cause if the port is bound, but not yet up."""
     if question.on_hosts and port.kind == "" and port.chassis and only(row["up"]) is False:
         yield Cause(f"{port.name} is bound to a host, but is not up yet", _of(row, "up"), (nbctl("--wait=hv", "sync"),))
 
 
 def duplicate_address(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """Another port on the switch has the same IP or MAC address."""
+    """The causes if another port on the switch has the same IP or MAC address."""
     own, mac = {(each.ip, each.ipv6) for each in addresses_in(port.addresses)}, mac_in(port.addresses)
     for other in (each for each in question.network.ports(port.datapath) if each.kind == port.kind == "" and each is not port):
         decided = Row("Logical_Switch_Port", other.name, "addresses")
@@ -176,7 +176,7 @@ def duplicate_address(question: Question, port: LogicalPort, row: Columns) -> It
 
 
 def no_dhcp_router(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cause]:
-    """The port's DHCP options have no router, so the VM gets no default route."""
+    """The cause if the port's DHCP options have no router, so that the VM gets no default route."""
     ref, end = only(row["dhcpv4_options"]), question.goal if port is question.start.port else question.start
     options = question.northbound.row("DHCP_Options", ref) if ref else None
     subnet = parse_address(options["cidr"]) if options else None
@@ -191,4 +191,4 @@ def no_dhcp_router(question: Question, port: LogicalPort, row: Columns) -> Itera
 
 
 CHECKS = (disabled, missing_type, no_addresses, unbound, missing_tag, not_up, wrong_mac, duplicate_address, no_dhcp_router)
-"""In order of precedence."""
+"""The checks that `port_faults` runs, in order of precedence."""

@@ -19,7 +19,7 @@ from pyovn.northd.pipeline import Stage
 
 
 def causes(question: Question) -> Iterator[Cause]:
-    """All causes; the first one decides."""
+    """Every cause that stops the packet or its reply, in path order. The first one is reported as the answer."""
     yield from port_faults(question, question.start.port)
     yield from no_common_path(question)
     yield from unknown_outside(question)

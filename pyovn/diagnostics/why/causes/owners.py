@@ -18,13 +18,13 @@ NEUTRON_IDS = {
     "neutron:security_group_rule_id": "security group rule", "neutron:security_group_id": "security group", "neutron:fip_id": "floating IP",
     "subnet_id": "subnet", "neutron:subnet_id": "subnet",
 }  # fmt: skip
-"""The keys of `external_ids` that hold the id of a Neutron object."""
+"""Maps each `external_ids` key that holds the id of a Neutron object to the kind of that object."""
 NEUTRON_NAMES = {"Logical_Switch": "network", "Logical_Router": "router", "Logical_Switch_Port": "port", "Logical_Router_Port": "port"}
-"""The tables whose rows have that id in their names."""
+"""Maps each table whose rows have a Neutron id in their names to the kind of Neutron object."""
 
 
 def _columns(question: Question, table: str, uuid: str, name: str) -> tuple[str, Mapping[str, str]]:
-    """The name, where the table is one of `NEUTRON_NAMES`, and the `external_ids` of a row."""
+    """The name and the `external_ids` of a northbound row. The name is empty unless the table is in `NEUTRON_NAMES`."""
     is_named = table in NEUTRON_NAMES
     if table not in NORTHBOUND or not (uuid or is_named):
         return "", {}
@@ -36,7 +36,7 @@ def _columns(question: Question, table: str, uuid: str, name: str) -> tuple[str,
 def owner_of(question: Question, row: Row | None) -> tuple[str, ...]:
     """Describe the cloud object that owns a row. Empty if there is none."""
     name, ids = _columns(question, row.table, row.uuid, row.name) if row else ("", {})
-    # The CNI plugin names its ports with Neutron's key, because the tools show that one.
+    # Exclude the ports of the CNI plugin. It sets Neutron's name key only because the tools display that key.
     if row is not None and "cni-container" not in ids and any(key.startswith("neutron:") for key in ids):
         kinds = [f"{kind} {ids[key]}" for key, kind in NEUTRON_IDS.items() if ids.get(key)]
         own = f"{NEUTRON_NAMES[row.table]} {name.removeprefix('neutron-').removeprefix('lrp-')}" if name else "database"

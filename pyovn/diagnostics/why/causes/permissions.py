@@ -31,12 +31,12 @@ from pyovn.schemas.nb_settings import ACLOptions
 ALIKE = ("priority", "direction", "action", "tier")
 HIGHEST = 32767
 PRIORITY_OFFSET = 1000
-"""The difference between a flow's priority and its ACL's."""
+"""The amount that ovn-northd adds to an ACL's priority to get its logical flow's priority."""
 OPPOSITE = {"from-lport": "to-lport", "to-lport": "from-lport"}
 
 
 class HeldAcl(Value, frozen=True):
-    """An ACL with the switch or port group that has it."""
+    """An ACL row, with the kind and name of the switch or port group that it is attached to."""
 
     row: Columns
     kind: str
@@ -44,7 +44,7 @@ class HeldAcl(Value, frozen=True):
 
     @property
     def title(self) -> str:
-        """`ACL to-lport 1000 of switch web`."""
+        """The ACL's name in messages, such as `ACL to-lport 1000 of switch web`."""
         return f"ACL {self.row['direction']} {self.row['priority']} of {self.kind} {self.holder}"
 
 
@@ -143,7 +143,7 @@ def _port_at(question: Question, leg: Leg, table: TraceStep) -> LogicalPort:
 
 
 def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
-    """The command that adds an ACL above the one that decided, for just this traffic."""
+    """The command that adds an ACL for just this traffic, with a higher priority than the ACL that dropped it."""
     acl, holder = held.row, question.record(last.datapath) if held.kind == "switch" else held.holder
     is_ambiguous = all(question.northbound.where(table, "name", holder, columns="") for table in ("Logical_Switch", "Port_Group"))
     options = [f"--type={held.kind.replace(' ', '-')}"] if is_ambiguous else []
@@ -165,7 +165,9 @@ def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
 
 
 def make_room(table: str, row: Columns) -> tuple[str, ...]:
-    """If an ACL or policy has the highest priority, the command words that lower it by one."""
+    """The `ovn-nbctl` arguments that lower an ACL's or policy's priority by one, if it has the highest possible priority;
+    otherwise empty.
+    """
     return ("set", table, row["_uuid"], f"priority={HIGHEST - 1}", "--") if row["priority"] == HIGHEST else ()
 
 

@@ -27,12 +27,12 @@ def static_routes(question: Question, router: Datapath) -> list[Columns]:
 
 
 def route_options(table: str, policy: str | None = None) -> list[str]:
-    """The options that name a route's table and policy."""
+    """The `ovn-nbctl` options that select a route's table and policy."""
     return [f"--route-table={table}"] * bool(table) + ["--policy=src-ip"] * (policy == "src-ip")
 
 
 def route_removal(question: Question, router: Datapath, route: Columns) -> str:
-    """The command that removes a route, and no other for its prefix."""
+    """The command that removes a route without removing other routes for the same prefix."""
     if sum(each["ip_prefix"] == route["ip_prefix"] for each in static_routes(question, router)) > 1:
         return nbctl("remove", "Logical_Router", question.record(router), "static_routes", route["_uuid"])
     return nbctl(*route_options(route["route_table"]), "lr-route-del", question.record(router), route["ip_prefix"])
@@ -50,14 +50,14 @@ def route_change(question: Question, leg: Leg, last: TraceStep, route: Columns) 
 
 
 def policy_exception(question: Question, leg: Leg, table: TraceStep, policy: Columns) -> str:
-    """The command that adds a routing policy above another, for just this traffic."""
+    """The command that adds a routing policy for just this traffic, with a higher priority than `policy`."""
     options = *make_room("Logical_Router_Policy", policy), *(f"--chain={chain}" for chain in as_list(policy["chain"]))
     match = match_for(table.packet, ("src", "dst"), is_reply=leg is question.back)
     return nbctl(*options, "lr-policy-add", question.record(table.datapath), min(policy["priority"] + 1, HIGHEST), match, "allow")
 
 
 def destination_of(table: TraceStep) -> str:
-    """A packet's destination IP address in a table."""
+    """The packet's destination IP address when it entered this table."""
     ipv6 = table.packet[slot.ETH_TYPE] == ETH_IPV6
     return text_of(table.packet[slot.IPV6_DST if ipv6 else slot.NW_DST], ipv6=ipv6)
 

@@ -142,7 +142,9 @@ def _nowhere_translated(question: Question, tables: list[TraceStep], address: st
 
 
 def _chosen(question: Question, leg: Leg, tables: list[TraceStep]) -> Cause | None:
-    """The route or policy that chose the next hop. The caller must complete the cause's sentence with a prefix."""
+    """The cause that names the route or policy that chose the next hop. Its sentence is only a noun phrase, which the
+    caller must complete.
+    """
     for table in reversed(tables):
         router, name = table.datapath, called(table.datapath)
         policy = question.of_router(table, POLICY, "policies") if table.stage in (Stage.LR_IN_POLICY, Stage.LR_IN_POLICY_ECMP) else None
