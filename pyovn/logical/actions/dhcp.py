@@ -80,7 +80,7 @@ MAX_OPTION = 255
 def _label(text: str) -> bytes:
     label = text.encode()
     if len(label) > MAX_LABEL:
-        raise LogicalError(f'"{text}" is too long for a part of a domain name; {MAX_LABEL} bytes are the most')
+        raise LogicalError(f'"{text}" is too long for a label of a domain name; the limit is {MAX_LABEL} bytes')
     return bytes([len(label)]) + label
 
 

@@ -40,9 +40,9 @@ class Nat:
     gateway_port: str | None
     """The uuid of the router port that the rule names."""
     is_placed: bool
-    """Some chassis applies the rule; otherwise the router only answers ARP and ND for the address."""
+    """Whether any chassis applies the rule. If not, the router only answers ARP and ND for the address."""
     is_central: bool
-    """All routing for its port's networks is on the gateway chassis."""
+    """Whether all routing for the gateway port's networks happens on the gateway chassis."""
     logical_port: str | None
     external_mac: str | None
     stateless: bool
@@ -59,12 +59,10 @@ class Nat:
 
     @property
     def translates_sources(self) -> bool:
-        """Whether the rule does SNAT."""
         return self.kind != "dnat"
 
     @property
     def translates_destinations(self) -> bool:
-        """Whether the rule does DNAT."""
         return self.kind != "snat"
 
     @property
@@ -74,13 +72,13 @@ class Nat:
 
     @property
     def own_mac(self) -> str | None:
-        """The rule's `external_mac`, whether it is distributed or not."""
+        """The `external_mac` of a rule that is configured as distributed, even if `is_central` overrides that; otherwise None."""
         distributed = self.port is not None and self.kind == "dnat_and_snat" and self.logical_port
         return self.external_mac if distributed else None
 
     @property
     def place(self) -> str:
-        """The port whose chassis answers for the external address; only with a gateway port."""
+        """The port whose chassis answers for the external address. Valid only for a rule with a gateway port."""
         assert self.port is not None and self.port.redirect is not None
         return self.logical_port if self.mac and self.logical_port else self.port.redirect
 
@@ -97,15 +95,15 @@ def contradiction(db: Engine, ref: str) -> str:
     if row is None or internal is None or not holders:
         return ""
     if row.external_mac and parse_mac(row.external_mac) is None:
-        return f'external_mac "{row.external_mac}" is no MAC'
+        return f'external_mac "{row.external_mac}" is not a MAC address'
     if row.allowed_ext_ips and row.exempted_ext_ips:
         return "allowed_ext_ips and exempted_ext_ips exclude each other; clear one"
     if row.type != "snat" and not internal.is_host:
-        return f'logical_ip "{row.logical_ip}" is no single address, which only snat may do without'
+        return f'logical_ip "{row.logical_ip}" must be a single address unless the type is snat'
     if row.gateway_port or len(GATEWAY_PORTS(db, holders[0])) > 1:
         external = parse_network(row.external_ip)
         if external is not None and not _gateway_ports(db, holders[0], row, external.address):
-            return "gateway_port is none of the router's gateway ports; set it to one that the external address belongs to"
+            return "no gateway port of the router fits; set gateway_port to the port that the external address belongs to"
     return ""
 
 
@@ -116,7 +114,7 @@ def _internal(db: Engine, ref: str) -> Network | None:
 
 @query
 def nat(db: Engine, ref: str) -> Nat | None:
-    """The facts about a NAT rule; None if an address is bad."""
+    """Parse a NAT row; None if it belongs to no router, has an invalid address, or contradicts itself."""
     row = db.get(NAT, ref)
     holders = db.referrers(LogicalRouter, "nat", ref)
     external = parse_network(row.external_ip) if row else None
@@ -166,7 +164,7 @@ _SOURCES = index((NAT, _sources))
 
 @query
 def is_source(db: Engine, router: str, address: str) -> bool:
-    """Whether sources are translated to this address, so that packets to it may be replies."""
+    """Whether a router uses `address` for SNAT, so that packets to it may be replies."""
     named = (network for reason in REASONS for network in named_addresses(db, router, reason))
     return bool(_SOURCES(db, (router, address))) or any(network.address == address for network in named)
 
@@ -199,10 +197,10 @@ def _distributed(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
 
 
 DISTRIBUTED = index((NAT, _distributed))
-"""Whether a router has a distributed NAT rule."""
+"""Non-empty for the UUID of a router that has a distributed NAT rule."""
 
 EXTERNAL_MACS = index((NAT, _macs))
-"""`external_mac` of a router's NAT rules."""
+"""The `external_mac` values of a router's DNAT rules, by router UUID."""
 
 
 def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -212,7 +210,7 @@ def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 NATS = index((NAT, _by_router))
-"""A router's NAT rules, by uuid."""
+"""The UUIDs of a router's valid NAT rules, by router UUID."""
 
 
 def _own(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:

@@ -1,4 +1,4 @@
-"""Flows of one ACL on one switch: its verdict goes into registers."""
+"""The flows of one ACL. They store the verdict in registers, for the action stage to apply."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ REFUSING = ("drop", "reject")
 
 
 def acl_flows(db: Engine, applied: Applied) -> Iterator[Flow]:
-    """All flows of an ACL where it applies."""
+    """All flows of an ACL for one switch or scope."""
     row = db.get(ACL, applied.acl)
     if row is None:
         return
@@ -111,7 +111,7 @@ def _persists(db: Engine, row: ACL) -> str:
 
 
 def _observed(db: Engine, row: ACL, *, both: bool) -> str:
-    """Observation points for samples; `both`: also for established connections."""
+    """The actions that load the ACL's observation points and collectors into registers. `sample_est` is used only with `both`."""
     new, established = db.get(Sample, row.sample_new or ""), db.get(Sample, row.sample_est or "") if both else None
     if not row.label and new is None and established is None:
         return ""
@@ -137,7 +137,7 @@ def _answers_logged(db: Engine, row: ACL, asked: Policy) -> Iterator[Flow]:
 
 
 def log(db: Engine, row: ACL) -> str:
-    """The log action; nothing if the ACL does not log."""
+    """The ACL's `log` action; "" if it does not log."""
     if not row.log:
         return ""
     verdict = row.action if row.action in ("drop", "reject", "pass") else "allow"
@@ -150,7 +150,7 @@ def log(db: Engine, row: ACL) -> str:
 
 
 def log_meter(db: Engine, row: ACL) -> str:
-    """The meter for logs; for a `fair` meter each ACL has its own copy."""
+    """The name of the ACL's log meter. Each ACL has its own copy of a `fair` meter."""
     assert row.meter is not None
     found = (db.get(Meter, ref) for ref in db.find(Meter, "name", row.meter))
     fair = any(meter is not None and meter.fair for meter in found)

@@ -38,7 +38,10 @@ def place_of(row: ACL) -> int:
 STATEFUL, TIER = "stateful", "tier"
 
 Trait = tuple[str, int, int]
-"""A feature that an ACL needs of its switch, with its stage and tier; a network function group is named by its uuid."""
+"""A feature that an ACL needs from its switch, as (kind, index in `EVAL`, tier).
+
+The kind is `STATEFUL`, `TIER`, or the UUID of a network function group.
+"""
 
 
 def _traits(row: ACL) -> Iterator[Trait]:
@@ -57,7 +60,7 @@ def _traits_of_holders(db: Engine, ref: str) -> Iterator[tuple[str, Trait]]:
 
 
 _TRAITS_OF_HOLDERS = index((ACL, _traits_of_holders))
-"""Traits of the ACLs that a switch or port group has itself."""
+"""The traits of the ACLs that are attached directly to a switch or port group, by its UUID."""
 
 
 def _traits_of_switch(db: Engine, ref: str) -> Iterator[tuple[str, Trait]]:
@@ -74,7 +77,7 @@ TRAITS = index((LogicalSwitch, _traits_of_switch), (GROUPS_ON_SWITCHES, _traits_
 
 
 def redirections(db: Engine, switch: str) -> Iterator[tuple[str, bool]]:
-    """Network function groups of a switch's ACLs, with the direction."""
+    """Yields (network function group UUID, is ingress) for each group that a switch's ACLs redirect to."""
     traits = TRAITS(db, switch)
     yield from dict.fromkeys((kind, EVAL[place].pipeline == "ingress") for kind, place, _ in traits if kind not in (STATEFUL, TIER))
 
@@ -127,7 +130,7 @@ def _applied(db: Engine, ref: str) -> Iterator[Applied]:
 
 
 APPLIED = each((ACL, _applied))
-"""Every ACL wherever it applies."""
+"""Every ACL, paired with each switch or scope where it applies."""
 
 
 def policy_at(db: Engine, where: FlowTarget) -> Policy:

@@ -42,21 +42,23 @@ TURN_AROUND = "reg0 = 0; reject { /* eth.dst <-> eth.src; ip.dst <-> ip.src; is 
 HINTS = (
     # A new connection: an ACL may allow it, which commits it, or drop it.
     (7, "ct.new && !ct.est", (MAY_ALLOW_NEW, MAY_DROP, COMMIT_WANTED)),
-    # A connection that an ACL has blocked, and another may allow again.
+    # A connection that an ACL has blocked. A changed ACL may allow it again.
     (6, "!ct.new && ct.est && !ct.rpl && ct_mark.blocked == 1", (MAY_ALLOW_NEW, MAY_DROP, COMMIT_WANTED)),
     # Untracked packets are allowed or dropped one by one.
     (5, "!ct.trk", (MAY_ALLOW, MAY_DROP)),
-    # An established connection, unless an ACL blocks it now.
+    # An established connection. An ACL may allow it, or drop it and mark it as blocked.
     (4, "!ct.new && ct.est && !ct.rpl && ct_mark.blocked == 0", (MAY_ALLOW, MAY_BLOCK)),
     (3, "!ct.est", (MAY_DROP,)),
     (2, "ct.est && ct_mark.blocked == 1", (MAY_DROP,)),
     (1, "ct.est && ct_mark.blocked == 0", (MAY_BLOCK,)),
 )
-"""Priority, `ct_state` match, and the hint bits that it sets."""
+"""The flows of the hint stages, as (priority, `ct_state` match, hint bits to set)."""
 
 
 def tracked(db: Engine, traits: Filtering) -> Iterator[Flow]:
-    """With an `allow-related` ACL everything passes conntrack, except packets that never belong to a connection."""
+    """On a switch with an `allow-related` ACL, flows that send IP packets through conntrack, except those that never belong to a
+    connection.
+    """
     if not traits.policy.stateful_acls:
         return
     for stage in PRE:
@@ -80,7 +82,7 @@ def untracked_port(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 
 
 def hints(db: Engine, traits: Filtering) -> Iterator[Flow]:
-    """Hints for ACLs, by `ct_state`; a switch without ACLs and load balancers skips them."""
+    """Flows that set the hint bits for ACLs from `ct_state`. A switch without ACLs or load balancers skips the stage."""
     asked = traits.policy
     for stage in HINT:
         yield Flow(stage, 0 if asked.has_acls or asked.has_vips else 65535, ALWAYS, NEXT)

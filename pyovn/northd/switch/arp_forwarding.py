@@ -1,6 +1,6 @@
-"""ARP and ND requests for a router's address go to that router and to ports with unknown addresses.
+"""Sends ARP and ND requests for a router's address only to that router and to ports with unknown addresses.
 
-A flood to all ports would exceed the switch's limit of resubmits on a host with some hundred of them, and the request would be lost.
+On a host with a few hundred ports, flooding would exceed Open vSwitch's limit on resubmits, and the request would be lost.
 """
 
 from __future__ import annotations
@@ -18,7 +18,7 @@ FLOOD_UNKNOWN = f'outport = "_MC_unknown"; {OUTPUT}'
 
 
 def request_flows(side: PeerPort, address: str) -> Iterator[Flow]:
-    """Sends broadcast requests for an address of the router behind a port to that port."""
+    """Flows that send broadcast ARP or ND requests for a router's `address` to the switch port that connects to the router."""
     if ":" in address:
         match = f"flags[1] == 0 && eth.mcast && nd_ns && nd.target == {address}"
     else:
@@ -34,5 +34,5 @@ def request_flows(side: PeerPort, address: str) -> Iterator[Flow]:
 
 
 def _bring(side: PeerPort, exit_: str) -> str:
-    # If the switch has only router ports, none has unknown addresses.
+    # A switch with only router ports has no port with unknown addresses to flood to.
     return f"clone {{outport = {exit_}; output; }}; {FLOOD_UNKNOWN}" if side.is_shared else f"outport = {exit_}; {OUTPUT}"

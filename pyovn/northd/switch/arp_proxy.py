@@ -21,7 +21,7 @@ NO_MAC = "00:00:00:00:00:00"
 
 @lru_cache(maxsize=4096)
 def parse_proxy(text: str) -> Addresses | None:
-    """`[MAC] IP[/LEN]…`; None if it cannot be parsed. A missing MAC address is all zeros."""
+    """Parse `[MAC] IP[/LEN]…`; None if the text is invalid. A missing MAC address is returned as all zeros."""
     if (with_mac := parse_addresses(text)) is not None:
         return with_mac
     found = parse_addresses(f"{NO_MAC} {text}")
@@ -29,18 +29,18 @@ def parse_proxy(text: str) -> Addresses | None:
 
 
 def proxied(port: SwitchPort) -> Addresses | None:
-    """The networks that a port answers for."""
+    """The parsed `arp_proxy` option of a port that connects to a router; None if it is missing or invalid."""
     return parse_proxy(port.options[SwitchPortOptions.arp_proxy]) if port.peer and SwitchPortOptions.arp_proxy in port.options else None
 
 
 def own_mac(port: SwitchPort) -> str | None:
-    """The MAC address in `arp_proxy`."""
+    """The MAC address in a port's `arp_proxy`; None if the option names none."""
     found = proxied(port)
     return found.mac if found and found.mac != NO_MAC else None
 
 
 def router_macs(db: Engine, peer: RouterPort) -> str:
-    """The MAC addresses of packets for a router's port, in the syntax of a match: its own, and that of a proxy."""
+    """The destination MAC addresses that a router port accepts, formatted for a match: its own and that of its peer's `arp_proxy`."""
     side = switch_port(db, peer.peer) if peer.peer else None
     proxy = own_mac(side) if side else None
     return f"{{ {proxy}, {peer.mac} }}" if proxy else peer.mac

@@ -20,7 +20,7 @@ SEND_BACK = "outport = inport; flags.loopback = 1; output;"
 
 
 def arp_reply(mac: str, address: str) -> str:
-    """Turns an ARP request into the reply that `address` is at `mac`."""
+    """The actions that turn an ARP request into a reply that `address` is at `mac`, and send it back."""
     return (
         f"eth.dst = eth.src; eth.src = {mac}; arp.op = 2; /* ARP reply */ "
         f"arp.tha = arp.sha; arp.sha = {mac}; arp.tpa = arp.spa; arp.spa = {address}; {SEND_BACK}"
@@ -43,7 +43,7 @@ def solicitation(network: Network) -> str:
 
 
 def replies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Answers for the addresses of a port."""
+    """Flows that answer ARP requests and neighbor solicitations for a port's addresses."""
     if not _is_answered_for(db, port):
         return
     meter = controller_meter(db, port.switch, "nd-na")
@@ -81,7 +81,7 @@ def _is_answered_for(db: Engine, port: SwitchPort) -> bool:
         return False
     if port.is_vif and SwitchPortOptions.disable_arp_nd_rsp(port.options):
         return False
-    # By default a port need not be up.
+    # `ignore_lsp_down` is on by default, so normally the port need not be up.
     return is_on(db, GlobalOptions.ignore_lsp_down) or port.type in ("router", "localport") or _is_up(db, port.uuid)
 
 

@@ -31,7 +31,7 @@ def flows(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
 
 
 def of_port(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Flows for a switch port's health checks."""
+    """The ARP and ND responders for the source addresses of a switch port's health checks."""
     for check in checks(db, port):
         yield reserved(monitor_mac(db), check.src_ip, port.uuid)
 

@@ -61,7 +61,7 @@ def conntrack(db: Engine, traits: Switching) -> Iterator[Flow]:
     # Flag fragments, so that a later stage takes their VIP from conntrack.
     yield Flow(Stage.LS_IN_PRE_STATEFUL, 115, f"{NAT_WANTED} == 1 && ip.is_frag", f"{IS_FRAGMENT} = 1; ct_lb_mark;")
     for stage in (Stage.LS_IN_PRE_STATEFUL, Stage.LS_OUT_PRE_STATEFUL):
-        # Load balancing also needs translations undone; ACLs need `ct_state` only.
+        # Load balancing needs conntrack to apply existing NAT; ACLs need only `ct_state`.
         yield Flow(stage, 110, f"{NAT_WANTED} == 1", "ct_lb_mark;")
         yield Flow(stage, 100, f"{CT_WANTED} == 1", "ct_next;")
     yield from commits()
@@ -105,6 +105,6 @@ def router_and_localnet_bypass(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     if port.is_localnet and asked.has_vips:
         return
     yield Flow(Stage.LS_IN_PRE_LB, 110, f"ip && inport == {port.json}", NEXT, hint=port.uuid, port=port.name)
-    # `to-lport` ACLs still need `ct_state`.
+    # With stateful ACLs, keep `ct_state` for the `to-lport` ACLs.
     leave = NEXT if asked.stateful_acls or port.type == "switch" else "flags.pkt_sampled = 0; ct_clear; next;"
     yield Flow(Stage.LS_OUT_PRE_LB, 110, f"ip && outport == {port.json}", leave, hint=port.uuid, port=port.name)

@@ -23,7 +23,7 @@ V6_SERVERS = "ip6.mcast && ip6.dst == ff02::1:2 && udp.src == 546 && udp.dst == 
 
 
 class Lease(NamedTuple):
-    """The address that a client is offered, and the DHCP_Options row behind it; `meter` limits requests."""
+    """The address offered to a client. `options` is the UUID of the DHCP_Options row, and `meter` rate-limits the requests."""
 
     options: str
     mac: str
@@ -104,8 +104,9 @@ def _dhcpv6_flows(port: SwitchPort, inport: str, lease: Lease, options: dict[str
 
 
 def _is_served(db: Engine, port: SwitchPort) -> bool:
-    """Whether OVN answers DHCP for a port; never with DHCP relay. An external port needs an HA chassis group and a localnet port. Other
-    ports must be enabled and not of type router.
+    """Whether OVN answers DHCP for a port. It never does on a switch with DHCP relay.
+
+    An external port needs an HA chassis group and a localnet port. Other ports must be enabled and not of type `router`.
     """
     if port.type == "external":
         is_placed = bool(port.ha_chassis_group and ports_of_type(db, port.switch, "localnet"))

@@ -27,7 +27,6 @@ _WITH_RECORDS = index((DNS, _with_records))
 
 @query
 def has_records(db: Engine, switch: str) -> bool:
-    """Whether a switch has DNS records."""
     return bool(_WITH_RECORDS(db, switch))
 
 

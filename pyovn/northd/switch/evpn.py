@@ -23,7 +23,7 @@ INTERFACES = (
 LISTED = SwitchConfig.dynamic_routing_vxlan_ifname
 """The option that may name several devices, separated by commas."""
 MAX_INTERFACE_NAME = 16
-"""The longest name of a Linux network device."""
+"""The length limit, in bytes, for device names in the options above."""
 
 UNKNOWN = Stage.LS_IN_L2_UNKNOWN
 
@@ -39,13 +39,13 @@ def is_evpn(facts: Switch) -> bool:
 
 @query
 def announces_addresses(db: Engine, ref: str) -> bool:
-    """Whether the switch advertises IP addresses, too."""
+    """Whether an EVPN switch advertises IP addresses as well as MAC addresses."""
     facts = switch(db, ref)
     return facts is not None and is_evpn(facts) and "ip" in SwitchConfig.dynamic_routing_redistribute(facts.other_config).split(",")
 
 
 def datapath_ids(config: dict[str, str]) -> dict[str, str]:
-    """Options for chassis, which check the VNI themselves."""
+    """The EVPN settings that ovn-controller reads from the datapath's `external_ids`. It validates the VNI itself."""
     if VNI not in config:
         return {}
     ids = {name: config[name] for name in INTERFACES if name in config and fits(name, config[name])}
@@ -77,8 +77,10 @@ def _untracked(db: Engine, facts: Switch) -> Iterator[Flow]:
 
 
 def _unknown_destinations(db: Engine, facts: Switch) -> Iterator[Flow]:
-    """Looks up unknown MAC addresses in the local and the remote FDB; the remote one wins, unless `dynamic-routing-fdb-prefer-local` is
-    set."""
+    """Flows that look up unknown MAC addresses in the local and the remote FDB.
+
+    The remote entry wins, unless `dynamic-routing-fdb-prefer-local` is set.
+    """
     yield Flow(Stage.LS_IN_L2_LKUP, 0, ALWAYS, f"outport = get_fdb(eth.dst); remote_outport = get_remote_fdb(eth.dst); {NEXT}")
     nowhere = 'outport == "none" && remote_outport == "none"'
     if unknown_ports(db, facts.uuid):

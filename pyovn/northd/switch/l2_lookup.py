@@ -20,7 +20,7 @@ FLOOD = f'outport = "_MC_flood"; {OUTPUT}'
 
 
 def multicast(db: Engine, traits: Switching) -> Iterator[Flow]:
-    """Broadcast and multicast."""
+    """Flows that flood broadcast and multicast frames."""
     # The redirection to a network function has already set `outport`.
     yield Flow(LOOKUP, 100, f"{FROM_NETWORK_FUNCTION} == 1", OUTPUT)
     if not traits.floods_requests:
@@ -34,7 +34,7 @@ def multicast(db: Engine, traits: Switching) -> Iterator[Flow]:
 
 
 def unicast(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Packets to a port's MAC addresses go there; those to a disabled port are dropped."""
+    """Flows that output frames for a port's MAC addresses to that port, or drop them if the port is disabled."""
     if port.type == "external" or _is_learned(port):
         return
     peer = router_port(db, port.peer) if port.peer else None
@@ -67,7 +67,7 @@ def _reached(db: Engine, port: SwitchPort, exit_: str | None = None) -> str:
 
 
 def router_addresses(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """ARP and ND requests for a router's address reach the router."""
+    """Flows that send ARP and ND requests for a router's addresses to the router, instead of flooding them."""
     peer = router_port(db, port.peer) if port.peer else None
     if peer is None or not peer.enabled:
         return

@@ -77,7 +77,7 @@ def balancer_flows(db: Engine, placed: Placed) -> Iterator[Flow]:
         if lb.affinity_s:
             yield from _affinity_flows(lb, vip)
     if traits.stateless:
-        # Stateless ACLs would keep replies from conntrack, which must undo the translation.
+        # Replies that match a stateless ACL would skip conntrack, but conntrack must undo their translation.
         yield Flow(Stage.LS_OUT_PRE_LB, 115, f"{ACL_STATELESS} == 1", f"{NAT_WANTED} = 1; {NEXT}")
         yield Flow(Stage.LS_OUT_STATEFUL, 110, f"{ACL_STATELESS} == 1 && ct.new", NEXT)
 

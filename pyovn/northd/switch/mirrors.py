@@ -24,12 +24,12 @@ SIDES = (
 
 
 class Target(NamedTuple):
-    """Where a mirror's copies leave a switch."""
+    """A mirror whose sink is a logical port."""
 
     mirror: str
     """The mirror's uuid."""
     exit: str
-    """The port by which copies leave, by name."""
+    """The name of the mirror port, through which copies leave the switch."""
     sink: str
     """The name of the port that receives the copies."""
 
@@ -67,7 +67,7 @@ def _one_way(db: Engine, port: SwitchPort, row: Mirror, target: Target, side: tu
     _, field, stage = side
     here, copied = f"{field} == {port.json}", f"mirror({quoted(target.exit)}); "
     yield Flow(stage, ALL, here, copied + NEXT)
-    # Copies are not tracked.
+    # Copies skip conntrack and ACLs, and go straight to the last egress stage.
     leave = f"next(pipeline=egress, table={Stage.LS_OUT_APPLY_PORT_SEC.number});"
     yield Flow(Stage.LS_OUT_PRE_ACL, 65535, f"outport == {quoted(target.exit)}", leave)
     for ref in row.mirror_rules:

@@ -1,7 +1,7 @@
-"""Network functions: packets that an ACL allows pass a middlebox before they go on, and their replies pass it back.
+"""Network functions: packets that an ACL allows are sent through a middlebox, and their replies return through it.
 
-For `from-lport` ACLs, packets enter the function by its first port and leave by the second; for `to-lport` ACLs it is the other way round.
-On a switch without the function, nested ports there stand for its ports.
+For `from-lport` ACLs, packets enter the function by its first port and leave by the second; for `to-lport` ACLs it is the other way
+round. On a switch that does not have the function's own ports, their child ports on that switch are used instead.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ REQUESTED = f"{NETWORK_FUNCTION} == 1 && {IS_REQUEST} == 1"
 
 
 class Pair(NamedTuple):
-    """The ports that stand for a network function on a switch."""
+    """The two ports by which a switch reaches a network function: the function's own ports, or their child ports."""
 
     first: SwitchPort
     second: SwitchPort

@@ -19,7 +19,7 @@ UNDERLAY_TOO_BIG = f"({TOO_BIG} || {TOO_BIG_V6})"
 
 
 def switch_port_security(db: Engine, traits: Switching) -> Iterator[Flow]:
-    """Flows for all ports of the switch."""
+    """The port security flows that are the same for all ports of a switch."""
     # Drop ICMP errors about tunnel packets, unless a flow of `too_big_turned_around` matches them.
     yield Flow(CHECK, 105, f"{UNDERLAY_TOO_BIG} && flags.tunnel_rx == 1", DROP, desc="ICMP: packet too big")
     # Logical networks have no VLAN tags, and no sender has a multicast address.
@@ -37,7 +37,7 @@ def switch_port_security(db: Engine, traits: Switching) -> Iterator[Flow]:
 
 
 def port_admission(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """A disabled port sends nothing."""
+    """A flow that drops all packets from a disabled port."""
     if not port.enabled and port.type != "external":
         yield Flow(CHECK, 100, f"inport == {port.json}", f"{PORT_SEC_DROP} = 1; next;", hint=port.uuid, port=port.name)
 

@@ -15,7 +15,7 @@ MAX_DSCP = 63
 
 
 def rule(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
-    """Flows of a QoS rule; yields the switch with the flow."""
+    """Yields (switch UUID, flow) for each switch that has the QoS rule."""
     row = db.get(QoS, ref)
     for switch in switches_with(db, "qos_rules", ref) if row else ():
         assert row is not None

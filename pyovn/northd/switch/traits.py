@@ -13,7 +13,7 @@ from pyovn.schemas.nb_settings import SwitchConfig
 
 
 class Switching(NamedTuple):
-    """The traits for defaults, port security and multicast."""
+    """The switch settings that affect its default, port security and multicast flows."""
 
     carries_vlans: bool
     floods_requests: bool
@@ -22,7 +22,7 @@ class Switching(NamedTuple):
 
 
 def switching(db: Engine, ref: str) -> Switching | None:
-    """The `Switching` traits of a switch; None if it is not compiled."""
+    """The `Switching` traits of a switch; None if it does not exist or has no tunnel key."""
     switch = topology.switch(db, ref)
     if switch is None:
         return None
@@ -31,7 +31,7 @@ def switching(db: Engine, ref: str) -> Switching | None:
 
 
 class Filtering(NamedTuple):
-    """The traits for the stages around ACLs and load balancers."""
+    """The switch settings that affect the fixed flows of its ACL and load balancer stages."""
 
     policy: Policy
     is_stateless: bool
@@ -40,7 +40,7 @@ class Filtering(NamedTuple):
 
 
 def filtering(db: Engine, ref: str) -> Filtering | None:
-    """The `Filtering` traits of a switch; None if it is not compiled."""
+    """The `Filtering` traits of a switch; None if it does not exist or has no tunnel key."""
     if topology.switch(db, ref) is None:
         return None
     return Filtering(policy(db, ref), is_stateless(db, ref), controller_meter(db, ref, "reject"))

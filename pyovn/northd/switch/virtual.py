@@ -14,7 +14,7 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 
 
 def bindings(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """A VM that claims the address by ARP or ND gets the port."""
+    """Flows that bind a virtual port to the parent port whose VM announces the virtual IP address by ARP or ND."""
     address = virtual_ip(port)
     for parent in parents(db, port) if address else ():
         assert address is not None
@@ -24,13 +24,13 @@ def bindings(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 
 
 def virtual_ip(port: SwitchPort) -> Network | None:
-    """The address of a virtual port; None if it is bad, or the port has another type."""
+    """The `virtual-ip` of a virtual port; None if it is invalid, or the port has another type."""
     text = SwitchPortOptions.virtual_ip(port.options) if port.type == "virtual" else ""
     return parse_network(text) if "/" not in text else None
 
 
 def parents(db: Engine, port: SwitchPort) -> Iterator[SwitchPort]:
-    """`virtual-parents` that are ports of its switch."""
+    """The ports in a virtual port's `virtual-parents` that exist on the same switch."""
     for name in SwitchPortOptions.virtual_parents(port.options).split(","):
         for ref in db.find(LogicalSwitchPort, "name", name) if name else ():
             parent = switch_port(db, ref)

@@ -1,4 +1,4 @@
-"""VTEP gateways: their packets are neither answered nor load balanced here, only forwarded."""
+"""VTEP gateways: their packets skip the ARP responder and load balancers, and are only forwarded."""
 
 from __future__ import annotations
 
