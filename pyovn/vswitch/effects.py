@@ -1,4 +1,4 @@
-"""The effects of a switch: the requests that it makes to its process, and the process's replies."""
+"""The I/O requests (effects) that the switch makes to its host process, and the events that the process passes back."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from pyovn.vswitch.model.tuples import maker
 
 
 class Transmit(NamedTuple):
-    """Send a frame by a queue of a network device, which completes the `offload` work."""
+    """Send a frame through a queue of a network device. The device completes the work described by `offload`."""
 
     interface: str
     frame: bytes
@@ -22,8 +22,11 @@ class Transmit(NamedTuple):
 
 
 class Udp(NamedTuple):
-    """Send a datagram. Addresses are numbers; `local` 0 leaves the source to routing; `port` is the destination port, `source` the source
-    port. With `size`, the payload is several datagrams of that length, except the last. `port` 0 means GRE."""
+    """Send a tunnel datagram. Addresses are numbers, and `local` 0 leaves the source address to routing.
+
+    `port` is the destination UDP port, or 0 for GRE, and `source` is the source port. If `size` is set, the payload holds several
+    datagrams of that length; the last may be shorter.
+    """
 
     local: int
     remote: int
@@ -37,19 +40,19 @@ class Udp(NamedTuple):
     size: int = 0
     queue: int = 0
     checksum: bool = True
-    """Whether a UDP checksum is needed; the kernel's sockets always make one."""
+    """Whether a UDP checksum is required. The kernel's sockets add one regardless."""
     interface: str = ""
-    """The tunnel's port."""
+    """The name of the tunnel port that sends the datagram."""
 
     def segments(self) -> list[Udp]:
-        """The single datagrams, for a sender without segmentation offload."""
+        """Split the payload into individual datagrams, for a sender without segmentation offload."""
         if not self.size:
             return [self]
         return [self._replace(payload=self.payload[at : at + self.size], size=0) for at in range(0, len(self.payload), self.size)]
 
 
 class Export(NamedTuple):
-    """Send a datagram to a collector, as any program of the host would."""
+    """Send a UDP datagram to an IPFIX collector, through the host's network stack."""
 
     address: str
     port: int
@@ -57,8 +60,10 @@ class Export(NamedTuple):
 
 
 class OpenDevice(NamedTuple):
-    """Create (internal, tap) or open (system) a network device; answered by `DeviceOpened` or `DeviceFailed`. If it is open, only changes
-    are applied."""
+    """Create (internal, tap) or open (system) a network device. The reply is `DeviceOpened` or `DeviceFailed`.
+
+    If the device is already open, only the changed settings are applied.
+    """
 
     interface: str
     kind: str
@@ -68,7 +73,7 @@ class OpenDevice(NamedTuple):
 
 
 class SetDevice(NamedTuple):
-    """Change settings of an open device; 0 and None keep them. Answered by `DeviceSet`, unless a failure does not matter."""
+    """Change settings of an open device; 0 and None leave a setting unchanged. The reply is `DeviceSet`, unless `may_fail` is set."""
 
     interface: str
     mac: int = 0
@@ -78,14 +83,14 @@ class SetDevice(NamedTuple):
 
 
 class ShapeDevice(NamedTuple):
-    """Set the queues of an open device (None: none). Answered by `DeviceShaped`."""
+    """Configure the queues of an open device, or remove them if `qos` is None. The reply is `DeviceShaped`."""
 
     interface: str
     qos: Qos | None
 
 
 class CloseDevice(NamedTuple):
-    """Close a network device; one that was created is deleted."""
+    """Close a network device, and delete it if the switch created it."""
 
     interface: str
 
@@ -96,7 +101,7 @@ class UseDatapath(NamedTuple):
     provider: str
     """`other_config:datapath-provider`; "" leaves the host's datapath to another switch."""
     reason: str = ""
-    """The setting that rules out the module, if one does."""
+    """The setting that rules out the openvswitch module, or an empty string."""
     bridges: tuple[str, ...] = ()
 
 
@@ -175,14 +180,13 @@ class OffloadedFrame(NamedTuple):
 
 
 class Outgoing(NamedTuple):
-    """A frame of the host's own network, for a tunnel's packet or for neighbor discovery; it creates no megaflow."""
+    """A frame that the dummy underlay sends into a bridge: a tunnel packet, ARP or neighbor discovery."""
 
     frame: bytes
 
 
 class Unsent(NamedTuple):
-    """The kernel refused a frame or datagram. For a datagram that is too long: the path MTU, and the source address that it would have
-    had."""
+    """The kernel refused to send a frame or datagram. If a datagram was too long, `mtu` is the path MTU and `local` its source address."""
 
     effect: Transmit | Udp
     mtu: int = 0
@@ -205,13 +209,13 @@ class DeviceFailed(NamedTuple):
 
 
 class DeviceSet(NamedTuple):
-    """A device's settings were applied, except for `error`."""
+    """The result of `SetDevice`. `error` describes the settings that could not be applied."""
 
     error: str = ""
 
 
 class DeviceShaped(NamedTuple):
-    """A device has its queues, or `error` says why not."""
+    """The result of `ShapeDevice`. `error` is empty on success."""
 
     error: str = ""
 
@@ -227,13 +231,13 @@ class DeviceChanged(NamedTuple):
 
 
 class Examined(NamedTuple):
-    """Further information about a device, or about the route of a tunnel; `error` if something is wrong with it."""
+    """The host's status information about a device, or about the route of a tunnel. `error` describes a fault, if any."""
 
     status: Mapping[str, str] = MappingProxyType({})
     link_speed: int | None = None
     duplex: str | None = None
     counters: Mapping[str, int] = MappingProxyType({})
-    """Counters that only the device has."""
+    """The counters that only the kernel keeps, such as CRC errors."""
     error: str = ""
     modes: LinkModes = LinkModes()
 

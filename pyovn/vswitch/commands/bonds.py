@@ -13,7 +13,7 @@ from pyovn.vswitch.switch import Switch
 
 
 def list_bonds(switch: Switch, words: list[str], now: float) -> str:
-    """`bond/list`."""
+    """`bond/list`: print each bond with its mode and members."""
     lines = ["bond\ttype\trecircID\tmembers"]
     for bond in switch.ofproto.bonds.every.values():
         lines.append(f"{bond.config.name}\t{bond.config.mode.value}\t0\t{', '.join(bond.members)}")
@@ -21,7 +21,7 @@ def list_bonds(switch: Switch, words: list[str], now: float) -> str:
 
 
 def show_bonds(switch: Switch, words: list[str], now: float) -> str:
-    """`bond/show [PORT]`."""
+    """`bond/show [PORT]`: print the settings and member states of one bond, or of all bonds."""
     wanted = [_bond(switch, words[0])] if words else switch.ofproto.bonds.every.values()
     return "".join(f"{line}\n" for bond in wanted for line in (*_details(bond), *_members(bond, now), ""))
 
@@ -56,7 +56,7 @@ def _members(bond: Bond, now: float) -> Iterator[str]:
 
 
 def migrate(switch: Switch, words: list[str], now: float) -> str:
-    """`bond/migrate PORT HASH MEMBER`."""
+    """`bond/migrate PORT HASH MEMBER`: move a MAC hash of an SLB bond to another member."""
     bond = _bond(switch, words[0])
     if bond.config.mode is not Mode.BALANCE_SLB:
         raise CommandRefused("not an SLB bond")
@@ -71,7 +71,7 @@ def migrate(switch: Switch, words: list[str], now: float) -> str:
 
 
 def set_active(switch: Switch, words: list[str], now: float) -> str:
-    """`bond/set-active-member PORT MEMBER`."""
+    """`bond/set-active-member PORT MEMBER`: make an enabled member the active one."""
     bond = _bond(switch, words[0])
     member = _member(bond, words[1])
     if not member.enabled:
@@ -84,24 +84,24 @@ def set_active(switch: Switch, words: list[str], now: float) -> str:
 
 
 def enable(switch: Switch, words: list[str], now: float) -> str:
-    """`bond/enable-member PORT MEMBER`."""
+    """`bond/enable-member PORT MEMBER`: force a member on until its link state changes."""
     return _override(switch, words, True)
 
 
 def disable(switch: Switch, words: list[str], now: float) -> str:
-    """`bond/disable-member PORT MEMBER`."""
+    """`bond/disable-member PORT MEMBER`: force a member off until its link state changes."""
     return _override(switch, words, False)
 
 
 def _override(switch: Switch, words: list[str], enabled: bool) -> str:
-    """The operator's setting applies until the member's link changes."""
+    """Enable or disable a member until its link state changes."""
     _member(_bond(switch, words[0]), words[1]).override = enabled
     switch.ofproto.bonds.at = 0.0
     return "enabled" if enabled else "disabled"
 
 
 def hash_of(switch: Switch, words: list[str], now: float) -> str:
-    """`bond/hash MAC [VLAN] [BASIS]`."""
+    """`bond/hash MAC [VLAN] [BASIS]`: print the SLB hash of a source address."""
     try:
         address = mac_from_text(words[0])
     except ValueError:

@@ -1,4 +1,4 @@
-"""Declares management commands of the switch: name, number of arguments, function."""
+"""The types and helpers that declare a management command of the switch."""
 
 from __future__ import annotations
 

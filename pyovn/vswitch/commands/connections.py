@@ -24,7 +24,7 @@ INVALID = "(Invalid argument)"
 
 
 def _without_datapath(switch: Switch, words: Sequence[str]) -> list[str]:
-    """The arguments without options and without the datapath's name, which makes no difference here."""
+    """The arguments without options and without the datapath name, which is ignored because all datapaths share one connection table."""
     known = {name for each in datapaths(switch) for name in (each, each.partition("@")[2])}
     return [word for word in words if word not in known and not word.startswith("-")]
 
@@ -104,7 +104,7 @@ def show_statistics(switch: Switch, words: list[str], now: float) -> Iterator[st
     yield "\n".join(lines) + "\n"
 
 
-# Limits.
+# Conntrack settings and zone limits
 
 
 def python_conntrack(switch: Switch) -> Conntrack:
@@ -115,12 +115,12 @@ def python_conntrack(switch: Switch) -> Conntrack:
 
 
 def show_max_connections(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-get-maxconns [DATAPATH]`."""
+    """`dpctl/ct-get-maxconns [DATAPATH]`: print the maximum number of tracked connections."""
     return f"{python_conntrack(switch).max_connections}\n"
 
 
 def set_max_connections(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-set-maxconns [DATAPATH] N`."""
+    """`dpctl/ct-set-maxconns [DATAPATH] N`: set the maximum number of tracked connections."""
     if not words[-1].isdecimal():
         raise CommandRefused(f"maxconns missing or malformed {INVALID}")
     python_conntrack(switch).max_connections = int(words[-1])
@@ -128,7 +128,7 @@ def set_max_connections(switch: Switch, words: list[str], now: float) -> str:
 
 
 def count_connections(switch: Switch, words: list[str], now: float) -> Iterator[str]:
-    """`dpctl/ct-get-nconns [DATAPATH]`."""
+    """`dpctl/ct-get-nconns [DATAPATH]`: print the number of tracked connections."""
     total = 0
     for count in switch.ofproto.datapath.connections.count(now):
         total += count
@@ -137,7 +137,7 @@ def count_connections(switch: Switch, words: list[str], now: float) -> Iterator[
 
 
 def show_interval(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-get-sweep-interval [DATAPATH]`."""
+    """`dpctl/ct-get-sweep-interval [DATAPATH]`: print the interval between sweeps for expired connections, in milliseconds."""
     return f"{int(python_conntrack(switch).sweep_s * 1000)}\n"
 
 
@@ -150,7 +150,7 @@ def set_interval(switch: Switch, words: list[str], now: float) -> str:
 
 
 def show_limits(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-get-limits [DATAPATH] [zone=N[,N]…]`."""
+    """`dpctl/ct-get-limits [DATAPATH] [zone=N[,N]…]`: print the connection limit and count of zones."""
     default, limits = switch.ofproto.datapath.connections.limits(_zones(_without_datapath(switch, words)))
     return f"default limit={default}\n" + "".join(f"zone={zone},limit={limit},count={count}\n" for zone, limit, count in limits)
 
@@ -194,7 +194,7 @@ def show_sequence_check(switch: Switch, words: list[str], now: float) -> str:
 
 
 def check_sequence(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-enable-tcp-seq-chk [DATAPATH]`: new connections stay strict when they are established."""
+    """`dpctl/ct-enable-tcp-seq-chk [DATAPATH]`: keep checking the TCP sequence numbers of new connections after they are established."""
     python_conntrack(switch).checks_sequence = True
     return "enabling TCP sequence checking successful\n"
 

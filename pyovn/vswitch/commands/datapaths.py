@@ -48,7 +48,7 @@ def _type(ofproto: Ofproto, port: BridgePort) -> str:
 
 
 def show_dpif(switch: Switch, words: list[str], now: float) -> str:
-    """`dpif/show`."""
+    """`dpif/show`: print each datapath with its hit and miss counts, bridges and ports."""
     ofproto, lines = switch.ofproto, []
     refresh_if_cheap(ofproto, now)
     for name in datapaths(switch):
@@ -62,10 +62,10 @@ def show_dpif(switch: Switch, words: list[str], now: float) -> str:
 
 def _port(switch: Switch, bridge: Bridge, port: BridgePort) -> str:
     described = ", ".join(f"{name}={value}" for name, value in _options(switch, bridge, port).items())
-    return f"{port.name} {port.number}/{_place(switch, port)}: ({_type(switch.ofproto, port)}{': ' if described else ''}{described})"
+    return f"{port.name} {port.number}/{_dp_port_number(switch, port)}: ({_type(switch.ofproto, port)}{': ' if described else ''}{described})"
 
 
-def _place(switch: Switch, port: BridgePort) -> str:
+def _dp_port_number(switch: Switch, port: BridgePort) -> str:
     return str(switch.ofproto.dp_ports.numbers.get(datapath_name(port), "none"))
 
 
@@ -89,7 +89,7 @@ def dpif_as_json(switch: Switch, words: list[str], now: float) -> object:
 
     def describe(bridge: Bridge, port: BridgePort) -> dict[str, object]:
         config = _options(switch, bridge, port)
-        described = {"ofport": str(port.number), "port_no": _place(switch, port), "type": _type(ofproto, port)}
+        described = {"ofport": str(port.number), "port_no": _dp_port_number(switch, port), "type": _type(ofproto, port)}
         return {**described, **({"config": config} if config else {})}
 
     def bridges(name: str) -> dict[str, object]:
@@ -106,12 +106,12 @@ def show_provider(switch: Switch, words: list[str], now: float) -> str:
 
 
 def list_datapaths(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/dump-dps`."""
+    """`dpctl/dump-dps`: list the datapaths."""
     return "".join(f"{name}\n" for name in datapaths(switch))
 
 
 def list_bridges(switch: Switch, words: list[str], now: float) -> str:
-    """`dpif/dump-dps`."""
+    """`dpif/dump-dps`: list the bridges, as `TYPE@BRIDGE`."""
     return "".join(sorted(f"{bridge.datapath_type}@{name}\n" for name, bridge in switch.ofproto.bridges.items()))
 
 

@@ -18,7 +18,7 @@ FEATURES: dict[str, tuple[str, bool | int]] = {
     "ct_mark": ("CT mark", True), "ct_label": ("CT label", True), "ct_state_nat": ("CT state NAT", True),
     "ct_orig_tuple": ("CT orig tuple", True), "ct_orig_tuple6": ("CT orig tuple for IPv6", True), "nd_ext": ("IPv6 ND Extension", True),
 }  # fmt: skip
-"""For each feature, the name in settings, the description, and its value."""
+"""The description and value of each feature, keyed by its name in `dpif/set-dp-features`."""
 
 
 def show_features(switch: Switch, words: list[str], now: float) -> str:

@@ -29,7 +29,7 @@ LINES_PER_TURN = 100
 
 
 def dump_rules(switch: Switch, words: list[str], now: float) -> Iterator[str]:
-    """`bridge/dump-flows BRIDGE`."""
+    """`bridge/dump-flows BRIDGE`: print the OpenFlow flows of a bridge."""
     bridge = bridge_of(switch, words[-1], "Unknown bridge")
 
     def lines() -> Iterator[str]:
@@ -53,7 +53,7 @@ def _in_slices(ofproto: Ofproto, lines: Iterator[str], now: float) -> Iterator[s
 
 
 def dump_bridge_cache(switch: Switch, words: list[str], now: float) -> Iterator[str]:
-    """`dpif/dump-flows [-m] [--names | --no-names] BRIDGE`."""
+    """`dpif/dump-flows [-m] [--names | --no-names] BRIDGE`: print the megaflows of a bridge."""
     ofproto, name = switch.ofproto, bridge_of(switch, words[-1]).name
     found = [each for each in in_effect(ofproto, now) if each.point.state.bridge == name]
     return _in_slices(ofproto, _lines(switch, found, words, now, " "), now)
@@ -101,7 +101,7 @@ def _lines(switch: Switch, megaflows: Iterable[Megaflow], options: Sequence[str]
 
 
 def _named(switch: Switch, words: Sequence[str], now: float) -> Megaflow:
-    """The megaflow with an identifier, or with a match as dumps print it."""
+    """The megaflow that the arguments name, by UFID or by its match as a dump prints it."""
     asked = next((word for word in reversed(words) if not word.startswith(("-", "pmd="))), "").split(", packets:")[0]
     spellings = [Words(switch.ofproto, names) for names in (False, True)]
     for each in in_effect(switch.ofproto, now):

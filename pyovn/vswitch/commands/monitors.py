@@ -18,12 +18,12 @@ def show_bfd(switch: Switch, words: list[str], now: float) -> str:
 
 def set_forwarding(switch: Switch, words: list[str], now: float) -> str:
     """`bfd/set-forwarding [INTERFACE] normal|false|true`."""
-    meant = {"true": True, "false": False, "normal": None}
+    overrides = {"true": True, "false": False, "normal": None}
     word = words[-1].lower()
-    if word not in meant:
+    if word not in overrides:
         raise CommandRefused("unknown fault string")
     for monitor in [_monitor(switch, words[0])] if len(words) > 1 else list(switch.ofproto.liveness.monitors.values()):
-        monitor.override = meant[word]
+        monitor.override = overrides[word]
         monitor.note(now)
     return "OK"
 

@@ -34,8 +34,8 @@ def read(switch: Switch, words: list[str], now: float) -> str:
     last = observers.by_name.get(words[0], Observer(now, left_out))
     observers.by_name[words[0]] = Observer(now + LEASE_S, left_out)
     full = _full_zones(connections, {zone for _, observed, _ in last.waiting for zone in observed.zones})
-    found = ((at, _event(observed, frame, full, partial(connections.has, now=now))) for at, observed, frame in last.waiting)
-    events = [{"time": ofproto.epoch_s + at, **event} for at, event in found if event]
+    timed_events = ((at, _event(observed, frame, full, partial(connections.has, now=now))) for at, observed, frame in last.waiting)
+    events = [{"time": ofproto.epoch_s + at, **event} for at, event in timed_events if event]
     return json.dumps({"began": is_first, "events": events, "left_out": left_out - last.left_out_before + last.overflow}) + "\n"
 
 
@@ -46,7 +46,7 @@ def stop(switch: Switch, words: list[str], now: float) -> str:
 
 
 def _full_zones(connections: Connections, zones: Iterable[int]) -> dict[int, int]:
-    """The limit of each of these zones that is full."""
+    """The connection limit of each zone in `zones` that has reached its limit, keyed by zone."""
     asked = sorted(zones)
     return {zone: limit for zone, limit, count in connections.limits(asked)[1] if 0 < limit <= count} if asked else {}
 
@@ -80,7 +80,7 @@ def _event(observed: Observed, frame: bytes, full: dict[int, int], is_tracked: C
 
 
 def _ends(key: Key) -> dict[str, Any]:
-    """For ICMP, the ports are type and code."""
+    """The address, protocol and port fields of an event. For ICMP, the ports hold the type and code."""
     text = format_ipv4 if key.family == 4 else format_ipv6
     return {"src": text(key.src), "dst": text(key.dst), "protocol": key.protocol, "src_port": key.sport, "dst_port": key.dport}
 

@@ -11,7 +11,7 @@ from pyovn.vswitch.commands.datapaths import datapaths
 from pyovn.vswitch.switch import Switch
 
 MAX_S, STEP_S = 60, 5
-"""The period of `pmd-rxq-show` is rounded up to a multiple of the step."""
+"""The maximum period of `pmd-rxq-show`, and the step to which a requested period is rounded up, in seconds."""
 
 
 def _without_threads(heading: str, switch: Switch, words: list[str], now: float) -> str:

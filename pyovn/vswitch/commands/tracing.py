@@ -42,7 +42,7 @@ class Question:
     """The arguments of `ofproto/trace`."""
 
     where: list[str] = field(default_factory=list)
-    """The bridge or datapath, if given, and the flow."""
+    """The positional arguments: an optional bridge or datapath name, followed by the flow."""
     ct_states: list[int] = field(default_factory=list)
     names: bool = False
     generate: bool = False
@@ -54,21 +54,21 @@ def trace(switch: Switch, arguments: list[str], now: float, actions: str | None 
     """`ofproto/trace {[DATAPATH] KEY | BRIDGE FLOW} [--names] [--ct-next STATES]… [--generate [--l7 BYTES | --l7-len N] | FRAME]`."""
     ofproto = switch.ofproto
     try:
-        asked = _read(arguments)
-        is_match = len(asked.where) > 1 and not re.match(r"\s*(\w+\(|(mega_)?ufid:)", asked.where[1])
-        state, flow = _by_match(switch, *asked.where) if is_match else _by_key(switch, asked.where)
+        request = _read(arguments)
+        is_match = len(request.where) > 1 and not re.match(r"\s*(\w+\(|(mega_)?ufid:)", request.where[1])
+        state, flow = _by_match(switch, *request.where) if is_match else _by_key(switch, request.where)
         if actions is not None:
             state = state._replace(todo=by_packet_out(parse_actions(actions, Words(ofproto, names=True).names_on(state.bridge))))
     except ValueError as error:
         raise CommandRefused(str(error)) from None
-    packet = Packet(asked.frame or compose(flow, asked.payload), vlan_limit=ofproto.vlan_limit)
-    if asked.frame:
+    packet = Packet(request.frame or compose(flow, request.payload), vlan_limit=ofproto.vlan_limit)
+    if request.frame:
         flow[slot.ETH_SRC : slot.REG0] = packet.flow[slot.ETH_SRC : slot.REG0]
     port = ofproto.bridges[state.bridge].ports.get(flow[slot.IN_PORT])
     if port and port.monitor and is_control(port.monitor.config, flow.__getitem__):
         return f"Flow: {flow_text(flow)}\n\n{SLOW_PATH}\n  - Consists of BFD packets.\n"
-    text = explain(ofproto, state, flow, asked.ct_states, names=asked.names)
-    if asked.frame or asked.generate:
+    text = explain(ofproto, state, flow, request.ct_states, names=request.names)
+    if request.frame or request.generate:
         # A real packet is used for learning and sent to controllers, but not forwarded.
         megaflow, _ = translate(ofproto, RecircPoint(state, 0), flow)
         learn(ofproto, megaflow, now)
@@ -82,19 +82,19 @@ def trace_actions(switch: Switch, arguments: list[str], now: float) -> str:
 
 
 def _read(arguments: list[str]) -> Question:
-    asked, words = Question(), iter(arguments)
+    request, words = Question(), iter(arguments)
     for word in words:
         if word.startswith("-"):
-            _read_option(asked, word, words)
-        elif len(asked.where) == 2 or (asked.where and re.search("[(=]", asked.where[0])):
-            asked.frame = _bytes(word)
-            if len(asked.frame) < MIN_FRAME:
+            _read_option(request, word, words)
+        elif len(request.where) == 2 or (request.where and re.search("[(=]", request.where[0])):
+            request.frame = _bytes(word)
+            if len(request.frame) < MIN_FRAME:
                 raise ValueError("Packet data too short for Ethernet")
         else:
-            asked.where.append(word)
-    if not asked.where:
+            request.where.append(word)
+    if not request.where:
         raise ValueError("Syntax error: a flow is missing")
-    return asked
+    return request
 
 
 def _read_option(asked: Question, word: str, rest: Iterator[str]) -> None:
@@ -140,7 +140,7 @@ def _by_match(switch: Switch, name: str, text: str) -> tuple[FrozenState, Flow]:
 
 
 def _by_key(switch: Switch, where: list[str]) -> tuple[FrozenState, Flow]:
-    """A flow in the datapath's syntax: its input port determines the bridge."""
+    """Parse a flow in datapath syntax. Its input port determines the bridge."""
     if len(where) > 1 and not any(where[0] in (name, name.partition("@")[2]) for name in datapaths(switch)):
         raise ValueError("Cannot find the datapath")
     try:
@@ -168,7 +168,7 @@ def _first_state(bridge: Bridge, flow: Flow) -> FrozenState:
 
 
 def _resumed(switch: Switch, flow: Flow) -> FrozenState | None:
-    """The state of a recirculated packet."""
+    """The state at which a recirculated packet resumes, or None if the flow has no recirculation id."""
     if not flow[slot.RECIRC_ID]:
         return None
     point = switch.ofproto.by_id.get(flow[slot.RECIRC_ID])
@@ -178,7 +178,7 @@ def _resumed(switch: Switch, flow: Flow) -> FrozenState | None:
 
 
 def _arrives_at(ofproto: Ofproto, flow: Flow) -> IngressPort:
-    """The OpenFlow port at which a packet of the datapath arrives."""
+    """The OpenFlow port that corresponds to the flow's datapath input port and tunnel fields."""
     sharing = [
         ingress
         for ingress in ofproto.ingress_ports.values()
@@ -196,7 +196,7 @@ def _arrives_at(ofproto: Ofproto, flow: Flow) -> IngressPort:
 
 
 def list_bridges(switch: Switch, words: list[str], now: float) -> str:
-    """`ofproto/list`."""
+    """`ofproto/list`: list the bridges."""
     return "".join(f"{name}\n" for name in sorted(switch.ofproto.bridges))
 
 

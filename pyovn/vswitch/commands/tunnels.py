@@ -1,4 +1,7 @@
-"""The commands `ovs/route/…` and `tnl/…`: routes and neighbors for tunnels, if these do not use the kernel's."""
+"""The commands `ovs/route/…` and `tnl/…`, which manage the switch's own routes and neighbors for tunnels.
+
+The route and neighbor commands fail if tunnels use the kernel's tables.
+"""
 
 from __future__ import annotations
 
@@ -50,15 +53,15 @@ def add(switch: Switch, words: list[str], now: float) -> str:
     """`ovs/route/add IP/PLEN DEVICE [GATEWAY] [pkt_mark=MARK] [src=IP]`."""
     underlay = _underlay(switch)
     try:
-        own = ip_interface(words[0])
+        prefix = ip_interface(words[0])
     except ValueError:
         raise CommandRefused("Invalid 'ip/plen' parameter") from None
     mark, source, gateway = _marks(words[2:])
     hop = _address(gateway[0], "Invalid pkt_mark, IP gateway or src_ip") if gateway else None
-    found = source or source_for(underlay, words[1], hop or own.ip)
-    if found is None:
+    source_ip = source or source_for(underlay, words[1], hop or prefix.ip)
+    if source_ip is None:
         raise CommandRefused("Error while inserting route.")
-    add_route(underlay, Route(own.network, words[1], hop, found, mark, by_user=True))
+    add_route(underlay, Route(prefix.network, words[1], hop, source_ip, mark, by_user=True))
     return "OK"
 
 
@@ -78,7 +81,7 @@ def delete(switch: Switch, words: list[str], now: float) -> str:
 
 
 def show(switch: Switch, words: list[str], now: float) -> str:
-    """`ovs/route/show`."""
+    """`ovs/route/show`: print the routing table for tunnels."""
     return "Route Table:\n" + "".join(f"{_route(route)}\n" for route in _underlay(switch).routes)
 
 
@@ -113,7 +116,7 @@ def set_neighbor(switch: Switch, words: list[str], now: float) -> str:
 
 
 def show_neighbors(switch: Switch, words: list[str], now: float) -> str:
-    """`tnl/neigh/show`."""
+    """`tnl/neigh/show`: print the ARP and ND cache for tunnels."""
     lines = [f"{'IP':<46}{'MAC':<20}Bridge", "=" * 74]
     for (device, address), neighbor in _underlay(switch).neighbors.items():
         lines.append(f"{address!s:<46}{format_mac(neighbor.mac)}   {device}{'' if now < neighbor.expires else ' STALE'}")
@@ -121,7 +124,7 @@ def show_neighbors(switch: Switch, words: list[str], now: float) -> str:
 
 
 def flush_neighbors(switch: Switch, words: list[str], now: float) -> str:
-    """`tnl/neigh/flush`."""
+    """`tnl/neigh/flush`: empty the ARP and ND cache for tunnels."""
     _underlay(switch).neighbors.clear()
     return "OK"
 
@@ -148,14 +151,14 @@ def show_ports(switch: Switch, words: list[str], now: float) -> str:
 
 
 def list_tunnels(switch: Switch, words: list[str], now: float) -> str:
-    """`ofproto/list-tunnels`: which packets each tunnel port receives."""
+    """`ofproto/list-tunnels`: print the endpoints and key that each tunnel port matches."""
     lines = []
     for port in every_tunnel(switch.ofproto):
-        config, place = port.tunnel, switch.ofproto.dp_ports.numbers[datapath_name(port)]
+        config, dp_port = port.tunnel, switch.ofproto.dp_ports.numbers[datapath_name(port)]
         assert config is not None
         ends = ("flow" if end is None else str(address_of(end, config.family if end else 6)) for end in (config.local, config.remote))
         key = "flow" if config.in_key is None else hexadecimal(config.in_key)
-        lines.append(f"port {place}: {port.name} ({port.kind.value}: {'->'.join(ends)}, key={key}, legacy_l2, dp port={place})\n")
+        lines.append(f"port {dp_port}: {port.name} ({port.kind.value}: {'->'.join(ends)}, key={key}, legacy_l2, dp port={dp_port})\n")
     return "".join(lines)
 
 

@@ -21,7 +21,7 @@ def revalidate(switch: Switch, words: list[str], now: float) -> str:
 
 
 def show_upcalls(switch: Switch, words: list[str], now: float) -> str:
-    """`upcall/show`: the number of megaflows, and how long the revalidator's last round took. Datapaths share the other numbers."""
+    """`upcall/show`: print the megaflow count of each datapath, and the revalidator statistics, which all datapaths share."""
     held, rounds = megaflows_by_datapath(switch.ofproto, now), switch.ofproto.rounds
     return "".join(
         f"{name}:\n  flows         : (current {held[name]}) (avg {rounds.average}) (max {max(rounds.most, held[name])})"

@@ -1,4 +1,4 @@
-"""The MAC addresses of bridges and internal ports, and datapath ids. For the same database, they equal Open vSwitch's."""
+"""Chooses datapath ids and the MAC addresses of bridges and internal ports. Open vSwitch chooses the same values for the same database."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def bridge_mac(state: BridgeState) -> int:
 
 
 def _lowest_mac(state: BridgeState, tag: int | None) -> int:
-    """For a fake bridge, only the ports with its `tag` count."""
+    """The lowest vendor-assigned MAC address of the bridge's ports, else `default_mac`. With `tag`, only that fake bridge's ports count."""
     outputs = {ref for mirror in state.wanted.mirrors for ref in _owner_of(state, mirror.output)}
     macs = (_port_mac(state, entry, tag) for entry in state.candidates.values() if entry.wanted.owner.uuid not in outputs)
     return min(filter(is_universal, macs), default=0) or default_mac(state.wanted.row.uuid)
@@ -53,17 +53,20 @@ def _port_mac(state: BridgeState, entry: PortState, tag: int | None) -> int:
 
 
 def default_mac(uuid: str) -> int:
-    """The first six bytes of the uuid as four little-endian words, made a local unicast address."""
+    """A locally administered unicast address, derived from the first six bytes of the uuid read as little-endian 32-bit words."""
     data = UUID(uuid).bytes
     return int.from_bytes(data[3::-1] + data[7:5:-1]) & ~(1 << 40) | 2 << 40
 
 
 def _set_mac(entry: PortState, mac: int) -> Iterator[SetDevice]:
-    """Try each change once. Reverting an external change may fail, because the device can be in another namespace."""
+    """Request a MAC address change, at most once per change.
+
+    Reverting an external change may fail, because the device can be in another namespace.
+    """
     assert entry.port is not None
     before, entry.mac_change = entry.mac_change, (entry.port.mac, mac)
     if entry.port.mac != mac and entry.mac_change != before:
-        # The result replaces the interface's error, so it must cover the MTU too.
+        # The result of this request overwrites `Interface.error`, so set the MTU too: otherwise an MTU error would be lost.
         yield SetDevice(entry.wanted.name, mac, entry.wanted.row.mtu_request or 0, may_fail=mac == before[1])
 
 
@@ -72,7 +75,7 @@ def _set_datapath_id(applied: AppliedConfig, state: BridgeState, datapath_id: in
     if datapath_id != before:
         log.info("bridge %s: using datapath ID %016x", state.bridge.name, datapath_id)
         if before:
-            # OpenFlow has no message for a changed datapath id.
+            # OpenFlow has no message for a changed datapath id, so controllers must reconnect to learn it.
             reconnect_controllers(applied, state)
 
 

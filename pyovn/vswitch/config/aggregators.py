@@ -26,7 +26,7 @@ def configure(applied: AppliedConfig, state: BridgeState, now: float) -> None:
     before, state.aggregators = state.aggregators, {}
     for name, entries in members.items():
         config = _config(state, entries[0].wanted.owner)
-        # An interface whose device is gone keeps its number, so the others keep their key.
+        # An interface whose device is gone keeps its port number, so the aggregation key of the other members does not change.
         key = min((entry.number for entry in entries if entry.number), default=0)
         aggregator = state.aggregators[name] = before.get(name) or Aggregator(config)
         aggregator.configure(config, {entry.port.name: _link(entry.wanted.row, entry.port, key) for entry in entries if entry.port}, now)

@@ -24,26 +24,24 @@ V = TypeVar("V")
 
 @dataclass(slots=True, eq=False)
 class PortState:
-    """The state of an interface."""
-
     wanted: WantedPort
     port: BridgePort | None = None
     opening: bool = False
     refused: bool = False
-    """The system does not have the device; retried when devices change."""
+    """Whether opening the device failed. It is retried when the host's devices change."""
     error: str = ""
     unshaped: str = ""
     """The reason why the device's queues could not be configured."""
     ifindex: int | None = None
     mtu: int = 0
-    """The MTU set because of the bridge's other ports."""
+    """The MTU that was last set on this internal port to follow the bridge's other ports, or 0."""
     mac_change: tuple[int, int] = (0, 0)
-    """The device's address at the last check, and the wanted one."""
+    """The device's MAC address at the last check, and the address that was requested then."""
     number: int = 0
-    """The port's previous number."""
+    """The OpenFlow port number that the interface had last. It is reused if the device comes back."""
     found: Examined = field(default_factory=Examined)
     counted: tuple[tuple[int, ...], Mapping[str, int]] | None = None
-    """The port's and the device's counters, as they are to be reported."""
+    """A snapshot of the port's and the device's counters, for `Interface.statistics`."""
     lacp_current: bool | None = None
 
 
@@ -54,7 +52,7 @@ class TreeMember:
     port: BridgePort
     created: float
     changed_at: float
-    """The time of its last state change."""
+    """The time of the port's last spanning tree state change."""
     number: int = 0
     link_resets: int = 0
     """The port's `link_resets` when the tree was last configured."""
@@ -75,32 +73,32 @@ class BridgeState:
     controllers: dict[str, int] = field(default_factory=dict)
     """The inactivity probe interval in milliseconds by target."""
     logged: set[str] = field(default_factory=set)
-    """The configuration warnings that have been logged."""
+    """The configuration warnings that have already been logged, so that each appears once."""
     is_offered: bool = False
     """Whether the bridge accepts OpenFlow connections."""
     names: dict[str, list[str]] = field(default_factory=dict)
-    """The interfaces by the uuid of their row in `Port`."""
+    """The interface names of each `Port` row, keyed by the row's uuid."""
     aggregators: dict[str, Aggregator] = field(default_factory=dict)
-    """Keyed by the name of the `Port` row."""
+    """The LACP aggregators, keyed by the name of the `Port` row."""
     tree: SpanningTree | None = None
     tree_members: dict[str, TreeMember] = field(default_factory=dict)
     has_new_links: bool = False
-    """Whether aggregators and tree must be configured again."""
+    """Whether the LACP aggregators and the spanning tree need to be reconfigured."""
 
     # Indexes by interface name, maintained by `note`.
     missing: dict[str, PortState] = field(default_factory=dict)
-    """The interfaces that have no port."""
+    """The interfaces that have no OpenFlow port, because their device is not open."""
     opening: dict[str, PortState] = field(default_factory=dict)
     bonded: dict[str, BridgePort] = field(default_factory=dict)
     with_lacp: dict[str, PortState] = field(default_factory=dict)
     requested: dict[str, int] = field(default_factory=dict)
-    """The numbers in `ofport_request`."""
+    """The `ofport_request` of each interface that has one."""
     reserved: dict[str, int] = field(default_factory=dict)
     """The previous port numbers of the missing interfaces."""
     candidates: dict[str, PortState] = field(default_factory=dict)
     """The interfaces whose MAC address the bridge may adopt."""
     addressed: dict[str, PortState] = field(default_factory=dict)
-    """The internal ports whose address the switch sets."""
+    """The internal ports whose MAC address the switch sets."""
     has_new_macs: bool = False
     mtus: dict[str, int] = field(default_factory=dict)
     followers: dict[str, BridgePort] = field(default_factory=dict)
@@ -110,15 +108,15 @@ class BridgeState:
 
 @dataclass(slots=True, eq=False)
 class AppliedConfig:
-    """The state that has been created from the database."""
+    """The switch's runtime state for the database configuration, and the progress of a reconfiguration."""
 
     ofproto: Ofproto
     agent: Agent
     bridges: dict[str, BridgeState] = field(default_factory=dict)
     ct_limits: dict[int | None, int] = field(default_factory=dict)
-    """Keyed by zone. None is the key of the default limit."""
+    """The conntrack limits from the database, keyed by zone. The key None holds the default limit."""
     ct_timeouts: dict[int, Mapping[str, int]] | None = None
-    """The timeout policies by zone, once the datapath has them."""
+    """The conntrack timeout policies by zone; None until they have been passed to the datapath."""
 
     now: float = 0.0
     is_outdated: bool = False
@@ -130,17 +128,17 @@ class AppliedConfig:
     cfg: int | None = None
     """The latest `next_cfg` that has been applied."""
     unreported: dict[str, None] = field(default_factory=dict)
-    """The interfaces whose rows may differ from their state."""
+    """The interfaces whose state has to be written to the database, as an ordered set of names."""
     links_at: float = NEVER
     """The next deadline of LACP or a spanning tree."""
     host_statistics: Mapping[str, str] | None = None
-    """None unless `other_config:enable-statistics` is set."""
+    """The value for `Open_vSwitch.statistics`; None unless `other_config:enable-statistics` is set."""
     counted_at: float = 0.0
     """The time at which the reported counters were read."""
 
     @property
     def is_opening(self) -> bool:
-        """Whether a device has neither been opened nor failed yet."""
+        """Whether a request to open a device is still pending."""
         return any(bridge.opening for bridge in self.bridges.values())
 
     @property
@@ -149,7 +147,7 @@ class AppliedConfig:
         return not (self.is_outdated or self.steps or self.is_opening)
 
     def entries(self, interface: str) -> list[tuple[BridgeState, PortState]]:
-        """The interfaces with a name: one, unless it is in several bridges by mistake."""
+        """Each bridge that has an interface with this name, with the interface's state. Several results indicate a misconfiguration."""
         return [(state, state.ports[interface]) for state in self.bridges.values() if interface in state.ports]
 
 

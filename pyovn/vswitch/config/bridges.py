@@ -1,6 +1,6 @@
 """Applies the configuration: creates, changes and deletes bridges where they differ from the database.
 
-Only the ports whose rows have changed are read, and many of them over several turns.
+Only the ports whose rows have changed are read. A large change is spread over several event loop iterations.
 """
 
 from __future__ import annotations
@@ -76,14 +76,14 @@ def take_changes(applied: AppliedConfig, store: Store) -> None:
 
 
 def begin(applied: AppliedConfig, store: Store, *, leads: bool) -> None:
-    """Begin to apply the configuration, or to remove all bridges."""
+    """Start a reconfiguration. If `leads` is false, the reconfiguration removes all bridges."""
     RECONFIGURED.count += 1
     outdated, applied.outdated_ports, applied.is_outdated = applied.outdated_ports, set(), False
     applied.steps = _configure(applied, store, wanted_bridges(store) if leads else {}, outdated)
 
 
 def go_on(applied: AppliedConfig) -> None:
-    """Continue the reconfiguration until the budget is used up. Devices and sockets are opened by effects."""
+    """Continue the reconfiguration until `MAX_COST` is used up. Requests to open devices and sockets are queued in `Ofproto.effects`."""
     if not any(cost >= MAX_COST for cost in accumulate(applied.steps or ())):
         applied.steps = None
 
@@ -103,7 +103,7 @@ def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBri
         state = applied.bridges[name]
         _configure_bridge(applied, state, bridge, applied.now)
         yield from _configure_ports(applied, state, ports[name].values())
-    # Controllers come last, so that one that connects sees all ports.
+    # Connect to controllers last, so that they see all ports from the start.
     for state in applied.bridges.values():
         _configure_controllers(applied, state)
     yield from _await_obsolete(applied.ofproto)
@@ -111,7 +111,7 @@ def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBri
 
 
 def _await_obsolete(ofproto: Ofproto) -> Iterator[int]:
-    """Pause until no megaflow has the number of a deleted port."""
+    """Pause the reconfiguration until no megaflow refers to a deleted port, so that its number can be reused."""
     while remove_obsolete(ofproto):
         yield MAX_COST
 
@@ -128,7 +128,7 @@ def _add_bridge(applied: AppliedConfig, wanted: WantedBridge, now: float) -> Non
 
 
 def _default_flow(applied: AppliedConfig, bridge: Bridge, wanted: WantedBridge, now: float) -> None:
-    """A bridge without a controller forwards like an ordinary switch, unless its fail mode is secure."""
+    """Add or remove the default NORMAL flow. A bridge has this flow if it has no controller and its fail mode is not `secure`."""
     alone = bridge.has_default_flow = not wanted.secure and not wanted.is_controlled
     command = FlowCommand.ADD if alone else FlowCommand.DELETE_STRICT
     if alone or not wanted.secure:
@@ -171,7 +171,7 @@ def _read_ports(
         if name in state.ports and not _is_same(state.ports[name].wanted, wanted_ports.get(name))
     ]
     if any(name not in wanted_ports and state.ports[name].wanted.row.uuid in store.rows(db.Interface) for name in gone):
-        # Another port of the bridge may list the same interface.
+        # Another `Port` row of the bridge may list the removed interface, so read all of them again.
         applied.outdated_ports, applied.is_outdated = applied.outdated_ports | members, True
     yield from _close_all(applied, state, gone)
 
@@ -203,9 +203,9 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
             update(applied, state, port, applied.now)
         yield 1 if entry is None else PORT_COST
     renumber(applied, state, fresh)
-    # The bridge's own device is the first, because the host may need it to reach its controllers.
+    # Open the bridge's own device before other devices, because the host may need it to reach the controllers.
     missing = sorted(state.missing.values(), key=lambda entry: (entry.wanted.kind.is_device, entry.wanted.name != state.bridge.name))
-    # Open a bond's members in one iteration. Otherwise it would choose its active member among the first few.
+    # Open all members of a bond in one iteration, so that the bond chooses its active member from all of them.
     for _, members in groupby(missing, key=lambda entry: entry.wanted.owner.uuid):
         yield from _await_obsolete(applied.ofproto)
         entries = [entry for entry in members if not entry.opening and not entry.refused]
@@ -247,7 +247,7 @@ def _flush(ofproto: Ofproto, bridge: Bridge, now: float) -> None:
 
 
 def _log_refusals(state: BridgeState) -> None:
-    """Warn once of each setting that has no effect."""
+    """Log one warning for each bridge setting that has no effect."""
     lines = {f"bridge {state.bridge.name}: {sentence}" for sentence in state.wanted.refusals}
     if (hwaddr := state.wanted.row.other_config.get(BridgeConfig.hwaddr)) and not state.wanted.hwaddr:
         lines.add(f"bridge {state.bridge.name}: ignoring hwaddr {hwaddr}, which is not a unicast address")
@@ -264,7 +264,7 @@ def _configure_forwarding(applied: AppliedConfig, bridge: Bridge, wanted: Wanted
 
 
 def _configure_mirrors(applied: AppliedConfig, bridge: Bridge, wanted: tuple[Mirror, ...]) -> None:
-    """Changed mirrors keep their counters."""
+    """Replace the bridge's mirrors. A mirror that is modified keeps its counters."""
     if wanted == bridge.mirrors:
         return
     settle(applied.ofproto)

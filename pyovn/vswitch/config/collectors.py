@@ -25,7 +25,7 @@ def target_of(text: str) -> tuple[str, int] | None:
 
 
 def configure(ofproto: Ofproto, store: Store, now: float) -> None:
-    """Create and remove IPFIX exporters. A removed one sends its records first."""
+    """Create and remove IPFIX exporters. An exporter sends its pending records before it is removed."""
     bridges, rows, wanted = store.rows(db.Bridge), store.rows(db.IPFIX), {}
     for collectors in store.rows(db.FlowSampleCollectorSet).values():
         row = None if collectors.ipfix is None else rows.get(collectors.ipfix)

@@ -1,7 +1,7 @@
-"""Fail mode `standalone`: if a bridge's controllers do not answer, it deletes its flows and forwards like an ordinary switch.
+"""Fail mode `standalone`: if a bridge's controllers do not answer, the bridge deletes its flows and forwards like an ordinary switch.
 
-This happens after three inactivity probe intervals: to notice the silence, to wait for an answer, and to reconnect
-(ovs-vswitchd.conf.db(5), Bridge fail_mode).
+This happens after three inactivity probe intervals: one to detect the idle connection, one to wait for the echo reply, and one to
+reconnect (ovs-vswitchd.conf.db(5), Bridge fail_mode).
 """
 
 from __future__ import annotations
@@ -39,14 +39,14 @@ def tick(silence: Silence, applied: AppliedConfig, now: float) -> None:
             silence.since.pop(name, None)
             _leave(applied, state)
             continue
-        patience_s = PROBES * max(controller.inactivity_probe_ms for controller in state.wanted.controllers) / 1000
-        ends = silence.since.setdefault(name, now) + patience_s
+        timeout_s = PROBES * max(controller.inactivity_probe_ms for controller in state.wanted.controllers) / 1000
+        deadline = silence.since.setdefault(name, now) + timeout_s
         if state.bridge.is_alone:
             continue
-        if now > silence.since[name] and now >= ends:
+        if now > silence.since[name] and now >= deadline:
             _enter(applied, state, now - silence.since[name], now)
         else:
-            silence.at = min(silence.at, max(ends, now + 1.0))
+            silence.at = min(silence.at, max(deadline, now + 1.0))
 
 
 def _has_controller(applied: AppliedConfig, state: BridgeState) -> bool:

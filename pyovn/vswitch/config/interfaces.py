@@ -31,7 +31,7 @@ DEFAULT_MTU = 1500
 
 
 def configure_bonds(applied: AppliedConfig, state: BridgeState) -> None:
-    """Create bonds of the interfaces that exist."""
+    """Rebuild the bridge's bonds from the member interfaces that are open."""
     wanted: dict[BondConfig, list[BridgePort]] = {}
     for name, port in state.bonded.items():
         if config := state.ports[name].wanted.bond:
@@ -90,7 +90,7 @@ def _follow_mtu(state: BridgeState) -> Iterator[SetDevice]:
 
 
 def _twin(ofproto: Ofproto, wanted: WantedPort) -> str:
-    """An existing tunnel port that would receive the same packets as the new one, if any."""
+    """The name of an existing tunnel port that would receive the same packets as `wanted`, or an empty string."""
     if wanted.tunnel is None:
         return ""
     ends, alike = wanted.tunnel.ends, (each.port for each in ofproto.tunnels.get(wanted.tunnel.remote or 0, ()))
@@ -123,7 +123,7 @@ def was_set(applied: AppliedConfig, interface: str, error: str) -> None:
 
 
 def was_examined(applied: AppliedConfig, interface: str, examined: Examined) -> None:
-    """The system reported the state of a device or tunnel."""
+    """Record the status, counters and link modes that the host reported for a device or tunnel."""
     for state, entry in applied.entries(interface):
         if entry.found._replace(counters=examined.counters) != examined:
             applied.unreported[interface] = None
@@ -141,7 +141,7 @@ def was_shaped(applied: AppliedConfig, interface: str, error: str) -> None:
 
 
 def changed(applied: AppliedConfig, interface: str, device: DeviceChanged) -> None:
-    """The address, MTU or state of a device changed."""
+    """Handle a change of a device's MAC address, MTU or link state."""
     for state, entry in applied.entries(interface):
         if entry.port is None:
             continue
@@ -211,8 +211,8 @@ def _add(applied: AppliedConfig, state: BridgeState, entry: PortState, port: Bri
 
 def port_state_changed(applied: AppliedConfig, bridge: Bridge, port: BridgePort, cause: Counter = PORT_TOGGLED) -> None:
     """BFD, LACP or a spanning tree has changed a port's state. Update megaflows, groups and bonds, and notify the controllers."""
-    for what in (ports_of(bridge), port_of(bridge, port.number), received_by(port)):
-        invalidate(applied.ofproto.changes, what, cause)
+    for dependency in (ports_of(bridge), port_of(bridge, port.number), received_by(port)):
+        invalidate(applied.ofproto.changes, dependency, cause)
     applied.ofproto.bonds.at = 0.0
     port_changed(applied.agent, bridge, port, PortReason.MODIFY)
 
@@ -238,12 +238,12 @@ def _serve(applied: AppliedConfig, bridge: Bridge, port: BridgePort, old: Servic
         port.queues = tuple(number for number, _ in (wanted.qos or Qos()).queues)
         port.marks, port.policers = wanted.marks, police(wanted.policing, now) if port.kind.is_device else ()
         invalidate(applied.ofproto.changes, received_by(port), removes=True)
-        for what in (port_of(bridge, port.number), ports_of(bridge)):
-            invalidate(applied.ofproto.changes, what)
+        for dependency in (port_of(bridge, port.number), ports_of(bridge)):
+            invalidate(applied.ofproto.changes, dependency)
 
 
 def _choose_number(state: BridgeState, wanted: WantedPort, before: int) -> int | None:
-    """The requested number, the interface's previous one unless another requests it, or the next free one."""
+    """Choose an OpenFlow port number: `ofport_request`, else the previous number if no other interface requests it, else a free one."""
     taken, requested = state.bridge.ports, {*state.requested.values()}
     if wanted.name == state.bridge.name:
         return of.LOCAL

@@ -12,7 +12,7 @@ RECEIVERS = {"lacp": aggregators.receive_frame, "stp": spanning_trees.receive_fr
 
 
 def due(applied: AppliedConfig) -> float:
-    """When `tick` is needed next."""
+    """The time at which `tick` must run next."""
     return 0.0 if applied.ofproto.link_frames else applied.links_at
 
 

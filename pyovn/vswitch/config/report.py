@@ -84,7 +84,7 @@ def report(applied: AppliedConfig, store: Store, *, counters: bool) -> list[Oper
 
 
 def _differences(store: Store, table: type[Table], uuid: str, wanted: Mapping[str, Any]) -> Iterator[Operation]:
-    """An update of the columns that differ."""
+    """Yield an update of the row's columns that differ from `wanted`, if any."""
     current = store.rows(table).get(Ref(uuid))
     if current is None:
         return
@@ -133,7 +133,7 @@ def _of_mirrors(store: Store, state: BridgeState) -> Iterator[Operation]:
 
 
 def _error(state: BridgeState, entry: PortState, fault: str | None) -> str | None:
-    """The text for `Interface.error`. A bridge's own interface also shows the bridge's errors."""
+    """The text for `Interface.error`. The bridge's own interface also lists the unsupported settings of the bridge."""
     of_bridge = state.wanted.refusals if entry.wanted.name == state.bridge.name else ()
     return "; ".join(filter(None, (fault, *entry.wanted.refusals, *of_bridge))) or None
 

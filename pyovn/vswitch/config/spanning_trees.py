@@ -30,11 +30,11 @@ USUAL_KBPS = 10_000_000
 STP_COSTS = ((10_000_000, 2), (1_000_000, 4), (100_000, 19), (16_000, 62), (10_000, 100), (0, 250))
 """Path costs by minimum speed in kbit/s (IEEE 802.1D-1998, table 8-5)."""
 RSTP_COST_OF_1_KBPS, MAX_RSTP_COST = 20_000_000_000, 200_000_000
-"""IEEE 802.1D-2004, table 17-3."""
+"""The RSTP path cost of a 1 kbit/s link, and the maximum cost (IEEE 802.1D-2004, table 17-3)."""
 
 
 def configure(applied: AppliedConfig, state: BridgeState, now: float) -> None:
-    """Start, change or end a bridge's tree."""
+    """Start, reconfigure or stop a bridge's spanning tree."""
     bridge, protocol = state.bridge, state.wanted.spanning_tree
     if not protocol and state.tree is None:
         return
@@ -73,12 +73,12 @@ def _numbers(state: BridgeState, entries: Mapping[str, PortState], kept: Mapping
     """Each port's number in the tree: the configured number, else the current one, else its OpenFlow number, else the lowest free."""
     protocol = state.wanted.spanning_tree
     setting = PortConfig.rstp_port_num if protocol == "RSTP" else PortConfig.stp_port_num
-    wishes = [(name, setting(entry.wanted.owner.other_config)) for name, entry in entries.items()]
-    wishes += [(name, member.number) for name, member in kept.items()]
-    wishes += [(name, entry.number) for name, entry in entries.items()]
+    preferences = [(name, setting(entry.wanted.owner.other_config)) for name, entry in entries.items()]
+    preferences += [(name, member.number) for name, member in kept.items()]
+    preferences += [(name, entry.number) for name, entry in entries.items()]
     numbers: dict[str, int] = {}
     free = dict.fromkeys(range(1, MAX_PORTS[protocol] + 1))
-    for name, number in wishes:
+    for name, number in preferences:
         if name not in numbers and number in free:
             numbers[name] = number
             del free[number]

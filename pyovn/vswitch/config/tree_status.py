@@ -1,4 +1,4 @@
-"""The columns in which bridges and ports report their spanning tree; all are empty without one."""
+"""The status columns in which bridges and ports report their spanning tree state. They are empty if the bridge runs no spanning tree."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pyovn.vswitch.spanning_tree.tree import SpanningTree, word_for
 
 
 def of_bridge(state: BridgeState) -> dict[str, Any]:
-    """`Bridge.status` and `rstp_status`."""
+    """The values of `Bridge.status` and `Bridge.rstp_status`."""
     tree, empty = state.tree, {"status": dict[str, str](), "rstp_status": {}}
     if tree is None:
         return empty
@@ -40,7 +40,7 @@ def of_port(state: BridgeState, name: str, now: float) -> dict[str, Any]:
 def _of_stp_port(tree: SpanningTree, member: TreeMember, now: float) -> dict[str, Any]:
     port = tree.ports[member.port.name]
     status = {
-        # Open vSwitch writes it in decimal, although its manual says otherwise.
+        # Open vSwitch writes the port id in decimal, although its manual says otherwise.
         "stp_port_id": str(port.settings.port_id),
         "stp_role": word_for("STP", tree.role(member.port.name)),
         "stp_sec_in_state": str(int(max(now - member.changed_at, 0))),

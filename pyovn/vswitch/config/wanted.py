@@ -40,7 +40,7 @@ DATAPATH_TYPES = ("netdev", "system")
 
 class WantedPort(NamedTuple):
     row: Interface
-    """The columns that the switch writes may be outdated."""
+    """The `Interface` row. The status columns that the switch writes may be outdated in this copy."""
     owner: Port
     kind: Kind
     mac: int = 0
@@ -52,9 +52,9 @@ class WantedPort(NamedTuple):
     """The bond of the interface, if any."""
     service: Service = Service()
     error: str = ""
-    """Why the interface cannot be opened."""
+    """The reason why the interface cannot be opened, or an empty string."""
     refusals: tuple[str, ...] = ()
-    """Messages about its unsupported settings."""
+    """One message for each unsupported setting of the interface."""
 
     @property
     def name(self) -> str:
@@ -83,12 +83,12 @@ class WantedBridge(NamedTuple):
     mac_limit: int
     mirrors: tuple[Mirror, ...] = ()
     refusals: tuple[str, ...] = ()
-    """Messages about its unsupported settings."""
+    """One message for each unsupported setting of the bridge."""
     tables: Mapping[int, TableSettings] = MappingProxyType({})
 
     @property
     def spanning_tree(self) -> str:
-        """STP, RSTP, or empty."""
+        """The bridge's spanning tree protocol: "STP", "RSTP", or an empty string."""
         return "RSTP" if self.row.rstp_enable else "STP" if self.row.stp_enable else ""
 
     @property
@@ -110,7 +110,7 @@ def wanted_datapath(store: Store) -> UseDatapath:
 
 
 def wanted_bridges(store: Store) -> dict[str, WantedBridge]:
-    """All bridges by name."""
+    """The configuration of all bridges, keyed by name."""
     bridges = {}
     rows = store.rows(Bridge)
     for top in store.rows(OpenvSwitch).values():
@@ -122,7 +122,7 @@ def wanted_bridges(store: Store) -> dict[str, WantedBridge]:
 
 
 def wanted_interfaces(store: Store, bridge: Bridge, uuid: str) -> list[WantedPort]:
-    """The interfaces of a row of `Port`."""
+    """The configuration of each interface of a `Port` row."""
     port, rows = store.rows(Port).get(Ref(uuid)), store.rows(Interface)
     return [] if port is None else [_port(store, rows[ref], port, bridge) for ref in port.interfaces if ref in rows]
 
@@ -156,7 +156,7 @@ def _table(row: db.FlowTable) -> TableSettings:
 
 
 def _mirror(store: Store, row: db.Mirror) -> Mirror | None:
-    """A mirror; None if its filter is invalid. The filter cannot match the input port."""
+    """Parse a `Mirror` row. Returns None if its filter is invalid, which includes a filter on the input port."""
     ports, interfaces = store.rows(Port), store.rows(Interface)
 
     def names(refs: Iterable[str]) -> frozenset[str]:
@@ -253,5 +253,5 @@ def _unicast_mac(text: str) -> int:
 
 
 def is_universal(mac: int) -> bool:
-    """Whether a vendor has assigned an address to a device. Nicira's random addresses and those of Extreme's protocols do not count."""
+    """Whether a MAC address is vendor-assigned. Nicira's random addresses and Extreme's protocol addresses do not count."""
     return bool(mac) and not mac >> 40 & 3 and mac >> 23 != 0x002320800000 >> 23 and mac - 0x00E02B000000 not in (0, 4, 6)

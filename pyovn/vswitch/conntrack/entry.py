@@ -1,6 +1,6 @@
-"""The life of tracked connections: they begin, pass through stages, and expire when they are idle for longer than their stage allows.
+"""The lifecycle of tracked connections: creation, state changes, eviction, and expiry after the idle timeout of the current stage.
 
-The stages are those of the eBPF datapath, and so is the rule for a full table: see `pyovn.vswitch.datapath.ebpf.program.connections`.
+The stages and the eviction policy are shared with the eBPF datapath: see `pyovn.vswitch.datapath.ebpf.program.connections`.
 """
 
 from __future__ import annotations
@@ -44,15 +44,14 @@ from pyovn.vswitch.datapath.ebpf.program.tcp import (
 log = logging.getLogger("bridge")
 
 TIMEOUTS = stages.timeouts_of({})
-"""Of zones without a timeout policy."""
+"""The idle timeout in seconds for each stage, in zones without a timeout policy."""
 
 SWEEP_S, SWEPT_AT_ONCE = 5.0, 5000
-"""The interval for removing expired connections, and how many are looked at in one turn."""
+"""The interval between sweeps for expired connections, and the number of connections examined per event loop iteration."""
 MAX_CONNECTIONS = 3_000_000
 
 SHORT_SEARCH, SHORT_SEARCH_S = 128, 1.0
-"""After NAT has searched a whole range in vain, it tries only this many tuples per packet for this long. So a flood cannot use up the
-daemon's time."""
+"""After NAT has exhausted a range, it tries only this many tuples per packet for this many seconds, which bounds the cost of a flood."""
 
 VICTIM_TRIES = 64
 """The maximum number of a zone's connections that an eviction skips."""
@@ -62,7 +61,7 @@ EVICTED = counter("conntrack_evicted")
 FIRST_EVICTION = "the conntrack table is nearly full, so connections that are not assured are evicted; dpctl/ct-set-maxconns enlarges it"
 
 PLAIN = None, Nat(""), Nat("src")
-"""The kinds of NAT that change nothing about a new connection, unless they must. OVN's ACLs commit with the last."""
+"""The NAT settings that translate a new connection only if its tuple clashes with another. OVN's ACLs commit with `Nat("src")`."""
 
 _Conversation, _Side = as_dataclass(Conversation), as_dataclass(Side)
 _read_side = attrgetter(*(name for name, *_ in Side._fields_))
@@ -80,7 +79,7 @@ def copy_conversation(source: Any) -> Conversation:
 
 
 class CommitError(Exception):
-    """A connection cannot be created. Its packet must be dropped, because it is neither translated nor can its replies be recognized."""
+    """A connection cannot be created. The packet must be dropped, because it was not translated and its replies would not be recognized."""
 
 
 class CtEntry:
@@ -93,7 +92,7 @@ class CtEntry:
 
     def __init__(self, original: Key, reply: Key, state: int, began: float, expires: float) -> None:
         self.original = original
-        """The key of its first packet, as it arrived."""
+        """The key of the connection's first packet, before NAT."""
         self.reply = reply
         """The key of reply packets, as they arrive: the translated key, reversed."""
         self.state, self.began, self.expires = state, began, expires
@@ -101,11 +100,15 @@ class CtEntry:
         self.mark = self.label = 0
         self.tcp: Conversation | None = None
         self.version = 0
-        """Grows whenever its packets may get another result than before: at its first reply, a new mark or label, and its end."""
+        """Incremented whenever cached results for the connection become invalid: on its first reply, a new mark or label, and its removal.
+        """
         self.twin: CtEntry | None = None
-        """The same TCP connection in another zone, while both have had the same segments. They then have one `tcp`, which saves half of
-        the work. The first segment that passes only one of them, or passes the megaflows, separates them. A cached segment that the
-        first zone rejects leaves the same traces in both, although it does not reach the second."""
+        """The same TCP connection in another zone, as long as both entries have seen the same segments.
+
+        Twins share one `tcp` state, which halves the tracking work. They are separated by the first segment that passes only one of them
+        or that misses the packet cache. If the first zone rejects a cached segment, both entries record it, although it never reaches
+        the second zone.
+        """
         _, _, protocol, src, dst, sport, dport = original
         self.translated = reply[3:] != (dst, src, dport, sport) if protocol in WITH_PORTS else reversed_key(reply) != original
 
@@ -115,16 +118,16 @@ class Conntrack:
     """All connections of all zones, and the settings of connection tracking."""
 
     by_key: dict[Key, CtEntry] = field(default_factory=dict)
-    """Each connection twice: by its key and by that of its replies."""
+    """Each connection under two keys: its original tuple and its reply tuple."""
     zones: dict[int, set[CtEntry]] = field(default_factory=dict)
     clients: dict[tuple[int, int], int] = field(default_factory=dict)
     """The numbers of connections by zone and source address."""
     unassured: dict[int, OrderedDict[CtEntry, None]] = field(default_factory=dict)
-    """The connections that may be evicted by zone, the oldest first."""
+    """For each zone, the connections that are not assured and so may be evicted, oldest first."""
     by_source: dict[tuple[int, ...], dict[CtEntry, None]] = field(default_factory=dict)
-    """The connections for which SNAT has made a choice, by `nat.source_of`."""
+    """The connections for which SNAT chose an address or port, keyed by `nat.source_of`."""
     advanced: dict[tuple[CtEntry, bool], int] = field(default_factory=dict)
-    """See `advance_all`."""
+    """The outcomes that `advance_all` has already computed for the current segment, keyed by connection and direction."""
     limits: dict[int, int] = field(default_factory=dict)
     """The maximum number of connections by zone; 0 for no limit."""
     default_limit: int = 0
@@ -133,11 +136,11 @@ class Conntrack:
     default_max: int = MAX_CONNECTIONS
     chosen_max: int | None = None
     checks_sequence: bool = False
-    """Whether established TCP connections stay strict; see `tcp`."""
+    """Whether sequence numbers are still checked after a TCP connection is established; see `tcp`."""
     sweep_s: float = SWEEP_S
     fragments: Fragments = field(default_factory=Fragments)
     short_search_until: float = 0.0
-    """See `SHORT_SEARCH`."""
+    """The time until which NAT tries only `SHORT_SEARCH` tuples per packet."""
     sweep_at: float = NEVER
     unswept: list[CtEntry] = field(default_factory=list)
 
@@ -161,7 +164,7 @@ def _load_of(tracker: Conntrack, key: Key) -> int:
 
 
 def has_share(tracker: Conntrack, key: Key) -> bool:
-    """Whether the client of a connection may take a free place in the table."""
+    """Whether the connection's zone and source address are within their fair share of the table's free space."""
     return _load_of(tracker, key) < SHARE * (tracker.max_connections - len(tracker.by_key) // 2)
 
 
@@ -205,7 +208,7 @@ def _first_stage(protocol: int, icmp_type: int) -> int:
 
 
 def new_twin(first: CtEntry, key: Key, answer: Key) -> CtEntry:
-    """Like `new_entry`, for the packet that has created `first`, if both zones have the same time-outs."""
+    """Create the twin of `first` in another zone, from the same first packet. Both zones must have the same timeouts."""
     second = first.twin = CtEntry(key, answer, first.state, first.began, first.expires)
     second.tcp, second.twin = first.tcp, first
     return second
@@ -226,7 +229,7 @@ def _separate(connection: CtEntry, twin: CtEntry) -> None:
 
 
 def _evict(tracker: Conntrack, key: Key, now: float) -> bool:
-    """Make room for a connection with this key."""
+    """Evict one connection to make room for `key`, from the largest zone if it is much larger than the key's zone. Returns success."""
     largest = max(tracker.unassured, key=lambda each: len(tracker.zones[each]), default=key.zone)
     is_larger = len(tracker.zones.get(largest, ())) >= LARGER * len(tracker.zones.get(key.zone, ()))
     victim = (_victim(tracker, largest, key, now) if is_larger else None) or _victim(tracker, key.zone, key, now)
@@ -240,7 +243,7 @@ def _evict(tracker: Conntrack, key: Key, now: float) -> bool:
 
 
 def _victim(tracker: Conntrack, zone: int, key: Key, now: float) -> CtEntry | None:
-    """The first connection of a zone that may be evicted for this key. Those before it go to the end."""
+    """The oldest connection of `zone` that may be evicted for `key`. Skipped connections move to the end of the queue."""
     unassured, load = tracker.unassured.get(zone), _load_of(tracker, key)
     if unassured is None:
         return None
@@ -254,7 +257,7 @@ def _victim(tracker: Conntrack, zone: int, key: Key, now: float) -> CtEntry | No
 
 
 def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> Key:
-    """The key for the replies of a new connection, which no other connection has."""
+    """Choose an unused reply tuple for a new connection, applying NAT. Raises `CommitError` if none is free."""
     if want in PLAIN and find(tracker, answer := reversed_key(key), now) is None:
         return answer
     if want is not None and (others := tracker.by_source.get(nat.source_of(key))):
@@ -315,7 +318,7 @@ def advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Se
 
 
 def advance_datagram(tracker: Conntrack, connection: CtEntry, is_reply: bool, now: float) -> None:
-    """Update a connection that is not TCP. All its packets continue it."""
+    """Update a non-TCP connection for a packet. Such packets are never rejected."""
     stage, is_lasting = _next_datagram_stage(connection.state, is_reply, connection.replied, now // 1 - connection.began // 1 > STREAM_S)
     seconds = tracker.policies.get(connection.original[0], TIMEOUTS) if tracker.policies else TIMEOUTS
     connection.state, connection.expires = stage, now + seconds[stage]
@@ -373,8 +376,11 @@ def _parts_of(outcome: int) -> tuple[int, int, bool, bool]:
 
 
 def advance_all(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
-    """For a cached segment: whether it continues all its connections, of which it has at least one. If not, it has to pass the megaflows.
-    `advanced` then keeps the outcomes so far, so that no connection sees the segment twice; the caller clears it afterwards."""
+    """Advance all connections (at least one) that a cached TCP segment passes, and return whether all accepted it.
+
+    If not, the segment must go through the megaflows. `Conntrack.advanced` then keeps the outcomes so far, so that no connection sees
+    the segment twice; the caller clears it afterwards.
+    """
     first, is_reply, _ = passes[0]
     twin = first.twin
     # Most segments have one connection, or one with its twin.
@@ -409,7 +415,6 @@ def write_marks(connection: CtEntry, how: Ct) -> None:
 
 
 def remove(tracker: Conntrack, connection: CtEntry) -> None:
-    """Delete a connection."""
     connection.version += 1
     if connection.twin is not None:
         connection.twin.twin = None
@@ -444,10 +449,10 @@ def connections(tracker: Conntrack) -> Iterator[CtEntry]:
 
 def flush(tracker: Conntrack, meant: Callable[[CtEntry], bool], zone: int | None = None) -> int:
     """Delete the matching connections of a zone, or of all; returns their number."""
-    doomed = list(filter(meant, connections(tracker) if zone is None else tracker.zones.get(zone, ())))
-    for connection in doomed:
+    matching = list(filter(meant, connections(tracker) if zone is None else tracker.zones.get(zone, ())))
+    for connection in matching:
         remove(tracker, connection)
-    return len(doomed)
+    return len(matching)
 
 
 def tick(tracker: Conntrack, now: float) -> None:

@@ -1,5 +1,8 @@
-"""Fragments in connection tracking: only the first one has ports, so all wait until their datagram is complete, which then goes on as one
-packet. Overlapping fragments are dropped (RFC 5722)."""
+"""Fragment reassembly for connection tracking.
+
+Only the first fragment has ports, so fragments are held until their datagram is complete, which then continues as one packet.
+Overlapping fragments are dropped (RFC 5722).
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,7 @@ MAX_DATAGRAM_BYTES = 0xFFFF
 KINDS = ("accepted", "completed", "expired", "too small", "overlapped", "purged")
 
 Datagram: TypeAlias = tuple[int, ...]
-"""Zone, identification, source, destination, and for IPv4 the protocol."""
+"""The key of a fragmented datagram: zone, identification, source, destination, and for IPv4 the protocol."""
 
 
 class Part(NamedTuple):
@@ -47,13 +50,13 @@ class Whole(NamedTuple):
 
     frame: bytes
     mru: int
-    """The length of its longest fragment."""
+    """The length in bytes of the longest fragment, which is used to fragment the datagram again."""
     identification: int
 
 
 @dataclass(slots=True, eq=False)
 class Gathering:
-    """The fragments of a datagram since `at`, in order."""
+    """The fragments of one incomplete datagram, sorted by offset. The first arrived at time `at`."""
 
     at: float
     parts: list[Part] = field(default_factory=list)
@@ -92,7 +95,7 @@ def gather(fragments: Fragments, packet: Packet, zone: int, now: float) -> Whole
 
 
 def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> list[Part]:
-    """All fragments, if this was the last one missing. Invalid fragments are dropped."""
+    """Store a fragment. Returns all fragments of the datagram if it is now complete, else an empty list. Invalid fragments are dropped."""
     size, version = part.end - part.start, part.version
     if size <= 0 or part.end > MAX_DATAGRAM_BYTES or (size % 8 and not part.is_last):
         return []
@@ -102,14 +105,14 @@ def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> li
     expire(fragments, now)
     gathering = fragments.gatherings.setdefault(datagram, Gathering(now))
     parts = gathering.parts
-    place = bisect(parts, part.start, key=_start)
-    if place and parts[place - 1][:3] == part[:3]:
-        # A duplicate.
+    index = bisect(parts, part.start, key=_start)
+    if index and parts[index - 1][:3] == part[:3]:
+        # Ignore an exact duplicate instead of treating it as an overlap.
         return []
-    if not _has_room(parts, place, part):
+    if not _has_room(parts, index, part):
         _drop(fragments, datagram, "overlapped")
         return []
-    parts.insert(place, part)
+    parts.insert(index, part)
     gathering.bytes += size
     fragments.counts[datagram[0]] = fragments.counts.get(datagram[0], 0) + 1
     fragments.seen[version, "accepted"] += 1
@@ -117,13 +120,13 @@ def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> li
         _drop(fragments, datagram, "completed")
         return parts
     if sum(fragments.counts.values()) > fragments.max_waiting:
-        greedy = max(fragments.counts, key=fragments.counts.__getitem__)
-        _drop(fragments, next(each for each in fragments.gatherings if each[0] == greedy), "purged")
+        largest_zone = max(fragments.counts, key=fragments.counts.__getitem__)
+        _drop(fragments, next(each for each in fragments.gatherings if each[0] == largest_zone), "purged")
     return []
 
 
 def _has_room(parts: list[Part], place: int, part: Part) -> bool:
-    """Whether a fragment overlaps with no other, and none follows the last one."""
+    """Whether the fragment can be inserted at index `place`: it overlaps no other, and no fragment lies beyond the final one."""
     if (place and parts[place - 1].end > part.start) or (place < len(parts) and parts[place].start < part.end):
         return False
     return not parts or not (parts[-1].is_last if place == len(parts) else part.is_last)

@@ -12,17 +12,20 @@ _ECHO = {
     ICMP: {8: 0, 0: 8, 13: 14, 14: 13, 15: 16, 16: 15, 17: 18, 18: 17},
     ICMPV6: {128: 129, 129: 128},
 }
-"""ICMP requests and their replies, by protocol and type (RFC 792, RFC 4443)."""
+"""The opposite type of each ICMP request and reply type, by protocol (RFC 792, RFC 4443)."""
 
 _ERRORS = {ICMP: (3, 4, 5, 11, 12), ICMPV6: (1, 2, 3, 4)}
 
 
 WITH_PORTS = {TCP: 20, UDP: 8, SCTP: 12}
-"""With the least size of their headers."""
+"""The protocols that have ports, each with its minimum header size in bytes."""
 
 
 class Key(NamedTuple):
-    """One direction of a connection. For ICMP the ports are identifier and type, for GRE, ESP, VRRP … 0."""
+    """One direction of a connection.
+
+    For ICMP, `sport` holds the identifier and `dport` the type. For protocols without ports, such as GRE, ESP and VRRP, both are 0.
+    """
 
     zone: int
     family: int
@@ -94,7 +97,7 @@ def quoted(flow: Flow, frame: bytes, layers: Layers, zone: int) -> Inner | None:
 
 
 def _make_whole(quote: bytearray, eth_type: int) -> bytes | None:
-    """The quoted packet padded so that its headers are accepted: errors quote only the beginning."""
+    """Pad the quoted packet to its full length so that the parser accepts it. Returns None if the quote is too short."""
     if eth_type == ETH_IPV4:
         if len(quote) < 28 or len(quote) < (quote[0] & 0xF) * 4 + 8:
             return None

@@ -14,12 +14,15 @@ from pyovn.vswitch.conntrack.key import WITH_PORTS, Inner, Key, make_key
 from pyovn.vswitch.datapath.actions import Nat
 
 _EPHEMERAL = ((512, 1, 511), (1024, 600, 1023), (65536, 1024, 65535))
-"""Source ports below the first number are replaced by ones from the second to the third, so that privileged ports stay privileged."""
+"""Tuples of (limit, first, last): a source port below `limit` is remapped into `first`..`last`, so privileged ports stay privileged."""
 
 
 def candidates(key: Key, want: Nat) -> Iterator[Key]:
-    """Every translated key that a new connection may get, best first. As in Linux, the source port changes with the destination if
-    nothing else makes the key unique, and a range of source ports holds for the identifiers of pings."""
+    """Every translated key that a new connection may get, in order of preference.
+
+    As in Linux, DNAT also changes the source port if nothing else makes the key unique, and an SNAT port range also applies to ICMP
+    identifiers.
+    """
     zone, family, protocol, src, dst, _, dport = key
     has_range = want.first_port and (protocol in WITH_PORTS or (want.kind == "src" and protocol in (ICMP, ICMPV6)))
     for address in _addresses(key, want):
@@ -38,8 +41,10 @@ def source_of(key: Key) -> tuple[int, ...]:
 
 
 def with_mapping(key: Key, other: Key, want: Nat) -> Key | None:
-    """The key with the source of another connection's translated key, if `want` allows that. So a source address and port gets the same
-    translation for all destinations (RFC 4787, REQ-1)."""
+    """Reuse the source translation of `other`, another connection's translated key, if `want` allows it.
+
+    A source address and port thus get the same translation for all destinations (RFC 4787, REQ-1).
+    """
     if want.kind != "src" or not want.first or want.random or _allows(want, key) or not _allows(want, other):
         return None
     return key._replace(src=other.src, sport=other.sport)
@@ -51,7 +56,7 @@ def _allows(want: Nat, key: Key) -> bool:
 
 
 def _addresses(key: Key, want: Nat) -> Iterator[int]:
-    """The addresses of the range; the first is the same for the same two hosts. 0.0.0.0 and :: keep the address."""
+    """The addresses of the NAT range, in an order that is stable for a pair of hosts. 0.0.0.0 and :: keep the original address."""
     if want.last <= want.first:
         yield want.first or (key.src if want.kind == "src" else key.dst)
     else:
@@ -59,7 +64,7 @@ def _addresses(key: Key, want: Nat) -> Iterator[int]:
 
 
 def _ports(key: Key, own: int, want: Nat) -> Iterator[int]:
-    """The ports of the range."""
+    """The ports of the NAT range, in order of preference. The original port comes first if it is in the range, unless `random` is set."""
     first, last = want.first_port, max(want.first_port, want.last_port)
     if first < last and not want.random:
         if first <= own <= last:
@@ -70,7 +75,7 @@ def _ports(key: Key, own: int, want: Nat) -> Iterator[int]:
 
 
 def _source_ports(key: Key) -> Iterator[int]:
-    """The source ports without a range; for a ping, the identifiers."""
+    """The source ports (or ICMP identifiers) to try if NAT has no port range, starting with the original one."""
     yield key.sport
     if key.protocol in WITH_PORTS:
         first, last = next((first, last) for limit, first, last in _EPHEMERAL if key.sport < limit)
@@ -80,7 +85,7 @@ def _source_ports(key: Key) -> Iterator[int]:
 
 
 def _scattered(first: int, last: int, seed: bytes) -> Iterator[int]:
-    """All numbers of a range, with a start and a step that depend on the seed, so that those in use form no long runs (double hashing)."""
+    """Every number from `first` to `last`, with a start and step derived from `seed`, to avoid long runs of used numbers."""
     size, hashed = last - first + 1, crc32(seed)
     step = next(step for step in count(hashed >> 16) if gcd(step, size) == 1)
     for number in range(size):
@@ -98,7 +103,7 @@ def rewrite_flow(flow: Flow, old: Key, new: Key) -> None:
 
 
 def rewrite_identifier(frame: bytes, layers: Layers, identifier: int) -> bytes:
-    """An ICMP request or reply with another identifier."""
+    """Return the ICMP request or reply with its identifier replaced and its checksum adjusted."""
     out = bytearray(frame)
     _set_identifier(out, layers.l4, identifier)
     return bytes(out)
@@ -115,20 +120,20 @@ def rewrite_quote(frame: bytes, layers: Layers, inner: Inner, new: Key) -> bytes
     """An ICMP error whose quoted packet has the addresses and ports of `new`, with correct checksums."""
     out = bytearray(frame)
     size, at = (4, inner.l3 + 12) if new.family == 4 else (16, inner.l3 + 8)
-    was = int.from_bytes(out[at : at + 2 * size], "big"), int.from_bytes(out[inner.l4 : inner.l4 + 4], "big")
+    before = int.from_bytes(out[at : at + 2 * size], "big"), int.from_bytes(out[inner.l4 : inner.l4 + 4], "big")
     out[at : at + 2 * size] = new.src.to_bytes(size, "big") + new.dst.to_bytes(size, "big")
     if new.family == 4:
-        _adjust(out, inner.l3 + 10, was[0], int.from_bytes(out[at : at + 2 * size], "big"))
+        _adjust(out, inner.l3 + 10, before[0], int.from_bytes(out[at : at + 2 * size], "big"))
     if new.protocol in WITH_PORTS:
         out[inner.l4 : inner.l4 + 4] = new.sport.to_bytes(2, "big") + new.dport.to_bytes(2, "big")
     elif new.protocol in (ICMP, ICMPV6) and new.sport != inner.key.sport:
         _set_identifier(out, inner.l4, new.sport)
-    place = inner.l4 + _CHECKSUMS.get(new.protocol, len(out))
+    checksum_at = inner.l4 + _CHECKSUMS.get(new.protocol, len(out))
     # A quoted packet may be truncated before its checksum, and UDP may have none.
-    if place + 2 <= layers.end and (new.protocol != UDP or any(out[place : place + 2])):
-        _adjust(out, place, was[0], int.from_bytes(out[at : at + 2 * size], "big"))
+    if checksum_at + 2 <= layers.end and (new.protocol != UDP or any(out[checksum_at : checksum_at + 2])):
+        _adjust(out, checksum_at, before[0], int.from_bytes(out[at : at + 2 * size], "big"))
         if new.protocol != ICMPV6:
-            _adjust(out, place, was[1], int.from_bytes(out[inner.l4 : inner.l4 + 4], "big"))
+            _adjust(out, checksum_at, before[1], int.from_bytes(out[inner.l4 : inner.l4 + 4], "big"))
     l4 = layers.l4
     out[l4 + 2 : l4 + 4] = bytes(2)
     partial = 0

@@ -14,7 +14,7 @@ RECORD, _ENDS = Struct("=HBB36s36sI16s"), Struct("=16s16sHH")
 
 
 def read_record(record: bytes, now: float) -> CtEntry:
-    """The connection, as if it had just had a packet."""
+    """Decode a stored connection. Its idle timeout restarts at `now`."""
     zone, family, protocol, *ends, mark, label = RECORD.unpack(record)
     key, answer = (_read_ends(zone, family, protocol, part) for part in ends)
     first = stages.first_stage(protocol, stages.ACK, key.dport)

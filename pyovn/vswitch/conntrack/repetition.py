@@ -23,7 +23,7 @@ Hosts: TypeAlias = tuple[int, ...]
 
 
 class Found(NamedTuple):
-    """A connection as the packet has left it."""
+    """A connection that the lookup found, in its state after the packet."""
 
     hosts: Hosts
     opposite: Hosts | None
@@ -35,7 +35,7 @@ class Found(NamedTuple):
 
 
 class Made(NamedTuple):
-    """A connection that the packet has begun."""
+    """A connection that the packet created."""
 
     hosts: Hosts
     answer: Hosts
@@ -44,7 +44,7 @@ class Made(NamedTuple):
 
 
 class Repetition(NamedTuple):
-    """`Visits`, for any ports."""
+    """The `Visits` of a packet with the ports removed, so that they apply to any connection between the same hosts."""
 
     found: tuple[Found, ...]
     absent: tuple[Hosts, ...]
@@ -52,15 +52,17 @@ class Repetition(NamedTuple):
 
 
 def has_one_choice(want: Nat | None) -> bool:
-    """Whether NAT gives all connections between two hosts, and to one port, the same translation unless that is taken."""
+    """Whether the NAT action has at most one address and one destination port, so that all connections get the same translation."""
     if want is None:
         return True
     return want.last <= want.first and (not want.first_port or (want.kind == "dst" and want.last_port <= want.first_port))
 
 
 def repetition_of(visits: Visits) -> Repetition | None:
-    """For the visits of a TCP or UDP packet that are not unique; None if they cannot be repeated. The NAT of its new connections must
-    have had one choice."""
+    """Generalize the reusable visits of a TCP or UDP packet to any ports; None if that is impossible.
+
+    The NAT of each new connection must satisfy `has_one_choice`.
+    """
     lookups = []
     for connection, is_reply, version in visits.found:
         if _changes_ports(connection) or connection.version != version or connection in visits.made:
@@ -80,8 +82,11 @@ def _changes_ports(connection: CtEntry) -> bool:
 
 
 def find_alike(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], now: float) -> list[Visit] | None:
-    """The connections of a packet; None if it might get another answer even though it continues them, and may begin one where it has none.
-    Nothing changes."""
+    """Repeat the recorded lookups with other ports, without changing the table, and return the connections found.
+
+    Returns None if the result might differ from the recorded one. The caller must still check that the packet is valid for these
+    connections, and that it may create the new ones.
+    """
     # A plain tuple is equal to the `Key` with the same fields.
     by_key: dict[Any, CtEntry] = tracker.by_key
     passes = []
@@ -111,7 +116,7 @@ def _has_room(tracker: Conntrack, how: Repetition, ports: tuple[int, ...]) -> bo
 
 
 def repeat(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], segment: Segment, *, now: float) -> None:
-    """Commit the new connections of a packet that has advanced the others."""
+    """Commit the connections in `how.made` for these ports. The caller has already advanced the existing connections."""
     reverse, first = ports[::-1], None
     for hosts, answer, mark, label in how.made:
         if first is not None and first.tcp is not None and len(how.made) == 2 and not tracker.policies:
@@ -124,5 +129,5 @@ def repeat(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], segment:
 
 @cache
 def may_begin(protocol: int, kind: int) -> bool:
-    """Whether a TCP or UDP packet can be the first of a connection. `kind` is that of a TCP segment."""
+    """Whether a TCP or UDP packet can be the first of a connection. For TCP, `kind` is `Segment.kind`."""
     return stages.first_stage(protocol, kind, 0) != stages.INVALID

@@ -8,7 +8,7 @@ from pyovn.vswitch.conntrack.key import Key
 
 
 def matches(command: CtFlush, key: Key, reply: Key, mark: int, label: int) -> bool:
-    """Whether a request means the connection with these keys of its original and reply directions."""
+    """Whether a flush request selects the connection with original tuple `key` and reply tuple `reply`."""
     if command.zone is not None and key.zone != command.zone:
         return False
     if (command.family and key.family != command.family) or (command.protocol and key.protocol != command.protocol):

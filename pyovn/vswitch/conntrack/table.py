@@ -1,8 +1,8 @@
 """Tracks a packet: finds its connection, sets its ct_state, commits new connections and translates addresses.
 
-ct_state bits are those of Open vSwitch. A packet may pass `ct` several times in one zone. Only the first pass advances its connection;
-the flow shows that it has happened. If actions have changed its addresses or ports since, the flow names another connection or direction,
-and the packet is tracked anew.
+The ct_state bits are those of Open vSwitch. A packet may pass `ct` several times in one zone. Only the first pass advances its
+connection; later passes recognize this from the packet's ct fields. If actions have changed the addresses or ports in between, these
+fields describe another connection or direction, and the packet is tracked again.
 """
 
 from __future__ import annotations
@@ -26,10 +26,10 @@ NEW, ESTABLISHED, RELATED, REPLY, INVALID, TRACKED, SNAT, DNAT = (1 << bit for b
 
 INVALID_FLAGS = counter("conntrack_invalid_tcp_flags")
 BAD_CHECKSUM = counter("conntrack_bad_checksum", "conntrack_l4csum_err")
-"""Also counts wrong lengths of UDP."""
+"""Counts packets with a bad L4 checksum or a wrong UDP length."""
 
 Visit: TypeAlias = tuple[CtEntry, bool, int]
-"""A connection, whether the packet was a reply, and the connection's `version` then."""
+"""A connection that a packet passed, whether the packet was a reply, and the connection's `version` at that time."""
 
 
 @dataclass(slots=True, eq=False)
@@ -40,7 +40,7 @@ class Visits:
     found: list[Visit] = field(default_factory=list)
     absent: list[Key] = field(default_factory=list)
     made: list[CtEntry] = field(default_factory=list)
-    """The connections that the packet has begun; their keys are among the absent ones."""
+    """The connections that the packet created. Their keys are also in `absent`."""
     is_unique: bool = False
     """Whether the results also depended on state that is not recorded here, so that they cannot be reused."""
     has_share: bool = False
@@ -92,7 +92,10 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
 
 
 def _validated(packet: Packet, protocol: int, *, is_known: bool) -> Segment | None:
-    """The segment of a packet with a whole transport header; None if the packet is invalid. `is_known`: an earlier pass has checked it."""
+    """Validate a packet whose transport header is complete, and return its TCP segment (`NO_SEGMENT` for other protocols).
+
+    Returns None if the packet is invalid. `is_known` skips the checksum, which an earlier pass has verified.
+    """
     frame, layers = packet.as_written
     if protocol == TCP and not 20 <= frame[layers.l4 + 12] >> 4 << 2 <= layers.end - layers.l4:
         return None
@@ -108,7 +111,7 @@ def _validated(packet: Packet, protocol: int, *, is_known: bool) -> Segment | No
 
 
 def _find_again(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
-    """A reset that has ended its connection still needs it in later passes."""
+    """Like `find`, but also return a connection that this packet's RST has just closed, because later passes still need it."""
     connection = tracker.by_key.get(key)
     return connection if connection is not None and connection.state == stages.Stage.TCP_CLOSE else find(tracker, key, now)
 
@@ -142,7 +145,7 @@ def _set_invalid(flow: Flow, zone: int) -> None:
 
 
 def _set_ct_state(packet: Packet, key: Key, connection: CtEntry, how: Ct, state: int) -> None:
-    """Set the fields of a packet that has a connection."""
+    """Set the ct fields of a packet from its connection, and apply the connection's NAT."""
     if how.commit:
         write_marks(connection, how)
     _describe(packet.flow, TRACKED | state, connection.original, connection.mark, connection.label)
@@ -183,7 +186,7 @@ def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, v
 
 def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, now: float) -> None:
     """Track an ICMP error as part of the connection of the packet that it contains, if there is one."""
-    # The packet in the error has already left the tracker, so it looks like a reversed packet of the other direction.
+    # The quoted packet was already translated when it left the switch, so its tuple is the reverse of the other direction's key.
     connection = find(tracker, reversed_key(inner.key), now)
     target = packet.flow[slot.NW_DST if inner.key.family == 4 else slot.IPV6_DST]
     # An ICMP error must be sent to the sender of the packet that it contains. Others are forged.

@@ -1,4 +1,4 @@
-"""Checks the transport header of a packet that meets `ct`: checksum, UDP's length and TCP's flags. A packet that fails is invalid."""
+"""Validates the transport header of a packet at the `ct` action: its checksum, UDP length and TCP flags."""
 
 from __future__ import annotations
 
@@ -17,13 +17,13 @@ from pyovn.vswitch.datapath.ebpf.program.tcp import HAS_OPTIONS, HEADER, MAX_SCA
 Segment: TypeAlias = key.Segment
 new_segment = as_dataclass(Segment)
 NO_SEGMENT = new_segment()
-"""For the other protocols."""
+"""The placeholder segment for packets that are not TCP."""
 
 CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
 """The offset of the checksum by protocol."""
 _KINDS = tuple(map(stages.kind_of, range(256)))
 _COUNTED = tuple(int(flags & (SYN | FIN) != 0) for flags in range(256))
-"""The sequence numbers that the flags take."""
+"""For each value of the TCP flags, the sequence numbers that they consume: 1 with SYN or FIN, else 0."""
 _TIMESTAMPS, _read_first_options = (TIMESTAMPS,), Struct(f">{HEADER}xI").unpack_from
 _SIZES = tuple(offset >> 4 << 2 for offset in range(256))
 _match_usual_syn = re.compile(rb"\x02\x04..\x04\x02\x08\x0a.{8}\x01\x03\x03.", re.DOTALL).fullmatch
@@ -32,7 +32,7 @@ _read_header: Callable[[bytes, int], tuple[int, int, int, int, int]] = Struct(">
 
 
 def read_segment(segment: Segment, frame: bytes, l4: int, end: int) -> Segment | None:
-    """Fill a segment from a complete TCP header, and return it; None if its flags are invalid. `end` is that of the IP packet."""
+    """Fill `segment` from a complete TCP header, and return it; None if the flags are invalid. `end` is the end offset of the IP packet."""
     sequence, acknowledgment, offset, flags, segment.window = _read_header(frame, l4)
     segment.flags, segment.sequence = flags, sequence
     segment.acknowledgment = segment.highest = acknowledgment
@@ -58,7 +58,7 @@ def _read_options(segment: Segment, header: bytes, size: int) -> None:
 
 
 def is_intact(frame: bytes, addresses: slice, l4: int, end: int, protocol: int) -> bool:
-    """Whether the checksum of a whole packet without offloads is right, and for UDP its length."""
+    """Whether the L4 checksum, and for UDP the length, is correct. The packet must be unfragmented and have no pending offloads."""
     if protocol not in CHECKSUM_AT:
         return True
     at = l4 + CHECKSUM_AT[protocol]
@@ -74,5 +74,5 @@ def is_intact(frame: bytes, addresses: slice, l4: int, end: int, protocol: int) 
 
 
 def addresses_at(l3: int, *, is_ipv4: bool) -> slice:
-    """The place of both addresses in a frame."""
+    """The slice of a frame that holds the source and destination IP addresses."""
     return slice(l3 + 12, l3 + 20) if is_ipv4 else slice(l3 + 8, l3 + 40)

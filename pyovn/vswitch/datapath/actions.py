@@ -15,18 +15,19 @@ from pyovn.vswitch.model.port import BridgePort
 
 
 class SetFields(NamedTuple):
-    """Write headers or `pkt_mark`, given as (slot, mask of the bits to keep, value of the others). Writing VLAN_TCI adds, changes or
-    removes an 802.1Q tag."""
+    """Write header fields or `pkt_mark`. Each item is (slot, mask of the bits to keep, new value of the other bits).
+
+    Writing VLAN_TCI adds, changes or removes an 802.1Q tag.
+    """
 
     slots: tuple[tuple[int, int, int], ...]
 
     def apply(self, flow: Flow) -> None:
-        """Write to a packet's fields."""
         for at, keep, value in self.slots:
             flow[at] = flow[at] & keep | value
 
     def followed_by(self, later: SetFields) -> SetFields:
-        """One action with the effect of both."""
+        """Merge this action and a later `SetFields` into one action."""
         slots = {at: (keep, value) for at, keep, value in self.slots}
         for at, keep, value in later.slots:
             old_keep, old_value = slots.get(at, (-1, 0))
@@ -35,12 +36,12 @@ class SetFields(NamedTuple):
 
 
 class Output(NamedTuple):
-    """Send the frame, or its first `max_len` bytes if that is not 0, by a port's device."""
+    """Send the frame out of a port. A nonzero `max_len` truncates it to that many bytes."""
 
     port: BridgePort
     max_len: int = 0
     queue: int = 0
-    """The queue of the device; 0: the default."""
+    """The egress queue of the device; 0 selects the default queue."""
 
 
 class TunnelOutput(NamedTuple):
@@ -57,7 +58,7 @@ class TunnelOutput(NamedTuple):
     oam: bool = False
     max_len: int = 0
     queue: int = 0
-    """The queue of the device by which the tunnel leaves."""
+    """The egress queue of the underlay device."""
 
 
 class Clone(NamedTuple):
@@ -89,9 +90,9 @@ class Ct(NamedTuple):
     label: tuple[int, int] | None = None
     nat: Nat | None = None
     then: RecircPoint | None = None
-    """Where a copy of the tracked packet recirculates."""
+    """The point at which a copy of the tracked packet recirculates, if any."""
     last: bool = False
-    """Whether no actions follow, so that the packet itself can continue there."""
+    """Whether this is the last action, so that the packet itself can recirculate without being copied."""
     helper: str = ""
     """The helper that expects related connections: ftp or tftp."""
 
@@ -116,12 +117,15 @@ class Shape(Enum):
     PUSH_MPLS = "push_mpls"
     POP_MPLS = "pop_mpls"
     ADD_MPLS = "add_mpls"
-    """A label before the Ethernet header, and an Ethernet header of zeros before that."""
+    """Push an MPLS label in front of the Ethernet header, and an all-zero Ethernet header in front of the label."""
     STRIP_MPLS = "strip_mpls"
 
 
 class Reshape(NamedTuple):
-    """Push or pop a tag or label, with its Ethernet type or that of the payload. A new tag is zero."""
+    """Push or pop a VLAN tag or MPLS label. A pushed header is all zeros.
+
+    `eth_type` is the Ethernet type of the pushed header or, for a pop, of the payload.
+    """
 
     shape: Shape
     eth_type: int = 0
@@ -152,11 +156,13 @@ class Meter(NamedTuple):
 
 
 EXPLICIT_MISS, IMPLICIT_MISS = 6, 7
-"""Reasons of packet-ins that depend on the controller's version: a flow that matches everything with priority 0, and no flow at all."""
+"""Internal packet-in reasons for a table-miss flow (priority 0, no match) and for no flow at all. Their encoding depends on the OpenFlow
+version.
+"""
 
 
 class Controller(NamedTuple):
-    """Pass the packet to controllers, unless it exceeds `meter`: an upcall with `userdata`."""
+    """Send the packet to the OpenFlow controllers through an upcall identified by `userdata`, unless it exceeds `meter`."""
 
     bridge: Bridge
     state: FrozenState
@@ -174,11 +180,11 @@ class Controller(NamedTuple):
 
 
 class SlowPath(NamedTuple):
-    """Pass the packet to a protocol that the switch itself speaks on a port: an upcall with `userdata`."""
+    """Pass the packet to a protocol that the switch runs on the port, through an upcall identified by `userdata`."""
 
     port: BridgePort
     protocol: str
-    """bfd, lacp or stp."""
+    """The protocol's name: "bfd", "lacp" or "stp"."""
     userdata: int = 0
 
 
@@ -219,7 +225,7 @@ class Observed(NamedTuple):
 
 
 class Sample(NamedTuple):
-    """Pass a random share of the packets to the daemon: an upcall with `userdata`."""
+    """Pass packets to the daemon with the given probability, through an upcall identified by `userdata`."""
 
     probability: float
     cookie: FlowSample | Observed
@@ -248,7 +254,7 @@ def without_final_copy(actions: Iterable[DpAction]) -> tuple[DpAction, ...]:
 
 
 def flattened(actions: Iterable[DpAction]) -> Iterator[DpAction]:
-    """All actions, also those within clones."""
+    """All actions in order, with each `Clone` replaced by its nested actions."""
     for action in actions:
         if isinstance(action, Clone):
             yield from flattened(action.actions)

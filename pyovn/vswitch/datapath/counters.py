@@ -1,6 +1,7 @@
-"""Packet counters. Megaflows are counted at once, ports, groups and mirrors in batches, and OpenFlow flows only on demand.
+"""Packet counters. A packet updates its megaflow's counters immediately, those of ports, groups and mirrors in batches, and those of
+OpenFlow flows only on demand.
 
-A megaflow of OVN has hit about a hundred flows, so updating their counters is the most expensive part of a revalidator round.
+A megaflow of OVN is translated from about a hundred flows, so updating their counters is the most expensive part of a revalidator round.
 """
 
 from __future__ import annotations
@@ -70,6 +71,6 @@ def credit_flows(ofproto: Ofproto, megaflows: Iterable[Megaflow]) -> None:
 
 
 def credit_all(ofproto: Ofproto) -> None:
-    """Bring the counters of all flows up to date, as far as the datapath has reported."""
+    """Bring the counters of all OpenFlow flows up to date with the hits that the datapath has reported so far."""
     settle(ofproto)
     credit_flows(ofproto, list(ofproto.uncredited))

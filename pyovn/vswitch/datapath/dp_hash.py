@@ -16,6 +16,6 @@ def dp_hash(flow: Flow, basis: int) -> int:
         target = flow[slot.NW_DST] | flow[slot.IPV6_DST], flow[slot.TP_DST] * ports
     else:
         source, target = (flow[slot.ETH_SRC], 0), (flow[slot.ETH_DST], 0)
-    # A CRC alone is linear: with another basis it would divide connections in the same way.
+    # Hash twice, because a single CRC is linear: a different basis would split the connections into the same groups.
     checksum = crc32(repr((flow[slot.NW_PROTO], sorted((source, target)))).encode())
     return crc32(b"%d" % (checksum + basis)) or 1

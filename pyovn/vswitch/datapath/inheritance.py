@@ -1,10 +1,11 @@
 """Turns the datapath flows of a previous process into megaflows of this one, so that their packets do not miss after a restart.
 
 An inherited flow cannot be kept as it is, because its recirculation ids refer to state of the previous process. But its key describes
-packets that were flowing. So the key of each first pass is translated like a miss. The new actions recirculate in the same order as the old
-ones, which shows where the keys of the later passes belong.
+packets that were flowing. So the key of each first-pass flow is translated like a miss. The new actions recirculate in the same order as
+the old ones, which maps each old recirculation id to a new point, where the keys of the later passes are translated.
 
-Every new megaflow is a fresh translation. If the tables have changed and a key ends up in the wrong place, its megaflow is merely unused.
+Every new megaflow is a fresh translation. If the tables have changed and a key is translated at the wrong point, its megaflow is merely
+unused.
 """
 
 from __future__ import annotations
@@ -40,9 +41,9 @@ class InheritedFlow(NamedTuple):
     """The recirculation ids in its actions, in the order of `actions.continuations`."""
     used: float
     packet: Callable[[], DpPacket]
-    """Makes a packet that matches it, without a frame."""
+    """Returns a packet, without frame bytes, that matches the flow."""
     make_room: Callable[[], object] = bool
-    """Called before its replacement is installed."""
+    """Called before the flow's replacement is installed, so that the provider can delete the old flow."""
 
 
 def inherit(ofproto: Ofproto, flows: Iterable[InheritedFlow], now: float) -> Steps:
@@ -83,8 +84,10 @@ def _renew(ofproto: Ofproto, point: RecircPoint | None, flow: InheritedFlow, now
 
 
 def _can_be_put(megaflow: Megaflow, packet: DpPacket) -> bool:
-    """Whether a megaflow can be installed without a real packet. Learning needs one. And a masked key can lack the tunnel or the original
-    tuple, on which the datapath would then not match."""
+    """Whether a megaflow can be installed without a real packet.
+
+    Learning needs a real packet. A masked key can also lack the tunnel or the original tuple, which the datapath then could not match.
+    """
     lacks_tuple = not packet.flow[slot.CT_NW_PROTO] and any(slot.CT_NW_PROTO <= at <= slot.CT_TP_DST for at, _ in megaflow.mask)
     lacks_tunnel = packet.tunnel is None and any(is_tunnel(at) for at, _ in megaflow.mask)
     return not (megaflow.learning or megaflow.is_slow or lacks_tuple or lacks_tunnel)

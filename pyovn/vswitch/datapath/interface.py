@@ -19,11 +19,11 @@ from pyovn.vswitch.model.port import BridgePort
 
 
 class DatapathError(Exception):
-    """A datapath operation has failed. The message gives the reason."""
+    """A datapath operation failed. The message gives the reason."""
 
 
 class TunnelKey(NamedTuple):
-    """The outer headers of a received packet; addresses are numbers, options (class, type, data)."""
+    """The outer headers of a received tunnel packet. Addresses are numbers, and options are (class, type, data)."""
 
     family: int
     remote: int
@@ -89,7 +89,7 @@ class Connection(NamedTuple):
 
 
 class ZoneLimit(NamedTuple):
-    """The maximum number of connections in a zone (0: none), and their number."""
+    """A zone's connection limit (0 for unlimited) and its current number of connections."""
 
     zone: int
     limit: int
@@ -112,13 +112,16 @@ class Connections(Protocol):
         """Delete the connections that match (`conntrack.selection.matches`). The caller may pause at each None."""
 
     def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
-        """The default limit, and the limits of these zones; without zones, of those that have their own."""
+        """The default limit, and the limits of `zones`. If `zones` is empty, list the zones that have their own limit."""
 
     def set_limit(self, zone: int | None, limit: int | None) -> None:
-        """Set or remove (None) the limit of a zone, or the default (None)."""
+        """Set a zone's limit. `zone=None` addresses the default limit, and `limit=None` removes the limit."""
 
     def set_timeouts(self, policies: Mapping[int, Mapping[str, int]]) -> None:
-        """Replace the timeout policies: by zone, seconds by the keys of `CT_Timeout_Policy.timeouts`. All megaflows are removed next."""
+        """Replace the timeout policies. Each zone maps the keys of `CT_Timeout_Policy.timeouts` to seconds.
+
+        The caller removes all megaflows afterwards.
+        """
 
 
 class Datapath(Protocol):
@@ -138,7 +141,10 @@ class Datapath(Protocol):
 
     @property
     def first_id(self) -> int:
-        """Recirculation ids and userdata are this plus 1 to 2**24 - 1. Flows that a previous process has left use others."""
+        """The base of this process's recirculation ids and userdata, which are `first_id` plus 1 to 2**24 - 1.
+
+        The flows of a previous process use other ids.
+        """
 
     @property
     def connections(self) -> Connections: ...
@@ -168,5 +174,7 @@ class Datapath(Protocol):
         """The usage of all megaflows; also updates the counters of meters. The caller may pause at each None."""
 
     def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
-        """Carry out actions on a packet. False, with nothing done, if the datapath lacks one of them. It has at least `Output`,
-        `TunnelOutput`, `Ct`, `Recirc` and `CheckPktLen`."""
+        """Execute actions on a packet. Returns False, without any effect, if the datapath does not support one of them.
+
+        Every datapath supports `Output`, `TunnelOutput`, `Ct`, `Recirc` and `CheckPktLen`.
+        """

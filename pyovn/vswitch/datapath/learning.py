@@ -22,15 +22,15 @@ def learn(ofproto: Ofproto, megaflow: Megaflow, now: float) -> None:
 
 
 def needs_room(megaflow: Megaflow) -> bool:
-    """Whether its next packet would add a flow that counts towards the limit of a `learn` action."""
+    """Whether the megaflow's next packet would add a flow that counts towards the limit of a `learn` action."""
     limited = (each for each in megaflow.learning if isinstance(each, LearnRule) and each.limit)
     return any(not is_learned(bridge, rule) and may_learn(bridge, rule, limit) for bridge, rule, limit in limited)
 
 
 def _learn_address(ofproto: Ofproto, seen: LearnAddress, now: float) -> None:
     macs, key = seen.bridge.macs, (seen.vlan, seen.address)
-    news = mac_learning.learn(macs, *key, seen.port, now=now)
+    changed_keys = mac_learning.learn(macs, *key, seen.port, now=now)
     if seen.hold and mac_learning.hold(macs, *key, now):
-        news = (*news, key)
-    for changed in news:
+        changed_keys = (*changed_keys, key)
+    for changed in changed_keys:
         invalidate(ofproto.changes, mac_of(seen.bridge, *changed), MAC_LEARNED)

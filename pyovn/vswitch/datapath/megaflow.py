@@ -41,7 +41,7 @@ class LearnAddress(NamedTuple):
 
 
 class ShortenTimeouts(NamedTuple):
-    """Reduce the timeouts of a flow whose TCP connection ends; 0 keeps one."""
+    """Reduce the timeouts of a flow whose TCP connection ends (`fin_timeout`). A value of 0 leaves that timeout unchanged."""
 
     bridge: Bridge
     rule: Rule
@@ -60,7 +60,7 @@ RECORDED_SLOTS = frozenset((
 ))  # fmt: skip
 """The slots for which `Megaflow.writes` is complete. Translation may change them in no other way, except to clear them."""
 UNKNOWN = -1
-"""In `Megaflow.writes`, any value."""
+"""The value in `Megaflow.writes` for a slot whose new value is not known."""
 
 
 @dataclass(slots=True, eq=False)
@@ -69,7 +69,7 @@ class Megaflow:
 
     point: RecircPoint
     key: Flow
-    """The fields of its first packet."""
+    """The fields of the packet whose miss created the megaflow."""
     mask: Terms
     """The slots that translation has read, with their bits."""
     actions: tuple[DpAction, ...]
@@ -80,29 +80,29 @@ class Megaflow:
     learning: Sequence[Learning] = ()
     dependencies: tuple[Dependency, ...] = ()
     rules: tuple[Rule, ...] = ()
-    """The flows it hit, whose counters it updates; a flow that was hit twice is listed twice."""
+    """The OpenFlow flows that translation matched, for their counters. A flow that was matched twice is listed twice."""
     tallies: Sequence[Tally | Mirror] = ()
     """The counters of the groups, buckets and mirrors that its packets pass."""
     patches: Sequence[tuple[BridgePort, BridgePort]] = ()
     """The pairs of patch ports that its packets cross."""
     partitions: tuple[Partition, ...] = ()
-    """The parts of tables in which it was looked up."""
+    """The table partitions that translation searched."""
     missed: tuple[Classifier, ...] = ()
-    """The tables in which it matched no flow."""
+    """The tables in which translation matched no flow."""
     writes: tuple[int, ...] = ()
     """The values that translation has put into slots: a slot, its value, the next slot, and so on."""
     version: int = 0
-    """The `Changes.version` for which it is known to be correct."""
+    """The latest `Changes.version` for which the megaflow is known to be correct."""
     drops: Counter | None = None
     """The drop counter, if the megaflow drops its packets."""
     origin: BridgePort | None = None
-    """The port against whose share of the flow limit it counts."""
+    """The input port whose share of the flow limit the megaflow counts against."""
     packets: int = 0
     bytes: int = 0
-    """Hits that have not been added to other counters yet."""
+    """With `packets`, the hits that have not been added to port, group and mirror counters yet."""
     settled_packets: int = 0
     settled_bytes: int = 0
-    """Hits that have been added to the other counters."""
+    """With `settled_packets`, the hits that `counters.settle` has already distributed."""
     first_bytes: int = 0
     """The length of the first packet."""
     used: float = 0.0

@@ -44,7 +44,7 @@ def find(cache: Cache[Result], flow: Flow) -> Result | None:
 
 
 def keep(cache: Cache[Result], flow: Flow, terms: Terms, megaflow: Result) -> Terms:
-    """Store the result for `flow`, which depends on the bits in `terms`. Returns equal terms that all such results share."""
+    """Store the result for `flow`, which depends on the bits in `terms`. Returns a shared copy of `terms`, to save memory."""
     group = cache.groups.get(terms)
     if group is None:
         group = cache.groups[terms] = MegaflowTable(terms, extractor(terms))

@@ -18,8 +18,10 @@ from pyovn.vswitch.model.changes import FlowChanges
 
 _Term: TypeAlias = tuple[int, int, int]
 Candidates: TypeAlias = dict[tuple[int, int], dict[int, "list[Match] | Candidates"]]
-"""Matches by the slot and mask, and then the value, of the term that few megaflows are likely to agree with. Matches that share this
-term, such as the learned addresses of one port, are divided again by their next one."""
+"""An index of changed matches: by the slot and mask of their most selective term, and then by its value.
+
+Matches that share this term, such as the learned addresses of one port, are indexed again by their next term.
+"""
 
 _PIPELINE = frozenset(filter(is_pipeline, range(slot.SLOTS)))
 _ANY: _Term = (slot.IN_PORT, 0, 0)
@@ -28,7 +30,7 @@ _PORT_BITS = 15
 
 
 def may_affect(flows: FlowChanges, megaflow: Megaflow) -> bool:
-    """False if a translation would find the same flows as before."""
+    """Whether the changed flows might affect the megaflow. If False, a new translation would match the same flows."""
     # Key by the tuple's id. The cache keeps the route alive, so the id is not reused.
     known = flows.by_route.get(id(megaflow.partitions))
     if known is None:
@@ -45,7 +47,7 @@ class _History:
         self._slots = megaflow.writes[::2]
 
     def values(self, at: int) -> list[int] | None:
-        """None if the slot may have had any value."""
+        """All values that the slot may have had during translation; None if they are unknown."""
         if at not in RECORDED_SLOTS:
             return None
         megaflow, state = self._megaflow, self._megaflow.point.state

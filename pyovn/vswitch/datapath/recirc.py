@@ -16,10 +16,9 @@ class RecircPoint:
 
     state: FrozenState
     recirc_id: int
-    """Its id in the datapath. 0 for the first pass."""
+    """The point's recirculation id in the datapath; 0 for the first pass."""
     origin: BridgePort | None = None
     """The input port of the first packet that reached this point."""
     is_packet_out: bool = False
-    """Whether the packets come from a controller. The datapath gets only their actions, not their megaflows."""
+    """Whether the packets come from a packet-out. The datapath only executes their actions, and does not install their megaflows."""
     cache: Cache[Any] = field(default_factory=Cache)
-    """The megaflows of this recirculation point."""

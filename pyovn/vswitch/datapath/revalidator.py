@@ -36,10 +36,11 @@ SLICE = 3000
 CHECK_COST, DELETE_COST, TRANSLATION_COST = 3, 15, 40
 """Costs in the units of `SLICE`. A translation also costs its look-ups."""
 MAX_SWEEP_S = 2.0
-"""After this time, a sweep deletes affected megaflows instead of translating them, so that a change takes effect in time."""
+"""Once a sweep has run this long, it deletes affected megaflows instead of translating them, so that a change takes effect soon."""
 MAX_RULES = 250
-"""An affected megaflow that has hit more flows than this is deleted too. It floods to many ports, and translating it would delay every
-change."""
+"""An affected megaflow that matched more OpenFlow flows than this is deleted instead of translated. It floods to many ports, and
+translating it would delay every change.
+"""
 PORT_SHARE = 4
 """A port may have this many megaflows for each free slot in the table, so one port can fill at most 80 % of it."""
 
@@ -81,7 +82,7 @@ def _forget(ofproto: Ofproto, megaflow: Megaflow) -> None:
 
 
 def remove(ofproto: Ofproto, megaflows: Sequence[Megaflow]) -> None:
-    """Delete megaflows, here and in the datapath."""
+    """Delete megaflows from the cache and from the datapath."""
     for megaflow in megaflows:
         _forget(ofproto, megaflow)
     _delete(ofproto, megaflows)
@@ -113,10 +114,10 @@ def purge(ofproto: Ofproto) -> None:
 
 
 def forget_points(ofproto: Ofproto, bridge: str | None = None) -> None:
-    """Remove all megaflows at the next revalidation, and forget the ids of a bridge, or of all."""
+    """Remove all megaflows at the next revalidation, and drop the recirculation and userdata ids of one bridge, or of all bridges."""
     invalidate_all(ofproto.changes, removes=True)
-    for number, meant in list(ofproto.by_id.items()):
-        if bridge is None or (isinstance(meant, RecircPoint | Controller) and meant.state.bridge == bridge):
+    for number, target in list(ofproto.by_id.items()):
+        if bridge is None or (isinstance(target, RecircPoint | Controller) and target.state.bridge == bridge):
             forget_id(ofproto, number)
 
 
@@ -165,7 +166,7 @@ def _is_affected(changes: Changes[Megaflow], megaflow: Megaflow) -> bool:
 
 
 def _update(ofproto: Ofproto, suspects: Iterator[Megaflow], *, translates: bool) -> bool:
-    """Keep, modify or delete megaflows for one slice; returns whether these were the last."""
+    """Revalidate one slice of `suspects`, keeping, modifying or deleting each. Returns whether the iterator is exhausted."""
     changes, work = ofproto.changes, 0
     modified: list[tuple[Megaflow, Megaflow]] = []
     deleted: list[Megaflow] = []
@@ -208,14 +209,17 @@ def _update_datapath(ofproto: Ofproto, modified: list[tuple[Megaflow, Megaflow]]
 
 
 def _is_worth_keeping(megaflow: Megaflow) -> bool:
-    """False for a megaflow that has only dropped its first packet. Translating it again could turn a new port's first multicast into a
-    needless flood."""
+    """Whether to translate an affected megaflow again instead of deleting it.
+
+    Packet-out megaflows and large floods are deleted. So is a megaflow that has only dropped its first packet, because translating it
+    again could turn a new port's first multicast into a needless flood.
+    """
     is_stray = not megaflow.actions and megaflow.settled_packets + megaflow.packets <= 1
     return not (is_stray or megaflow.point.is_packet_out or len(megaflow.rules) > MAX_RULES)
 
 
 def _reads_no_more(new: Megaflow, old: Megaflow) -> bool:
-    """Whether the new translation holds for all packets of the old megaflow."""
+    """Whether the new translation reads only bits that the old mask matches, and so is valid for all packets of the old megaflow."""
     matched = dict(old.mask)
     return all(not bits & ~matched.get(at, 0) for at, bits in new.mask)
 

@@ -1,7 +1,7 @@
 """The revalidator's rounds: they read the datapath's statistics, which feed counters and learning, and remove idle megaflows.
 
-A round begins about once a second, less often with many megaflows, and takes a slice in each turn. A reader of counters asks for a
-round with `request`, and waits for it.
+A round begins about once a second, less often with many megaflows, and does one slice of work in each event loop iteration. Code that
+needs current counters asks for a round with `request`, and waits for it.
 """
 
 from __future__ import annotations
@@ -19,13 +19,13 @@ from pyovn.vswitch.model.ofproto import Ofproto, forget_id
 from pyovn.vswitch.tables.transaction import Steps, finish
 
 ROUND_S, MEGAFLOWS_PER_S = 1.0, 5000
-"""The minimum time between rounds, and the rate that lengthens it when there are many megaflows."""
+"""The interval between rounds is `ROUND_S`, plus one second for every `MEGAFLOWS_PER_S` megaflows."""
 PER_TURN = 1000
-"""The number of megaflows that one turn counts. It checks ten times as many for idleness."""
+"""The number of megaflows whose statistics one event loop iteration reads. It checks ten times as many for idleness."""
 FLOWS_PER_TURN = 200
-"""The number of megaflows that one turn deletes, or adds to the counters of their flows."""
+"""The number of megaflows that one event loop iteration deletes, or credits to their OpenFlow flows."""
 FEW_MEGAFLOWS = 256
-"""Up to this number, megaflows are counted on demand, without a round."""
+"""With at most this many megaflows, counters are refreshed immediately on demand instead of by a round."""
 MAX_ROUND_S, MIN_LIMIT = 5.0, 10_000
 """If a round takes longer than `MAX_ROUND_S`, the megaflow limit is lowered, but not below `MIN_LIMIT`. It rises again after shorter
 rounds."""
@@ -52,8 +52,10 @@ def _advance(ofproto: Ofproto, now: float) -> None:
 
 
 def request(ofproto: Ofproto, now: float, *, pause_s: float = 0.0) -> int:
-    """Ask for a round that begins after this moment. Counters are up to date once `Rounds.counted` has reached the returned number.
-    The pause before it lasts as long as the last round did, so readers cannot take more than half of the daemon's time."""
+    """Ask for a new round. Counters are up to date once `Rounds.counted` has reached the returned number.
+
+    The round waits at least as long as the previous one took, so that requests cannot use more than half of the daemon's time.
+    """
     rounds = ofproto.rounds
     rounds.requested = rounds.number + 1
     rounds.schedule(max(now, rounds.ended + max(pause_s, rounds.duration_s)))
@@ -81,7 +83,7 @@ def refresh_if_cheap(ofproto: Ofproto, now: float) -> None:
 
 
 def refresh_in_slices(ofproto: Ofproto, now: float) -> Steps:
-    """Like `refresh`, for a caller that pauses."""
+    """Like `refresh`, but as a generator that lets the caller pause between slices."""
     refresh_if_cheap(ofproto, now)
     number = 0 if has_few_megaflows(ofproto) else request(ofproto, now)
     while ofproto.rounds.counted < number:
@@ -154,7 +156,10 @@ def _end_round(ofproto: Ofproto, now: float) -> None:
 
 
 def _forget_ids(ofproto: Ofproto) -> Steps:
-    """Forget the old ids that no megaflow has, if there are many. Megaflows that are made meanwhile can use any of them again."""
+    """Drop old recirculation and userdata ids that no megaflow uses, if there are many.
+
+    Megaflows that are created during this work may reuse any id, so they are tracked in `Rounds.new_megaflows`.
+    """
     by_id, every = ofproto.by_id, ofproto.changes.every
     if len(by_id) < 2 * (SPARE_IDS + len(every)):
         return

@@ -1,4 +1,4 @@
-"""Packets that the datapath passes to the switch, and packets that the switch sends by it."""
+"""Handles upcalls from the datapath, and sends the switch's own packets through the datapath."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def handle_upcall(ofproto: Ofproto, packet: DpPacket, now: float) -> None:
 
 
 def ingress_of(ofproto: Ofproto, packet: DpPacket) -> IngressPort | None:
-    """The OpenFlow port that received a packet. Of tunnel ports, the most specific one."""
+    """The OpenFlow port that received a packet. If several tunnel ports match, the most specific one wins."""
     tunnel = packet.tunnel
     if tunnel is None:
         return ofproto.ingress_ports.get(packet.port) if packet.port in ofproto.by_device else None
@@ -81,7 +81,7 @@ def ingress_of(ofproto: Ofproto, packet: DpPacket) -> IngressPort | None:
 
 
 def write_tunnel(flow: Flow, tunnel: TunnelKey, ingress: IngressPort | None) -> bool:
-    """Write a tunnel's options to a packet's fields. Returns False if the packet must be dropped."""
+    """Write a tunnel's outer headers and options to a packet's fields. Returns False if the packet must be dropped."""
     got = encap.Decapsulated(tunnel.key, b"", tunnel.options, tunnel.oam)
     encap.write_fields(flow, got, family=tunnel.family, remote=tunnel.remote, local=tunnel.local)
     flow[slot.TUN_TOS], flow[slot.TUN_TTL] = tunnel.tos, tunnel.ttl
@@ -119,7 +119,7 @@ def _follow(ofproto: Ofproto, megaflow: Megaflow, packet: DpPacket, now: float) 
 
 
 def execute_slowly(ofproto: Ofproto, packet: DpPacket, actions: Sequence[DpAction], now: float) -> None:
-    """Execute actions that the datapath does not support as a whole."""
+    """Execute an action list that the datapath cannot execute in one piece, by doing the unsupported actions in the daemon."""
     SLOW_ACTIONS.count += 1
     parsed = Packet(packet.frame, vlan_limit=ofproto.vlan_limit)
     parsed.flow[: slot.ETH_SRC], parsed.flow[slot.REG0 :] = packet.flow[: slot.ETH_SRC], packet.flow[slot.REG0 :]
@@ -160,9 +160,9 @@ def execute_with_help(
 
 
 def reshape(packet: Packet, action: Reshape) -> None:
-    """Push or pop a tag or label."""
+    """Push or pop a VLAN tag or an MPLS label."""
     if action.shape is Shape.PUSH_VLAN:
-        # A tag that the pipeline adds hides no headers from it.
+        # Raise the limit, so that a tag pushed by the pipeline does not hide the inner headers from later tables.
         packet.vlan_limit = 2
     _SHAPES[action.shape](packet, action.eth_type)
 
@@ -205,7 +205,7 @@ def is_drawn(ofproto: Ofproto, probability: float) -> bool:
 
 
 def packet_out(ofproto: Ofproto, state: FrozenState, packet: Packet, now: float) -> None:
-    """Send a packet of a controller, or of the host, through the tables. Its megaflow is kept for others like it."""
+    """Send a packet from a controller or from the host through the tables. Its megaflow is cached for similar packets."""
     if state.bridge not in ofproto.bridges:
         return
     PARSED.count += 1
@@ -215,7 +215,7 @@ def packet_out(ofproto: Ofproto, state: FrozenState, packet: Packet, now: float)
 
 
 def send_own(ofproto: Ofproto, now: float, port: BridgePort, frame: bytes, oam: bool) -> None:
-    """Send a frame of the switch itself, bypassing the tables."""
+    """Send a frame that the switch generated (BFD, LACP or a BPDU) out of a port, bypassing the tables."""
     packet = DpPacket(frame, Packet(frame).flow)
     if port.kind.is_device:
         EXECUTED.count += 1

@@ -19,12 +19,13 @@ from pyovn.vswitch.switch import Switch
 log = logging.getLogger("bridge")
 
 SNOOP = "snoop"
-"""The suffix of the socket on which `ovs-ofctl snoop` listens to a bridge, and its name among the targets."""
+"""The suffix of a bridge's socket for `ovs-ofctl snoop`, and the pseudo-target under which its listener is stored."""
 WINDOW = 8192
-"""While a controller has this many unread bytes, packet-ins wait in the switch, whose queue is fair between guests. A socket's queue is
-not."""
+"""While a controller has this many unread bytes, packet-ins wait in the switch's queue, which unlike a socket buffer is fair between
+guests.
+"""
 POLL_S = 0.002
-"""The interval of checks whether the controller has read them."""
+"""The interval at which a congested controller's unread bytes are checked again."""
 
 
 def _follow_link(session: Session, link: Link) -> None:
@@ -33,7 +34,7 @@ def _follow_link(session: Session, link: Link) -> None:
 
 
 class Sessions:
-    """All sessions of a switch."""
+    """The OpenFlow listeners and connections of all bridges of a switch."""
 
     def __init__(self, process: Process, switch: Switch) -> None:
         self._process = process
@@ -43,10 +44,10 @@ class Sessions:
         self._sessions: dict[tuple[str, str], tuple[Link, Session]] = {}
         self._snoopers: dict[str, list[SnoopConnection]] = {}
         self._served: dict[str, dict[Link, Callable[[], None]]] = {}
-        """By bridge: the sessions with its management socket, each with the function that ends it."""
+        """For each bridge, its accepted connections, each with the function that ends it."""
 
     def close(self) -> None:
-        """Close everything."""
+        """Close all listening sockets."""
         for listener in self._listeners.values():
             listener.close()
 

@@ -20,10 +20,10 @@ log = logging.getLogger("bridge")
 
 
 def open_provider(wanted: UseDatapath, context: ProviderContext, present: Provider | None, end: Callable[[bool], None]) -> Provider:
-    """The best provider that the settings and the host allow; its description says why it was chosen.
+    """Open the best provider that the settings and the host allow. Its description says why it was chosen.
 
-    If that is `present`, it is returned. Otherwise `end` is called to close `present`, with whether that is final. The eBPF and the Python
-    datapath take over each other's devices and connections.
+    If the best provider is `present`, it is returned unchanged. Otherwise `end(is_final)` is called to close `present`. The eBPF and
+    Python datapaths take over each other's devices and connections.
     """
     module = _module(wanted, context, present)
     if not isinstance(module, str):
@@ -89,7 +89,7 @@ def _against(wanted: UseDatapath, families: Families) -> str:
         return wanted.reason
     if ports:
         return "the module's datapath has the bridges of another switch"
-    # Another provider would make the devices of internal ports anew, without their addresses.
+    # Keep the previous kind of provider, because the module would recreate the devices of internal ports and lose their addresses.
     if any(map(netdev.read_link, (*UPLINKS, *wanted.bridges))):
         return "the host has run without the openvswitch module since it was booted"
     return ""

@@ -1,4 +1,4 @@
-"""Sends IPFIX messages. A collector knows an exporter's templates by its source port, so the sockets stay open."""
+"""Sends IPFIX messages. The sockets stay open, because a collector associates an exporter's templates with its source port."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class Collectors:
         self._sockets: dict[int, socket.socket] = {}
 
     def send(self, export: Export) -> None:
-        """Send a message, and count a failure."""
+        """Send a message. A failure is only counted, in `ipfix_unsent`."""
         family = socket.AF_INET6 if ":" in export.address else socket.AF_INET
         try:
             if family not in self._sockets:
@@ -27,6 +27,5 @@ class Collectors:
             UNSENT.count += 1
 
     def close(self) -> None:
-        """Close the sockets."""
         for each in self._sockets.values():
             each.close()

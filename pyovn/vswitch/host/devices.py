@@ -35,10 +35,10 @@ SHORT = 2048
 QUEUE_SIZE = 1 << 20
 """The send buffer for a slow queue, in bytes: about a dozen long frames."""
 MAX_QUEUES = 100
-"""The highest number of queues of a device that have a socket of their own."""
+"""The maximum number of a device's queues that have their own socket at one time."""
 ETH_P_ALL = 3
 ARRIVALS_SIZE = 8 * 1024 * 1024
-"""The receive buffer of a port, in bytes: some hundred long frames."""
+"""The receive buffer of a port, in bytes: enough for about a hundred GSO frames."""
 
 _TUNSETIFF, _TUNSETPERSIST, _TUNSETOFFLOAD = 0x400454CA, 0x400454CB, 0x400454D0
 _TUNGETIFF, _SIOCGIFHWADDR = 0x800454D2, 0x8927
@@ -63,16 +63,16 @@ class Device(Protocol):
         """The file descriptor to poll."""
 
     def read(self) -> list[bytes | OffloadedFrame]:
-        """Received frames, a limited number at a time; raises `NetdevError` if the device no longer exists."""
+        """Read a batch of received frames; raises `NetdevError` if the device no longer exists."""
 
     def dropped(self) -> int:
         """How many frames the kernel has dropped so far instead of queueing them for `read`."""
 
     def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
-        """Send a frame, perhaps with offloads; returns False if the kernel did not accept it. `priority`: see `shaping`."""
+        """Send a frame, possibly with offloads. Returns False if the kernel refused it. `priority` selects a queue; see `shaping`."""
 
     def close(self) -> None:
-        """Close the device."""
+        """Release the device's descriptors."""
 
 
 class Tap:
@@ -82,7 +82,7 @@ class Tap:
         self.name = name
         self._fd = fd
         self._file = FileIO(fd, closefd=False)
-        """Unlike `os.read`, it raises no exception if there is no frame."""
+        """Used for reading because, unlike `os.read`, it returns None instead of raising an exception if no frame is waiting."""
 
     def fileno(self) -> int:
         return self._fd
@@ -106,7 +106,7 @@ class Tap:
         return tx_dropped(self.name)
 
     def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
-        """See `Device`. The frame goes directly to the device's owner, without a queue."""
+        """Send a frame. `priority` is ignored, because the frame is received by the device's owner without passing a queue."""
         return _write(self._fd, frame, offload)
 
     def identity(self) -> tuple[str, str] | None:
@@ -123,7 +123,7 @@ class Tap:
             fcntl.ioctl(self._fd, _TUNSETPERSIST, is_wanted)
 
     def close(self) -> None:
-        """See `Device`; the kernel deletes the device, unless it is persistent."""
+        """Close the descriptor. The kernel then deletes the device, unless it is persistent."""
         if self._fd >= 0:
             os.close(self._fd)
             self._fd = -1
@@ -144,22 +144,22 @@ class PacketPort:
 
     @property
     def is_bound(self) -> bool:
-        """Whether the device is still here under its name. The kernel unbinds the socket for good when it is deleted or moved."""
+        """Whether the device still exists under its name. The kernel unbinds the socket permanently when the device is deleted or moved."""
         return bool(self._sock.getsockname()[0] == self.name)
 
     def read(self) -> list[bytes | OffloadedFrame]:
-        """See `Device`. A deleted device is noticed by `is_bound`, not here."""
+        """Read a batch of frames. This does not detect a deleted device; `is_bound` does."""
         frames: list[bytes | OffloadedFrame] = []
         last, offload = offloads.WHOLE, None
-        for header, frame, beside in shared().receive(self._sock.fileno(), HEADER_SIZE):
+        for header, frame, auxdata in shared().receive(self._sock.fileno(), HEADER_SIZE):
             content = frame
             if header != last or (offload is not None and offload.kind):
                 last, (content, offload) = header, offloads.read(header, frame)
-            got = content if offload is None else make_offloaded_frame((content, offload))
-            if not beside or not beside[_STATUS_AT] & _VLAN_VALID:
-                frames.append(got)
-            elif int.from_bytes(tag := _tag_of(beside)) & TYPE_AND_VLAN_ID not in self.ignored_tags:
-                frames.append(_tagged(got, tag))
+            received = content if offload is None else make_offloaded_frame((content, offload))
+            if not auxdata or not auxdata[_STATUS_AT] & _VLAN_VALID:
+                frames.append(received)
+            elif int.from_bytes(tag := _tag_of(auxdata)) & TYPE_AND_VLAN_ID not in self.ignored_tags:
+                frames.append(_tagged(received, tag))
         return frames
 
     def dropped(self) -> int:
@@ -169,7 +169,7 @@ class PacketPort:
         return _write((self._queue(priority) if priority else self._sock).fileno(), frame, offload)
 
     def split(self, mine: Program, others: Program) -> PacketPort:
-        """Another socket for the device, which gets the frames that `others` accepts; raises `OSError`."""
+        """Open a second socket on the device with the filter `others`, and attach the filter `mine` to this one. Raises `OSError`."""
         sock = _bound_socket(self.name, 0)
         try:
             attach_filter(sock, others)
@@ -181,7 +181,7 @@ class PacketPort:
         return PacketPort(self.name, sock)
 
     def write_many(self, frames: Sequence[Transmit]) -> int:
-        """Send short frames by the default queue with one system call; returns how many were sent, from the first on."""
+        """Send the leading short frames for the default queue with one system call, and return how many were sent."""
         messages, header, last = [], offloads.WHOLE, None
         for _, frame, offload, queue in frames:
             if queue or len(frame) > SHORT:
@@ -221,7 +221,7 @@ def transmit(device: Device, frames: Sequence[Transmit]) -> list[Transmit]:
 
 
 def parse_arrival(header: bytes, frame: bytes) -> bytes | OffloadedFrame:
-    """The frame after a virtio-net header."""
+    """Combine a frame with the offload information in its virtio-net header."""
     frame, offload = offloads.read(header, frame)
     return frame if offload is None else make_offloaded_frame((frame, offload))
 

@@ -1,6 +1,6 @@
 """Lets one switch at a time use a host's devices and sockets.
 
-The database's lock is not enough: after the database has restarted, a second switch can have it before the first one knows.
+The OVSDB lock is not enough: after a database restart, a second switch can acquire it before the first notices the loss.
 """
 
 from __future__ import annotations
@@ -20,20 +20,20 @@ class HostClaim:
         self.is_held = False
 
     def take(self, database: str) -> bool:
-        """Claim the host that a database describes; False if another process has it."""
+        """Try to claim the host for the switch of this database. Returns False if another process holds the claim."""
         try:
             if self._descriptor is None:
                 self._descriptor = os.open(f"{self._rundir}/.ovs-vswitchd.{database}.lock", os.O_RDWR | os.O_CREAT, 0o600)
             fcntl.flock(self._descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
-            # Without a usable run directory, the database's lock decides alone.
+            # If the lock file cannot be used at all, rely on the OVSDB lock alone.
             self.is_held = not isinstance(error, BlockingIOError)
         else:
             self.is_held = True
         return self.is_held
 
     def release(self) -> None:
-        """Leave the host to another process."""
+        """Release the claim, so that another process can use the host."""
         if self._descriptor is not None:
             os.close(self._descriptor)
         self._descriptor, self.is_held = None, False

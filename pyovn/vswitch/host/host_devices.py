@@ -16,11 +16,11 @@ from pyovn.vswitch.host.devices import PacketPort, Tap, open_packet, open_tap
 
 
 class HostDevice(NamedTuple):
-    """A port's device; of a veth pair, the near end."""
+    """The open device of a port. For an internal port, this is the switch's end of the veth pair."""
 
     io: PacketPort | Tap
     first: LinkState
-    """Its state when it was opened."""
+    """The device's state when it was opened."""
 
 
 class HostDevices:
@@ -34,8 +34,11 @@ class HostDevices:
         loop.watch_read(self.users.fileno(), self._users_changed)
 
     def add(self, name: str, kind: str, *, send_only: bool) -> HostDevice:
-        """Open or create a device; `NetdevError` if that fails. An internal port is a veth pair, unless Open vSwitch's userspace datapath
-        has left a TAP device. A deaf socket only keeps its device in promiscuous mode."""
+        """Open or create a device. Raises `NetdevError` if that fails.
+
+        An internal port is a veth pair, unless Open vSwitch's userspace datapath has left a TAP device. With `send_only`, the packet
+        socket receives nothing, but keeps its device in promiscuous mode.
+        """
         io: PacketPort | Tap
         try:
             if kind == "tap" or (kind == "internal" and netdev.is_tap(name)):
@@ -84,13 +87,17 @@ class HostDevices:
                 self._follow(name)
 
     def release_stale_ports(self, *, has_uplink: bool) -> None:
-        """See `Provider`. Only one switch of a network namespace can have the barrier or the uplink; the pairs of others stay."""
+        """Delete the veth pairs that only a previous process used.
+
+        Only the switch that holds the namespace's barrier or uplink does this, so that a second switch does not delete the first one's
+        pairs.
+        """
         if self.barrier.open_others() or has_uplink:
             for name in set(self._internal.names()) - set(self.open):
                 self._internal.remove(name)
 
     def close(self, *, is_final: bool) -> None:
-        """Close, after all devices have been removed."""
+        """Release the watchers and the barrier. All devices must have been removed before."""
         self._loop.forget(self.users.fileno())
         self.users.close()
         self._internal.close()
@@ -98,7 +105,7 @@ class HostDevices:
 
 
 def _link_of_tap(tap: Tap, first: LinkState) -> LinkState | None:
-    """A TAP device that was moved to another namespace is invisible here, though its frames still arrive."""
+    """The state of a TAP device. If it was moved to another namespace, it is reported as down, although its frames still arrive."""
     if (identity := tap.identity()) is None:
         return None
     name, mac = identity

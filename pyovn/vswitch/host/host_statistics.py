@@ -1,4 +1,4 @@
-"""The host's processors, load and memory, as the column `Open_vSwitch.statistics` has them (ovs-vswitchd.conf.db(5))."""
+"""Reads the host's CPU count, load and memory use for the column `Open_vSwitch.statistics` (ovs-vswitchd.conf.db(5))."""
 
 from __future__ import annotations
 

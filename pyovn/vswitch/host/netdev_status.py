@@ -32,24 +32,24 @@ _UNKNOWN_SPEED = (0, 0xFFFF, 0xFFFFFFFF)
 _DUPLEX = {0: "half", 1: "full"}
 
 _RATES = ((10, 0), (10, 1), (100, 0), (100, 1), (1000, 0), (1000, 1), (10_000, 1), (40_000, 1), (100_000, 1), (1_000_000, 1))
-"""Mbit/s and duplex of the first bits of OpenFlow's port features."""
+"""The speed in Mbit/s and the duplex mode that each of the first bits of OpenFlow's port features stands for."""
 _OTHER, _COPPER, _FIBER, _AUTO_NEG, _PAUSE, _PAUSE_ASYM = (1 << bit for bit in range(10, 16))
 _CONNECTORS = {0: _COPPER, 3: _FIBER}
 _FEATURES = {
     **{1 << bit: 1 << bit for bit in range(5)}, 1 << 5: 1 << 5 | 1 << 17, 1 << 6: 1 << 12 | 7 << 18, 1 << 7: 15 << 23,
     _COPPER: 1 << 7, _FIBER: 1 << 10, _AUTO_NEG: 1 << 6, _PAUSE: 1 << 13, _PAUSE_ASYM: 1 << 14,
 }  # fmt: skip
-"""For each feature of OpenFlow, the bits of ethtool's link modes that have it."""
+"""For each OpenFlow port feature, the corresponding bits of ethtool's link modes."""
 
 _COUNTERS = {
     "rx_errors": 4, "tx_errors": 5, "rx_multicast_packets": 8, "collisions": 9, "rx_over_err": 11, "rx_crc_err": 12, "rx_frame_err": 13,
     "rx_missed_errors": 15,
 }  # fmt: skip
-"""The kernel's link counters for statistics that the switch does not count itself."""
+"""The position in struct rtnl_link_stats64 of each statistic that the switch does not count itself."""
 
 
 INTERVAL_S, IN_A_ROUND, AT_ONCE = 5.0, 50, 10
-"""Seconds between rounds; how many devices and tunnels a round queries again, in rotation; and how many are queried in one turn."""
+"""The seconds between rounds, the number of known ports that a round queries again, and the number per event loop iteration."""
 
 
 class Survey:
@@ -60,7 +60,7 @@ class Survey:
         self._examiner = Examiner()
         self._left: list[str] = []
         self._rotation: dict[IngressPort, None] = {}
-        """The ports that have been queried, the longest ago first."""
+        """The ports that have been queried, least recently queried first."""
         self._round_at = 0.0
 
     def look(self, name: str) -> None:
@@ -100,7 +100,6 @@ class Survey:
         return 0.0 if self._left else self._round_at
 
     def close(self) -> None:
-        """Close the sockets."""
         self._examiner.close()
 
 
@@ -140,7 +139,6 @@ class Examiner:
         return Examined({"tunnel_egress_iface": name, "tunnel_egress_iface_carrier": carrier})
 
     def close(self) -> None:
-        """Close the sockets."""
         self._netlink.close()
 
 
@@ -153,7 +151,7 @@ def _driver(name: str) -> dict[str, str]:
 
 
 def _link(name: str) -> tuple[int | None, str | None, LinkModes]:
-    """The speed in bit/s and "half" or "full", each None if the device has none, and the same for OpenFlow."""
+    """The speed in bit/s, the duplex mode ("half" or "full"), and the OpenFlow link modes. Unknown values are None."""
     answer = _ethtool(name, _GET_SETTINGS, 44)
     if not answer:
         return None, None, LinkModes()

@@ -22,13 +22,13 @@ class ProviderContext(NamedTuple):
     intake: Intake
     """Reads the sources that a provider adds, fairly, and passes their frames or upcalls to the switch."""
     lose: Callable[[str, str], None]
-    """To be called with a port's name and the reason when its device turns out to be gone."""
+    """Call this with a port's name and the reason when its device has disappeared."""
     renew: Callable[[], None]
-    """To be called when the datapath was damaged from outside: the provider is closed, and a new one takes over the remains."""
+    """Call this when the datapath was damaged externally. The provider is then closed, and a new one takes over its kernel state."""
 
 
 def tunnel_name(ofproto: Ofproto, remote: int) -> str | None:
-    """The port that is charged for packets that were lost on their way from a tunnel's far end."""
+    """The name of the tunnel port that is charged for lost packets from the endpoint `remote`."""
     return next((each.port.name for each in tunnels_from(ofproto, remote)), None)
 
 
@@ -40,7 +40,10 @@ class Provider(Protocol):
         """The datapath that the switch uses."""
 
     def open_device(self, name: str, kind: str) -> str:
-        """Attach a port's device, or create it (internal, tap); `NetdevError` if that fails. Returns the device that has its queues."""
+        """Attach a port's device, or create it (internal, tap). Raises `NetdevError` if that fails.
+
+        Returns the name of the device on which the port's queues are to be configured.
+        """
 
     def close_device(self, name: str, *, delete: bool) -> None:
         """Stop using a device. With `delete` it is detached, or deleted if it was created; without, another process may take it over."""
@@ -59,7 +62,7 @@ class Provider(Protocol):
         """Run the periodic work that is due."""
 
     def due(self) -> float:
-        """When `turn` is needed next."""
+        """The time at which `turn` must run next."""
 
     def close(self, *, is_final: bool) -> None:
         """Close all devices. Unless `is_final`, the kernel keeps forwarding until the next process takes over."""

@@ -12,7 +12,7 @@ from pyovn.vswitch.switch import Switch
 
 
 def offer_qos(commands: Commands, switch: Switch) -> None:
-    """Register the commands."""
+    """Register the commands `qos/show` and `qos/show-types`."""
 
     def device_of(name: str) -> str:
         if not any(port.name == name for bridge in switch.ofproto.bridges.values() for port in bridge.ports.values()):

@@ -1,12 +1,12 @@
 """The scheduler of the slow path: reads packets from devices, tunnels and the kernel's datapaths, and passes them to the switch.
 
-1. BFD, LACP and the spanning trees have a queue of their own, with which each round begins.
-2. While OpenFlow sessions, the configuration or the revalidator have work, packets get half of the time.
-3. Ports share the packets' time by fair queueing: of those with waiting packets, the one that has had the least time is served next. So a
-   scan or a flood gets all the time that nobody else wants, and no more than any other port that does.
-4. The upcalls of one port take turns by destination, which separates the guests behind an uplink or a tunnel.
-5. A socket of the Python datapath has room for a burst of bulk TCP, and so for thousands of short frames. If those are expensive, the
-   switch would be many seconds behind, also long after a flood. So it drops a backlog that has waited too long.
+- BFD, LACP and the spanning trees have a separate queue, which is served first in each round.
+- While OpenFlow sessions, the configuration or the revalidator have work, packets get half of the time.
+- Ports share that time by fair queueing: among the ports with waiting packets, the one that has used the least time is served next. So a
+  scan or a flood gets all idle time, but no more than any other busy port.
+- The upcalls of one port are served round-robin by destination, which separates the guests behind an uplink or a tunnel.
+- A socket of the Python datapath has room for a burst of bulk TCP, and so for thousands of short frames. If these are expensive, the
+  switch would lag by many seconds, even long after a flood. So it drops a backlog that has waited too long.
 """
 
 from __future__ import annotations
@@ -31,24 +31,26 @@ from pyovn.vswitch.switch import Switch
 BATCHES = counter("netdev_received")
 
 STAY_S = 0.01
-"""Under continuous traffic, the loop's other tasks run only at this interval, because a turn costs as much as several packets."""
+"""Under continuous traffic, other event loop tasks run only at this interval, because an iteration costs as much as several packets."""
 SLICE_S, BULK_SLICE_S = 0.001, 0.004
-"""How long upcalls, and how long the frames of a source are served at a time. Bursts of bulk TCP are cheaper in one piece."""
+"""The time slices for a port's upcalls and for a source's frames. The latter is longer, because bulk TCP is cheaper in bursts."""
 
 MANY = 8
-"""This many frames in one read may be a burst of one connection."""
+"""A batch of at least this many frames may be a burst of one connection, so batch forwarding is tried."""
 COUNT_S = 1.0
 """The interval at which the kernel's drop counters are read."""
 HOLD_S = 0.25
 """How long an upcall still counts against its budget if the switch had to drop its packet. The kernel then drops the next ones, which is
 cheaper."""
 LATE_S, MAX_LATE = 0.5, 512
-"""A packet that has waited this long in its socket is late. This many in a row are still served, so a pause of the daemon loses little."""
+"""A packet is late after waiting `LATE_S` in its socket. `MAX_LATE` late packets in a row are still served, so that a brief stall of the
+daemon loses little.
+"""
 URGENT = -1
-"""In place of a port's number: the queue of BFD, LACP and the spanning trees."""
+"""The pseudo port number of the queue for BFD, LACP and the spanning trees."""
 
 Serve: TypeAlias = Callable[[Any, float], None]
-"""Handles a packet instead of the switch; also takes the time."""
+"""A callback that takes a packet and the time, and is called instead of `Switch.receive`."""
 
 
 class Source(Protocol):
@@ -69,7 +71,7 @@ class Queue:
     """The packets of a source, or the upcalls of a port, that wait for their turn."""
 
     name: str | None
-    """The port; None for a socket that ports share."""
+    """The port's name; None for a socket that several ports share."""
     serve: Serve | None
     slice_s: float
     lose: Callable[[str], None] | None = None
@@ -89,7 +91,7 @@ _SERVED = attrgetter("served_s")
 
 
 class Intake:
-    """All sources of packets; `carry_out` sends the switch's resulting output."""
+    """Reads all packet sources and serves them fairly. `carry_out` is called to send the switch's resulting output."""
 
     def __init__(self, loop: Loop, switch: Switch, carry_out: Callable[[], object]) -> None:
         self._loop, self._switch, self._carry_out = loop, switch, carry_out
@@ -97,12 +99,12 @@ class Intake:
         self._readers: dict[int, Callable[[], None]] = {}
         self._queues: dict[Source, Queue] = {}
         self._upcalls: dict[int, tuple[Queue, RoundRobin[Any]]] = {}
-        """The queues of `put`, with their packets."""
+        """The upcall queue of each datapath port, with its packets."""
         self._waiting: set[Queue] = set()
         self._min_served_s = 0.0
         """The lowest `served_s` of the last round. A queue that was empty continues from this value, so it cannot save up time."""
         self._credit_s = STAY_S
-        """How much longer packets may be served before the switch's other work has a turn; negative if they have had more than half."""
+        """The time left for packets before the switch's other work runs; negative if packets have used more than their half."""
         self._is_contested = False
         """Whether the switch had other work when the last turn ended."""
         self._is_readable = False
@@ -121,7 +123,7 @@ class Intake:
         *,
         is_urgent: bool = False,
     ) -> None:
-        """Read the device of a port, or a socket."""
+        """Start reading a port's device or a socket."""
         queue = Queue(name, serve, SLICE_S if is_urgent else BULK_SLICE_S, lose, source.dropped(), is_urgent=is_urgent)
         if serve is None and not is_urgent:
             queue.drops_late = True
@@ -130,7 +132,7 @@ class Intake:
         self.watch(source.fileno(), partial(self._read_source, source, queue))
 
     def remove(self, source: Source) -> None:
-        """Stop reading, before the source is closed."""
+        """Stop reading a source, and count its queued packets as lost. Call this before closing the source."""
         queue = self._queues.pop(source)
         count_lost(self._switch.ofproto, queue.name, len(queue.packets))
         queue.packets.clear()
@@ -176,11 +178,10 @@ class Intake:
         self._epoll.unregister(descriptor)
 
     def close(self) -> None:
-        """Stop reading."""
         self._epoll.close()
 
     def due(self) -> float:
-        """When `turn` is needed next: at once, while packets wait."""
+        """The time at which `turn` must run next: immediately, if packets are waiting."""
         if self._waiting:
             return 0.0
         return min(self._count_at if self._read_since_count else NEVER, self._held[0][0] if self._held else NEVER)
@@ -204,7 +205,7 @@ class Intake:
         self._is_readable = True
 
     def _take_turn(self) -> None:
-        """Serve packets. While the switch has other work, they get as much time as that work has had since their last turn."""
+        """Serve packets. If the switch has other work, packets get only as much time as that work has used since they were last served."""
         began, is_busy = self._loop.now(), self._loop.is_busy or bool(self._waiting)
         was_contested, self._is_contested = self._is_contested, is_busy and self._switch.due() <= began
         earned_s = began - self._left_at + (self._credit_s if was_contested else 0.0)
@@ -260,7 +261,7 @@ class Intake:
         return packets
 
     def _serve_round(self, *, only_urgent: bool) -> float:
-        """Serve the urgent queues, and for about one slice those that are less than a slice ahead of the last one; returns the time."""
+        """Serve the urgent queues, and then for about one slice the queues that have used the least time. Returns the current time."""
         now = self._loop.now()
         queues = sorted(self._waiting, key=_SERVED)
         end = now + BULK_SLICE_S
@@ -278,7 +279,7 @@ class Intake:
         return now
 
     def _serve(self, queue: Queue, now: float) -> float:
-        """Forward a queue's packets, until its slice is over; returns the time."""
+        """Forward a queue's packets until its slice is over. Returns the current time."""
         switch, name, packets, clock, end = self._switch, queue.name, queue.packets, self._loop.now, now + queue.slice_s
         if name is not None and queue.serve is None and isinstance(packets, deque) and len(packets) >= MANY:
             for _ in range(switch.receive_alike(name, packets, now)):

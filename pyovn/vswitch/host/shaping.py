@@ -20,7 +20,7 @@ from pyovn.vswitch.model.qos import MAX_QUEUES, NOOP, TYPES, Qos, Queue
 log = logging.getLogger("bridge")
 
 DEFAULT_RATE = 10_000_000_000
-"""In bit/s, for a device with unknown speed."""
+"""The rate in bit/s that is assumed for a device with unknown speed."""
 TICK_NS = 64
 """The kernel's time unit for token buckets."""
 
@@ -85,13 +85,13 @@ def shape(name: str, qos: Qos | None, mtu: int = 1500) -> str:
 
 
 def _shape(kernel: Netlink, link: LinkState, qos: Qos | None, mtu: int) -> None:
-    there = _root_of(kernel, link.ifindex)
-    if there and (qos is None or there != ("htb", _HANDLE)):
+    root = _root_of(kernel, link.ifindex)
+    if root and (qos is None or root != ("htb", _HANDLE)):
         kernel.request(_DELETE_QDISC, _HEADER.pack(0, link.ifindex, 0, _ROOT, 0))
-        there = None
+        root = None
     if qos is None:
         return
-    if there is None:
+    if root is None:
         # Interface version 3, divisor 10 for quanta, default class 1.
         options = attribute(_KIND, b"htb\0") + attribute(_OPTIONS, attribute(_GLOBAL, Struct("=IIIII").pack(3, 10, 1, 0, 0)))
         kernel.request(_NEW_QDISC, _HEADER.pack(0, link.ifindex, _HANDLE, _ROOT, 0) + options, CREATE | EXCLUSIVE)
@@ -117,8 +117,8 @@ def remove_policer(name: str) -> None:
 
 def _is_policer(message: bytes) -> bool:
     attrs = dict(attributes(message[_HEADER.size :]))
-    place = _POLICERS.get((attrs.get(_KIND, b""), _HEADER.unpack_from(message)[4]), -1)
-    actions = dict(attributes(attrs.get(_OPTIONS, b""))).get(place, b"")
+    actions_attr = _POLICERS.get((attrs.get(_KIND, b""), _HEADER.unpack_from(message)[4]), -1)
+    actions = dict(attributes(attrs.get(_OPTIONS, b""))).get(actions_attr, b"")
     return {dict(attributes(action)).get(_KIND) for _, action in attributes(actions)} == {b"police\0"}
 
 
@@ -141,7 +141,7 @@ def _root_of(kernel: Netlink, device: int) -> tuple[str, int] | None:
 def _set_class(kernel: Netlink, device: int, handle: int, parent: int, wanted: Class) -> None:
     low, high, burst, priority = wanted
     times = (_ticks(burst, rate) for rate in (low, high))
-    # The quantum is a tenth of a second's worth, but at least one packet.
+    # The quantum is the number of bytes sent in a tenth of a second, but at least one packet.
     quantum = min(max(low // 10, 1500), 60_000)
     options = attribute(_PARAMETERS, _CLASS.pack(_rate(low), _rate(high), *times, quantum, 0, min(priority, 7)))
     for kind, rate in ((_RATE64, low), (_CEILING64, high)):
@@ -156,7 +156,7 @@ def _rate(rate: int) -> bytes:
 
 
 def _ticks(size: int, rate: int) -> int:
-    """The time for this many bytes at a rate, in the kernel's units."""
+    """The transmission time of `size` bytes at `rate` bytes per second, in the kernel's ticks."""
     return min(size * 1_000_000_000 // (rate * TICK_NS), _MOST32)
 
 

@@ -24,13 +24,13 @@ def link_protocols(*, are_wanted: bool) -> Program:
 
 
 BY_GUEST: Program = (
-    # The index becomes the length of Geneve's options.
+    # Set the index register to the length of the Geneve options, or to 0 for VXLAN.
     (f.SET_INDEX, 0, 0, 0), (f.LOAD_HALF, 0, 0, 2), (f.IF_EQUAL, 0, 4, _BRIDGED_ETHERNET),
     (f.LOAD_BYTE, 0, 0, 0), (f.AND, 0, 0, 0x3F), (f.MULTIPLY, 0, 0, 4), (f.TO_INDEX, 0, 0, 0),
     (f.LOAD_HALF + f.INDEXED, 0, 0, 20), (f.IF_EQUAL, 0, 5, ETH_IPV4), (f.LOAD_BYTE + f.INDEXED, 0, 0, 31), (f.IF_EQUAL, 0, 3, UDP),
     (f.LOAD_HALF + f.INDEXED, 0, 0, 44), (f.IF_EQUAL, 0, 1, bfd.PORT), (f.RETURN, 0, 0, GUEST_QUEUES),
-    # The network's id, and OVN's logical ports or else the end of the Ethernet destination.
+    # Hash the VNI together with OVN's logical ports or, without options, the end of the Ethernet destination.
     (f.LOAD_WORD, 0, 0, 4), (f.TO_INDEX, 0, 0, 0), (f.LOAD_WORD, 0, 0, 12), (f.ADD_INDEX, 0, 0, 0),
     (f.MULTIPLY, 0, 0, 0x9E3779B1), (f.SHIFT_RIGHT, 0, 0, 32 - GUEST_BITS), (f.RETURN_RESULT, 0, 0, 0),
 )  # fmt: skip
-"""For the sockets of a Geneve or VXLAN port: chooses one of `GUEST_QUEUES` by a hash, and for BFD the one behind them."""
+"""The socket selector of a Geneve or VXLAN port: picks one of `GUEST_QUEUES` sockets by a hash, and an extra socket for BFD."""

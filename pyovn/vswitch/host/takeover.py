@@ -1,9 +1,9 @@
 """Decides how long the datapath flows of a previous process stay.
 
-They keep forwarding packets while the bridges wait for their controllers. But they are not revalidated against the OpenFlow tables, so they
-must go as soon as those have flows again. `flow-restore-wait` says when that is. Without it, the wait ends when the first bridge gets a
-flow in table 0, since some bridges may never get any. Standalone bridges do not count. Then replacement megaflows are translated
-(`vswitch/datapath/inheritance.py`), for a limited time, during which barriers wait.
+Inherited flows keep forwarding packets while the bridges wait for their controllers. But they are not revalidated, so they must be
+deleted as soon as the OpenFlow tables are filled again. `flow-restore-wait` signals that moment. Without it, the wait ends when the
+first bridge gets a flow in table 0, since some bridges may never get any. Standalone bridges do not count. Then replacement megaflows
+are translated (`vswitch/datapath/inheritance.py`) for a limited time, during which barriers wait.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ MAX_RENEWAL_S, STEPS = 2.0, 20
 
 
 class Takeover:
-    """The wait of a new process for OpenFlow flows."""
+    """Tracks a new process's wait for OpenFlow flows, and the replacement of the inherited flows afterwards."""
 
     def __init__(self, ofproto: Ofproto, now: float, flows: Callable[[], Iterable[InheritedFlow]] | None) -> None:
         """`flows` reads the inherited flows; None if there are none."""

@@ -66,10 +66,10 @@ class _Device:
 
 
 class SwitchTask:
-    """A task that runs a switch."""
+    """The event loop task that runs a switch and connects it to the host."""
 
     def __init__(self, process: Process, switch: Switch, dummies: Dummies | None = None) -> None:
-        """Devices are the kernel's, or `dummies` if given."""
+        """The switch uses the kernel's devices, or the dummy devices in `dummies` if given."""
         self.switch = switch
         self._dummies = dummies
         self._now = process.loop.now
@@ -81,16 +81,16 @@ class SwitchTask:
         self._claim = HostClaim(process.paths.rundir)
         self._devices: dict[str, _Device] = {}
         self._refusals: dict[str, str] = {}
-        """Why devices could not be opened, by name."""
+        """The last error of each device that could not be opened, by name."""
         self._sessions = Sessions(process, switch)
         self._survey = Survey(switch)
         self._collectors = Collectors()
         if dummies is None:
             process.loop.add(self._survey)
         self._has_begun = False
-        """The value of `datapath-provider` when the provider was chosen."""
+        """Whether the current provider has released the stale ports of a previous process."""
         self.is_final = False
-        """Whether the kernel's datapath must end with this process."""
+        """Whether to delete the kernel's datapath when this process exits."""
         self._watch = netlink.Watch(netlink.LINKS)
         process.loop.watch_read(self._watch.fileno(), self._links_changed)
         process.at_exit.append(self.close)
@@ -121,7 +121,7 @@ class SwitchTask:
         return min(self.switch.due(), self._intake.due(), self._sessions.due(), NEVER if self._provider is None else self._provider.due())
 
     def close(self) -> None:
-        """Close everything. Created devices stay for the next process, with their addresses, unless the exit is final."""
+        """Close the provider and all sockets. Unless the exit is final, created devices stay, with their addresses, for the next process."""
         if self._provider is not None:
             self._provider.close(is_final=self.is_final)
         self._intake.close()
@@ -171,11 +171,13 @@ class SwitchTask:
             case DisconnectClients(bridge):
                 self._sessions.disconnect_clients(bridge)
 
-    # Providers
+    # Choosing and replacing the datapath provider
 
     def _use_datapath(self, wanted: UseDatapath) -> None:
-        """The choice is made at the first bridge, and again when its setting changes. Without a bridge, a provider is needed only to
-        end the forwarding that a previous process has left."""
+        """Choose a provider when the first bridge appears, and again when `datapath-provider` changes.
+
+        Without a bridge, a provider is needed only to stop the forwarding that a previous process has left running.
+        """
         if self._dummies is not None or (wanted.provider and self._devices and wanted.provider == self._chosen.provider):
             return
         if wanted.provider and not wanted.bridges and (self._provider is not None or not has_leftovers(self._now())):
@@ -187,7 +189,7 @@ class SwitchTask:
             self._end(False)
 
     def _choose(self, devices: dict[str, _Device]) -> None:
-        """Choose a provider. A new one gets the devices of the old one."""
+        """Open the best provider. If it replaces another, move `devices` to it."""
         old = self._provider
         new = self._provider = open_provider(self._chosen, self._around, old, self._end)
         if new is not old:
@@ -202,7 +204,7 @@ class SwitchTask:
         self._choose(devices)
 
     def _end(self, is_final: bool) -> None:
-        """Close the provider."""
+        """Close the provider, and fall back to the switch's built-in Python datapath."""
         self._devices, self._has_begun = {}, False
         if self._provider is not None:
             self.switch.use_datapath(self.switch.userspace)
@@ -220,7 +222,7 @@ class SwitchTask:
             self._shape(name, device.qos)
             self._report_link(name, self._devices[name].link)
 
-    # Devices
+    # Opening and monitoring devices
 
     def _open(self, wanted: OpenDevice) -> None:
         name, provider = wanted.interface, self._provider
@@ -249,7 +251,7 @@ class SwitchTask:
             self.switch.receive(name, DeviceSet(refused), self._now())
 
     def _fail(self, name: str, reason: str) -> None:
-        """A device cannot be opened; repeated failures are logged once."""
+        """Report to the switch that a device cannot be opened. Repeated failures with the same reason are logged only once."""
         if self._refusals.get(name) != reason:
             log.warning("could not open network device %s (%s)", name, reason)
         self._refusals[name] = reason
@@ -264,7 +266,7 @@ class SwitchTask:
         self.switch.receive(name, DeviceShaped(refused), self._now())
 
     def _lose(self, name: str, reason: str) -> None:
-        """A device disappeared; another one with its name may exist, or it may be created again."""
+        """Handle the disappearance of a device, and schedule a retry, because a device with its name may exist again."""
         self._close_device(name, delete=False)
         self._fail(name, reason)
         self.switch.receive(None, DevicesChanged(), self._now())
@@ -281,16 +283,16 @@ class SwitchTask:
         An attempt to open a device changes it, for example to promiscuous mode and back. So the changes right after the attempt for the
         port `failed` cause a retry only if they concern another port. Otherwise each failure would cause the next, without end.
         """
-        news = self._watch.news()
-        if news == [] or self._provider is None:
+        messages = self._watch.news()
+        if messages == [] or self._provider is None:
             return
-        ALL_PORTS_CHECKED.count += news is None
+        ALL_PORTS_CHECKED.count += messages is None
         # Names and indexes only tell which ports to check. Both can be reused, so the provider decides whether a device is the same.
-        keys = {key for reply in news or () for key in netdev.index_and_name(reply.body)}
+        keys = {key for reply in messages or () for key in netdev.index_and_name(reply.body)}
         for name, device in list(self._devices.items()):
-            if news is None or name in keys or device.queued in keys or device.link.ifindex in keys:
+            if messages is None or name in keys or device.queued in keys or device.link.ifindex in keys:
                 self._check_device(name)
-        if not failed or news is None or not self._refusals.keys().isdisjoint(keys - {failed}):
+        if not failed or messages is None or not self._refusals.keys().isdisjoint(keys - {failed}):
             self.switch.receive(None, DevicesChanged(), self._now())
 
     def _check_device(self, name: str) -> None:
@@ -308,7 +310,7 @@ class SwitchTask:
 
 
 def _missing(state: LinkState, wanted: OpenDevice) -> SetDevice:
-    """The settings that a device does not have yet. A device in another namespace can no longer be changed from here."""
+    """The requested settings that a device does not have yet. Others are omitted, because a device in another namespace cannot be changed."""
     mac = wanted.mac if wanted.mac != mac_number(state.mac) else 0
     return SetDevice(wanted.interface, mac, wanted.mtu if wanted.mtu != state.mtu else 0)
 
@@ -324,10 +326,10 @@ def _set(wanted: SetDevice) -> str:
     if up is not None:
         steps.append(("up" if up else "down", lambda: netdev.set_up(name, up)))
     refused = []
-    for what, step in steps:
+    for setting, step in steps:
         try:
             step()
         except NetdevError as error:
-            refused.append(f"could not set network device {name} to {what} ({error})")
+            refused.append(f"could not set network device {name} to {setting} ({error})")
             log.log(logging.DEBUG if may_fail else logging.WARNING, refused[-1])
     return "; ".join(refused)

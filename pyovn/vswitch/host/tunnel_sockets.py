@@ -29,7 +29,6 @@ class Receiver(NamedTuple):
     """Whether this socket receives the BFD packets."""
 
     def fileno(self) -> int:
-        """The descriptor to watch."""
         return self.port.fileno()
 
     def read(self) -> list[Datagram]:
@@ -45,7 +44,7 @@ class Receiver(NamedTuple):
 
 
 class TunnelSockets:
-    """The open UDP ports; port 0 is GRE."""
+    """The open UDP sockets of tunnels, by port number and IP version. Port 0 stands for GRE."""
 
     def __init__(self, *, joins_datagrams: bool = True) -> None:
         """`joins_datagrams` enables GRO for received datagrams."""
@@ -54,7 +53,10 @@ class TunnelSockets:
         self._joins = joins_datagrams
 
     def open(self, number: int, *, receives: bool = True) -> list[Receiver]:
-        """Open a port, perhaps only for sending; `UdpError` if it is taken. The kernel may lack IPv6."""
+        """Open a UDP port for IPv4 and, if the kernel supports it, IPv6. Without `receives`, it is only for sending.
+
+        Raises `UdpError` if the port is in use.
+        """
         opened = {4: open_udp(number * receives) if number else open_gre()}
         try:
             opened[6] = open_udp(number * receives, version=6) if number else open_gre(version=6)
@@ -90,7 +92,7 @@ class TunnelSockets:
         return unsent
 
     def close_port(self, number: int, forget: Callable[[Receiver], None]) -> None:
-        """Close a port; `forget` gets its receivers first."""
+        """Close a UDP port. `forget` is called for each of its receivers first."""
         for receiver in self._receivers.pop(number, ()):
             forget(receiver)
             receiver.port.close()
@@ -99,7 +101,7 @@ class TunnelSockets:
                 port.close()
 
     def close(self, forget: Callable[[Receiver], None]) -> None:
-        """Close all ports."""
+        """Close all UDP ports, like `close_port`."""
         for number, _ in list(self._ports):
             self.close_port(number, forget)
 

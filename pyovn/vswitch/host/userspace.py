@@ -33,16 +33,16 @@ CHECK_S = 1.0
 
 
 class UserspaceProvider:
-    """See `Provider`."""
+    """The `Provider` for the Python datapath."""
 
     def __init__(self, context: ProviderContext, leftovers: Leftovers) -> None:
         self._loop, self._switch, self._intake, self._lose, *_ = context
         self.datapath = context.switch.userspace
         self._devices, self._tunnels = HostDevices(context.loop, self._shield), TunnelSockets()
         self._taken: set[int] = set()
-        """The tunnels' ports that could not be opened."""
+        """The tunnel UDP ports that could not be opened, and are retried."""
         self._urgent: dict[str, PacketPort] = {}
-        """By port: the socket for its BFD, LACP and spanning tree."""
+        """For each port that runs BFD, LACP or a spanning tree, the separate socket that receives these frames."""
         self._retry_at, self._check_at = NEVER, 0.0
         self._leftovers = leftovers
         leftovers.remove_tunnel_devices()
@@ -60,7 +60,7 @@ class UserspaceProvider:
         return io.name
 
     def _shield(self, name: str) -> None:
-        """Keep the port's frames from the host, except those of its VLAN devices."""
+        """Keep the port's frames away from the host's network stack, except those for the host's VLAN devices."""
         io, link = self._devices.open[name]
         if isinstance(io, PacketPort):
             io.ignored_tags = self._urgent.get(name, io).ignored_tags = self._devices.users.tags(link.ifindex)

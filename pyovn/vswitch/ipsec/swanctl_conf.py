@@ -11,7 +11,7 @@ from typing import TypeAlias
 from pyovn.vswitch.ipsec.tunnels import UDP_PORTS, Credentials, Pem, Tunnel
 
 PREFIX = "ovs-ipsec-"
-"""The prefix of our file and connection names."""
+"""The prefix of the generated file and connection names."""
 IKE_PROPOSAL, ESP_PROPOSAL = "aes256gcm16-prfsha256-modp2048", "aes256gcm16-modp2048"
 
 Section: TypeAlias = "dict[str, str | Section]"
@@ -30,22 +30,22 @@ class Configuration:
 
 
 def configuration(tunnels: Iterable[Tunnel], skb_mark: str = "") -> Configuration:
-    """The configuration for these tunnels; tunnel packets with `skb_mark` never leave in clear."""
-    made, connections, secrets = Configuration(), dict[str, "str | Section"](), dict[str, "str | Section"]()
+    """The strongSwan configuration for these tunnels. Tunnel packets with `skb_mark` are never sent unencrypted."""
+    config, connections, secrets = Configuration(), dict[str, "str | Section"](), dict[str, "str | Section"]()
     for tunnel in (tunnel for tunnel in tunnels if tunnel.remote_ip):
-        # The name appears in logs. With the uuid in it, nobody can check guesses at a pre-shared key against it.
-        name = made.connections[tunnel.row.name] = PREFIX + _digest(repr((tunnel.row.uuid, *tunnel[1:-1])))
+        # The name appears in logs, so hash the row's uuid into it: otherwise it could be used to test guesses of a pre-shared key.
+        name = config.connections[tunnel.row.name] = PREFIX + _digest(repr((tunnel.row.uuid, *tunnel[1:-1])))
         if tunnel.credentials is None:
             connections[name] = _blocked(name, tunnel)
             continue
-        connections[name] = _encrypted(name, tunnel) | _authentication(tunnel.credentials, tunnel.remote_ip, made.files)
+        connections[name] = _encrypted(name, tunnel) | _authentication(tunnel.credentials, tunnel.remote_ip, config.files)
         if tunnel.credentials.psk:
             secrets[f"ike-{name}"] = {"id": tunnel.remote_ip, "secret": f"0x{tunnel.credentials.psk.encode().hex()}"}
     if is_mark(skb_mark):
         connections[f"{PREFIX}marked"] = _marked(skb_mark)
     lines = ("# Written by ovs-monitor-ipsec.", *_lines({"connections": connections, "secrets": secrets}))
-    made.files[f"conf.d/{PREFIX}tunnels.conf"] = "".join(f"{line}\n" for line in lines)
-    return made
+    config.files[f"conf.d/{PREFIX}tunnels.conf"] = "".join(f"{line}\n" for line in lines)
+    return config
 
 
 def is_mark(text: str) -> bool:
@@ -54,7 +54,7 @@ def is_mark(text: str) -> bool:
 
 
 def _selectors(udp_port: int) -> dict[str, tuple[str, str]]:
-    """The protocol and port at this end and the other, for the packets that arrive and those that leave."""
+    """The local and remote traffic selectors (protocol and port) for incoming and outgoing tunnel packets."""
     return {"in": (f"udp/{udp_port}", "udp"), "out": ("udp", f"udp/{udp_port}")} if udp_port else {"gre": ("gre", "gre")}
 
 
@@ -77,7 +77,7 @@ def _blocked(name: str, tunnel: Tunnel) -> Section:
 
 
 def _marked(mark: str) -> Section:
-    """The policies of encrypted tunnels are narrower, so they come first."""
+    """Policies that drop unencrypted tunnel packets with this mark. Those of encrypted tunnels are narrower, and so take precedence."""
     kinds = {"gre": ("gre", "gre")} | {kind: _selectors(port)["out"] for kind, port in UDP_PORTS.items()}
     selectors: dict[str, Section] = {
         f"{PREFIX}marked-{kind}": {"local_ts": f"0.0.0.0/0[{near}],::/0[{near}]", "remote_ts": f"0.0.0.0/0[{far}],::/0[{far}]"}
@@ -87,7 +87,7 @@ def _marked(mark: str) -> Section:
 
 
 def _dropped(children: Mapping[str, Section]) -> Section:
-    """A connection that only installs drop policies. Its address keeps it from being chosen for a peer."""
+    """A connection that only installs drop policies. Its loopback remote address prevents it from being selected for a real peer."""
     drop: Section = {"mode": "drop", "start_action": "trap"}
     return {"remote_addrs": "127.0.0.1", "children": {name: child | drop for name, child in children.items()}}
 

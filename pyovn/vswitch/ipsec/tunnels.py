@@ -19,7 +19,7 @@ _HOST_NAME = re.compile(r"\w[\w.-]*", re.ASCII)
 
 
 class Pem(NamedTuple):
-    """The text of a key or certificate, and the name that a certificate is for."""
+    """The PEM text of a key or certificate and, for a certificate, its subject's name."""
 
     text: str
     name: str = ""
@@ -43,15 +43,15 @@ class Tunnel(NamedTuple):
     local_ip: str
     remote_ip: str
     udp_port: int
-    """0 for GRE."""
+    """The tunnel's destination UDP port; 0 for GRE."""
     in_udp: bool
     credentials: Credentials | None = None
     problem: str = ""
-    """Why it has no credentials."""
+    """The configuration error that explains why the tunnel has no credentials, or an empty string."""
 
 
 def tunnel_of(row: Interface, other_config: Mapping[str, str], read: Callable[[str], Pem]) -> Tunnel | None:
-    """An interface's tunnel; None unless it asks for IPsec. `read` returns a file, or raises `ValueError`."""
+    """Parse an interface's IPsec settings; None if it does not request IPsec. `read` loads a PEM file, or raises `ValueError`."""
     options = row.options
     if row.type not in (*UDP_PORTS, *GRE_TYPES) or options.keys().isdisjoint(_KEYS):
         return None

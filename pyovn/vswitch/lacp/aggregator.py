@@ -1,4 +1,4 @@
-"""The links of one port of a bridge, and the choice among them (IEEE 802.1AX-2014, 6.4.14 and 6.7.1)."""
+"""An LACP aggregator: the links of one `Port` row, and the selection among them (IEEE 802.1AX-2014, 6.4.14 and 6.7.1)."""
 
 from __future__ import annotations
 
@@ -19,9 +19,9 @@ class LacpConfig(NamedTuple):
     is_active: bool = True
     is_fast: bool = False
     is_individual: bool = False
-    """Whether it has one link, which the partner is not to aggregate with others."""
+    """Whether the port has a single link, which the partner must not aggregate with others."""
     fallback: bool = False
-    """Whether links may be used without LACP while no partner speaks it."""
+    """Whether links may carry traffic without LACP while no partner runs it."""
 
 
 class LinkConfig(NamedTuple):
@@ -42,7 +42,7 @@ class Aggregator:
     _out: list[tuple[str, Lacpdu | Marker]] = field(default_factory=list)
 
     def configure(self, config: LacpConfig, links: Mapping[str, LinkConfig], now: float) -> None:
-        """Take new settings; a `tick` must follow."""
+        """Apply new settings and links. The caller must call `tick` afterwards."""
         self.config, before, self.ports = config, self.ports, {}
         state = ACTIVITY * config.is_active | TIMEOUT * config.is_fast | AGGREGATION * (not config.is_individual)
         for name, link in sorted(links.items()):
@@ -51,7 +51,7 @@ class Aggregator:
             port.configure(admin, port_enabled=link.port_enabled, now=now)
 
     def receive(self, port: str, data: bytes, now: float) -> None:
-        """See `Machine`; a `tick` must follow."""
+        """Pass a received frame to the link named `port`. The caller must call `tick` afterwards."""
         self.ports[port].receive(data, now)
 
     def tick(self, now: float) -> None:
@@ -69,7 +69,7 @@ class Aggregator:
 
     @property
     def is_negotiated(self) -> bool:
-        """Whether a partner speaks LACP on any link."""
+        """Whether a partner runs LACP on any link."""
         return not all(port.defaulted for port in self.ports.values())
 
     def may_enable(self, name: str) -> bool:
@@ -88,7 +88,7 @@ class Aggregator:
 
 
 def _is_looped_back(port: AggregationPort) -> bool:
-    """The two ends of one cable are never in the same aggregator."""
+    """Whether the link's partner is this aggregator itself. Such a link is never selected."""
     return (port.partner.system, port.partner.key) == (port.admin.system, port.admin.key)
 
 

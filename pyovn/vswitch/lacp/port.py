@@ -31,7 +31,7 @@ class Receive(Enum):
 
 @dataclass(slots=True)
 class Statistics:
-    """The counters of a port."""
+    """The counters that `lacp/show-stats` prints for a link."""
 
     tx_pdus: int = 0
     rx_pdus: int = 0
@@ -55,7 +55,7 @@ class AggregationPort:
     current_while: float = NEVER
     """When the partner's information expires."""
     ntt: bool = False
-    """Need to transmit."""
+    """Whether a LACPDU must be sent soon (the standard's Need To Transmit flag)."""
     last_sent: PortInfo | None = None
     """The actor information in the last LACPDU that was sent."""
     sent_at: deque[float] = field(default_factory=lambda: deque([-NEVER] * MAX_LACPDUS, MAX_LACPDUS))
@@ -64,7 +64,7 @@ class AggregationPort:
 
     @property
     def actor(self) -> PortInfo:
-        """The operational values; the Mux machine is a function of `selected` and the partner's state."""
+        """The actor's operational values. The Mux machine has no state of its own: it follows from `selected` and the partner's state."""
         state = self.admin.state | lacp.DEFAULTED * self.defaulted | lacp.EXPIRED * (self.receive_state is Receive.EXPIRED)
         if self.selected:
             state |= SYNCHRONIZATION
@@ -91,7 +91,7 @@ class AggregationPort:
             self._expire(now)
             self.ntt = True
         else:
-            # The cable may be plugged into another partner next.
+            # Forget the partner, because the cable may be plugged into another one next.
             self._record_default(Receive.PORT_DISABLED)
 
     def receive(self, frame: bytes, now: float) -> None:
@@ -133,7 +133,7 @@ class AggregationPort:
         return pdus
 
     def due(self) -> float:
-        """When `tick` or `transmit` is needed next."""
+        """The time at which `tick` or `transmit` must run next."""
         return min(self.current_while, self._transmit_at)
 
     @property

@@ -27,7 +27,7 @@ from pyovn.openflow.action import (
 )
 
 _FIRST: tuple[type[object], ...] = (PopVlan, PopMpls, PushMpls, PushVlan, DecTtl, DecMplsTtl)
-"""At most one of each kind, in this order."""
+"""The actions that run first, in this order. Only the last of each kind is executed."""
 
 _SETS = (SetField, Move, SetTunnel, SetVlanVid, SetVlanPcp)
 _LAST: tuple[type[object], ...] = (Group, Output, OutputField, Resubmit, Ct)

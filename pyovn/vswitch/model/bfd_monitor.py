@@ -86,7 +86,7 @@ class Monitor:
     on_turn: Callable[[], None]
     """Called when the port becomes usable or unusable."""
     is_held: Callable[[], bool] | None = None
-    """Whether the session must be down. If so, the peer's packets are ignored."""
+    """Returns whether the session must be held down. While it is, the peer's packets are ignored."""
     forwarding: bool = False
     flaps: int = 0
     override: bool | None = None
@@ -97,24 +97,24 @@ class Monitor:
     """The time until which received data counts as proof that the peer is alive."""
     control_until: float = -1.0
     now: float = 0.0
-    """When the session was last active."""
+    """The time of the last packet or timer that the session processed."""
     at: float = NEVER
     """The session's next deadline."""
     looked_at: float = 0.0
     seen: int = 0
-    """The port's received packets at the last check, without those of the session."""
+    """The number of data packets that the port had received at the last check."""
     busy_at: float = 0.0
-    """When data was last received, or the session was not up."""
+    """The last time at which data was received or the session was not up."""
     idle: bool = False
-    """Whether there was no data for a while (`decay_min_rx`)."""
+    """Whether no data has arrived for long enough to apply `decay_min_rx`."""
 
     def changed(self) -> None:
-        """The session's state changed; count it if this affects traffic."""
+        """Handle a state change of the session: update `forwarding`, and report the new status."""
         self.note(self.now)
         self.on_change()
 
     def note(self, now: float) -> None:
-        """Update whether the port is usable."""
+        """Recompute `forwarding`. If it changes, count a flap and call both callbacks."""
         session = self.session
         alive = session.forwarding or (
             self.config.data_is_life and now < min(self.data_until, self.control_until) and session.remote.diagnostic not in PATH_IS_DOWN

@@ -44,29 +44,29 @@ def _widths() -> list[int]:
 WIDTHS = _widths()
 """For each slot, all bits that belong to a field."""
 
-# The slots that are read most often come first, which keeps the integers short. Pipeline state is no part of a packet.
+# The most often read slots come first, which keeps the integers short. Pipeline state is omitted, because megaflows do not match it.
 _FIRST = (slot.ETH_TYPE, slot.CT_STATE, slot.NW_PROTO, slot.ETH_SRC, slot.ETH_DST, slot.NW_SRC, slot.NW_DST, slot.TP_SRC, slot.TP_DST)
 _PACKED = [at for at in dict.fromkeys((*_FIRST, *range(slot.CT_STATE, slot.REG0), *range(slot.SLOTS))) if not is_pipeline(at)]
 SHIFTS = dict(zip(_PACKED, accumulate((WIDTHS[at].bit_length() for at in _PACKED), initial=0)))
-"""The place of each slot in the integer form."""
+"""The bit position of each slot in the integer form."""
 
 _SLOTS = range(slot.SLOTS)
 
 
 def packed(terms: Iterable[tuple[int, int]]) -> int:
-    """The integer form, without pipeline state."""
+    """Convert terms to the integer form, omitting pipeline state."""
     return sum((mask & WIDTHS[at]) << SHIFTS[at] for at, mask in terms if at in SHIFTS)
 
 
 @lru_cache(maxsize=8192)
 def unpacked(bits: int) -> Terms:
-    """The terms of the integer form."""
+    """Convert the integer form to terms."""
     length = bits.bit_length()
     return tuple((at, mask) for at, shift in SHIFTS.items() if shift < length and (mask := bits >> shift & WIDTHS[at]))
 
 
 def terms_of(masks: Masks) -> Terms:
-    """The slots that have bits, with these bits."""
+    """Convert a list of masks to terms, omitting the slots whose mask is zero."""
     return tuple([(at, mask) for at in compress(_SLOTS, masks) if (mask := masks[at] & WIDTHS[at])])
 
 

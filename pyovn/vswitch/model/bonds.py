@@ -1,7 +1,7 @@
 """Bonds: several interfaces that form one port. If a member fails, the others take over its traffic.
 
-The modes are described in ovs-vswitchd.conf.db(5), `Port.bond_mode`. Without LACP the partner does not know about the bond, so after
-a change it gets packets with the VMs' source addresses to learn the new path.
+The modes are described in ovs-vswitchd.conf.db(5), `Port.bond_mode`. Without LACP the upstream switch does not know about the bond, so
+after a failover the bond sends it packets with the VMs' source addresses, from which it learns the new path.
 """
 
 from __future__ import annotations
@@ -46,11 +46,11 @@ class BondConfig(NamedTuple):
     updelay_s: float = 0.0
     downdelay_s: float = 0.0
     primary: str = ""
-    """The preferred member."""
+    """The name of the member that is preferred as the active one."""
     all_active: bool = False
     """Whether balance-slb accepts broadcasts from every member."""
     last_active: int = 0
-    """The address of the active member according to the database, which a new process prefers."""
+    """The MAC address in `Port.bond_active_slave`. A new process prefers this member, so that a restart causes no failover."""
     has_lacp: bool = False
     lacp_fallback_ab: bool = False
 
@@ -79,9 +79,9 @@ class Bond:
     """The addresses that the bridge has learned."""
     members: dict[str, Member] = field(default_factory=dict)
     active: BridgePort | None = None
-    """The member for broadcasts, and in active-backup mode for everything."""
+    """The member that sends broadcasts and, in active-backup mode, all traffic."""
     moved: dict[int, str] = field(default_factory=dict)
-    """The members that an operator assigned to hash values."""
+    """The member names that `bond/migrate` has assigned to hash values."""
     assignment: tuple[object, ...] = (None,)
     """The assignment of traffic to members at the last check."""
     has_partner: bool = False
@@ -106,7 +106,7 @@ class Bond:
 
 @dataclass(slots=True, eq=False)
 class Bonds:
-    """All bonds of a switch by port name."""
+    """All bonds of a switch, keyed by the name of their `Port` row."""
 
     every: dict[str, Bond] = field(default_factory=dict)
     at: float = NEVER
@@ -145,7 +145,7 @@ def _gather(bond: Bond, ports: list[BridgePort]) -> None:
 
 
 def tick(bonds: Bonds, changed: Changed, send: Callable[[BridgePort, bytes, bool], None], now: float) -> None:
-    """Follow link changes. If traffic moves to another member, set `changed` and inform the partner by `send`."""
+    """Apply link changes. If traffic moves to another member, call `changed`, and use `send` to update the upstream switch."""
     if now < bonds.at:
         return
     bonds.at = NEVER
@@ -199,7 +199,7 @@ def enabled_ports(bond: Bond) -> list[BridgePort]:
 
 
 def _best(bond: Bond, turned: list[BridgePort]) -> BridgePort | None:
-    """The primary if it is enabled, else the current one, else the first."""
+    """Choose the active member: a primary that has just come up, else the current one, the primary, the last active one, or the first."""
     usable = enabled_ports(bond)
     primary = [port for port in usable if port.name == bond.config.primary]
     best = [port for port in primary if port in turned] + [port for port in usable if port is bond.active] + primary

@@ -48,16 +48,16 @@ class Mirror:
 
     uuid: str
     sources: frozenset[str] | None
-    """The names of the source ports; None: all."""
+    """The names of the selected source ports; None selects all."""
     targets: frozenset[str] | None
     vlans: frozenset[int]
-    """Empty: all VLANs."""
+    """The selected VLANs; an empty set selects all."""
     asks: Match
     output: str
-    """The output port; empty: all ports of `vlan`, if that is not 0."""
+    """The name of the output port. If it is empty, packets are mirrored to the VLAN `vlan` instead, unless that is 0."""
     vlan: int
     longest: int
-    """The maximum number of mirrored bytes per packet; 0: all."""
+    """The maximum number of mirrored bytes per packet; 0 disables truncation."""
     packets: int = field(default=0, compare=False)
     bytes: int = field(default=0, compare=False)
 
@@ -72,16 +72,16 @@ class Bridge:
     datapath_type: str = "system"
     secure: bool = False
     has_default_flow: bool = False
-    """Whether the switch has given it a NORMAL flow, because it is not secure and has no controller."""
+    """Whether the switch has added a NORMAL flow, because the bridge has no controller and its fail mode is not `secure`."""
     is_alone: bool = False
-    """Whether the bridge forwards like an ordinary switch, because no controller is connected."""
+    """Whether the bridge is in fail-open mode, forwarding like an ordinary switch because no controller is connected."""
     ports: dict[int, BridgePort] = field(default_factory=dict)
     bonds: dict[BridgePort, Bond] = field(default_factory=dict)
     """The bonds, keyed by member port."""
     tables: dict[int, OpenFlowTable] = field(default_factory=dict)
-    """Only the tables that are in use."""
+    """The flow tables by number. A table is created on first use."""
     by_cookie: dict[int, dict[Rule, None]] = field(default_factory=dict)
-    """This and the next two indexes include invisible flows. Dictionaries are used as ordered sets."""
+    """The flows by cookie, as ordered sets. Like `timed` and `users`, this index includes flows that are not visible yet."""
     timed: dict[Rule, None] = field(default_factory=dict)
     """The flows with a timeout."""
     users: dict[Use, dict[Rule, None]] = field(default_factory=dict)
@@ -90,29 +90,29 @@ class Bridge:
     journal: deque[FlowChange] = field(default_factory=deque)
     """The flow changes that have not been reported to controllers yet."""
     is_monitored: bool = False
-    """Whether a controller wants to know of all changes of flows."""
+    """Whether a controller has a flow monitor, so that all flow changes must be journaled."""
     with_thresholds: set[int] = field(default_factory=set)
-    """The tables with vacancy events."""
+    """The numbers of the tables that have vacancy events enabled."""
     groups: dict[int, GroupEntry] = field(default_factory=dict)
     meters: dict[int, MeterState] = field(default_factory=dict)
     macs: MacTable = field(default_factory=MacTable)
     mirrors: tuple[Mirror, ...] = ()
     tlv: dict[int, TlvMapping] = field(default_factory=dict)
-    """Tunnel options by index."""
+    """The mappings of Geneve options to `tun_metadata` fields, keyed by field index."""
     fragments: FragmentMode = FragmentMode.NORMAL
     wants_misses: bool = False
-    """Whether a controller gets the packets that match no flow by default."""
+    """Whether some controller receives table misses by default."""
     counted_cookies: set[int] = field(default_factory=set)
     """The cookies whose number of flows decides the result of a `learn` action."""
     flood_vlans: frozenset[int] = frozenset()
     """The VLANs without MAC learning."""
     forwards_bpdus: bool = False
     spanning_tree: str = ""
-    """STP, RSTP, or empty."""
+    """The spanning tree protocol in use: "STP", "RSTP", or an empty string."""
 
 
 def table_of(bridge: Bridge, number: int) -> OpenFlowTable:
-    """A flow table, created at the first call."""
+    """The flow table with this number, which is created if necessary."""
     table = bridge.tables.get(number)
     if table is None:
         table = bridge.tables[number] = OpenFlowTable()
@@ -136,7 +136,7 @@ def ports_of(bridge: Bridge) -> tuple[str, str]:
 
 
 def port_of(bridge: Bridge, number: int) -> tuple[str, str, int]:
-    """The dependency on which port has a number."""
+    """The dependency on the port with this OpenFlow number."""
     return (bridge.name, "port", number)
 
 

@@ -21,17 +21,17 @@ from pyovn.vswitch.model.classifier import Classifier, Partition
 RECONFIGURED, FLOWS_CHANGED, PORT_TOGGLED = counter("rev_reconfigure"), counter("rev_flow_table"), counter("rev_port_toggled")
 MAC_LEARNED, BOND_CHANGED = counter("rev_mac_learning"), counter("rev_bond")
 STP_CHANGED, RSTP_CHANGED = counter("rev_stp"), counter("rev_rstp")
-"""The causes of the revalidator's sweeps."""
+"""Counters for the causes of revalidator sweeps."""
 
 Follower = TypeVar("Follower")
 
 Dependency: TypeAlias = Hashable
 """The key of an object that can change, such as a group or a port."""
 Place: TypeAlias = tuple[Classifier, int | None]
-"""A table with a value of `metadata`. For a flow, None stands for all values."""
+"""A table and a value of `metadata`. For a flow that does not match one exact value, the latter is None."""
 
 MAX_MATCHES = 256
-"""If more flows change in one place, every megaflow that was looked up there counts as affected."""
+"""If more flows than this change in one `Place`, every megaflow that was looked up there counts as affected."""
 
 
 @dataclass(slots=True, eq=False)
@@ -47,14 +47,14 @@ class FlowChanges:
     """The matches of flows that were added or removed."""
 
     matches: dict[Classifier, dict[int | None, list[Match]]] = field(default_factory=dict)
-    """By table and `metadata`."""
+    """The matches, keyed by table and then by `metadata`."""
     version: int = 0
     """`Changes.version` after the last of these changes."""
     by_route: dict[Any, Any] = field(default_factory=dict)
     """A cache for `datapath/overlap.py`."""
 
     def add(self, place: Place, match: Match) -> None:
-        """Record the match of a flow."""
+        """Record a changed flow's match. Beyond `MAX_MATCHES`, record a match that covers the whole place instead."""
         table, metadata = place
         matches = self.matches.setdefault(table, {}).setdefault(metadata, [])
         if len(matches) < MAX_MATCHES:
@@ -75,20 +75,20 @@ class Changes(Generic[Follower]):
     invalidated: dict[Follower, None] = field(default_factory=dict)
     """The megaflows that must be translated again."""
     obsolete: dict[Follower, None] = field(default_factory=dict)
-    """The megaflows that must be deleted, because their key or a port number may mean something else now."""
+    """The megaflows that must be deleted, because their key or a port number in them may now have a different meaning."""
     flows: list[FlowChanges] = field(default_factory=lambda: [FlowChanges()])
     """Batches of flow changes. The last batch collects new changes; the revalidator works on the preceding batch, if any."""
     version: int = 0
-    """Grows with each change that concerns a megaflow."""
+    """Incremented for each change that may affect a megaflow."""
     revalidated: int = 0
     """All megaflows are correct for the changes up to this version."""
     causes: set[Counter] = field(default_factory=set)
-    """Why the next sweep is needed."""
+    """The counters to increment when the next sweep starts, one for each cause."""
 
 
 def invalidate(changes: Changes[Follower], what: Dependency, cause: Counter = RECONFIGURED, *, removes: bool = False) -> None:
     """Record a change of one dependency. With `removes`, its megaflows are deleted instead of translated again."""
-    # Followers stay listed, so that a later change can still make them obsolete.
+    # Keep the megaflows in `followers`, so that a later change can still make them obsolete.
     if followers := changes.followers.get(what):
         (changes.obsolete if removes else changes.invalidated).update(followers)
         changes.causes.add(cause)
@@ -96,7 +96,7 @@ def invalidate(changes: Changes[Follower], what: Dependency, cause: Counter = RE
 
 
 def invalidate_all(changes: Changes[Follower], *, removes: bool = False) -> None:
-    """Record a change that any megaflow may depend on; `removes`: none can be kept."""
+    """Record a change that any megaflow may depend on. With `removes`, all are deleted instead of translated again."""
     if changes.every:
         (changes.obsolete if removes else changes.invalidated).update(changes.every)
         changes.causes.add(RECONFIGURED)
@@ -118,22 +118,25 @@ def flows_changed(changes: Changes[Follower], new: FlowChanges) -> None:
 
 
 def routes_through(changes: Changes[Follower], flows: FlowChanges) -> dict[Route[Follower], None]:
-    """The routes on which these flows could be found. A value of `metadata` may have had no partition of its own at the look-up."""
-    found: dict[Route[Follower], None] = {}
+    """The routes whose lookups could find these flows.
+
+    Routes through the common partition count too, because a value of `metadata` may have had no partition at the time of the lookup.
+    """
+    affected: dict[Route[Follower], None] = {}
     for table, matches in flows.matches.items():
         routes = changes.routes_by_table.get(table, {})
         for metadata in routes if None in matches else (None, *matches):
-            found |= routes.get(metadata, {})
-    return found
+            affected |= routes.get(metadata, {})
+    return affected
 
 
 def follow(
     changes: Changes[Follower], follower: Follower, dependencies: Iterable[Dependency], partitions: tuple[Partition, ...]
 ) -> Route[Follower]:
-    """Add a megaflow; returns its route."""
+    """Register a megaflow with its dependencies and partitions, and return its route."""
     changes.every[follower] = None
-    for what in dependencies:
-        changes.followers.setdefault(what, {})[follower] = None
+    for dependency in dependencies:
+        changes.followers.setdefault(dependency, {})[follower] = None
     route = changes.routes.get(partitions)
     if route is None:
         route = changes.routes[partitions] = Route(partitions)
@@ -144,12 +147,12 @@ def follow(
 
 
 def unfollow(changes: Changes[Follower], follower: Follower, dependencies: Iterable[Dependency], partitions: tuple[Partition, ...]) -> None:
-    """Forget a megaflow."""
+    """Remove a megaflow from all indexes. This reverses `follow`."""
     del changes.every[follower]
     changes.invalidated.pop(follower, None)
     changes.obsolete.pop(follower, None)
-    for what in dependencies:
-        unlist(changes.followers, what, follower)
+    for dependency in dependencies:
+        unlist(changes.followers, dependency, follower)
     route = changes.routes[partitions]
     del route.followers[follower]
     if route.followers:
@@ -163,7 +166,7 @@ def unfollow(changes: Changes[Follower], follower: Follower, dependencies: Itera
 
 
 def unlist(index: dict[Any, dict[Any, None]], key: object, member: object) -> None:
-    """Remove a member from one of the sets in `index`, and the set with its last member."""
+    """Remove `member` from the set `index[key]`, and delete the set if it is then empty."""
     del index[key][member]
     if not index[key]:
         del index[key]

@@ -27,13 +27,13 @@ from pyovn.vswitch.model.subtable import Key, Shape, Subtable
 T = TypeVar("T")
 
 Found: TypeAlias = tuple[Rule | None, int]
-"""A flow, and the bits of the packet that this result depends on (`bits.unpacked`)."""
+"""The matching flow or None, and the packet bits that this result depends on, in the integer form of `bits`."""
 Search: TypeAlias = Callable[["Partition", Flow], Found]
 
 BUSY_SEARCHES = 20
 """Code is generated for a partition after this many look-ups."""
 MAX_SUBTABLES, MAX_FUNCTIONS = 64, 256
-"""The limits of generated code, for one partition and for one table."""
+"""The maximum number of subtables in a generated function, and of generated functions per table."""
 
 
 @dataclass(slots=True, eq=False)
@@ -42,13 +42,15 @@ class Partition:
 
     table: Classifier
     metadata: int | None
-    """None stands for all values that no flow of the table names."""
+    """The value of `metadata`; None for the common partition, which serves all values that no flow matches exactly."""
     counts: dict[Subtable, int] = field(default_factory=dict)
     """The number of flows with exactly this `metadata`, by subtable."""
     order: tuple[Subtable, ...] | None = None
     """These subtables and those of the flows for all values, by descending `max_priority`; None until the next look-up."""
     search: Search = field(default_factory=lambda: _search_until_busy)
-    """The fastest function that does the same as `lookup`."""
+    """The function that searches this partition. It is equivalent to `lookup`, and is replaced by generated code once the partition is
+    busy.
+    """
     searches: int = 0
 
 
@@ -58,17 +60,17 @@ class Classifier:
 
     subtables: dict[Shape, Subtable] = field(default_factory=dict)
     order: list[Subtable] = field(default_factory=list)
-    """By descending `max_priority`, so that a search can stop early."""
+    """The subtables by descending `max_priority`, so that a search can stop early."""
     ordered: dict[Partition, None] = field(default_factory=dict)
     """The partitions whose `order` is cached."""
     generated: dict[tuple[Subtable, ...], Search] = field(default_factory=dict)
     """The generated functions, by a partition's `order`."""
     partitions: dict[int, Partition] = field(default_factory=dict)
     common: Partition = field(init=False)
-    """The partition for other values of `metadata`."""
+    """The partition for the values of `metadata` that have no partition of their own."""
     lookups: int = 0
     misses: int = 0
-    """The number of packets that were looked up, and of those that matched no flow."""
+    """The number of packets that matched no flow. `lookups` counts all packets."""
 
     def __post_init__(self) -> None:
         self.common = Partition(self, None)
@@ -83,7 +85,6 @@ def metadata_of(match: Match) -> int | None:
 
 
 def insert(classifier: Classifier, rule: Rule) -> None:
-    """Add a flow."""
     shape, values = _split(rule.match)
     subtable = classifier.subtables.get(shape)
     if subtable is None:
@@ -100,7 +101,6 @@ def insert(classifier: Classifier, rule: Rule) -> None:
 
 
 def remove(classifier: Classifier, rule: Rule) -> None:
-    """Remove a flow."""
     shape, values = _split(rule.match)
     subtable = classifier.subtables[shape]
     before = subtable.max_priority
@@ -171,7 +171,7 @@ def within(classifier: Classifier, match: Match) -> Iterator[Rule | None]:
 
 
 def taken(items: list[T]) -> Iterator[T]:
-    """Iterate over a list while emptying it, because freeing a long list at once takes long."""
+    """Iterate over a list while emptying it, which spreads out the cost of freeing its items."""
     items.reverse()
     while items:
         yield items.pop()
@@ -227,7 +227,7 @@ def _order_of(partition: Partition) -> tuple[Subtable, ...]:
 
 
 def _best(partition: Partition, flow: Flow) -> tuple[Rule | None, int, list[Rule]]:
-    """The best flow that matches by itself, the bits read, and the matching parts of conjunctive matches that may be better."""
+    """The best matching non-conjunctive flow, the bits read, and the matching conjunction clauses that may outrank it."""
     best, floor, bits, clauses = None, -1, 0, []
     for subtable in _order_of(partition):
         if subtable.max_priority <= floor:
@@ -247,7 +247,7 @@ def _best(partition: Partition, flow: Flow) -> tuple[Rule | None, int, list[Rule
 
 
 def _with_conjunctions(partition: Partition, flow: Flow, clauses: Sequence[Rule], best: Rule | None, bits: int) -> Found:
-    """The flow of the best conjunctive match whose parts are all among `clauses`, if these have a higher priority than `best`."""
+    """The flow of the best conjunctive match whose clauses all appear in `clauses`, if it outranks `best`; otherwise `best`."""
     if len(clauses) < 2:
         return best, bits
     floor = -1 if best is None else best.priority
@@ -263,7 +263,7 @@ def _with_conjunctions(partition: Partition, flow: Flow, clauses: Sequence[Rule]
 
 
 def _complete(rules: Iterable[Rule]) -> Iterator[int]:
-    """The conjunctions of which every part matches."""
+    """The ids of the conjunctions for which every clause has matched."""
     seen: dict[tuple[int, int], set[int]] = {}
     for rule in rules:
         for part in rule.conjunctions:

@@ -31,11 +31,11 @@ class DatapathPorts:
 
     def __init__(self) -> None:
         self.numbers: dict[str, int] = {}
-        """By datapath port name."""
+        """The port numbers, keyed by datapath port name."""
         self._users: Counter[str] = Counter()
 
     def claim(self, port: BridgePort, *, dummy: bool) -> None:
-        """Assign a number to a port, unless it shares one."""
+        """Assign a datapath number to a port, unless it shares a datapath port that already has one."""
         if port.kind is Kind.PATCH:
             return
         name = datapath_name(port)

@@ -15,7 +15,7 @@ from pyovn.vswitch.model.rule import Rule
 
 
 class TableSettings(NamedTuple):
-    """A row of `Flow_Table`."""
+    """The settings from a `Flow_Table` row."""
 
     name: str = ""
     limit: int | None = None
@@ -35,7 +35,7 @@ class OpenFlowTable(Classifier):
     """The number of visible flows."""
     settings: TableSettings = NO_SETTINGS
     miss: TableMiss | None = None
-    """By default, controllers of OpenFlow 1.2 or older get the packet; without these it is dropped."""
+    """The configured table-miss behavior. If None, controllers of OpenFlow 1.2 or older get the packet; without any, it is dropped."""
     given_name: str = ""
     may_evict: bool = False
     thresholds: tuple[int, int] | None = None
@@ -44,7 +44,7 @@ class OpenFlowTable(Classifier):
 
     @property
     def name(self) -> str:
-        """Its name in the database, else the one from a controller."""
+        """The table's name from the database, else the name that a controller has set."""
         return self.settings.name or self.given_name
 
     @property

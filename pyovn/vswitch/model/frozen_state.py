@@ -24,7 +24,7 @@ def is_header(at: int) -> bool:
 
 
 class Todo(NamedTuple):
-    """Remaining actions of a flow with this cookie, in a look-up in this table."""
+    """The actions that remain to be executed of one flow, with that flow's table and cookie."""
 
     actions: Actions
     table: int = 0
@@ -42,7 +42,7 @@ class FrozenState(NamedTuple):
     """The slots below PIPELINE_END."""
     registers: tuple[int, ...]
     todo: tuple[Todo, ...]
-    """The remaining actions, last first."""
+    """The remaining action lists, as a stack: the last one runs first."""
     stack: tuple[tuple[int, int], ...] = ()
     action_set: Actions = ()
     tracked: bool = False
@@ -50,11 +50,11 @@ class FrozenState(NamedTuple):
     tunnelled: bool = False
     """Whether the fields of the tunnel that received the packet are visible."""
     mirrored: frozenset[str] = frozenset()
-    """The mirrors that already have the packet."""
+    """The uuids of the mirrors that have already received the packet."""
     tunnel: tuple[tuple[int, int, int], ...] = ()
     """The tunnel fields that flows have written, as (slot, value, mask). The datapath keeps those that the packet came with."""
     hashed: bool = False
-    """Whether `dp_hash` is for the next select group."""
+    """Whether `dp_hash` has been computed for the select group that comes next."""
     is_new: bool = False
     """Whether the packet has opened a connection in an earlier pass. Only recorded for `pyovn observe`."""
     was_committed: bool = False
@@ -101,7 +101,7 @@ def fresh_state(bridge: Bridge, in_port: int, todo: tuple[Todo, ...], *, tunnell
 
 
 NO_FLOW = -1
-"""The depth of a look-up that no flow has requested."""
+"""The `Todo.depth` of a packet's initial lookup, which no flow has requested."""
 
 
 def from_table(table: int) -> tuple[Todo, ...]:

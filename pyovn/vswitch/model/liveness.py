@@ -1,7 +1,7 @@
 """BFD on interfaces, independent of the flow tables.
 
-`Interface.bfd` configures a session, `Interface.bfd_status` reports its state (ovs-vswitchd.conf.db(5)). Only packets of configured
-sessions are taken out; all others go through the tables.
+`Interface.bfd` configures a session, and `Interface.bfd_status` reports its state (ovs-vswitchd.conf.db(5)). Only the packets of
+configured sessions are intercepted; all others go through the tables.
 """
 
 from __future__ import annotations
@@ -27,9 +27,9 @@ from pyovn.vswitch.model.port import BridgePort
 INTERNETWORK_CONTROL, HOPS = 0xC0, 255
 FIRST_SOURCE_PORT, SOURCE_PORTS = 49152, 16384
 CONTROL_AT_LEAST = 100
-"""If data keeps a session up, the number of receive intervals that may pass without a control packet."""
+"""With `forwarding_if_rx`, the number of receive intervals that may pass without a control packet."""
 MIN_SILENCE_S = 2.0
-"""The shortest time without data that slows a session down, or ends its data's effect on forwarding."""
+"""The minimum time without data before `decay_min_rx` slows a session down, or `forwarding_if_rx` stops counting the data."""
 
 LOOK_INTERVAL_S = 0.1
 MAX_SESSIONS = 100
@@ -38,16 +38,16 @@ MAX_SESSIONS = 100
 
 @dataclass(slots=True, eq=False)
 class Liveness:
-    """The sessions of a switch by interface."""
+    """The BFD sessions of a switch, keyed by port."""
 
     monitors: dict[BridgePort, Monitor] = field(default_factory=dict)
     ports: dict[Monitor, BridgePort] = field(default_factory=dict)
     looking: set[Monitor] = field(default_factory=set)
-    """The sessions that read their ports' counters."""
+    """The sessions that poll their port's counters, for `forwarding_if_rx` or `decay_min_rx`."""
     queue: list[tuple[float, str, int, Monitor]] = field(default_factory=list)
     """A heap of the sessions' deadlines. Only the entry that equals a session's `Monitor.at` is valid."""
     news: dict[str, None] = field(default_factory=dict)
-    """The interfaces whose rows must be updated."""
+    """The names of the interfaces whose `bfd_status` must be updated in the database."""
 
     @property
     def at(self) -> float:
@@ -118,7 +118,7 @@ def receive_frame(liveness: Liveness, monitor: Monitor, frame: bytes, tunnel_key
     if monitor.is_held is not None and monitor.is_held():
         return True
     if flow[slot.NW_TTL] != HOPS:
-        # Only a neighbor's packet has the maximum TTL (RFC 5881, 5).
+        # Drop packets with a lower TTL, which cannot come from a direct neighbor (RFC 5881, 5).
         return True
     try:
         packet = bfd.parse(udp.parse(ipv4.parse(ethernet.parse(frame).payload).payload).payload)

@@ -12,16 +12,16 @@ IDLE_S = 300.0
 """Seconds after which an idle address is removed (IEEE 802.1D 7.9.2)."""
 
 MAX_ADDRESSES = 8192
-"""Maximum size; beyond it, the port with most addresses loses its oldest, so that no port takes others' space."""
+"""The default table size. When it is full, the port with the most addresses loses its oldest, so that no port crowds out others."""
 
 HOLD_S = 5.0
-"""After a gratuitous ARP, an address is not moved behind a bond for this many seconds, because the partner may return its own packets."""
+"""For this long after a gratuitous ARP, an address is not relearned on a bond, because the upstream switch may reflect the packet."""
 
 LEARNED, EXPIRED, EVICTED = counter("mac_learning_learned"), counter("mac_learning_expired"), counter("mac_learning_evicted")
 MOVED, NOT_MOVED = counter("mac_learning_moved"), counter("mac_learning_static_none_move")
 
 Key: TypeAlias = tuple[int, int]
-"""VLAN and address."""
+"""A VLAN id and a MAC address."""
 
 
 class Learned(NamedTuple):
@@ -35,7 +35,7 @@ class Learned(NamedTuple):
 
 @dataclass(slots=True)
 class Counts:
-    """Statistics of the table."""
+    """The counters that `fdb/stats-show` prints."""
 
     learned: int = 0
     expired: int = 0
@@ -49,16 +49,16 @@ class MacTable:
 
     learned: dict[Key, Learned] = field(default_factory=dict)
     behind: dict[int, dict[Key, None]] = field(default_factory=dict)
-    """The addresses of each port in the same order."""
+    """The learned addresses of each port number, most recently seen last."""
     held: dict[Key, float] = field(default_factory=dict)
-    """The addresses that are not moved behind a bond, with the time until which this holds."""
+    """The addresses that must not be relearned on a bond, each with the end time of that lock."""
     idle_s: float = IDLE_S
     limit: int = MAX_ADDRESSES
     counts: Counts = field(default_factory=Counts)
 
 
 def find(table: MacTable, vlan: int, address: int) -> int | None:
-    """The port of an address."""
+    """The number of the port on which an address was learned, or None."""
     found = table.learned.get((vlan, address))
     return None if found is None else found.port
 
@@ -107,14 +107,14 @@ def flush(table: MacTable) -> None:
 
 
 def hold(table: MacTable, vlan: int, address: int, now: float) -> bool:
-    """An address was announced by gratuitous ARP; returns whether that is new."""
+    """Lock an address for `HOLD_S` after a gratuitous ARP. Returns whether it was not locked before."""
     is_news = (vlan, address) not in table.held
     table.held[vlan, address] = now + HOLD_S
     return is_news
 
 
 def is_held(table: MacTable, vlan: int, address: int) -> bool:
-    """Whether the address was announced just now."""
+    """Whether the address is locked by a recent gratuitous ARP."""
     return (vlan, address) in table.held
 
 
@@ -131,25 +131,25 @@ def _make_room(table: MacTable) -> tuple[Key, ...]:
 
 def expire(table: MacTable, now: float) -> list[Key]:
     """Remove idle addresses and expired holds; returns the addresses."""
-    silent = []
+    idle = []
     for key, learned in table.learned.items():
         if learned.is_static:
             continue
         if now - learned.seen_at < table.idle_s:
             break
-        silent.append(key)
-    for key in silent:
+        idle.append(key)
+    for key in idle:
         forget(table, key)
-    table.counts.expired += len(silent)
-    EXPIRED.count += len(silent)
-    over = [key for key, until in table.held.items() if until <= now]
-    for key in over:
+    table.counts.expired += len(idle)
+    EXPIRED.count += len(idle)
+    unlocked = [key for key, until in table.held.items() if until <= now]
+    for key in unlocked:
         del table.held[key]
-    return silent + over
+    return idle + unlocked
 
 
 def next_expiry(table: MacTable) -> float:
-    """When the next address becomes idle."""
+    """The time at which the next address or gratuitous ARP lock expires."""
     silent = next((learned.seen_at + table.idle_s for learned in table.learned.values() if not learned.is_static), NEVER)
     return min(silent, min(table.held.values(), default=NEVER))
 

@@ -13,7 +13,7 @@ CONTROLLER_METER = 0xFFFFFFFE
 """The meter for all packet-ins that have none of their own."""
 
 DEFAULT_BURST_S = 1.0
-"""The burst size of a band without one, as the amount allowed in this time."""
+"""A band without a burst size may burst for this many seconds at its rate."""
 
 
 @dataclass(slots=True, eq=False)
@@ -40,7 +40,7 @@ class MeterState:
     packets: int = 0
     bytes: int = 0
     step_s: float = 0.0
-    """A datapath may add tokens only so often."""
+    """If nonzero, a datapath may add tokens in steps of this many seconds instead of continuously."""
 
 
 def make(meter_id: int, flags: int, bands: tuple[Band, ...], now: float) -> MeterState:

@@ -24,12 +24,12 @@ from pyovn.vswitch.sampling.ipfix import Exporter
 from pyovn.vswitch.sampling.observers import Observers
 
 MAX_ID = (1 << 23) - 1
-"""Userdata are above this, so that recirculation ids count 1, 2, 3 as in Open vSwitch."""
+"""The highest recirculation id. Userdata values lie above it, so that recirculation ids count 1, 2, 3 as in Open vSwitch."""
 
 
 @dataclass(slots=True, eq=False)
 class IngressPort:
-    """A port, and where the packets that it receives enter the tables."""
+    """A port, with the point at which its received packets enter the tables."""
 
     bridge: Bridge
     port: BridgePort
@@ -43,12 +43,12 @@ class Rounds:
     at: float = NEVER
     """When the next round begins, or the current one continues."""
     steps: Iterator[None] | None = None
-    """The rest of the present round."""
+    """The remaining steps of the current round; None between rounds."""
     number: int = 0
     """The number of rounds that have begun."""
     counted: int = 0
     counted_at: float = -1.0
-    """The number and the beginning of the last round that has brought the counters of flows up to date."""
+    """The start time of the last round that updated the counters of OpenFlow flows. `counted` is its number."""
     requested: int = 0
     """The number of the round that a reader of counters waits for."""
     began: float = -1.0
@@ -68,17 +68,17 @@ class Rounds:
     """The highest number of megaflows that the rounds can keep up with."""
     most: int = 0
     average: int = 0
-    """The largest number of megaflows after any round, and its moving average."""
+    """The moving average of the number of megaflows after each round. `most` is the maximum."""
     by_port: dict[BridgePort | None, int] = field(default_factory=dict)
     """The number of megaflows by the port that receives their packets."""
 
     @property
     def limit(self) -> int:
-        """The present limit of megaflows."""
+        """The megaflow limit in effect: `flow-limit`, or less if the rounds cannot keep up."""
         return min(self.flow_limit, self.bearable)
 
     def schedule(self, at: float) -> None:
-        """Begin a round at this time, at the latest."""
+        """Make sure that a round begins no later than `at`."""
         self.at = min(self.at, at)
 
 
@@ -88,7 +88,6 @@ class Ofproto:
 
     datapath: Datapath = field(init=False)
     bridges: dict[str, Bridge] = field(default_factory=dict)
-    """Keyed by bridge name."""
     liveness: Liveness = field(default_factory=Liveness)
     bonds: Bonds = field(default_factory=Bonds)
     changes: Changes[Megaflow] = field(default_factory=Changes)

@@ -52,6 +52,7 @@ Steps: TypeAlias = tuple[Step, ...]
 def _before(
     kind: Kind, rest: Steps, number: int = 0, other: Steps | int = 0, arguments: bytes = b"", *, subject: _Subject | None = None
 ) -> Steps:
+    """Prepend a step to the steps in `rest`."""
     return Step(kind, number, other, arguments, subject), *rest
 
 
@@ -125,9 +126,9 @@ def _set(slots: Sequence[tuple[int, int, int]], rest: Steps, eth_type: int) -> S
 
 def _choice(wanted: dp.Choice, eth_type: int) -> Steps:
     fields, hashed = keys.fields_for(eth_type), choice.Fields(crc32(f"({wanted.seed}, [".encode()))
-    for place, at in zip(hashed.at, wanted.slots):
-        place.size = fields[at].ones.bit_length() // 8
-        place.offset = keys.SIZE - fields[at].shift // 8 - place.size
+    for location, at in zip(hashed.at, wanted.slots):
+        location.size = fields[at].ones.bit_length() // 8
+        location.offset = keys.SIZE - fields[at].shift // 8 - location.size
     steps = _before(Kind.HASH_FIELDS, (), len(wanted.slots), arguments=bytes(hashed))
     for at in range(0, len(wanted.bucket_ids), choice.BUCKETS_A_STEP):
         some = wanted.bucket_ids[at : at + choice.BUCKETS_A_STEP]
@@ -136,7 +137,7 @@ def _choice(wanted: dp.Choice, eth_type: int) -> Steps:
 
 
 def address(number: int) -> Address:
-    """An address of either family."""
+    """Convert an IPv4 or IPv6 address from a number to the program's `Address`."""
     return Address.from_buffer_copy(number.to_bytes(16))
 
 
@@ -168,6 +169,7 @@ def _encap(action: dp.TunnelOutput) -> Encap:
     header = header_of(action)
     padded = Header.from_buffer_copy(header.ljust(len(bytes(Header())), b"\0"))
     has_checksum = config.has_checksum(action.family)
-    # The program itself writes no UDP checksum, which over IPv6 has to be asked for (RFC 8926, 3.3).
+    # The program cannot compute a UDP checksum. Over IPv6 a zero checksum must be configured explicitly (RFC 8926, 3.3), so the daemon
+    # sends such datagrams.
     flags = config.may_fragment, config.tos is None, has_checksum, config.ipsec or (has_checksum and action.family == 6)
     return Encap(ends, padded, len(header) - 8, config.tos or 0, config.ttl or 0, *flags)

@@ -1,4 +1,6 @@
-"""The daemon's view of the kernel's connections. It reads their memory, and runs a program to find, add and end them."""
+"""The daemon's access to the eBPF datapath's connections. It reads the shared table, and runs the `upkeep` program to find, add and delete
+them.
+"""
 
 from __future__ import annotations
 
@@ -30,11 +32,11 @@ from pyovn.vswitch.datapath.python.provider import describe
 SLOT_SIZE = sizeof(connections.Connection)
 _EXISTS_AT = offsetof(connections.Connection, "exists")
 _RUNS_AT_ONCE, _DECODED_AT_ONCE = 8, 100
-"""Between two pauses: runs of the program that find little, and connections that become objects."""
+"""The maximum work between two pauses: runs of the `upkeep` program, and connections decoded into Python objects."""
 
 
 class KernelConnections:
-    """See `Connections`."""
+    """The `Connections` interface for the eBPF datapath."""
 
     def __init__(self, kernel: Kernel) -> None:
         maps = kernel.maps
@@ -45,7 +47,7 @@ class KernelConnections:
         self._policies[0] = _policy({})
 
     def adopt(self, slots: bytes) -> None:
-        """Fill a new table, which no packet has reached yet, with the slots of another."""
+        """Fill a new table, before any packet uses it, with the slots copied from another table."""
         self._slots.memory[: len(slots)] = slots
         for first in range(0, len(slots) // SLOT_SIZE, SLOTS_AT_ONCE):
             self._run(Request(first, len(slots) // SLOT_SIZE - 1, ADOPT))
@@ -57,7 +59,10 @@ class KernelConnections:
         return map(len, self._walk(_request(FIND, CtFlush(), now), range(self._slots.length)))
 
     def _find(self, wanted: CtFlush, now: float) -> Iterator[tuple[int, CtEntry] | None]:
-        """The matching connections with their slots, and pauses. A slot may have changed since the program found it."""
+        """Yield each matching connection with its slot number, and None where the caller may pause.
+
+        Each slot is checked again, because it may have changed since the program found it.
+        """
         for slots in self._walk(_request(FIND, wanted, now), self._slots_for(wanted.zone)):
             for position, slot in enumerate(slots, 1):
                 if (each := _entry(self._slots.memory, slot, now)) and matches(wanted, each.original, each.reply, each.mark, each.label):
@@ -89,13 +94,13 @@ class KernelConnections:
                 self._run(ending)
 
     def sweep(self, share: float) -> Iterator[object]:
-        """End the expired connections in the next part of the table, so that the zones' counts stay true. The caller may pause."""
+        """Delete the expired connections in the next `share` of the table, so that the zone counts stay accurate. The caller may pause."""
         first, length = self._hand, self._slots.length
         self._hand = min(first + 1 + int(share * length), length) % length
         return self._walk(Request(task=END, until=time.monotonic_ns()), range(first, self._hand or length))
 
     def _walk(self, request: Request, slots: range) -> Iterator[list[int]]:
-        """The slots that the program finds or ends, for each slice of its work."""
+        """Run a request over a range of slots, and yield the numbers of the found or deleted slots in batches."""
         found: list[int] = []
         request.last = slots.stop - 1
         for runs, request.first in enumerate(slots[::SLOTS_AT_ONCE], 1):
@@ -125,7 +130,7 @@ class KernelConnections:
             self._zones[zone].limit = 0 if limit is None else min(limit + 1, 0xFFFFFFFF)
 
     def set_timeouts(self, policies: Mapping[int, Mapping[str, int]]) -> None:
-        """See `Connections`. Zones whose policies find no room have the default."""
+        """Install the timeout policies. If the policy map is full, the remaining zones use the default timeouts."""
         numbers = {bytes(_policy({})): 0}
         of_zones = {zone: numbers.setdefault(bytes(_policy(each)), len(numbers)) for zone, each in policies.items()}
         for policy, number in numbers.items():
@@ -138,7 +143,7 @@ class KernelConnections:
 
 
 def zones_with(zones: SharedArray[connections.Zone], name: str) -> list[int]:
-    """The zones in which a field is not 0."""
+    """The numbers of the zones whose field `name` is nonzero."""
     return list(compress(count(), memoryview(zones.memory).cast("I")[offsetof(connections.Zone, name) // 4 :: zones.stride // 4]))
 
 
@@ -150,7 +155,7 @@ def _policy(timeouts: Mapping[str, int]) -> Policy:
 
 
 def _request(task: int, wanted: CtFlush, since: float = 0.0) -> Request:
-    """A request for the kernel's filter. It selects all matching connections, and with `_is_exact` no others."""
+    """Build the `upkeep` request for a flush filter. It selects all matching connections, and no others if `_is_exact(wanted)`."""
     value, mask = connections.Connection(), connections.Connection()
     for direction, ends in enumerate((wanted.original, wanted.reply)):
         fields = {"src": ends.src, "dst": ends.dst, "sport": ends.src_port or None, "dport": ends.dst_port or None}
@@ -196,7 +201,7 @@ def _entry(slots: bytes | mmap, slot: int, now: float) -> CtEntry | None:
 
 
 def pack(entries: Iterable[CtEntry]) -> bytes:
-    """Connections as the slots of a table."""
+    """Encode connections as consecutive slots of the kernel's table."""
     return b"".join(bytes(_slot(each)) for each in entries)
 
 
@@ -212,7 +217,7 @@ def _slot(entry: CtEntry) -> connections.Connection:
 
 
 def _copy_numbers(source: Struct, target: Struct) -> None:
-    """The source may be a dataclass with the same fields."""
+    """Copy the integer fields of `target` from `source`, which may be a dataclass with the same fields."""
     for name, *_ in target._fields_:
         if isinstance(value := getattr(source, name), int):
             setattr(target, name, value)

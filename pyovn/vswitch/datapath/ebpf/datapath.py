@@ -1,9 +1,10 @@
-"""The eBPF datapath behind the datapath interface: megaflows become the kernel's flows, and its upcalls the switch's packets.
+"""The datapath interface on top of the eBPF program: installs megaflows as kernel flows, and converts upcalls to packets.
 
-A port has room for a limited number of masks at each recirculation id, and senders can provoke many: one for each combination of prefix
-lengths. So the last places are reserved. A megaflow whose mask does not fit is *narrowed*: the kernel gets a flow with whole fields
-instead of prefixes or, in the very last place, with the exact mask. Such a flow matches only packets that the megaflow matches, so it is
-always correct. But one megaflow can need many of them, which `flow-limit` does not count, so the oldest go beyond `MAX_NARROWED`.
+Each port has a limited list of masks for each recirculation id, and senders can provoke many masks: one for each combination of prefix
+lengths. So the last `RESERVED_MASKS` entries are reserved. A megaflow whose mask does not fit is *narrowed*: the kernel gets a flow that
+matches whole fields instead of prefixes or, in the last entry, all bits. Such a flow matches only packets that the megaflow matches, so
+it is always correct. But one megaflow can need many narrowed flows, which `flow-limit` does not count, so the oldest are deleted once
+there are more than `MAX_NARROWED`.
 """
 
 from __future__ import annotations
@@ -65,11 +66,11 @@ class _Installed:
     packets: int = 0
     octets: int = 0
     used: float = 0.0
-    """The usage that has not been reported to the switch yet."""
+    """With `packets` and `octets`, the usage that has not been reported to the switch yet."""
 
 
 class EbpfDatapath:
-    """See `Datapath`."""
+    """The `Datapath` interface for the eBPF program."""
 
     follows_tracker = chooses_buckets = True
     first_id = 0
@@ -124,7 +125,7 @@ class EbpfDatapath:
         self._kernel.inherited_ports = set()
 
     def add_port(self, port: BridgePort) -> None:
-        """See `Datapath`. Devices have their number since they were opened."""
+        """Register a tunnel port. Other ports got their datapath number when their device was opened."""
         if port.tunnel is not None:
             self._tunnels.add(port, port.tunnel.port)
 
@@ -133,7 +134,7 @@ class EbpfDatapath:
             self._tunnels.remove(port)
 
     def count_ports(self) -> None:
-        """See `Datapath`. Port counters are summed from the megaflows. With very many megaflows, they date from the last `dump`."""
+        """Update the port counters from the megaflows. Above `_COUNTED_AT_ONCE` megaflows, the values from the last `dump` remain."""
         for installed in self._installed.values() if len(self._installed) <= _COUNTED_AT_ONCE else ():
             self._collect(installed)
 
@@ -158,19 +159,19 @@ class EbpfDatapath:
             pass
 
     def _install(self, installed: _Installed, key: int, wanted: int) -> None:
-        """Add a flow with the widest mask that fits. None fits only while the masks of a previous process fill the list."""
+        """Add a kernel flow with the widest mask that fits. No mask fits only if a previous process's masks fill the list."""
         for mask, reserve in _masks_for(wanted, key):
-            if (place := (mask, key & mask)) in installed.flows:
+            if (flow_key := (mask, key & mask)) in installed.flows:
                 return
             actions = self._place(_actions_of(installed.megaflow), keys.ETH_TYPE.of(key))
             try:
                 flow = self._flows.put(key, mask, actions.first, reserve)
             except MasksFullError:
                 continue
-            installed.flows[place] = flow, actions
+            installed.flows[flow_key] = flow, actions
             actions.users += 1
             if mask != wanted:
-                self._add_narrowed(flow, installed, place)
+                self._add_narrowed(flow, installed, flow_key)
             return
 
     def _add_narrowed(self, flow: KernelFlow, installed: _Installed, place: tuple[int, int]) -> None:
@@ -312,7 +313,7 @@ class EbpfDatapath:
 
 
 def _masks_for(wanted: int, key: int) -> Iterator[tuple[int, int]]:
-    """Successively narrower masks, each with the number of places that it must leave free in its list."""
+    """Successively narrower masks, each with the number of entries that it must leave free in the mask list."""
     yield wanted, RESERVED_MASKS
     yield keys.whole_fields(wanted, key), 1
     yield keys.EXACT, 0

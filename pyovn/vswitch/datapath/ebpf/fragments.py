@@ -13,7 +13,7 @@ _HEADER_AT, _PAYLOAD_AT = offsetof(Contents, "header"), offsetof(Contents, "payl
 
 
 class KernelFragments:
-    """The kernel's reassembly slots."""
+    """The kernel's reassembly slots, which hold the fragments of incomplete datagrams."""
 
     def __init__(self, maps: Maps) -> None:
         self._datagrams, self._contents, self._fates = maps.array(DATAGRAMS), maps.array(CONTENTS), maps.array(FATES)

@@ -48,26 +48,30 @@ from pyovn.vswitch.host.devices import open_tap
 
 UPLINK_NAME = "ovs-uplink"
 LAYOUT = 7
-"""Part of the names of programs and maps. It changes with the layout or the meaning of any map, unless zeros are right for a new map or
-field. A change of `Connection` also needs a conversion in `leftovers`."""
+"""The version of the map layout, which is part of the names of programs and maps.
+
+Increment it when the layout or meaning of any map changes, unless zeros are valid for a new map or field. A change to `Connection` also
+needs a conversion in `leftovers`.
+"""
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
 """The version of the running kernel."""
 _TAG, _TAG_TYPE = Struct(">HH"), 0x88A8
 _TICKET = Struct(f"=qqIIqII{keys.SIZE}s")
 """A `Ticket` up to the end of its key."""
 _KEPT_TICKETS = 512
-"""A ticket stays taken until this many further ones are used, because the kernel may split a long frame into several upcalls with one
-ticket."""
+"""A ticket stays reserved until this many later tickets have been read, because the kernel may split a long frame into several upcalls with
+the same ticket.
+"""
 _LOST_AFTER_NS = 10_000_000_000
 _READ_AT_ONCE = 512
-"""The uplink is first in, first out, so it is emptied into the scheduler's queues. The budgets limit how many upcalls it holds."""
+"""The maximum number of upcalls read in one batch. The uplink is a FIFO, so it is drained into the scheduler's fair queues."""
 
 
 class Upcall(NamedTuple):
-    """A frame from the kernel."""
+    """A frame that the eBPF program has sent to the daemon, with the metadata from its ticket."""
 
     frame: bytes
-    """Empty if a part of it is lost."""
+    """The frame; empty if part of a reassembled datagram was lost."""
     offload: Offload | None
     reason: Reason
     action: int
@@ -77,7 +81,7 @@ class Upcall(NamedTuple):
     destination: int
     sent_ns: int
     cost: int
-    """The amount charged to the budgets. Of several frames with one ticket, the first is charged for all."""
+    """The amount charged to the upcall budgets. If several frames share a ticket, the first carries the whole cost."""
 
 
 class Kernel:
@@ -113,7 +117,7 @@ class Kernel:
         self.names = {0: "", **{number: name for name, number in self.numbers.items()}}
         self._last_number = max(self.names)
         self.inherited_ports: set[int] = set()
-        """The numbers that the flows of a previous process refer to. No new port gets one."""
+        """The port numbers that the flows of a previous process refer to. They are not given to new ports."""
         self.reclaim_tickets(0)
         for backlog in (self._urgent, *(self.ports[number].backlog for number in self.names)):
             backlog.served = backlog.sent.value
@@ -166,7 +170,7 @@ class Kernel:
         ingress_programs.attach(self.program, ifindex)
 
     def attach_underlay(self) -> None:
-        """Replace the program of a previous process at the underlay's devices."""
+        """Attach this process's program to the underlay devices, replacing the program of a previous process."""
         for device, role in list(self.devices.items()):
             if role.kind in (UNDERLAY, IP_UNDERLAY):
                 try:
@@ -180,7 +184,7 @@ class Kernel:
         self.devices.remove(Device(ifindex))
 
     def add_port(self, name: str, ifindex: int = 0, mtu: int = 0) -> int:
-        """The number of a port. A new one gets the number that has been free for longest."""
+        """Add or update a port, and return its number. New ports get numbers round-robin, which delays the reuse of a number."""
         if name not in self.numbers:
             free = ((self._last_number + step) % MAX_PORTS for step in range(1, MAX_PORTS + 1))
             if (number := next((each for each in free if each not in self.names and each not in self.inherited_ports), None)) is None:
@@ -201,7 +205,7 @@ class Kernel:
         """Read a batch of upcalls. Raises `NetdevError` if the uplink was deleted."""
         for data in self.uplink.read_raw(_READ_AT_ONCE):
             tag_type, number = _TAG.unpack_from(data, HEADER_SIZE + 12)
-            # The kernel sends packets of its own on a TAP device.
+            # Ignore frames without a ticket, which the host's network stack sends on any TAP device.
             if tag_type != _TAG_TYPE or number >= self._upcalls.length:
                 continue
             ticket = _TICKET.unpack_from(self._upcalls.memory, number * self._upcalls.stride)
@@ -232,7 +236,7 @@ class Kernel:
         return True
 
     def reclaim_tickets(self, age_ns: int = _LOST_AFTER_NS) -> list[int]:
-        """Free the tickets of frames that never came; returns their ports. A frame that comes after all is ignored."""
+        """Free the tickets whose frames have not arrived within `age_ns`, and return their input ports. A late frame is ignored."""
         until, ports = time.monotonic_ns() - age_ns, []
         for number, sent_ns in enumerate(self._upcalls.words[:: self._upcalls.stride // 8]):
             if 0 < sent_ns <= until and number not in self._is_read:

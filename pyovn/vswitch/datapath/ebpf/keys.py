@@ -1,4 +1,4 @@
-"""The slots of `pyovn.packet.slot` in the kernel's flow key. Here a key or a mask is one big-endian number."""
+"""Maps the slots of `pyovn.packet.slot` to the fields of the kernel's flow key. Here a key or a mask is one big-endian number."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pyovn.vswitch.tunnel.encap import decode_geneve, encode_geneve
 
 SIZE = sizeof(Key)
 EXACT = (1 << 8 * SIZE) - 1
-"""The mask with all bits."""
+"""The mask that matches every bit of the key."""
 _WORDS = Struct(f"={WORDS}q")
 
 
@@ -37,7 +37,7 @@ class Field(NamedTuple):
 
 
 def field(path: str) -> Field:
-    """The field with a dotted name; a number in it is an index."""
+    """The key field at a dotted path such as `headers.eth_src`. A numeric component is an array index."""
     kind: Any = Key
     offset = 0
     for name in path.split("."):
@@ -79,7 +79,7 @@ MAX_OPTION_BYTES = _OPTIONS.ones.bit_length() // 8
 
 
 def fields_for(eth_type: int) -> dict[int, Field]:
-    """The fields by slot. The addresses of both families share theirs."""
+    """The key field of each slot, for an Ethernet type. IPv4 and IPv6 addresses occupy the same fields."""
     return _IPV6_FIELDS if eth_type == ETH_IPV6 else _IPV4_FIELDS
 
 
@@ -104,7 +104,7 @@ def mask_of(terms: Iterable[tuple[int, int]], key: int) -> int:
 
 
 def whole_fields(mask: int, key: int) -> int:
-    """The mask with all bits of each field that `mask` has a bit of."""
+    """Widen `mask` to cover every field that it matches partially."""
     return mask | sum(each.bits for each in fields_for(ETH_TYPE.of(key)).values() if each.of(mask))
 
 
@@ -123,7 +123,7 @@ def read_metadata(key: int, flow: Flow) -> TunnelKey | None:
 
 
 def metadata_of(flow: Flow) -> int:
-    """The part of a key that `read_metadata` puts into a flow."""
+    """The key bits for a flow's metadata: the inverse of `read_metadata`, without the tunnel."""
     fields = fields_for(flow[slot.ETH_TYPE])
     key = sum(flow[at] << fields[at].shift for at in _METADATA if at in fields)
     return key | (6 if fields is _IPV6_FIELDS else 4) << _CT_FAMILY.shift if flow[slot.CT_NW_PROTO] else key

@@ -1,6 +1,7 @@
-"""The remains of an eBPF datapath in the kernel: that of the last process, of an earlier release, or of this process before a change.
+"""The state that an eBPF datapath has left in the kernel, whether from a previous process, an earlier release, or this process before it
+changed providers.
 
-They are found through the program at the uplink. Connections and their limits are taken over, whatever the layout of the maps.
+The maps are found through the program attached to the uplink. Connections and their limits are taken over from any map layout.
 """
 
 from __future__ import annotations
@@ -64,7 +65,7 @@ class Leftovers:
 
     @property
     def are_there(self) -> bool:
-        """Whether `remove` has anything to do."""
+        """Whether an abandoned uplink exists, so that `remove` has work to do."""
         return bool(self._uplinks)
 
     def take_connections(self, *, is_wanted: bool = True) -> bytes:
@@ -81,13 +82,13 @@ class Leftovers:
             return old_slots.converted(memory[:]) if table.value_size == old_slots.OLD_SIZE else memory[:]
 
     def remove_tunnel_devices(self, but: int = -1) -> None:
-        """Delete the tunnel devices that have one of the switch's programs, except `but`."""
+        """Delete the tunnel devices that run one of the switch's programs, except the program with descriptor `but`."""
         for ifindex, name in socket.if_nameindex() if self._uplinks else ():
             if _TUNNEL_DEVICE.fullmatch(name) and ingress_programs.detach(ifindex, but):
                 delete_device(name)
 
     def remove(self, but: int = -1) -> None:
-        """Remove the programs and their devices, except the program `but` and its own."""
+        """Remove the leftover programs and their devices. The program with descriptor `but` and its devices stay."""
         self.take_connections(is_wanted=False)
         self.remove_tunnel_devices(but)
         for ifindex, name in socket.if_nameindex() if self._uplinks else ():

@@ -15,14 +15,14 @@ from pyovn.vswitch.datapath.ebpf.program.stages import Stage
 OLD_SIZE = 128
 _SIZE = sizeof(Connection)
 _ACKNOWLEDGED_AT = 112
-"""The word that is now the lock. All other fields have kept their places."""
+"""The offset of the old field that the lock has replaced. All other fields have kept their offsets."""
 _UNASSURED = {Stage.TCP_SYN_SENT, Stage.TCP_SYN_RECV, Stage.UDP_SINGLE, Stage.ICMP_FIRST, Stage.ICMP_REPLY, Stage.SCTP_FIRST, Stage.OTHER}
 _ASSURES = bytes(stage not in _UNASSURED for stage in range(256))
 _NEW_STAGES = bytes(Stage.TCP_ESTABLISHED if stage == Stage.TCP_UNACK else stage for stage in range(256))
 
 
 def converted(old: bytes) -> bytes:
-    """The slots in the present layout."""
+    """Convert a table of old slots to the current layout."""
     count = len(old) // OLD_SIZE
     empty = Connection()
     tcp.take_over(empty.tcp)

@@ -1,7 +1,8 @@
 """The devices of the eBPF datapath's ports.
 
-Linux's module gets a frame after tc and the host's VLAN devices; the program comes before them. So it leaves the tags of VLAN devices
-alone. And where other tools have filters, it lets frames pass, and nftables brings them to the uplink's egress, where it runs again.
+The openvswitch module receives a frame after tc filters and the host's VLAN devices, whereas the eBPF program runs before them. To
+behave the same, the program ignores frames with the tag of a host VLAN device. If other tools have filters on a port, the program lets
+frames pass, and nftables forwards them to the uplink's egress, where the program runs again.
 """
 
 from __future__ import annotations
@@ -30,15 +31,16 @@ CHECKED_AT_ONCE = 10
 
 
 class Ports:
-    """The devices of ports. Methods that `Provider` also has do the same here."""
+    """Opens port devices and attaches the program to them. Methods named as in `Provider` implement that interface."""
 
     def __init__(self, kernel: Kernel, context: ProviderContext) -> None:
         self._kernel, self._intake, self._lose = kernel, context.intake, context.lose
         self._devices = HostDevices(context.loop, self._follow)
         self._users: dict[str, tuple[frozenset[int], bool]] = {}
-        """The tags of a port's VLAN devices, and whether it has filters; the port that was checked longest ago comes first."""
+        """For each port, the tags of its VLAN devices and whether other tools have filters on it. The least recently checked port is first.
+        """
         self._attached: set[int] = set()
-        """The indexes of devices that have been ports."""
+        """The ifindexes of the devices to which the program has been attached."""
         self._loop, self._watch = context.loop, Watch(LINKS)
         self._loop.watch_read(self._watch.fileno(), self._links_changed)
 
@@ -115,12 +117,12 @@ class Ports:
         self._kernel.execute(frame, number << keys.IN_PORT.shift, 0, offload=offload)
 
     def write(self, name: str, frame: bytes, offload: Offload | None) -> None:
-        """Send a frame by a TAP device."""
+        """Send a frame out of a TAP device."""
         if name in self._devices.open:
             self._devices.open[name].io.write(frame, offload)
 
     def close_device(self, name: str, *, delete: bool) -> None:
-        """Unless it is deleted or lost, the device keeps the program for the next process."""
+        """Close a port's device. Unless the port is deleted or the device is gone, the program stays attached for the next process."""
         tags, _ = self._users.pop(name, (frozenset(), False))
         if (device := self._devices.open.get(name)) is not None:
             if isinstance(device.io, Tap):
@@ -156,7 +158,7 @@ class Ports:
         self._devices.release_stale_ports(has_uplink=True)
 
     def close(self, *, is_final: bool) -> None:
-        """Close all devices."""
+        """Close all devices. With `is_final`, also delete the ports."""
         for name in list(self._devices.open):
             self.close_device(name, delete=is_final)
         self._loop.forget(self._watch.fileno())

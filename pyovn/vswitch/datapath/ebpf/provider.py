@@ -36,7 +36,7 @@ _PART_OF = {
     Reason.DROP_CONNTRACK_FULL: ("conntrack_full",),
     Reason.CONNTRACK_BAD_CHECKSUM: ("conntrack_l4csum_err",),
 }
-"""Open vSwitch's counters for the same events."""
+"""The counters of Open vSwitch to which each reason also contributes."""
 _COUNTERS = {reason: counter(f"ebpf_{reason.name.lower()}", *_PART_OF.get(reason, ())) for reason in Reason}
 
 log = logging.getLogger("bridge")
@@ -44,9 +44,9 @@ log = logging.getLogger("bridge")
 TURN_S, PATH_MTU_S = 1.0, 10.0
 _MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
-"""One connection for about 64 KB of the host's memory, and at most one for each KB. Each takes 264 bytes."""
+"""The default and maximum number of connection slots: one per 64 KB and one per KB of the host's memory. A slot takes 264 bytes."""
 MIN_FLOW_SLOTS, MAX_FLOW_SLOTS = 1 << 16, min(_MEMORY >> 13, 1 << 22)
-"""A flow slot takes about 550 bytes, with its counters and one action."""
+"""The limits on the number of flow slots. A slot takes about 550 bytes, with its counters and one action."""
 _FIRST_WARNINGS = {
     Reason.DROP_CONNTRACK_FULL: "the conntrack table is full, so new connections are dropped; dpctl/ct-set-maxconns enlarges it",
     Reason.CONNTRACK_EVICTED: entry.FIRST_EVICTION,
@@ -54,7 +54,7 @@ _FIRST_WARNINGS = {
 
 
 class EbpfProvider:
-    """See `Provider`. Raises `OSError` or `NetdevError` if the kernel rejects the programs."""
+    """The `Provider` for the eBPF datapath. Raises `OSError` or `NetdevError` if the kernel rejects the programs."""
 
     def __init__(self, context: ProviderContext, leftovers: Leftovers) -> None:
         self._loop, self._switch, self._intake, *_ = context
@@ -76,14 +76,14 @@ class EbpfProvider:
         self._counted = {reason: self._counters[reason].value for reason in Reason}
         self._turn_at = self._paths_at = self._loop.now()
         self._chores: deque[Iterator[object]] = deque()
-        """Long-running jobs, each continued a little in every turn."""
+        """Long-running jobs. Each call of `turn` advances the first job by one step."""
         self._takeover = Takeover(
             self._switch.ofproto, self._loop.now(), self.datapath.inherited_flows if self.datapath.inherited else None
         )
         self._intake.watch(kernel.uplink.fileno(), self._read)
 
     def _flow_slots(self) -> int:
-        """A quarter more than `flow-limit`, because the slot of a deleted flow cannot be reused for some seconds."""
+        """The number of flow slots needed: 25% above `flow-limit`, because a deleted flow's slot cannot be reused for some seconds."""
         return max(MIN_FLOW_SLOTS, min(self._switch.ofproto.rounds.flow_limit * 5 // 4, MAX_FLOW_SLOTS))
 
     def _read(self) -> None:
@@ -161,22 +161,22 @@ class EbpfProvider:
 
     def _count(self) -> None:
         before, self._counted = self._counted, {reason: self._counters[reason].value for reason in Reason}
-        news = {reason for reason in Reason if self._counted[reason] != before[reason]}
-        for reason, ours in _COUNTERS.items():
-            if reason in _FIRST_WARNINGS and reason in news and not ours.count:
+        increased = {reason for reason in Reason if self._counted[reason] != before[reason]}
+        for reason, own_counter in _COUNTERS.items():
+            if reason in _FIRST_WARNINGS and reason in increased and not own_counter.count:
                 log.warning(_FIRST_WARNINGS[reason])
-            ours.count += self._counted[reason] - before[reason]
+            own_counter.count += self._counted[reason] - before[reason]
         ofproto, kernel = self._switch.ofproto, self._kernel
         kernel.fragments.count(self._tracker.fragments)
         for number in kernel.reclaim_tickets():
             count_lost(ofproto, kernel.names.get(number), 1)
-        if news & {Reason.LOST_OVER_BUDGET, Reason.LOST_QUEUE_FULL}:
+        if increased & {Reason.LOST_OVER_BUDGET, Reason.LOST_QUEUE_FULL}:
             for number, name in kernel.names.items():
                 count_lost(ofproto, name, kernel.ports[number].lost.take())
             for sender in map(self._senders.__getitem__, range(self._senders.length)):
                 if packets := sender.lost.take():
                     count_lost(ofproto, tunnel_name(ofproto, int.from_bytes(bytes(sender.address))), packets)
-        if Reason.DROP_TOO_LONG in news:
+        if Reason.DROP_TOO_LONG in increased:
             self.datapath.count_too_long(port for _, port in ofproto.by_device.values())
 
     def due(self) -> float:

@@ -37,7 +37,7 @@ class FullError(Exception):
 
 
 class MasksFullError(Exception):
-    """A list of masks is full."""
+    """A mask cannot be added, because its mask list or the table of masks is full."""
 
 
 class Numbers:
@@ -90,7 +90,9 @@ class ActionTable:
         """The output ports of a previous process's flows."""
 
     def place(self, steps: Steps) -> Actions:
-        """Write these actions to the kernel, unless they are there. Without a user, they last until `REST_S` after the next `tidy`."""
+        """Write an action list to the kernel, or reuse an equal one. If no flow uses it, it stays valid until `REST_S` after the next
+        `tidy`.
+        """
         placed = self._known.get(steps)
         if placed is None:
             placed = Actions(0, [], [])
@@ -123,7 +125,7 @@ class ActionTable:
         return self._meter_slots[meter]
 
     def _exchange(self, meter: MeterState) -> None:
-        """Write a meter's bands, and move its counters from the kernel. A band that marks packets lets them pass."""
+        """Write a meter's drop bands to the kernel, and collect its counters. Remark bands are omitted, so their packets pass."""
         kernel = self._meters[self._meter_slots[meter]]
         buckets = sorted((each for each in meter.buckets if each.band.kind == _DROP_BAND), key=lambda each: -each.band.rate)
         _move_counters(kernel, meter)
@@ -139,7 +141,7 @@ class ActionTable:
             self._exchange(meter)
 
     def tidy(self) -> None:
-        """Free the actions that no flow has."""
+        """Free the action lists that no flow uses."""
         for steps in [steps for steps, placed in self._known.items() if not placed.users]:
             self._free(self._known.pop(steps))
 
@@ -154,7 +156,7 @@ class ActionTable:
                 self._meter_numbers.give_back(self._meter_slots.pop(meter))
 
     def forget_inherited(self) -> None:
-        """Free the actions of a previous process's flows, which are gone."""
+        """Free the actions and meters of a previous process's flows, after these flows have been deleted."""
         for numbers in (self._numbers, self._meter_numbers):
             for number in numbers.inherited:
                 numbers.give_back(number)
@@ -170,7 +172,7 @@ class ActionTable:
             at = action.next
 
     def inherit(self, at: int) -> None:
-        """Keep the actions of a previous process's flow."""
+        """Reserve the action slots and meters that a previous process's flow uses, starting at action `at`."""
         while at and at not in self._numbers.inherited:
             self._numbers.inherited.add(at)
             action = self.array[at]
@@ -191,7 +193,7 @@ def _move_counters(kernel: Meter | Band, ours: MeterState | Bucket) -> None:
 
 @dataclass(slots=True, eq=False)
 class KernelFlow:
-    """A flow in the kernel."""
+    """The daemon's record of a flow that is installed in the kernel."""
 
     number: int
     entry_at: int
@@ -200,11 +202,11 @@ class KernelFlow:
     """The numbers of its mask list and of its mask."""
     packets: int = 0
     octets: int = 0
-    """The counters when they were last read."""
+    """With `packets`, the counter values at the last read."""
 
 
 class FlowTable:
-    """The flows, their index and their masks."""
+    """The kernel's flows, with their hash index, masks and mask lists."""
 
     def __init__(self, maps: Maps, secret: int) -> None:
         self._secret = secret
@@ -213,20 +215,22 @@ class FlowTable:
         self.array = maps.array(flow_table.FLOWS)
         self._numbers, self._mask_numbers = Numbers(self.array.length), Numbers(flow_table.MAX_MASKS)
         self._by_bits: dict[int, tuple[int, list[tuple[int, int]]]] = {}
-        """Each mask's number and words."""
+        """For each mask, its number and its nonzero words as (index, bits)."""
         self._listed: Counter[tuple[int, int]] = Counter()
         self._mask_users: Counter[int] = Counter()
         self._hits: Counter[tuple[int, int]] = Counter()
         """Packets since `sort_masks`, by list and mask."""
         self.inherited_ports: set[int] = set()
         """The input ports of a previous process's flows."""
-        # The exact mask always exists, under the one number that `Numbers` does not hand out.
+        # Mask 0, which `Numbers` never allocates, is the exact mask, so that this last resort is always available.
         self._write_mask(0, EXACT)
         self._mask_users[0] = 1
 
     def put(self, key: int, mask: int, first_action: int, reserve: int) -> KernelFlow:
-        """Add a flow. `FullError` if there is no room for it. `MasksFullError` if there is none for its mask, or if that would leave
-        fewer than `reserve` free places in its list."""
+        """Add a flow. Raises `FullError` if the flow table is full.
+
+        Raises `MasksFullError` if its mask does not fit, or would leave fewer than `reserve` free entries in the mask list.
+        """
         known, list_number = self._by_bits.get(mask), list_of(words_of(key)[0])
         is_listed = known is not None and (list_number, known[0]) in self._listed
         if not is_listed and self._lists[list_number].count + reserve >= MAX_LISTED_MASKS:
@@ -297,7 +301,7 @@ class FlowTable:
         self._mask_users[mask_number] -= 1
         if not self._listed[flow.listed]:
             del self._listed[flow.listed]
-            # A packet that reads the list meanwhile may miss the last mask, and goes to the daemon.
+            # A concurrent lookup may skip the moved mask. That is harmless: its packet goes to the daemon.
             masks = self._lists[list_number]
             masks.masks[masks.masks[: masks.count].index(mask_number)] = masks.masks[masks.count - 1]
             masks.count -= 1
@@ -319,8 +323,10 @@ class FlowTable:
         return flow.packets - before[0], flow.octets - before[1], max(used) / 1e9
 
     def sort_masks(self) -> None:
-        """Move a mask to the front of its list if it has had far more packets than the one there. A packet that reads the list meanwhile
-        may go to the daemon."""
+        """Move a mask to the front of its list if it has had far more hits than the first mask.
+
+        A concurrent lookup may miss, which only sends its packet to the daemon.
+        """
         hits, self._hits = self._hits, Counter()
         for (list_number, mask_number), packets in hits.items():
             listed = self._lists[list_number]
@@ -330,7 +336,7 @@ class FlowTable:
                 masks[0], masks[at] = mask_number, masks[0]
 
     def inherit(self) -> Iterator[KernelFlow]:
-        """The flows of a previous process. It may have ended in the middle of a change, so the lists of masks are made anew."""
+        """Yield the flows of a previous process, and rebuild the mask lists, because that process may have died during a change."""
         lists: dict[int, list[int]] = {}
         first_words = set()
         for entry_at in compress(count(), self._index):

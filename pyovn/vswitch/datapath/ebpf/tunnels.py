@@ -47,7 +47,7 @@ class Tunnels:
         self._kernel, self._intake = kernel, context.intake
         self.underlay, self._sockets = Underlay(kernel, context.loop), TunnelSockets(joins_datagrams=False)
         self.users: Counter[str] = Counter()
-        """The number of tunnels by the datapath's port."""
+        """The number of OpenFlow tunnel ports that use each datapath port, by its name."""
         self._names: dict[int, dict[Kind, str]] = {}
         """The datapath's tunnel ports by UDP port and kind."""
         self._devices: dict[str, int] = {}
@@ -55,7 +55,7 @@ class Tunnels:
         self._encrypted: set[BridgePort] = set()
 
     def add(self, port: BridgePort, udp_port: int) -> None:
-        """Receive a tunnel's datagrams; `DatapathError` if its UDP port is taken."""
+        """Start receiving a tunnel port's datagrams. Raises `DatapathError` if its UDP port is in use."""
         name = datapath_name(port)
         if name not in self.users:
             self.close_unused()
@@ -82,7 +82,7 @@ class Tunnels:
     def _make_device(self, name: str, kind: Kind, udp_port: int) -> bool:
         """Create a tunnel device; returns False if the kernel does not support its kind."""
         if netdev.read_link(name) is None:
-            # Check the UDP port first: creating and deleting a device would trigger another attempt.
+            # Check that the UDP port is free first, because creating and then deleting a device would trigger another attempt.
             open_udp(udp_port).close()
         elif owner := netdev.owner_of(name):
             raise NetdevError(f"{os.strerror(errno.EBUSY)}: {name} is part of {owner}")
@@ -99,12 +99,12 @@ class Tunnels:
         return True
 
     def remove(self, port: BridgePort) -> None:
-        """A tunnel is gone. Its datapath port stays until `close_unused`, because the tunnel may only be changing."""
+        """Remove a tunnel port. Its datapath port stays until `close_unused`, because the tunnel may only be reconfigured."""
         self.users[datapath_name(port)] -= 1
         self._encrypted.discard(port)
 
     def close_unused(self) -> None:
-        """Close the datapath's ports that no tunnel has."""
+        """Close the datapath ports that no tunnel uses any more."""
         if all(self.users.values()):
             return
         for udp_port, names in list(self._names.items()):
@@ -141,10 +141,10 @@ class Tunnels:
         """Pass a datagram's frame to the kernel; returns the `Peer` entry with which the program can handle similar datagrams itself."""
         for kind, name in self._names.get(datagram.port, {}).items():
             with suppress(encap.TunnelError):
-                got, number = encap.decode(kind, datagram.payload), self._kernel.numbers[name]
-                ends = datagram.family, datagram.remote, datagram.local, got.key
-                key = keys.tunnel_part(TunnelKey(*ends, datagram.tos, datagram.ttl, got.oam, got.options))
-                packet = Packet(got.frame, offload=left_open(got.frame))
+                decoded, number = encap.decode(kind, datagram.payload), self._kernel.numbers[name]
+                ends = datagram.family, datagram.remote, datagram.local, decoded.key
+                key = keys.tunnel_part(TunnelKey(*ends, datagram.tos, datagram.ttl, decoded.oam, decoded.options))
+                packet = Packet(decoded.frame, offload=left_open(decoded.frame))
                 if key is not None and encap.take_congestion(packet.flow, datagram.tos):
                     self._kernel.execute(packet.frame, key | number << keys.IN_PORT.shift, 0, offload=packet.offload)
                     return Peer(number, kind is Kind.GENEVE)

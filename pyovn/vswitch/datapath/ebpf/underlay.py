@@ -21,7 +21,7 @@ _ROLES = {netdev.ARPHRD_ETHER: UNDERLAY, netdev.ARPHRD_NONE: IP_UNDERLAY}
 
 
 class Underlay:
-    """The maps `PATHS` and `PEERS`."""
+    """Maintains the maps `PATHS` and `PEERS`, which let the program encapsulate and decapsulate tunnel packets itself."""
 
     def __init__(self, kernel: Kernel, loop: Loop) -> None:
         self._kernel, self._loop = kernel, loop
@@ -81,7 +81,7 @@ class Underlay:
             self._check()
 
     def look_at_paths(self) -> None:
-        """Check the paths again. A path MTU expires without a notification, and IPsec's overhead is known only once it has keys."""
+        """Recheck the paths, because a path MTU expires without notification, and the IPsec overhead is known only after keying."""
         if self._routes.widened() or self._has_encrypted:
             self._check()
 
@@ -104,7 +104,6 @@ class Underlay:
             self._peers.remove(ends)
 
     def close(self) -> None:
-        """Close the sockets."""
         for descriptor in (*self._routes.filenos(), *self._policies.filenos()):
             self._loop.forget(descriptor)
         self._routes.close()

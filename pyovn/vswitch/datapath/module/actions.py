@@ -1,4 +1,4 @@
-"""Datapath actions as the kernel's attributes."""
+"""Encodes datapath actions as netlink attributes for the openvswitch module."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ class Encoder:
     pid: int
     """The netlink port id of the socket for upcalls."""
     needs: dict[int, int] = field(default_factory=dict)
-    """The bits that a flow with these actions must match, besides those that were read."""
+    """The bits, by slot, that a flow with these actions must match in addition to those that translation read."""
     priority: int = 0
 
     def encode(self, actions: Sequence[dp.DpAction]) -> bytes:
@@ -116,7 +116,7 @@ class Encoder:
             raise Unsupported
 
     def _reshape(self, action: dp.Reshape) -> bytes:
-        """Encode a push or pop of a header. Other pushes and pops of VLAN tags and MPLS labels are left to the daemon."""
+        """Encode a VLAN pop. Any other push or pop of a VLAN tag or MPLS label raises `Unsupported`, and is left to the daemon."""
         for at, value in reshaped(self.flow, action).items():
             self.flow[at] = value
         if action.shape is dp.Shape.POP_VLAN:

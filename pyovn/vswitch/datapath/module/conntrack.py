@@ -28,7 +28,7 @@ _TUPLE_IP, _TUPLE_PROTO, _PROTO_NUM, _PROTOINFO_TCP, _TCP_STATE, _HELP_NAME = 1,
 _IP_V4_SRC, _IP_V6_SRC = 1, 3
 _CT_STATISTICS, _STATISTICS_ENTRIES, _MARK_MASK, _FILTER = 0x105, 1, 21, 25
 _IP_FLAGS, _PROTO_FLAGS = {1: 1 << 0, 2: 1 << 1}, {1: 1 << 3, 2: 1 << 4, 3: 1 << 5}
-"""The flags of `_FILTER`, by the attribute that is to be compared."""
+"""The flag in `_FILTER` that enables the comparison of each address or protocol attribute."""
 _ENDS = {ICMP: (4, 5), ICMPV6: (7, 8)}
 """The netlink attributes for the ICMP identifier and type. The code's attribute follows the type's. Ports use attributes 2 and 3."""
 _TIMEOUT_NAME, _TIMEOUT_L3PROTO, _TIMEOUT_L4PROTO, _TIMEOUT_DATA = range(1, 5)
@@ -46,7 +46,7 @@ _LIMIT = struct.Struct("=iII")
 
 
 def _head(family: int) -> bytes:
-    """struct nfgenmsg."""
+    """The netfilter message header (struct nfgenmsg) for an IP version."""
     return bytes(({4: socket.AF_INET, 6: socket.AF_INET6}.get(family, 0), 0, 0, 0))
 
 
@@ -90,8 +90,7 @@ def _connection(attrs: Mapping[int, bytes]) -> Connection:
 
 
 def _filter(wanted: CtFlush) -> bytes:
-    """The attributes by which the kernel leaves out entries that cannot match (Linux 5.8; earlier ones ignore them). It is asked to
-    compare IPv4 addresses, protocols, ports and marks."""
+    """The attributes that make the kernel filter a dump by IPv4 addresses, protocol, ports and mark. Linux before 5.8 ignores them."""
     tuples, flags = b"", b""
     for kind, ends in ((_TUPLE_ORIG, wanted.original), (_TUPLE_REPLY, wanted.reply)):
         addresses = {_IP_V4_SRC: ends.src, _IP_V4_SRC + 1: ends.dst} if wanted.family == 4 else {}
@@ -123,7 +122,7 @@ def _deletion(found: Mapping[int, bytes]) -> Request:
 
 
 class KernelConnections:
-    """See `Connections`. Zone 0 is shared with the host."""
+    """The `Connections` interface for Linux's connection tracking. Zone 0 is shared with the host."""
 
     def __init__(self, families: Families) -> None:
         self._families, self._netfilter = families, Channel(_NETLINK_NETFILTER)
@@ -131,8 +130,10 @@ class KernelConnections:
         """The names of timeout policies by zone, family and protocol."""
 
     def _entries(self, wanted: CtFlush) -> Iterator[list[dict[int, bytes]]]:
-        """Batches of a zone's entries, among them all that match. Kernels before 6.8 ignore the zone of a dump, and would flush all zones
-        for one."""
+        """Yield batches of a zone's entries, which include all that match `wanted`.
+
+        The zone is checked here, because kernels before 6.8 ignore it in a dump, and a flush would then affect all zones.
+        """
         zone = attribute(_ZONE, wanted.zone.to_bytes(2, "big")) if wanted.zone else b""
         for family in (wanted.family,) if wanted.family or not wanted.protocol else (4, 6):
             for replies in self._netfilter.dump_in_background(_CT_GET, _head(family) + zone + _filter(wanted), zone):
@@ -145,7 +146,7 @@ class KernelConnections:
             yield None
 
     def count(self, now: float) -> Iterator[int]:
-        """See `Connections`. The kernel's counter includes expired connections until it collects them."""
+        """Yield the kernel's connection count, which includes expired connections until they are garbage-collected."""
         yield _be(dict(attributes(self._netfilter.request(_CT_STATISTICS, 0, _head(0))[4:]))[_STATISTICS_ENTRIES])
 
     def has(self, key: Key, now: float) -> bool:
@@ -175,7 +176,7 @@ class KernelConnections:
             log.warning("the kernel refuses the limit of conntrack zone %s (%s)", "default" if zone is None else zone, error.strerror)
 
     def set_timeouts(self, policies: Mapping[int, Mapping[str, int]]) -> None:
-        """See `Connections`. The kernel keeps a policy that connections still have."""
+        """Replace the kernel's timeout policies. A policy that connections still use cannot be deleted, and stays."""
         old, self._policies = self._policies, {}
         for zone, policy in policies.items():
             seconds = {"udp_single": policy.get("udp_first"), **policy}
@@ -198,11 +199,10 @@ class KernelConnections:
             log.warning("the kernel refuses the timeout policy of conntrack zone %d (%s)", zone, error.strerror)
 
     def timeout_policy(self, zone: int, flow: Flow) -> bytes | None:
-        """The name of the policy for a packet, empty if its protocol has none; None if the zone has none at all."""
+        """The name of the timeout policy for a packet: empty if its protocol has none, and None if the zone has no policy at all."""
         if not self._policies or not any((zone, *kind) in self._policies for kind in _KINDS):
             return None
         return self._policies.get((zone, 4 if flow[slot.ETH_TYPE] == ETH_IPV4 else 6, flow[slot.NW_PROTO]), b"")
 
     def close(self) -> None:
-        """Close the socket."""
         self._netfilter.close()

@@ -1,4 +1,4 @@
-"""The `Datapath` on Linux's openvswitch module."""
+"""The `Datapath` implementation for Linux's openvswitch module."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ class Received(NamedTuple):
 
 
 class ModuleDatapath:
-    """See `Datapath`."""
+    """Installs flows, executes packets and receives upcalls over generic netlink. See `Datapath` for the methods."""
 
     description = "Linux's openvswitch module"
     follows_tracker = chooses_buckets = False
@@ -71,14 +71,15 @@ class ModuleDatapath:
         self._inherited = self.table.inherited_ports | {number_in(found[Vport.PORT_NO]) for found in families.dump(families.vport)}
         self._numbers = cycle(range(1, MAX_PORTS))
         self._packets: dict[int, tuple[DpPacket, Sequence[DpAction], float]] = {}
-        """The packets that wait to be sent, keyed by position among the requests."""
+        """The packets whose execute requests have not been sent yet, keyed by their position in `FlowTable.waiting`."""
         self._own, self._bfd, self._samples = (UpcallSocket() for _ in range(3))
-        """Separate sockets for packets that the switch has made, for BFD, which no flood may delay, and for samples, which must delay
-        nothing."""
+        """Separate upcall sockets for packets that the switch generated, for BFD (so that no flood delays it), and for samples (so that
+        they delay nothing else).
+        """
         self._shared = [UpcallSocket() for _ in range(SHARED_SOCKETS)]
-        """Sockets for the controller's packets after a recirculation, whose flows do not match on the port."""
+        """Upcall sockets for packets that go to a controller after a recirculation, where flows do not match on the input port."""
         self._held: dict[Hashable, int] = {}
-        """The upcalls of `Intake.hold`, by port, and by port and destination."""
+        """The number of upcalls that `Intake.hold` still counts against the budgets, by port and by (port, destination)."""
         self.spare_pid = self._own.pid
         self._kernel = Kernel(
             self._port_number, self.meters.id_of, self.connections.timeout_policy, hash_algorithm, self._bfd.pid, self._samples.pid
@@ -88,13 +89,13 @@ class ModuleDatapath:
         self._intake.add(self._bfd, serve=partial(self._enqueue, is_urgent=True), is_urgent=True)
         self._intake.add(self._samples, serve=self._serve)
 
-    # Ports
+    # Ports and their vports
 
     def attach(self, name: str, *, is_internal: bool, is_shared: bool = False) -> Port:
         """Create a vport for a device, or take over its existing vport. Raises `OSError`."""
         existing = vports.find(self._families, name)
         if existing is not None and number_in(existing[Vport.PORT_NO]) in self._names:
-            # Another port's device was renamed.
+            # The device is already in use as another port, under the name it had before a rename.
             raise OSError(errno.EBUSY, os.strerror(errno.EBUSY))
         upcalls = UpcallSocket()
         try:
@@ -115,7 +116,7 @@ class ModuleDatapath:
         raise OSError(errno.EFBIG, os.strerror(errno.EFBIG))
 
     def release(self, name: str, *, delete: bool) -> None:
-        """Stop using a vport."""
+        """Close a vport's upcall socket. With `delete`, also remove the vport from the kernel."""
         if (port := self.ports.pop(name, None)) is None:
             return
         self._intake.remove(port.upcalls)
@@ -165,7 +166,7 @@ class ModuleDatapath:
                 _count(None if point.recirc_id else point.origin, usage.megaflow.actions, usage.packets, usage.bytes)
             yield usage
 
-    # Upcalls
+    # Receiving upcalls
 
     def _enqueue(self, message: bytes, now: float, *, is_urgent: bool = False) -> None:
         number, destination = classify(message)
@@ -203,7 +204,7 @@ class ModuleDatapath:
         rest = b"".join(attribute(kind, attrs[kind]) for kind in (PacketAttr.MRU, PacketAttr.HASH) if kind in attrs)
         return DpPacket(frame, flow, self._names.get(in_port, ""), recirc_id, userdata, tunnel, Received(key, flow[slot.PKT_MARK], rest))
 
-    # Flows
+    # Installing and revalidating flows
 
     def _encoder(self, packet: DpPacket) -> Encoder:
         upcalls = self.ports[packet.port].upcalls if packet.port in self.ports else self._own
@@ -213,8 +214,8 @@ class ModuleDatapath:
         """The mask and actions of a flow; None if the kernel does not support them."""
         encoder, key = self._encoder(packet), packet.handle.key
         if megaflow.point.recirc_id and any(isinstance(action, Controller) for action in flattened(megaflow.actions)):
-            # The packets of all ports share this flow, and the port of the first one may be deleted. Hashing the state separates most
-            # guests.
+            # Do not use the input port's socket: packets of all ports share this flow, and that port may be deleted. Hashing the pipeline
+            # state spreads guests over the shared sockets.
             encoder.pid = self._shared[hash(megaflow.point.state.head) % SHARED_SOCKETS].pid
         try:
             actions = encoder.encode((*map(Meter, megaflow.policers), *megaflow.actions))
@@ -225,8 +226,9 @@ class ModuleDatapath:
         return None if mask is None else (mask, actions)
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
-        """Install a megaflow. While the OpenFlow tables are still empty, nothing is installed beside inherited flows, because it might hide
-        them."""
+        """Install a megaflow. While inherited flows exist and the OpenFlow tables are still empty, install nothing, because a new flow
+        might shadow them.
+        """
         if (self.table.inherited and not self._ofproto.is_taking_over()) or len(self.table.flows) >= self._ofproto.rounds.flow_limit:
             return
         if packet.recirc_id != megaflow.point.recirc_id:
@@ -284,7 +286,7 @@ class ModuleDatapath:
             yield from self._count_tunnels(self.table.change((), idle))
         self.meters.count(used)
 
-    # Packets
+    # Executing packets
 
     def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
         try:
@@ -301,7 +303,7 @@ class ModuleDatapath:
         return True
 
     def flush(self) -> None:
-        """Send the flows and packets that wait."""
+        """Send the queued flow and packet requests to the kernel."""
         while self.table.waiting:
             packets, self._packets = self._packets, {}
             for at, with_flow in self.table.flush().items():
@@ -311,7 +313,7 @@ class ModuleDatapath:
                     UNSENT.count += 1
 
     def close(self) -> None:
-        """Close the sockets."""
+        """Close the sockets, but leave the vports and flows in the kernel."""
         for name in list(self.ports):
             self.release(name, delete=False)
         for source in (self._own, self._bfd, self._samples, *self._shared):
@@ -322,7 +324,7 @@ class ModuleDatapath:
 
 
 def _count(received_by: BridgePort | None, actions: Iterable[DpAction], packets: int, length: int) -> None:
-    """Count packets for tunnel ports."""
+    """Update the counters of tunnel ports, which share a vport and so have no counters in the kernel."""
     if received_by is not None and received_by.tunnel is not None:
         received_by.rx_packets += packets
         received_by.rx_bytes += length

@@ -10,16 +10,16 @@ from pyovn.runtime.linux.netlink import attribute, attributes
 from pyovn.vswitch.datapath.module.uapi import PACKET_CMD_EXECUTE, Cmd, PacketAttr
 
 _HEAD, U32 = Struct("=BBxxi"), Struct("=I")
-"""struct genlmsghdr with struct ovs_header; a number in an attribute."""
+"""The message header (struct genlmsghdr followed by struct ovs_header), and a 32-bit attribute value."""
 
 
 def u32(kind: int, value: int) -> bytes:
-    """An attribute with a number."""
+    """Encode a 32-bit netlink attribute."""
     return attribute(kind, U32.pack(value))
 
 
 def number_in(data: bytes) -> int:
-    """The number in an attribute."""
+    """Decode the value of a 32-bit netlink attribute."""
     return int(U32.unpack(data)[0])
 
 
@@ -48,18 +48,18 @@ class Families:
             raise
 
     def message(self, family: int, command: int, body: bytes, flags: int = 0) -> Request:
-        """A request, for `channel.send`."""
+        """Build a request for `channel.send`."""
         return family, flags, _HEAD.pack(command, 2 if family == self.datapath else 1, self.ifindex) + body
 
     def execution(self, frame: bytes, key: bytes, actions: bytes, rest: bytes) -> Request:
-        """The request to carry out actions on a frame; `rest` are further attributes."""
+        """Build the request that executes actions on a frame. `rest` holds further encoded attributes."""
         body = attribute(PacketAttr.PACKET, frame) + attribute(PacketAttr.KEY, key) + attribute(PacketAttr.ACTIONS, actions) + rest
         return self.message(self.packet, PACKET_CMD_EXECUTE, body)
 
     def request(self, family: int, command: int, body: bytes, flags: int = 0) -> bytes:
-        """The reply to a request; raises `OSError`."""
+        """Send a request and return its reply. Raises `OSError` if the kernel refuses."""
         return self.channel.request(*self.message(family, command, body, flags))
 
     def dump(self, family: int, body: bytes = b"") -> Iterator[dict[int, bytes]]:
-        """All vports or flows."""
+        """Dump the attributes of each of the datapath's vports or flows, depending on `family`."""
         return map(parsed, self.channel.dump(family, self.message(family, Cmd.GET, body)[2]))

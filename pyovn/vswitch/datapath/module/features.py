@@ -23,7 +23,7 @@ _NEEDED = {
 
 
 def check_actions(families: Families) -> None:
-    """`OSError` if the module lacks an action that is needed. Meters and timeout policies are tried when they are used."""
+    """Raise `OSError` if the module lacks a required action. Meters and timeout policies are only tried when they are used."""
     if missing := [name for name, action in _NEEDED.items() if not _takes(families, action)]:
         raise OSError(errno.EOPNOTSUPP, f"it lacks the actions {', '.join(missing)}")
 

@@ -22,7 +22,7 @@ from pyovn.vswitch.datapath.module.uapi import Action, Cmd, FlowAttr
 log = logging.getLogger("dpif_netlink")
 
 _MAGIC = b"pyo"
-"""Our flows' identifiers begin with this and the generation of their process."""
+"""The prefix of this switch's UFIDs. The next byte is the generation of the process that installed the flow."""
 _STATS, _USED = struct.Struct("=QQ"), struct.Struct("=Q")
 _ONLY_STATS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_ALL)
 IN_A_TURN = 2000
@@ -37,7 +37,7 @@ class KernelFlow:
 
     megaflow: Megaflow
     first: DpPacket
-    """The miss that it was made for, without the frame."""
+    """The packet whose miss created the flow, without its frame."""
     mask: KernelMask
     used: float
     is_successor: bool = False
@@ -47,34 +47,36 @@ class KernelFlow:
 
 
 class FlowTable:
-    """The flows of a datapath."""
+    """The flows in the kernel's datapath, and the queue of pending requests."""
 
     def __init__(self, families: Families) -> None:
         self._families = families
         self.flows: dict[bytes, KernelFlow] = {}
         self.waiting: list[Request] = []
-        """Requests that `flush` sends."""
+        """The flow and packet requests that the next `flush` sends."""
         self._puts: dict[int, bytes] = {}
-        """The identifiers of the flows in `waiting`, keyed by position."""
+        """The UFID of each flow request in `waiting`, keyed by its position."""
         self._logged: set[int | None] = set()
         self.inherited: dict[bytes, None] = {}
-        """The attributes that name the flows of a previous process."""
+        """The flows of a previous process, each as its encoded UFID or key attribute."""
         self.inherited_meters: set[int] = set()
         self.inherited_ports: set[int] = set()
         self._undeleted: list[bytes] = []
         """The attributes that identify each flow that the kernel has failed to delete."""
         generations = {0}
-        for found in families.dump(families.flow):
-            ufid = found.get(FlowAttr.UFID)
-            self.inherited[_name(found)] = None
-            self.inherited_meters.update(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.METER))
-            self.inherited_ports.update(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.OUTPUT))
-            self.inherited_ports.update(number_in(data) for kind, data in attributes(found[FlowAttr.KEY]) if kind == uapi.Key.IN_PORT)
+        for attrs in families.dump(families.flow):
+            ufid = attrs.get(FlowAttr.UFID)
+            self.inherited[_name(attrs)] = None
+            self.inherited_meters.update(_arguments(attrs.get(FlowAttr.ACTIONS, b""), Action.METER))
+            self.inherited_ports.update(_arguments(attrs.get(FlowAttr.ACTIONS, b""), Action.OUTPUT))
+            self.inherited_ports.update(number_in(data) for kind, data in attributes(attrs[FlowAttr.KEY]) if kind == uapi.Key.IN_PORT)
             generations.add(ufid[len(_MAGIC)] if ufid is not None and ufid.startswith(_MAGIC) else 0)
         self.generation = min(set(range(256)) - generations, default=1)
 
     def put(self, flow: KernelFlow, key: bytes, actions: bytes) -> None:
-        """Add a flow at the next `flush`. The kernel may have it already, if its packets were waiting or somebody has deleted it."""
+        """Add a flow at the next `flush`. The flow may be known already, if several of its packets were queued or it was deleted
+        externally.
+        """
         megaflow = flow.megaflow
         masked = blake2b(flow.mask.attributes + flow.mask.apply(key), digest_size=12).digest()
         ufid = _MAGIC + bytes((self.generation,)) + masked
@@ -98,7 +100,7 @@ class FlowTable:
         for at in errors.keys() & puts.keys():
             REFUSED.count += 1
             if _is_temporary(errors[at]) or self.flows[puts[at]].is_successor:
-                # The next packet misses, and puts the flow again.
+                # Do not mark the megaflow as slow: its next packet misses, and installs the flow again.
                 continue
             self.flows[puts[at]].megaflow.is_slow = True
             if errors[at].errno not in self._logged:
@@ -137,7 +139,7 @@ class FlowTable:
                     yield Usage(flow.megaflow, packets - old[0], length - old[1], used)
 
     def inherited_uses(self) -> Iterator[tuple[bytes, bytes, tuple[int, ...], float]]:
-        """The name, masked key, recirculation ids in the actions, and last use of each inherited flow."""
+        """For each inherited flow that has been used: its UFID or key attribute, masked key, recirculation ids and time of last use."""
         for found in self._families.dump(self._families.flow):
             if (named := _name(found)) in self.inherited and FlowAttr.USED in found:
                 ids = tuple(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.RECIRC))
@@ -173,7 +175,7 @@ def _match(key: bytes, mask: KernelMask, actions: bytes) -> bytes:
 
 
 def _arguments(actions: bytes, wanted: int) -> Iterator[int]:
-    """The numbers in all actions of one kind."""
+    """The 32-bit argument of each action of kind `wanted`, including nested actions."""
     for kind, data in attributes(actions):
         if kind == wanted:
             yield number_in(data)

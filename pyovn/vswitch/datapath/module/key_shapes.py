@@ -19,15 +19,15 @@ from pyovn.vswitch.datapath.module.keys import LAYOUTS, NATIVE, is_matchable, ma
 from pyovn.vswitch.datapath.module.uapi import Key
 
 MAX_SHAPES = 64
-"""The limit for keys of one length. Guests choose the headers of their packets, so the cache must be bounded."""
+"""The maximum number of cached shapes per key length. Guests choose the headers of their packets, so the cache must be bounded."""
 _HEADER = 4
 _TAG_PRESENT = slot.VLAN_PRESENT >> 8
 _FRAGMENTS = (0, slot.FRAG_ANY, slot.FRAG_ANY | slot.FRAG_LATER)
-"""NW_FRAG by enum ovs_frag_type."""
+"""The value of NW_FRAG for each value of enum ovs_frag_type."""
 
 
 class ParsedKey(NamedTuple):
-    """The contents of a key."""
+    """The packet fields and metadata of a kernel flow key."""
 
     flow: Flow
     in_port: int
@@ -43,7 +43,7 @@ class KernelMask(NamedTuple):
     bits: int
 
     def apply(self, key: bytes) -> bytes:
-        """The part of a key that all packets of its flow have in common. It does not depend on attributes that the mask lacks."""
+        """The masked key, which is the same for all packets of a flow, even if they differ in attributes that the mask lacks."""
         masked = b"".join(self.masked_attributes.unpack_from(key))
         return (int.from_bytes(masked) & self.bits).to_bytes(len(masked))
 
@@ -89,7 +89,7 @@ def parse_key(key: bytes, vlan_limit: int) -> ParsedKey:
 
 
 def _structure(key: bytes, first: int, last: int) -> Iterator[tuple[int, bytes]]:
-    """The offsets and masks of the bits that make a shape: attribute headers, and the bit that says that a VLAN tag is complete."""
+    """The offsets and masks of the bits that define a shape: the attribute headers, and the tag-present bit of each VLAN tag."""
     for kind, start, end in attribute_spans(key, first, last):
         yield start - _HEADER, b"\xff" * _HEADER
         if kind == Key.VLAN:
@@ -116,7 +116,7 @@ def _fields(key: bytes, first: int, last: int, tags: tuple[int, ...]) -> Iterato
 
 @lru_cache(maxsize=4096)
 def kernel_mask(shape: KeyShape, bits: tuple[tuple[int, int], ...], *, is_first_pass: bool) -> KernelMask | None:
-    """The mask with these bits of slots; None if the kernel cannot match them in keys of this shape."""
+    """The kernel mask for a megaflow's (slot, bits) pairs; None if the kernel cannot match them in keys of this shape."""
     wanted = dict(bits)
     if not is_matchable(shape.example, wanted):
         return None

@@ -26,7 +26,7 @@ class Layout(NamedTuple):
     is_native: bool = False
 
     def pack(self, values: Mapping[int, int]) -> bytes:
-        """The structure with these slots, and zeros for the others."""
+        """Encode the structure from values by slot. Missing slots are zero."""
         data, order = bytearray(self.size), NATIVE if self.is_native else _NETWORK
         for at, start, end in self.fields:
             if value := values.get(at):
@@ -81,13 +81,13 @@ def _options(data: bytes) -> Iterator[tuple[int, int, bytes]]:
 
 
 def with_recirc_id(key: bytes, number: int) -> bytes:
-    """The key with another recirculation id."""
+    """Return the key with its recirculation id replaced."""
     others = (attribute(kind, data) for kind, data in attributes(key) if kind != Key.RECIRC_ID)
     return attribute(Key.RECIRC_ID, number.to_bytes(4, NATIVE)) + b"".join(others)
 
 
 def mask_for(key: bytes, bits: Mapping[int, int], *, is_first_pass: bool) -> bytes:
-    """A mask with these bits of slots, and those that the kernel needs with them. Tags, labels and tunnels are matched whole."""
+    """Encode a mask for the given bits by slot, plus the prerequisites that the kernel requires. Tags, labels and tunnels match exactly."""
     wanted = {**bits, slot.NW_FRAG: -1, slot.CT_STATE: bits.get(slot.CT_STATE, 0) & _CT_STATES}
     if not _TRANSPORT.isdisjoint(bits):
         wanted[slot.NW_PROTO] = -1
@@ -114,7 +114,7 @@ def _masks(found: Mapping[int, bytes], wanted: dict[int, int]) -> Iterator[bytes
 
 
 def _tunnel_mask(found: Mapping[int, bytes], bits: Mapping[int, int]) -> bytes:
-    """In a mask, a flag's attribute means that the flag is matched."""
+    """Encode the mask of a key's tunnel. A flag is matched if its attribute is present in the mask."""
     whole = {Tunnel.ID: 8, Tunnel.OAM: 0, Tunnel.TOS: 1}
     whole |= dict.fromkeys((Tunnel.IPV6_SRC, Tunnel.IPV6_DST), 16) if Tunnel.IPV6_DST in found else {Tunnel.IPV4_SRC: 4, Tunnel.IPV4_DST: 4}
     # Match the options even if there are none. Otherwise the flow would match packets with any options.
@@ -124,7 +124,7 @@ def _tunnel_mask(found: Mapping[int, bytes], bits: Mapping[int, int]) -> bytes:
 
 
 def is_matchable(key: bytes, bits: Mapping[int, int]) -> bool:
-    """False if a flow for this key would also take packets that differ in these bits, because the key lacks their attribute."""
+    """Whether the kernel can match these bits for this key. It cannot if the key lacks their attribute."""
     found = dict(attributes(key))
     if slot.ND_RESERVED in bits or slot.ND_OPTIONS_TYPE in bits:
         return False
@@ -133,7 +133,7 @@ def is_matchable(key: bytes, bits: Mapping[int, int]) -> bool:
 
 
 def metadata_key(flow: Flow) -> bytes:
-    """The key for a packet that the switch made; the kernel parses the headers itself."""
+    """The key for a packet that the switch generated. It holds only metadata, because the kernel parses the headers itself."""
     kinds = (Key.SKB_MARK, Key.CT_STATE, Key.CT_ZONE, Key.CT_MARK, Key.CT_LABELS)
     values = ((kind, at, flow[at]) for kind in kinds for at, _, _ in LAYOUTS[kind].fields)
     return b"".join(attribute(kind, LAYOUTS[kind].pack({at: value})) for kind, at, value in values if value or kind == Key.SKB_MARK)

@@ -1,4 +1,4 @@
-"""The kernel's meters: each exists while flows or recent packets use it."""
+"""The kernel's meters. Each is created on first use, and deleted when no flow or recent packet uses it."""
 
 from __future__ import annotations
 
@@ -25,20 +25,20 @@ class _Meter:
     last_counts: list[tuple[int, int]]
     """The packets and bytes of the meter and of each band when they were last read."""
     is_fresh: bool = True
-    """Whether an action has named it since the last round."""
+    """Whether an action has used the meter since the last call of `count`."""
 
 
 class Meters:
-    """The meters of a datapath."""
+    """Maps OpenFlow meters to the meters of the kernel's datapath."""
 
     def __init__(self, families: Families) -> None:
         self._families = families
         self._meters: dict[MeterState, _Meter] = {}
         self.taken: set[int] = set()
-        """The ids in use, also by flows of a previous process."""
+        """The meter ids in use, including those in flows of a previous process."""
 
     def id_of(self, meter: MeterState) -> int:
-        """The kernel's id of a meter, which is made if necessary; `Unsupported` if the kernel has no room."""
+        """The kernel's id of a meter, which is created if necessary. Raises `Unsupported` if the kernel refuses it."""
         if meter not in self._meters:
             number = next(filterfalse(self.taken.__contains__, count()))
             bands = b"".join(
@@ -56,7 +56,7 @@ class Meters:
         return self._meters[meter].number
 
     def count(self, used: Container[MeterState]) -> None:
-        """Add the kernel's counters to the meters', and delete those that are neither `used` by flows nor fresh."""
+        """Add the kernel's counters to the OpenFlow meters. Delete kernel meters that are not in `used` and were idle since the last call."""
         for meter, ours in list(self._meters.items()):
             with suppress(OSError):
                 found = parsed(self._request(uapi.METER_CMD_GET, ours.number))
@@ -71,7 +71,6 @@ class Meters:
             ours.is_fresh = False
 
     def delete(self, number: int) -> None:
-        """Delete a meter by its id."""
         self.taken.discard(number)
         with suppress(OSError):
             self._request(uapi.METER_CMD_DEL, number)

@@ -1,4 +1,4 @@
-"""The datapath `ovs-system` of a host: makes it or takes it over, and keeps its devices."""
+"""The provider for the kernel datapath `ovs-system`: creates it or takes it over, and manages its devices."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ _TUNNEL_DEVICES = ("genev_sys_", "vxlan_sys_", "gre_sys", "ip6gre_sys")
 
 
 def existing_ports(families: Families) -> list[str]:
-    """The ports that the datapath has, if it exists, besides its own."""
+    """The names of the vports of `ovs-system`, except its local port. Empty if the datapath does not exist."""
     try:
         families.ifindex = datapath_of(families.request(families.datapath, Cmd.GET, _NAMED))
     except OSError:
@@ -54,7 +54,7 @@ def delete_datapath(families: Families) -> None:
 
 
 class ModuleProvider:
-    """See `Provider`; raises `OSError`."""
+    """The `Provider` for the openvswitch module. Raises `OSError` if the module cannot be used."""
 
     def __init__(self, families: Families, context: ProviderContext) -> None:
         self._families, self._switch = families, context.switch
@@ -72,9 +72,11 @@ class ModuleProvider:
                 delete_datapath(families)
             raise
         self.datapath = ModuleDatapath(families, context, best_hash_algorithm(families))
-        # Packets that the switch has made belong to the datapath's own port, also when they miss after a recirculation.
+        # Give the datapath's local port an upcall socket: packets that the switch generated arrive there if they miss after a
+        # recirculation.
         families.request(families.vport, Cmd.SET, u32(Vport.PORT_NO, 0) + u32(Vport.UPCALL_PID, self.datapath.spare_pid))
-        # Open vSwitch's ovs-dpctl changes to upcalls by CPU whenever it runs. They must arrive until `_check` has changed that back.
+        # Open vSwitch's ovs-dpctl switches the datapath to per-CPU upcalls whenever it runs. Register a socket for that mode too, so that
+        # upcalls still arrive until `_check` switches back.
         self._dispatch(_BY_CPU + u32(Dp.PER_CPU_PIDS, self.datapath.spare_pid))
         self._dispatch(_BY_PORT)
         self._taps: set[str] = set()
@@ -101,7 +103,7 @@ class ModuleProvider:
         return name
 
     def close_device(self, name: str, *, delete: bool) -> None:
-        """Stop using a device. One that was lost, for example by a rename, is returned to the host."""
+        """Stop using a device. A device that is no longer the port's, for example after a rename, is returned to the host."""
         port = self.datapath.ports.get(name)
         self.datapath.release(name, delete=delete or (port is not None and not port.is_internal))
         self._links.pop(name, None)

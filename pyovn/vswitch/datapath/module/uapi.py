@@ -1,4 +1,4 @@
-"""The numbers of linux/openvswitch.h, without their prefixes."""
+"""The constants of linux/openvswitch.h, without their prefixes."""
 
 from __future__ import annotations
 

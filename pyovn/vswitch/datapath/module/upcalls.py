@@ -1,7 +1,7 @@
-"""The module's upcalls, from their sockets to the scheduler.
+"""Reads the module's upcalls from their sockets and classifies them for the scheduler.
 
-Each port has a socket, so that the kernel drops a flood for the port that it comes from. A socket is first in, first out, so the daemon
-empties it faster than it could serve it: it reads only the port and the destination of each upcall, and drops those that exceed the same
+Each port has its own socket, so that a flood causes drops only on the port that it comes from. A socket is a FIFO, so the daemon drains
+it faster than it could process the upcalls: it reads only the port and the destination of each, and drops those that exceed the same
 budgets as in the eBPF datapath.
 """
 
@@ -21,7 +21,7 @@ MAX_READ = 4 * batch.NUMBER
 _NO_ENOBUFS, _NLMSG_HEADER, _FAMILY_HEADER = 5, 16, 8
 _ATTRIBUTE, _KIND, _NUMBER = Struct("=HH"), 0x3FFF, Struct("=I")
 _HEADERS = 46
-"""The number of bytes of a frame that contain its destination."""
+"""The number of leading bytes of a frame that `destination_of` needs."""
 
 
 class UpcallSocket:
@@ -49,13 +49,14 @@ class UpcallSocket:
         return netdev.socket_drops(self._sock)
 
     def close(self) -> None:
-        """Close the socket."""
         self._sock.close()
 
 
 def classify(message: bytes) -> tuple[int, Hashable]:
-    """The input port of an upcall, and its destination. In a tunnel, that is a tuple: the sending host's address, OVN's logical ports
-    and the Ethernet destination."""
+    """The input port and the destination of an upcall.
+
+    For a tunnel packet, the destination is a tuple of the sending host's address, OVN's logical ports and the Ethernet destination.
+    """
     port, tunnel, frame, at = 0, b"", b"", _FAMILY_HEADER
     while at < len(message):
         size, kind = _ATTRIBUTE.unpack_from(message, at)
@@ -68,7 +69,7 @@ def classify(message: bytes) -> tuple[int, Hashable]:
 
 
 def _ingress(message: bytes, at: int, end: int) -> tuple[int, bytes]:
-    """The kernel writes a key's tunnel before its port, and the headers behind it."""
+    """The input port and the tunnel attribute of a key. The kernel writes the tunnel before the port, so the scan stops at the port."""
     tunnel = b""
     while at < end:
         size, kind = _ATTRIBUTE.unpack_from(message, at)

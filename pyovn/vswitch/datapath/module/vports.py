@@ -23,7 +23,7 @@ _GRE_COLLECT_METADATA = 18
 
 @dataclass(slots=True, eq=False)
 class Port:
-    """A vport."""
+    """A port of the kernel's datapath (vport), with its upcall socket."""
 
     name: str
     number: int
@@ -48,7 +48,7 @@ def find(families: Families, name: str) -> dict[int, bytes] | None:
 
 
 def attach(families: Families, name: str, pid: int, number: int, *, is_internal: bool) -> tuple[int, int]:
-    """Take over a port, or make it with this number. Returns its number and the index of its device; raises `OSError`."""
+    """Take over an existing vport, or create one with this number. Returns the port number and ifindex, or raises `OSError`."""
     kind = uapi.VPORT_TYPE_INTERNAL if is_internal else uapi.VPORT_TYPE_NETDEV
     attrs = find(families, name)
     if attrs is not None and (number_in(attrs[Vport.TYPE]) != kind or not (is_internal or is_attached(families, name))):
@@ -68,13 +68,13 @@ def is_attached(families: Families, name: str) -> bool:
 
 
 def detach(families: Families, number: int) -> None:
-    """Delete a port, if it is there. An internal port's device goes with it."""
+    """Delete a vport if it exists. For an internal port, this also deletes the device."""
     with suppress(OSError):
         families.request(families.vport, Cmd.DEL, u32(Vport.PORT_NO, number))
 
 
 def make_tunnel_device(name: str, kind: Kind, udp_port: int) -> None:
-    """A device that takes each packet's outer headers from its flow, as Open vSwitch makes it; `OSError` if that fails."""
+    """Create a tunnel device in collect-metadata mode, as Open vSwitch does. Raises `OSError` if that fails."""
     port = udp_port.to_bytes(2, "big")
     kinds = {
         Kind.GENEVE: (b"geneve", {_GENEVE_PORT: port, _GENEVE_COLLECT_METADATA: b"", _GENEVE_UDP_ZERO_CSUM6_RX: b"\1"}),
@@ -99,6 +99,6 @@ def make_tunnel_device(name: str, kind: Kind, udp_port: int) -> None:
 
 
 def delete_device(name: str) -> None:
-    """Delete a tunnel's or TAP device, if it is there."""
+    """Delete a tunnel or TAP device if it exists."""
     with closing(Netlink()) as netlink, suppress(OSError):
         netlink.request(links.RTM_DELLINK, links.by_name(name))

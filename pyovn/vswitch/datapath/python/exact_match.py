@@ -39,9 +39,9 @@ from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.tunnel import encap
 
 MAX_PATTERNS = 32
-"""For one direction between two hosts."""
+"""The maximum number of patterns for one direction between two hosts."""
 MAX_ENTRIES, LIFE_S = 8192, 10.0
-"""A port's entries are dropped when it has this many, and all are dropped at this interval. The next packet makes an entry again."""
+"""A port's entries are dropped when it has `MAX_ENTRIES`, and all entries every `LIFE_S` seconds. Later packets recreate them."""
 MAX_CHAINS = 2 * MAX_ENTRIES
 """The whole cache is cleared at this size, which bounds the time that clearing takes."""
 
@@ -62,7 +62,7 @@ class Trail:
     received: bytes
     offload: Offload | None
     passes: list[tuple[Megaflow, int]] = field(default_factory=list)
-    """The megaflows, each with the bytes that the frame had gained by then."""
+    """The megaflows passed, each with the number of bytes that the frame had grown by at that point."""
     visits: Visits = field(default_factory=Visits)
     sent: bytes = b""
     """The last frame sent."""
@@ -74,19 +74,19 @@ class Chain:
 
     passes: tuple[tuple[Megaflow, int], ...]
     exit: Output | TunnelOutput | None
-    """None if they allow no entries, or one of them is gone."""
+    """The single output action; None if the megaflows cannot be cached, or one of them has been deleted."""
     longest: int
-    """The maximum length to which this applies; 0: any."""
+    """The maximum frame length for which the chain is valid; 0 for any length."""
     allows_patterns: bool
     """Whether the megaflows set no addresses or ports except by NAT, and hash none."""
     has_one_choice: bool
     """Whether each NAT action of the megaflows has only one possible result."""
     port_bits: tuple[int, ...]
-    """The bits of `_PORTS` on which they depend."""
+    """For each slot in `_PORTS`, the bits that the megaflows match."""
     packets: int = 0
     bytes: int = 0
     used: float = 0.0
-    """Packets that the megaflows have not counted yet."""
+    """With `packets` and `bytes`, the usage that has not been added to the megaflows yet."""
 
 
 class Entry:
@@ -99,17 +99,17 @@ class Entry:
 
 
 class Pattern(NamedTuple):
-    """For the connections whose ports have these bits."""
+    """A template for the entries of all connections between two hosts whose ports equal `ports` under `masks`."""
 
     ports: tuple[int, int]
     masks: tuple[int, int]
     tracking: Repetition
     entry: Entry
-    """Without visits."""
+    """The entry to copy. Its conntrack visits are empty."""
 
 
 class ExactMatchCache:
-    """The chains, and the ways to make and use entries. Each port has a dictionary of these."""
+    """Creates and uses exact-match entries, and owns their chains and patterns. The entries themselves are in each port's `PortCache`."""
 
     def __init__(self, ofproto: Ofproto) -> None:
         self.is_enabled = True
@@ -122,7 +122,7 @@ class ExactMatchCache:
         self._clear_at = 0.0
 
     def follow(self, tracker: Conntrack, source: BridgePort, entries: dict[bytes, Entry], trail: Trail) -> None:
-        """Add an entry and a pattern for packets like one that has just been sent, as far as they will all be treated alike."""
+        """Cache the path of a packet that has just been sent, as an entry and as a pattern, if later packets will be treated the same."""
         visits = trail.visits
         chain = self._chain_of(tuple(trail.passes)) if self.is_enabled and not visits.is_unique else None
         if chain is None or chain.exit is None:
@@ -191,7 +191,7 @@ class ExactMatchCache:
         return False
 
     def _chain_of(self, passes: tuple[tuple[Megaflow, int], ...]) -> Chain | None:
-        """None if a megaflow was not kept. Each megaflow's `handle` has its chains."""
+        """Find or create the chain for these megaflows, and list it in their `handle`. Returns None if a megaflow is not installed."""
         chain = self._chains.get(passes)
         if chain is None and all(megaflow in self._ofproto.changes.every for megaflow, _ in passes):
             if len(self._chains) >= MAX_CHAINS:
@@ -203,10 +203,13 @@ class ExactMatchCache:
         return chain
 
     def forward(self, tracker: Conntrack, entry: Entry, frame: bytes, offload: Offload | None, now: float) -> bool:
-        """Forward a frame with the entry's key; False if it has to pass the megaflows. Then nothing is done, but see `advance_all`."""
+        """Forward a frame that has the entry's key. Returns False if the frame must go through the megaflows instead.
+
+        In that case nothing has changed, except the TCP state described in `advance_all`.
+        """
         chain, how, passes = entry.chain, entry.rewriting, entry.found
-        way, changes, size = chain.exit, self._ofproto.changes, len(frame)
-        if way is None or (offload is not None and (offload.start, offload.offset) != how.offloaded):
+        output, changes, size = chain.exit, self._ofproto.changes, len(frame)
+        if output is None or (offload is not None and (offload.start, offload.offset) != how.offloaded):
             return False
         if changes.revalidated != changes.version and not _is_current(self._ofproto, chain):
             return False
@@ -237,31 +240,33 @@ class ExactMatchCache:
         frame = apply(how, frame, offload is not None)
         if how.network != how.skip and offload is not None:
             offload = _moved(how, offload)
-        if isinstance(way, Output):
-            port = way.port
+        if isinstance(output, Output):
+            port = output.port
             port.tx_packets += 1
             port.tx_bytes += len(frame)
-            self._ofproto.effects.append(make_transmit((port.name, frame, offload, way.queue)))
+            self._ofproto.effects.append(make_transmit((port.name, frame, offload, output.queue)))
         else:
-            self._ofproto.effects += encap.datagrams(way, [frame] if offload is None else whole_frames(frame, offload), now)
+            self._ofproto.effects += encap.datagrams(output, [frame] if offload is None else whole_frames(frame, offload), now)
         return True
 
     def forward_alike(
         self, tracker: Conntrack, entries: dict[bytes, Entry], received: Sequence[bytes | OffloadedFrame], prefix: bytes, now: float
     ) -> int:
-        """Forward the first frames together, as far as they are short datagrams with the same entry and length; returns their number.
-        `prefix` is that of their tunnel."""
+        """Forward in one batch the leading frames that are UDP datagrams with the same headers and length, and return their number.
+
+        `prefix` is the key prefix of the tunnel that they arrived through, or empty.
+        """
         first, offload = received[0] if isinstance(received[0], OffloadedFrame) else (received[0], None)
         entry = entries.get(prefix + exact_key(first))
         if entry is None or entry.rewriting.protocol != UDP or (offload is not None and offload.kind):
             return 0
         if not self.forward(tracker, entry, first, offload, now):
             return 0
-        how, way, frames = entry.rewriting, entry.chain.exit, []
+        how, output, frames = entry.rewriting, entry.chain.exit, []
         read = header_reader(how.skip, how.is_ipv4)
         length, headers = len(first), read(first)
         is_checked = offload is None and bool(entry.found or entry.absent)
-        # As in `_is_intact`. All these frames have the valid UDP length of the first.
+        # Precompute the checksum test of `_is_intact`. The UDP length needs no check, because it equals that of the first frame.
         covered = slice(how.addresses.start, end := _end_of(how, first))
         right_sum = -(UDP + end - how.offloaded[0]) % 0xFFFF
         for got in islice(received, 1, None):
@@ -276,12 +281,14 @@ class ExactMatchCache:
         entry.chain.packets += len(frames)
         entry.chain.bytes += len(frames) * length
         offload = offload and _moved(how, offload)
-        if isinstance(way, Output):
-            way.port.tx_packets += len(frames)
-            way.port.tx_bytes += sum(map(len, frames))
-            self._ofproto.effects += [make_transmit((way.port.name, frame, offload, way.queue)) for frame in frames]
-        elif way is not None and frames:
-            self._ofproto.effects += encap.datagrams(way, frames if offload is None else [completed(each, offload) for each in frames], now)
+        if isinstance(output, Output):
+            output.port.tx_packets += len(frames)
+            output.port.tx_bytes += sum(map(len, frames))
+            self._ofproto.effects += [make_transmit((output.port.name, frame, offload, output.queue)) for frame in frames]
+        elif output is not None and frames:
+            self._ofproto.effects += encap.datagrams(
+                output, frames if offload is None else [completed(each, offload) for each in frames], now
+            )
         return 1 + len(frames)
 
     def forget(self, megaflows: Iterable[Megaflow]) -> None:
@@ -296,7 +303,7 @@ class ExactMatchCache:
             self._clear()
 
     def turn(self, now: float) -> None:
-        """Bring the megaflows' counters up to date."""
+        """Bring the megaflows' counters up to date, and clear the cache every `LIFE_S` seconds."""
         self._settle()
         if now >= self._clear_at:
             self._clear_at = now + LIFE_S
@@ -330,14 +337,14 @@ def _end_of(how: Rewriting, frame: bytes) -> int:
 def _is_intact(how: Rewriting, frame: bytes) -> bool:
     """Whether connection tracking accepts the checksum of a frame without offloads."""
     end = _end_of(how, frame)
-    # The addresses are directly before the transport header, so one sum shows most checksums to be right.
+    # Fast path: the addresses directly precede the transport header, so a single sum verifies most checksums.
     if how.tcp_at and not (ones_sum(frame[how.addresses.start : end]) + TCP + end - how.tcp_at) % 0xFFFF:
         return True
     return is_intact(frame, how.addresses, how.offloaded[0], end, how.protocol)
 
 
 def _stays_absent(tracker: Conntrack, entry: Entry, frame: bytes) -> bool:
-    """In a zone without a connection, only plain TCP segments get the same answer as the entry's first."""
+    """Whether the entry's failed conntrack lookups give the same result for this frame: still no connection, and for TCP a plain ACK."""
     at = entry.rewriting.tcp_at
     return tracker.by_key.keys().isdisjoint(entry.absent) and (not at or kind_of(frame[at + 13]) == ACK)
 
@@ -356,7 +363,7 @@ def _rewriting_of(trail: Trail) -> Rewriting | None:
 
 
 def _moved(how: Rewriting, offload: Offload) -> Offload:
-    """The offloads after a tag was pushed or popped."""
+    """The offload offsets, adjusted for a VLAN tag that was pushed or popped."""
     return offload if how.network == how.skip else offload._replace(start=offload.start + how.network - how.skip)
 
 
@@ -382,7 +389,7 @@ def _analysed(passes: tuple[tuple[Megaflow, int], ...]) -> Chain:
 
 
 def _port_masks(chain: Chain, visits: Visits) -> tuple[int, int]:
-    """The bits of a packet's ports that its megaflows have read, also as those of its connections."""
+    """The masks for a packet's source and destination port: the bits that its megaflows read directly or in the ct original tuple."""
     source, target, first_source, first_target = chain.port_bits
     if any(is_reply for _, is_reply, _ in visits.found):
         first_source = first_target = first_source | first_target

@@ -58,7 +58,7 @@ MIN_FRAME = 14
 
 
 def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, offload: Offload | None = None) -> None:
-    """A frame was received by a network device, possibly with offload work left."""
+    """Process a frame received on a network device. `offload` describes any pending checksum or segmentation work."""
     ingress = dp.ports.get(interface)
     if ingress is None:
         return
@@ -81,7 +81,8 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
         return
     packet = Packet(frame, 0, dp.ofproto.vlan_limit, offload)
     if offload is not None and not is_of(offload, frame, packet.flow[slot.NW_PROTO], packet.layers.l4):
-        # Megaflows are about headers, so the offload work must not write anywhere but to the transport checksum.
+        # The offload offsets do not point at the transport checksum. Finish the offload now, or it could later overwrite headers that the
+        # megaflows have checked.
         for whole in whole_frames(frame, offload):
             receive_frame(dp, interface, whole, now)
         return
@@ -93,7 +94,7 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
 
 
 def receive_alike(dp: DatapathState, interface: str, frames: Sequence[bytes | OffloadedFrame], now: float) -> int:
-    """Frames were received by a network device: forward the first ones together if that is possible, and return their number."""
+    """Forward the leading frames from a network device in one batch if possible, and return how many were forwarded."""
     ingress = dp.ports.get(interface)
     if ingress is None or ingress.port.send_only or ingress.port.policers:
         return 0
@@ -101,7 +102,7 @@ def receive_alike(dp: DatapathState, interface: str, frames: Sequence[bytes | Of
 
 
 def receive_outgoing(dp: DatapathState, interface: str, frame: bytes, now: float) -> None:
-    """The host's own network sends a frame by a bridge's device."""
+    """Process a frame that the host's network stack sends through a bridge's device."""
     found = dp.ofproto.by_device.get(interface)
     if found is None or found[1].send_only:
         return
@@ -112,7 +113,7 @@ def receive_outgoing(dp: DatapathState, interface: str, frame: bytes, now: float
 
 
 def receive_datagram(dp: DatapathState, datagram: Datagram, now: float) -> None:
-    """A datagram, or several alike, were received on a tunnel's UDP port."""
+    """Process a datagram received on a tunnel's UDP port, or several equal-sized datagrams that GRO has joined."""
     arrival = arrival_of(dp.tunnels_from, dp.arrivals, datagram)
     payload, size = datagram.payload, datagram.size
     frame = b"" if arrival is None else payload[arrival.size :]
@@ -178,7 +179,7 @@ def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, fram
 
 
 def _by_megaflows(dp: DatapathState, ingress: PortCache, packet: Packet, key: bytes, now: float) -> None:
-    """Follow a packet's megaflows. If it has an `exact_key`, those like it may get an entry of the cache."""
+    """Process a packet through the megaflows. If it has an exact-match key, try to cache its path for later packets."""
     trail = dp.trail = Trail(key, packet.frame, packet.offload) if key else None
     enter(dp, ingress.point, packet, now)
     dp.trail = None
@@ -188,7 +189,7 @@ def _by_megaflows(dp: DatapathState, ingress: PortCache, packet: Packet, key: by
 
 
 def enter(dp: DatapathState, point: RecircPoint, packet: Packet, now: float, depth: int = 0) -> None:
-    """Find or make the megaflow of a packet at a point, and follow it."""
+    """Find or create the megaflow for a packet at a recirculation point, and execute its actions."""
     if depth > MAX_RECIRC_DEPTH:
         TOO_DEEP.count += 1
         return
@@ -210,7 +211,7 @@ def enter(dp: DatapathState, point: RecircPoint, packet: Packet, now: float, dep
 
 
 def execute(dp: DatapathState, packet: Packet, actions: Sequence[DpAction], now: float, depth: int = 0) -> None:
-    """Carry out the actions of a megaflow, up to one that drops the packet."""
+    """Execute the actions of a megaflow, stopping if one drops the packet."""
     for action in actions:
         if not _EXECUTE[type(action)](dp, packet, action, now, depth):
             return
@@ -278,7 +279,7 @@ def _ct(dp: DatapathState, packet: Packet, action: Ct, now: float, depth: int) -
 
 
 def _reassemble(dp: DatapathState, packet: Packet, zone: int, now: float) -> bool:
-    """As in Linux, the fragment that completes a datagram becomes the whole of it, and goes on. False for the others."""
+    """Store a fragment. As in Linux, the fragment that completes a datagram becomes the whole packet; for the others, return False."""
     tracker = dp.conntrack
     if not tracker.fragments.enabled[fragments.version_of(packet)]:
         return True

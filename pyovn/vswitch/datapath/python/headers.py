@@ -18,8 +18,11 @@ _ECHOES = {ICMP: (8, 0), ICMPV6: (128, 129)}
 
 
 class Headers(NamedTuple):
-    """The headers of one packet. `macs` are destination and source, `addresses` and `ports` source and destination. For a ping, `ports` are
-    type, code and identifier. `vlan` is the tag's TCI, None without a tag."""
+    """The header fields of one packet.
+
+    `macs` holds destination and source; `addresses` and `ports` hold source and destination. For a ping, `ports` holds type, code and
+    identifier. `vlan` is the tag's TCI, or None without a tag.
+    """
 
     macs: bytes
     vlan: int | None
@@ -122,7 +125,7 @@ _PLAIN = (b"\x08\x00", b"\x86\xdd", b"\x81\x00")
 
 
 def _unusual_key(frame: bytes) -> bytes:
-    """The key of pings, IPv6 and tagged frames, made from their headers."""
+    """The slower way to compute `exact_key`, for pings, IPv6 and tagged frames."""
     headers = read_headers(frame)
     if headers is None:
         return b""

@@ -36,7 +36,7 @@ _Item = TypeVar("_Item")
 
 @dataclass(eq=False)
 class UserspaceDatapath(DatapathState):
-    """See `Datapath`. It counts and learns for each packet, so it reports no usage."""
+    """The `Datapath` implementation in Python. It updates counters and learns for each packet, so it reports no `Usage`."""
 
     description: str = "Python"
     follows_tracker: bool = True
@@ -69,7 +69,7 @@ class UserspaceDatapath(DatapathState):
         """Does nothing, because this datapath's port counters are always up to date."""
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
-        """Packets find it in its point's cache."""
+        """Does nothing, because packets find the megaflow in the cache of its recirculation point."""
 
     def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
         return self.delete([old for old, _ in changes])
@@ -79,7 +79,7 @@ class UserspaceDatapath(DatapathState):
         return ()
 
     def dump(self, now: float) -> Iterator[Usage | None]:
-        """Add the packets of the cache to their megaflows."""
+        """Add the hits of the exact-match cache to the megaflows' counters. There is no usage to report."""
         self.cache.turn(now)
         return iter(())
 
@@ -94,18 +94,18 @@ class UserspaceDatapath(DatapathState):
         entry.tick(self.conntrack, now)
 
     def due(self) -> float:
-        """When `tick` is needed next."""
+        """The time at which `tick` must run next."""
         return self.conntrack.sweep_at
 
 
 class UserspaceConnections:
-    """See `Connections`."""
+    """The `Connections` interface for the Python datapath."""
 
     def __init__(self, datapath: DatapathState) -> None:
         self._tracker = datapath.conntrack
 
     def dump(self, zone: int | None, now: float) -> Iterator[Connection | None]:
-        """See `Connections`. The oldest come first."""
+        """Yield the connections oldest first, with None where the caller may pause."""
         by_key = self._tracker.by_key if zone is None or self._tracker.zones.get(zone) else {}
         for keys, entries in zip(_slices(list(by_key)), _slices(list(by_key.values()))):
             once = (each for key, each in zip(keys, entries) if key is each.original)
@@ -150,7 +150,7 @@ def _slices(items: list[_Item], size: int = AT_ONCE) -> Iterator[list[_Item]]:
 
 
 def describe(connection: CtEntry, now: float) -> Connection:
-    """A connection as the interface has it."""
+    """Convert a conntrack entry to the `Connection` of the datapath interface."""
     states = (_TCP_STATES[connection.state],) * 3 if connection.state in _TCP_STATES else ()
     key, wire = connection.original, reversed_key(connection.reply)
     holds = {

@@ -13,7 +13,7 @@ from pyovn.vswitch.datapath.python.headers import Headers
 
 @dataclass(slots=True)
 class Rewriting:
-    """How frames with some headers become frames with others."""
+    """The precomputed changes that turn a received frame into the frame to send."""
 
     skip: int
     """The number of bytes that `link` replaces."""
@@ -29,7 +29,7 @@ class Rewriting:
     header_change: int
     """The change of the IPv4 header's sum."""
     endpoints: bytes
-    """The new addresses, and the ports if those change; empty if nothing does."""
+    """The new IP addresses, followed by the ports if those change; empty if neither changes."""
     checksum_at: int
     address_change: int
     """The change of the pseudo-header's sum."""
@@ -38,7 +38,7 @@ class Rewriting:
     """The new identifier of a ping, if it changes."""
     protocol: int
     tcp_at: int
-    """See `Headers`."""
+    """The offset of the TCP header in a received frame; 0 for other protocols."""
     addresses: slice
     """The position of the addresses in a received frame."""
 
@@ -74,7 +74,7 @@ def compare(before: Headers, after: Headers) -> Rewriting:
 
 
 def _halves(both: bytes) -> int:
-    """The sum of a number's two halves."""
+    """The sum of the two halves of a byte string, each read as a big-endian number."""
     middle = len(both) // 2
     return int.from_bytes(both[:middle], "big") + int.from_bytes(both[middle:], "big")
 
@@ -82,11 +82,11 @@ def _halves(both: bytes) -> int:
 SHORT = 2048
 """Up to this length, copying a frame once more is faster than joining its headers and its payload."""
 _READ_IPV4, _WRITE_IPV4 = Struct(">2x6sxBH").unpack_from, Struct(">BB6sBBH").pack
-"""The header up to the addresses."""
+"""Read and write an IPv4 header up to its addresses."""
 
 
 def apply(how: Rewriting, frame: bytes, is_open: bool) -> bytes:
-    """The new frame; `is_open`: its checksum is unfinished and contains only the pseudo-header's sum."""
+    """Return the rewritten frame. `is_open` means that its checksum awaits offload, and so holds only the pseudo-header's sum."""
     if how.is_ipv4 and not how.endpoints:
         same, protocol, total = _READ_IPV4(frame, how.skip)
         total = (total - how.header_change) % 0xFFFF if how.header_change else total
@@ -125,6 +125,6 @@ def _fix_transport(out: bytearray, how: Rewriting, is_open: bool) -> None:
 
 
 def _adjust(out: bytearray, at: int, change: int) -> None:
-    """A checksum after its sum changed by `change`."""
+    """Update the checksum at offset `at` for data whose sum has changed by `change`."""
     total = ((out[at] << 8 | out[at + 1]) - change) % 0xFFFF
     out[at], out[at + 1] = total >> 8, total & 0xFF

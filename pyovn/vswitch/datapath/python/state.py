@@ -20,12 +20,12 @@ class PortCache:
     port: BridgePort
     point: RecircPoint
     entries: dict[bytes, Entry] = field(default_factory=dict)
-    """By `exact_key`."""
+    """The exact-match entries, keyed by `exact_key`."""
 
 
 @dataclass(eq=False)
 class DatapathState:
-    """Connections, and the cache in front of the megaflows."""
+    """The state of the Python datapath: its connections, its ports, and the exact-match cache."""
 
     ofproto: Ofproto
     conntrack: Conntrack = field(default_factory=Conntrack)

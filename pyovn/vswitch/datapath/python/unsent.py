@@ -14,8 +14,10 @@ _IP_AND_UDP = {4: 20 + 8, 6: 40 + 8}
 
 
 def take_back(dp: DatapathState, unsent: Unsent, now: float) -> None:
-    """Correct the counters of the effect's port. As with Linux's Geneve and VXLAN devices, an ICMP error arrives by the same tunnel,
-    with the packet's own tunnel header."""
+    """Count an unsent packet as dropped, and answer it with an ICMP error if it was too long for its tunnel.
+
+    As with Linux's Geneve and VXLAN devices, the error arrives through the same tunnel, with the packet's own tunnel header.
+    """
     effect, ingress = unsent.effect, dp.ports.get(unsent.effect.interface)
     if ingress is None:
         return
@@ -37,6 +39,6 @@ def _count_dropped(port: BridgePort, packets: int, length: int) -> None:
 
 
 def error_for(datagram: Udp, frame: bytes, header: int, mtu: int) -> bytes | None:
-    """The ICMP error for a frame that is too long for a path with this MTU, behind a tunnel's header of some length."""
+    """The ICMP error for a frame that, with `header` bytes of tunnel header, exceeds the path MTU; None if it fits."""
     longest = mtu - _IP_AND_UDP[datagram.family] - header
     return too_big(frame, longest) if mtu and datagram.port and len(frame) > longest else None

@@ -14,7 +14,7 @@ MIN_FRAME, MIN_LENGTH = 14, 64
 
 
 def offer_dummies(commands: Commands, dummies: Dummies) -> None:
-    """Register the commands."""
+    """Register the `netdev-dummy/…` commands."""
 
     def device_of(name: str, problem: str) -> DummyDevice:
         if name not in dummies.devices:

@@ -63,7 +63,7 @@ class DummyDevice:
 
     @property
     def state(self) -> str:
-        """Whether its outgoing stream is connected; unknown without one."""
+        """The state of the device's outgoing stream: "connected", "disconnected", or "unknown" if it has none."""
         if self.wire is None or not self.wire.is_active:
             return "unknown"
         return "connected" if self.wire.connected else "disconnected"
@@ -106,7 +106,7 @@ class Dummies:
         return True
 
     def receive(self, name: str, frame: bytes) -> None:
-        """A frame arrives at a device."""
+        """Capture a frame that arrives at a device, and pass it to the switch."""
         device = self.devices.get(name)
         if device is None:
             return
@@ -115,7 +115,9 @@ class Dummies:
         self._switch.receive(name, frame, self._process.loop.now())
 
     def settle(self) -> None:
-        """Process a frame and those that other devices send because of it; a packet that loops is left for later."""
+        """Carry out the switch's pending device effects, and any that follow from them. After `MAX_STEPS`, a looping packet is left for
+        later.
+        """
         for _ in range(MAX_STEPS):
             effects = self._switch.take()
             left = [effect for effect in effects if not self.carry(effect)]
@@ -164,7 +166,7 @@ class Dummies:
 
     def _configure(self, device: DummyDevice, options: Mapping[str, str]) -> None:
         old, device.options = device.options, options
-        # Scripts delete the files of several devices, and expect them back after any change.
+        # Also reopen deleted capture files of other devices: test scripts delete several, and expect them back after any change.
         for each in {device, *(other for other in self.devices.values() if other.sent or other.received)}:
             if each is device or any(capture and capture.is_deleted for capture in (each.sent, each.received)):
                 _open_captures(each)
@@ -186,7 +188,7 @@ class Dummies:
         underlays.forget_device(self.underlay, name)
 
     def _send(self, name: str, frame: bytes) -> None:
-        """A device sends a frame: to the underlay, or to the other end of its stream."""
+        """Send a frame out of a device: to the underlay, or to the other end of its stream."""
         device = self.devices.get(name)
         if device is None or len(frame) > device.mtu + HEADER + TAG * (frame[12:14] == b"\x81\x00"):
             return

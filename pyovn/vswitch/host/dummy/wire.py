@@ -21,17 +21,17 @@ log = logging.getLogger("netdev_dummy")
 
 MIN_FRAME = 14
 SOON_S = 0.1
-"""Seconds until a failed connection is retried, doubled each time."""
+"""The initial delay before a failed connection is retried. It doubles with each failure."""
 
 
 class Arrived(NamedTuple):
-    """An effect: a frame arrived."""
+    """The effect by which `FrameStream` delivers a received frame."""
 
     frame: bytes
 
 
 class FrameStream:
-    """A machine that exchanges frames on one stream, and reconnects if it has a remote."""
+    """A state machine that exchanges frames on one stream, and reconnects if it has a remote."""
 
     def __init__(self, target: str = "") -> None:
         self.connected = False
@@ -149,7 +149,6 @@ class CaptureFile:
 
     @property
     def is_deleted(self) -> bool:
-        """Whether the file has been deleted."""
         return not os.fstat(self._fd).st_nlink
 
     def write(self, frame: bytes) -> None:
@@ -158,7 +157,6 @@ class CaptureFile:
             os.write(self._fd, pcap.record(pcap.Capture(wall_s(), frame)))
 
     def close(self) -> None:
-        """Close the file."""
         os.close(self._fd)
 
 

@@ -1,22 +1,24 @@
 """The part of the eBPF datapath that runs in the kernel, in the subset of Python that `pyovn.ebpf` compiles.
 
-One program sits at the ingress of every port. It parses a frame into a *key*, finds the key's megaflow, and carries out its actions, which
-may send it through the flow table again. Actions change only the key; the frame is rewritten when it leaves. A packet that has no
-megaflow, or needs help, goes to the daemon by a TAP device, and comes back the same way. The daemon writes flows and actions in shared
-memory. Only programs write connections.
+One program is attached to the ingress of every port. It parses a frame into a *key*, finds the key's megaflow, and executes its actions,
+which may recirculate the packet. Actions change only the key; the frame is rewritten on output. A packet that has no megaflow, or needs
+an action that the program lacks, goes to the daemon through a TAP device, and returns the same way. The daemon writes flows and actions
+in shared memory. Only eBPF programs write connections.
 
-    programs     the way of a frame                  key, headers, skb    what is known about it
-    parse        from frame to key                   rewrite              from key to frame
-    flow_table   megaflows and their masks           actions, meter       what they do
-    conntrack    the action `ct`                     nat                  its translations
-    connections  their table, over an `index`        stages, tuples       their states and time-outs, also for the Python datapath
-    tcp          its stages and windows              validation           checksums, lengths and flags of packets that meet `ct`
-    fragments    their reassembly for `ct`, and the way back
-    choice       the bucket of a select group, by the fields that the group names
-    encap        tunnels by the program              tunnel_devices       tunnels by the kernel's devices
-    upcall       to the daemon and back              upkeep               the program by which the daemon finds and ends connections
-    settings     ports and devices                   counters             reasons for upcalls and drops
+- `programs`: the entry point and the main loop
+- `key`, `headers`, `skb`: the flow key, protocol headers, and the kernel's packet buffer
+- `parse`, `rewrite`: from frame to key, and from key to frame
+- `flow_table`: megaflows and their masks
+- `actions`, `meter`, `choice`: actions, meters, and the bucket choice of select groups
+- `conntrack`, `nat`, `validation`: the `ct` action, NAT, and the checks of checksums, lengths and flags
+- `connections`, `index`: the connection table and its hash index
+- `stages`, `tuples`, `tcp`: connection states, timeouts and TCP windows, shared with the Python datapath
+- `fragments`: reassembly for `ct`, and fragmentation on output
+- `encap`, `tunnel_devices`: tunnels encapsulated by the program, and by the kernel's tunnel devices
+- `upcall`: passing packets to the daemon and back
+- `upkeep`: the program that the daemon runs to find and delete connections
+- `settings`, `counters`: ports and devices, and the reasons for upcalls and drops
 
-Begin with `programs.receive`, then `actions.step`. The daemon's half is `pyovn.vswitch.datapath.ebpf`, whose `LAYOUT` has to change with
-any map. Linux 6.1 refuses programs that later kernels take: `make test-kernels` loads them there.
+Begin with `programs.receive`, then `actions.step`. The daemon's side is `pyovn.vswitch.datapath.ebpf`, whose `LAYOUT` has to change with
+any map. Linux 6.1 rejects some programs that later kernels accept, so `make test-kernels` loads them there.
 """

@@ -1,4 +1,6 @@
-"""The actions of flows. Each names the next one, so a flow's actions are a tree in one array; 0 ends a copy of the packet."""
+"""The actions of flows. Each action holds the index of the next, so a flow's actions form a tree in one array. Index 0 ends the current
+copy of the packet.
+"""
 
 from __future__ import annotations
 
@@ -32,37 +34,37 @@ _MIN_MTU = 576
 
 
 class Kind(IntEnum):
-    """The kinds of actions. The text below each says what its `Action.number` is."""
+    """The kinds of actions. The docstring of each kind explains `Action.number` and `Action.other`."""
 
     SET = 1
-    """The number of changes to the key."""
+    """`number` is the number of changes to the key."""
     RECIRC = auto()
-    """The recirculation id."""
+    """`number` is the recirculation id."""
     CT = auto()
     CT_CLEAR = auto()
     OUTPUT = auto()
-    """The port. `other` is the priority that selects the device's queue, also for a tunnel."""
+    """`number` is the output port, and `other` the skb priority that selects the device's queue."""
     TUNNEL = auto()
-    """The port."""
+    """`number` is the tunnel port, and `other` the skb priority."""
     HASH = auto()
-    """The basis."""
+    """`number` is the hash basis."""
     CLONE = auto()
-    """A copy of the packet goes to `other` first."""
+    """A copy of the packet executes the actions at index `other` first."""
     CHECK_PKT_LEN = auto()
-    """The length above which the packet goes to `other`."""
+    """A packet longer than `number` bytes continues at action `other`."""
     METER = auto()
-    """The meter. A packet that exceeds it is dropped, or with `other` skips the next action."""
+    """`number` is the meter. A packet that exceeds it is dropped or, if `other` is set, skips the next action."""
     USERSPACE = auto()
-    """The userdata. Of 2**32 packets, `other` are skipped at random."""
+    """`number` is the userdata. A packet is skipped with probability `other` / 2**32, which implements sampling."""
     PUSH_VLAN = auto()
-    """The tag's 32 bits."""
+    """`number` holds the tag's TPID and TCI."""
     POP_VLAN = auto()
     PROTOCOL = auto()
-    """The userdata of an urgent upcall."""
+    """An urgent upcall for BFD, LACP or STP. `number` is the userdata."""
     HASH_FIELDS = auto()
-    """The number of fields; see `choice`."""
+    """`number` is the number of fields to hash; see `choice`."""
     DRAW = auto()
-    """The number of buckets."""
+    """`number` is the number of buckets in this step; see `choice`."""
 
 
 class Change(Struct):
@@ -80,7 +82,7 @@ class Changes(Struct):
 
 
 class Action(Struct):
-    """One action."""
+    """One encoded action. `next` is the index of the following action."""
 
     kind: u32
     next: u32
@@ -159,7 +161,7 @@ def _rare_step(skb: Skb, packet: Packet, action: Action, index: int) -> int:
 
 
 def recirculate(skb: Skb, packet: Packet) -> int:
-    """One pass: go to the actions of the packet's flow, or send it to the daemon."""
+    """Look up the packet's flow and continue with its actions. On a miss, send the packet to the daemon."""
     if look_up(packet):
         return GO_ON
     if packet.current.key.generation != SETTINGS[0].generation:
@@ -185,9 +187,9 @@ def _push_vlan(headers: Headers, tag: int) -> int:
 
 
 def hash_of(key: Key, basis: int) -> int:
-    """32 bits that are the same for all packets of a connection in both directions."""
+    """A 32-bit hash that is the same for all packets of a connection, in both directions."""
     ends = key.headers.ends
-    # Only the first fragment has ports.
+    # Hash fragments without ports, because only the first fragment has them.
     with_ports = has_ports(ends.protocol) and not key.frag
     source = mix(mix(mix(basis, ends.src.high), ends.src.middle), ends.src.low << 16 | ends.sport * with_ports)
     target = mix(mix(mix(basis, ends.dst.high), ends.dst.middle), ends.dst.low << 16 | ends.dport * with_ports)
@@ -195,7 +197,7 @@ def hash_of(key: Key, basis: int) -> int:
 
 
 def _longest(skb: Skb, packet: Packet) -> int:
-    """The length of the frame, of its longest segment, or of the longest fragment that it was made of."""
+    """The longest frame that the packet becomes on the wire: the frame itself, a GSO segment, or a fragment of a reassembled packet."""
     layers = packet.layers
     tags = size_of_tags(packet.current.key.headers)
     if packet.current.mru:
@@ -229,7 +231,7 @@ def _reassemble(skb: Skb, packet: Packet, zone: int, index: int) -> int:
     outcome = fragments.gather(skb, packet, zone)
     if outcome != GO_ON:
         return outcome
-    # Pending copies need the frame unchanged, and the transport header must be well within the head.
+    # Continue in the kernel only if no pending copy needs the unchanged frame, and the transport header lies well within the head.
     if not packet.forks and fragments.become_head(skb, packet) and parse_again(skb, packet) and 0 < packet.layers.l4 <= fragments.HEAD // 2:
         return AGAIN
     packet.layers.rest = fragments.size_of(packet)
@@ -241,8 +243,10 @@ def _reassemble(skb: Skb, packet: Packet, zone: int, index: int) -> int:
 
 @separate
 def _output_fragment(skb: Skb, packet: Packet, action: Action, index: int) -> int:
-    """Output a reassembled packet, one fragment in each call. Makes an upcall to refragment if there is no reassembly slot, or the SCTP CRC
-    changes."""
+    """Output a reassembled packet, one fragment per call.
+
+    The daemon fragments the packet instead if it has no reassembly slot, or if its SCTP checksum must be recomputed.
+    """
     if not packet.cut_at:
         if packet.datagram == NOWHERE or lacks_sctp_ports(packet):
             return _upcall(skb, packet, Reason.UPCALL_REFRAGMENT, index)

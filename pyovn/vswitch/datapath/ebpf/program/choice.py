@@ -1,7 +1,8 @@
-"""Chooses the bucket of a select group by some fields, exactly as the daemon does (`xlate.hashing.fields_hash`, `model.rendezvous`).
+"""Chooses the bucket of a select group from packet fields, exactly as the daemon does (`xlate.hashing.fields_hash`, `model.rendezvous`).
 
-Hosts with different datapaths and releases must send a connection to the same backend, so this follows the daemon to the bit: a CRC-32 of
-the text `(SEED, [VALUE, …])`, then for each bucket six bytes of the BLAKE2b (RFC 7693) of the text `CRC BUCKET`. The highest wins.
+Hosts with different datapaths and releases must send a connection to the same backend, so the computation is bit-exact: a CRC-32 of the
+text `(SEED, [VALUE, …])`, then for each bucket six bytes of the BLAKE2b (RFC 7693) of the text `CRC BUCKET`. The bucket with the highest
+value wins.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ _S0, _S1, _S2, _S3, _S4, _S5, _S6, _S7, _S8, _S9 = map(wrap, (
     0x0123456789ABCDEF, 0xEA489FD61C02B753, 0xB8C052FDAE367194, 0x7931DCBE265A40F8, 0x905724AFE1BC683D,
     0x2C6A0B834D75FE19, 0xC51FED4A0763928B, 0xDB7EC13950F4862A, 0x6FE9B308C2D714A5, 0xA2847615FB9E3CD0,
 ))  # fmt: skip
-"""The orders in which the rounds take the words of the message."""
+"""The message schedule of BLAKE2b (SIGMA in RFC 7693): for each round, the order of the message words as hexadecimal digits."""
 
 
 class Place(Struct):
@@ -226,7 +227,10 @@ def _round(scratch: Scratch, order: int) -> None:
 
 
 def _mix(scratch: Scratch, places: int, words: int) -> None:
-    """The RFC's G. Each hexadecimal digit of `places` names a word of the state, and the last two of `words` name those of the message."""
+    """The mixing function G of RFC 7693.
+
+    Each hexadecimal digit of `places` is the index of a state word, and the last two digits of `words` index the message.
+    """
     state = scratch.state.words
     a = wrap(state[places >> 12] + state[places >> 8 & 15] + scratch.message.words[words >> 4 & 15])
     d = _rotated(state[places & 15] ^ a, 32)

@@ -30,16 +30,20 @@ from pyovn.vswitch.datapath.ebpf.program.tcp import Conversation
 SECOND = 1_000_000_000
 FREE, BUSY = 0, 2**63 - 1
 STAGE = 0xFF
-"""The low bits of a slot's state; the others are the time at which it expires."""
+"""The mask of the stage in a slot's `state`. The remaining bits hold the expiry time in nanoseconds."""
 ORIGINAL, REPLY = 0, 1
 NOWHERE = -1
-"""A *place* is twice the number of a slot, plus a direction."""
+"""The result of a failed search for a slot or a *place*. A place is `2 * slot + direction`, and identifies one tuple."""
 MAX_STAGES, MAX_POLICIES = 32, 1024
 SHARE, CLIENT_WEIGHT = 16, 4
-"""A client's load may be `SHARE` times the number of free slots."""
+"""A client may take free slots while its load is below `SHARE` times their number. Its own connections count `CLIENT_WEIGHT` times extra.
+"""
 LARGER = 2
-"""A zone evicts from another only if that holds LARGER times as many slots. A router's zone is always a little larger than that of its
-busiest VM, which must not grow at its expense. Likewise, no client evicts from one whose load is LARGER times smaller."""
+"""A zone evicts from another zone only if the other holds `LARGER` times as many slots.
+
+A router's zone is always a little larger than the zone of its busiest VM, which must not grow at the router's expense. Likewise, no
+client evicts from a client whose load is `LARGER` times smaller.
+"""
 SPARED_S = 10
 _SLOT_TRIES, _LOCK_TRIES = 128, 256
 _VICTIM_TRIES, _VICTIMS = 64, 8
@@ -52,7 +56,7 @@ class Connection(Struct):
 
     state: Atomic
     tuples: Annotated[list[Tuple], 2]
-    """The tuples of the first packet and of replies, as they arrive."""
+    """The tuples of the original and the reply direction, as packets arrive before NAT."""
     label: Label
     mark: be32
     began_s: u32
@@ -96,7 +100,7 @@ class _Victim(Struct):
 
     slot: i64
     expired: i64
-    """A slot that may not be taken, but can be freed."""
+    """An expired slot that this client may not take, but that can be freed."""
     for_zone: i64
     for_load: i64
     state: i64
@@ -109,24 +113,24 @@ class _TupleWords(Struct):
 
 
 def buckets_for(slots: int) -> int:
-    """The size of the index."""
+    """The number of buckets in `CONNECTION_INDEX` for a table with this many slots."""
     return 2 * slots // ENTRIES_IN_USE
 
 
 def source_buckets_for(slots: int) -> int:
-    """The size of the index of sources."""
+    """The number of buckets in `SOURCE_INDEX` for a table with this many slots."""
     return slots // _SLOTS_FOR_A_SOURCE_BUCKET
 
 
 CONNECTIONS = Array("ct_slots", Connection, 1 << 18)
 CONNECTION_INDEX = Array("ct_index", Bucket, buckets_for(CONNECTIONS.length))
 SOURCE_INDEX = Array("ct_sources", Bucket, source_buckets_for(CONNECTIONS.length))
-"""From a source address and port to some of its connections for which SNAT has made a choice. A full bucket takes no more."""
+"""Maps a source address and port to some of its connections for which SNAT chose a translation. A full bucket ignores new entries."""
 USED = Array("ct_used", Atomic, 1)
 """The sum of the zones' counts."""
 ZONES = Array("ct_zones", Zone, 1 << 16)
 CLIENTS = Array("ct_clients", Atomic, 1 << 16)
-"""The numbers of connections by `client_of`. Clients with the same digest count as one."""
+"""The connection count of each client, indexed by `client_of`. Clients with the same hash share a counter."""
 POLICIES = Array("ct_policy", Policy, MAX_POLICIES)
 _HAND = PerCpu("ct_hand", Hand, 1)
 
@@ -143,7 +147,7 @@ def _bucket(digest: int) -> Bucket:
 
 @separate
 def find(ends: Tuple, but_slot: int) -> int:
-    """The place of a tuple, or NOWHERE."""
+    """The place (`2 * slot + direction`) of a tuple in any slot other than `but_slot`, or NOWHERE."""
     digest = digest_of(ends, SETTINGS[0].secret)
     entries = _bucket(digest).entries
     wanted = entry_of(digest, 0)
@@ -174,7 +178,7 @@ def _replace_entry(ends: Tuple, place: int, is_wanted: int) -> bool:
 
 
 def withdraw(ends: Tuple, place: int) -> None:
-    """Remove a tuple of a slot that the caller owns."""
+    """Remove a tuple from the index. The caller must own the slot."""
     _replace_entry(ends, place, False)
 
 
@@ -183,8 +187,10 @@ NO_ROOM, CLAIMED, TAKEN = range(3)
 
 @separate
 def claim(ends: Tuple, place: int, now: int) -> int:
-    """Add a tuple of a slot that the caller owns, unless another connection has it. If two processors do so at once, at least the second
-    sees the other's entry, and gives way."""
+    """Add a tuple to the index, unless another connection has it. The caller must own the slot.
+
+    If two processors claim the same tuple at once, at least the second sees the other's entry and withdraws.
+    """
     rival = find(ends, place >> 1)
     if rival != NOWHERE and not expire(rival >> 1, now):
         return TAKEN
@@ -230,8 +236,7 @@ def _has_source(original: Tuple, slot: int, now: int) -> bool:
 
 @separate
 def list_source(slot: int) -> None:
-    """Let `find_source` find a slot that the caller owns. Only a few connections of one source are listed, so that it cannot fill a
-    bucket."""
+    """Add a slot that the caller owns to `SOURCE_INDEX`. Each source gets only a few entries, so that it cannot fill a bucket."""
     connection = CONNECTIONS[slot]
     digest = _source_digest(connection.tuples[ORIGINAL])
     entries = _source_bucket(digest).entries
@@ -279,7 +284,7 @@ def client_of(original: Tuple) -> int:
 
 
 def add_to_count(connection: Connection, amount: int) -> None:
-    """Count a connection that begins or ends."""
+    """Add `amount` (1 or -1) to the connection counts of the zone, the client and the whole table."""
     ZONES[connection.tuples[ORIGINAL].zone].count.add(amount)
     USED[0].add(amount)
     if connection.client:
@@ -310,8 +315,11 @@ def take_slot(now: int) -> int:
 
 @separate
 def evict(zone: int, client: int, now: int) -> int:
-    """Own the slot of a connection that has expired or is not assured, for a new one of this client; NOWHERE if none is found soon.
-    An expired connection that the client may not evict is only ended, or a flood would collect the slots of all others."""
+    """Take ownership of the slot of an expired or unassured connection, for a new connection of this client.
+
+    Returns NOWHERE if a bounded search finds none. An expired connection that the client may not evict is only deleted; otherwise a
+    flood would collect the slots of all other clients.
+    """
     victim = _Victim(NOWHERE, NOWHERE, zone, _load_of(zone, client))
     for _ in range(_VICTIM_TRIES):
         if _consider_random_slot(victim, now):
@@ -356,7 +364,7 @@ def _is_protected(connection: Connection, now: int) -> bool:
 
 @separate
 def _empty(slot: int, state: int, spares_assured: int) -> bool:
-    """Own a slot and remove its connection, unless its state has changed."""
+    """Take ownership of a slot and delete its connection. Returns False if the slot's state is no longer `state`."""
     connection = CONNECTIONS[slot]
     if not lock(connection):
         return False
@@ -374,7 +382,7 @@ def _empty(slot: int, state: int, spares_assured: int) -> bool:
 
 
 def end(slot: int, state: int) -> bool:
-    """End a connection, unless its state has changed."""
+    """Delete a connection and free its slot. Returns False if the slot's state is no longer `state`."""
     return state != BUSY and _empty(slot, state, False) and CONNECTIONS[slot].state.change(BUSY, FREE)
 
 

@@ -1,7 +1,8 @@
 """The action `ct`: finds a packet's connection, sets the key's conntrack fields, and commits new connections.
 
-A packet may pass `ct` several times in one zone. Only the first pass advances its connection; the key shows that it has happened. If
-actions have changed its addresses or ports since, the key names another connection or direction, and the packet is tracked anew.
+A packet may pass `ct` several times in one zone. Only the first pass advances its connection; later passes recognize this from the key's
+conntrack fields. If actions have changed the addresses or ports in between, these fields describe another connection or direction, and
+the packet is tracked again.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ _SEARCHES = 8
 
 
 class Ct(Struct):
-    """The arguments of the action."""
+    """The arguments of the `ct` action."""
 
     zone: u16
     commit: u8
@@ -39,7 +40,7 @@ class Ct(Struct):
 
 @separate
 def track(packet: Packet, ct: Ct) -> int:
-    """The outcome of the action for a packet that has been validated."""
+    """Execute `ct` on a packet that has been validated. Returns an outcome as defined in `counters`."""
     tracked = packet.current.key.ct
     if packet.validity != VALID:
         return _set_invalid(tracked, ct)
@@ -78,7 +79,7 @@ def _set_wanted(packet: Packet, zone: int, is_inverted: int) -> bool:
     wanted = packet.wanted
     protocol = headers.ends.protocol
     if quote.family:
-        # An error goes to the sender of the packet that it quotes. Others are forged.
+        # An ICMP error must be addressed to the sender of the packet that it quotes; otherwise it is forged.
         if quote.src != headers.ends.dst:
             return False
         packet.wanted = quote
@@ -118,7 +119,7 @@ def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int,
         return AGAIN
     is_error = packet.current.quote.family
     state = connection.state.value
-    # A reset that has ended its connection still needs it in later passes.
+    # Keep a connection that this packet's RST has just closed, because later passes still need it.
     if state <= packet.now and not (earlier and state & STAGE == stages.Stage.TCP_CLOSE):
         return _END
     if ct.force and direction and not is_error:

@@ -1,4 +1,4 @@
-"""Why packets go to the daemon, are dropped or are invalid, and evictions. Each reason is a counter of `coverage/show`."""
+"""The counters of `coverage/show` for upcalls, drops, invalid packets and evictions, and the outcomes of actions."""
 
 from __future__ import annotations
 
@@ -8,14 +8,14 @@ from pyovn.ebpf.language import Array, Atomic
 
 
 class Reason(IntEnum):
-    """The name of a counter, after `ebpf_`."""
+    """The reason for which a packet is counted. The counter's name is `ebpf_` plus the member's name in lower case."""
 
     UPCALL_MISS = 0
     UPCALL_USERSPACE = auto()
     UPCALL_PROTOCOL = auto()
-    """For BFD, LACP or a spanning tree."""
+    """A packet for BFD, LACP or a spanning tree protocol."""
     UPCALL_FRAGMENT = auto()
-    """A datagram is complete, but the frame of its last fragment cannot become its head."""
+    """A datagram is complete, but the program cannot turn its last fragment into the reassembled packet, so the daemon does."""
     UPCALL_REFRAGMENT = auto()
     """A reassembled packet that came from the daemon must be fragmented again."""
     UPCALL_SCTP_CHECKSUM = auto()
@@ -26,7 +26,7 @@ class Reason(IntEnum):
     LOST_QUEUE_FULL = auto()
     DROP_RUNT = auto()
     DROP_INHERITED_MISS = auto()
-    """A previous daemon's flow has led to a recirculation without a flow."""
+    """A flow of the previous daemon recirculated the packet, and no inherited flow matched afterwards."""
     DROP_NO_PORT = auto()
     DROP_TOO_LONG = auto()
     DROP_TUNNEL_OPTIONS = auto()
@@ -40,10 +40,10 @@ class Reason(IntEnum):
     DROP_ZONE_FULL = auto()
     DROP_NAT_EXHAUSTED = auto()
     DROP_FRAGMENT_INVALID = auto()
-    """Also counts duplicates, and all fragments of a datagram with an overlap."""
+    """A malformed or duplicate fragment, or any fragment of a datagram with an overlap."""
     DROP_FRAGMENT_NO_ROOM = auto()
     DROP_FRAGMENT_EXPIRED = auto()
-    """Counted when the fragment's slot is reused."""
+    """A fragment whose datagram was not completed in time. It is counted when its slot is reused."""
     CONNTRACK_EVICTED = auto()
     CONNTRACK_BAD_CHECKSUM = auto()
 
@@ -51,16 +51,19 @@ class Reason(IntEnum):
 COUNTERS = Array("counters", Atomic, 64)
 
 STOP, GO_ON, AGAIN, REDIRECT, REDIRECT_NEIGHBOR = range(5)
-"""The outcomes of an action: this copy of the packet ends; it continues; the action must be retried; the frame itself leaves by
-`Packet.device`, unchanged or to the host's next hop."""
+"""The outcomes of an action.
+
+STOP ends this copy of the packet, GO_ON continues it, and AGAIN retries the action. REDIRECT sends the frame itself out of
+`Packet.device`; REDIRECT_NEIGHBOR also lets the kernel resolve the next hop.
+"""
 
 
 def count(reason: int) -> None:
-    """Count a packet."""
+    """Increment the counter of a `Reason`."""
     COUNTERS[reason].add(1)
 
 
 def drop(reason: int) -> int:
-    """The outcome of an action that drops its packet."""
+    """Count a dropped packet, and return the outcome STOP."""
     count(reason)
     return STOP

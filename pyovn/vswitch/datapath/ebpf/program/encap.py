@@ -1,7 +1,7 @@
-"""Tunnels without a device of the kernel: Geneve (RFC 8926) and VXLAN (RFC 7348), over IPv4 and IPv6.
+"""Geneve (RFC 8926) and VXLAN (RFC 7348) over IPv4 and IPv6, without the kernel's tunnel devices.
 
-The program adds and removes the headers itself, but only between ends that the daemon has entered in `PATHS` and `PEERS`, and only for
-untagged IP. The daemon's sockets carry the rest, and so do all that the host's IPsec policies cover.
+The program adds and removes the headers itself, but only between endpoints that the daemon has entered in `PATHS` and `PEERS`, and only
+for untagged IP. All other tunnel traffic, including any that the host's IPsec policies cover, goes through the daemon's sockets.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ _UDP_AND_ETHERNET = 1 << 4 | 1 << 6 | sizeof(Ethernet) << 56
 
 
 class Header(Struct):
-    """The header after UDP: Geneve's or VXLAN's."""
+    """The Geneve or VXLAN header that follows the outer UDP header."""
 
     flags: be16
     protocol: be16
@@ -39,7 +39,7 @@ _FIXED = sizeof(Header) - sizeof(Options)
 
 
 class Encap(Struct):
-    """The arguments of the action."""
+    """The arguments of a TUNNEL action."""
 
     ends: Tuple
     """The key of `PATHS`: family, addresses and `dport`. The source may be 0."""
@@ -47,7 +47,7 @@ class Encap(Struct):
     option_bytes: u8
     tos: u8
     ttl: u8
-    """0 copies the packet's TTL."""
+    """The outer TTL; 0 copies the inner packet's TTL."""
     may_fragment: u8
     inherits_tos: u8
     has_checksum: u8
@@ -133,7 +133,7 @@ def _store_ipv4(skb: Skb, encap: Encap, ip: Ipv4) -> None:
 
 @separate
 def decapsulate(skb: Skb, packet: Packet) -> bool:
-    """Remove the headers that the frame came with, if it still has them."""
+    """Remove the tunnel headers that the frame arrived with, if it still has them."""
     if not packet.layers.l2:
         return True
     family = packet.wire.ends.family
@@ -146,8 +146,10 @@ def decapsulate(skb: Skb, packet: Packet) -> bool:
 
 @separate
 def parse_tunnel(skb: Skb, packet: Packet, link: int) -> bool:
-    """Make the key of the frame in a datagram; False if the datagram is left to the host. It has `link` bytes of Ethernet header, and
-    gets one if it has none; nothing else changes."""
+    """Parse a tunnel datagram and its inner frame into the key. Returns False if the datagram should be left to the host.
+
+    `link` is the size of the outer Ethernet header. If it is 0, room for one is prepended; the buffer is otherwise unchanged.
+    """
     key = packet.current.key
     at = _parse_outer(skb, packet.wanted, key.tunnel, link)
     if not at:
@@ -177,7 +179,9 @@ def parse_tunnel(skb: Skb, packet: Packet, link: int) -> bool:
 
 
 def _parse_outer(skb: Skb, ends: Tuple, tunnel: Tunnel, link: int) -> int:
-    """The offset of the UDP payload; 0 if this is not a whole datagram for the device's host."""
+    """Parse the outer IP and UDP headers. Returns the offset of the UDP payload, or 0 unless this is an unfragmented UDP datagram for this
+    host.
+    """
     if skb.vlan_present or skb.pkt_type:
         return 0
     clear(ends)

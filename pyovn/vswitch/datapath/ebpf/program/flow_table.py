@@ -1,8 +1,7 @@
-"""Megaflows: masked keys, each with its actions.
+"""The kernel's megaflow table: masked keys, each with its actions.
 
-Each pair of input port and recirculation id has a list of the masks that its flows have, the busiest first. For each mask, the
-packet's flow is found by a digest of the words that the mask has, so the size of the key costs nothing.
-Only the daemon writes these tables.
+Each pair of input port and recirculation id has a list of the masks that its flows use, most often hit first. For each mask, the lookup
+hashes only the key words that the mask covers, so its cost does not depend on the size of the key. Only the daemon writes these tables.
 """
 
 from __future__ import annotations
@@ -16,20 +15,20 @@ from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
 
 MAX_MASKS, MAX_LISTED_MASKS = 1 << 12, 255
 DELETED = 1
-"""In the index, an entry that matches nothing. The first 0 ends a bucket."""
+"""The index entry of a deleted flow. Unlike 0, which ends the search in a bucket, it is skipped."""
 SHARDS = 4
 """The number of copies of a flow's counters, so that few processors share one."""
 
 
 class MaskedWord(Struct):
-    """The bits of one word of the key."""
+    """The masked bits of the key word at index `word`."""
 
     word: i64
     bits: i64
 
 
 class Mask(Struct):
-    """The words in which a mask has bits."""
+    """A mask, stored as the list of its nonzero words."""
 
     count: i64
     words: Annotated[list[MaskedWord], WORDS]
@@ -68,7 +67,7 @@ STATISTICS = Array("statistics", Statistics, SHARDS * FLOWS.length)
 
 
 def list_of(first_word: int) -> int:
-    """The list of masks for the word of a key that has input port and recirculation id."""
+    """The index in `MASK_LISTS` for a key's first word, which holds the input port and the recirculation id."""
     return scaled(mix(0, first_word), MASK_LISTS.length)
 
 

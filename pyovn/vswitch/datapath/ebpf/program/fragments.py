@@ -1,10 +1,12 @@
-"""Fragments that meet `ct`: they wait in a *slot* until their datagram is complete, which then goes on as one packet (RFC 815).
+"""Fragment reassembly for `ct`. Fragments wait in a *slot* until their datagram is complete, which then continues as one packet (RFC 815).
 
-A program cannot make a frame longer than about 16 KB. So the frame of the last fragment becomes only the *head* of the whole packet: its
-headers, and as much as actions can change. The rest stays in the slot while the program runs. For each output, the frame becomes one
-fragment after the other, none longer than the longest that came. An upcall lends the slot to the daemon, which adds the rest.
+A program cannot make a frame longer than about 16 KB. So the frame of the last fragment becomes only the *head* of the reassembled
+packet: its headers, and as much payload as actions can change. The rest stays in the slot while the program runs. For each output, the
+frame is turned into each fragment in turn, none longer than the longest that arrived. An upcall lends the slot to the daemon, which
+appends the rest.
 
-A datagram's name chooses a *shelf* of slots, which has a lock. Overlapping fragments spoil their datagram (RFC 5722).
+The hash of a datagram's `Name` selects a *shelf*: a group of slots with one lock. If fragments overlap, their datagram is dropped (RFC
+5722).
 """
 
 from __future__ import annotations
@@ -25,15 +27,15 @@ from pyovn.vswitch.datapath.ebpf.program.skb import RECOMPUTE_CSUM, Skb
 
 SHELVES, SHELF = 8, 16
 LIFE_NS, LOAN_NS = 30 * SECOND, 10 * SECOND
-"""How long fragments wait, and how long a slot waits for the daemon."""
+"""The reassembly timeout, and the time for which a complete datagram's slot is reserved for the daemon."""
 HEAD = 1280
 """The number of payload bytes that stay in the frame."""
 _LONGEST, _LONGEST_FRAGMENT, _LONGEST_HEADER = 0xFFFF, 15000, 1536
 _UNIT, _CHUNK = 8, 2048
-"""Offsets count in units. Bytes are copied in chunks, because the verifier adds the largest size to the largest offset."""
+"""Fragment offsets count in 8-byte units. Bytes are copied in chunks, because the verifier adds the largest size to the largest offset."""
 _UNITS = (_LONGEST + 1) // _UNIT
 _MORE, _OFFSET = 0x2000, 0x1FFF
-"""IPv4's fragment bits. They describe a fragment's *place* in both families; a whole packet's place is 0."""
+"""The masks of IPv4's more-fragments flag and offset. `place` arguments use this encoding in both families; 0 means unfragmented."""
 _FRESH, _SEEN = 1, 2
 
 
@@ -61,23 +63,25 @@ class Datagram(Struct):
     until: i64
     users: Atomic
     returned: i64
-    """A complete datagram's slot is free when the daemon has returned it as often as it has users."""
+    """The number of times that the daemon has released the slot. A complete datagram's slot is free when this equals `users`."""
     name: Name
     in_port: u32
     """The port of the fragment that came first. The others may come by other ports, such as the members of a bond."""
     waiting: u32
-    """The number of its fragments, until it is complete."""
+    """The number of fragments stored so far; 0 once the datagram is complete."""
     received: u32
     reach: u32
     size: u32
-    """Payload sizes: the bytes so far, the end of the furthest fragment, and the end of the last one."""
+    """The payload size, known once the last fragment has arrived. `received` counts the bytes so far, and `reach` is the highest end
+    offset.
+    """
     mru: u32
     link_size: u32
     header_size: u32
-    """The first fragment's IP header; for IPv6, all that is before the fragment header."""
+    """The size of the first fragment's IP header; for IPv6, of everything before the fragment header."""
     named_at: u32
     protocol: u32
-    """For IPv6: the offset of the byte that names the next header, and its value in the whole packet."""
+    """For IPv6, the Next Header value of the reassembled packet. `named_at` is the offset of the byte that holds it."""
 
 
 class _Seen(Struct):
@@ -128,7 +132,7 @@ _PART = PerCpu("ipf_part", _Part, 1)
 
 
 def tally_of(family: int, fate: int) -> int:
-    """An index of `FATES`."""
+    """The index in `FATES` of the counter for an IP version and a `Fate`."""
     return 2 * fate + (family == 6)
 
 
@@ -227,7 +231,7 @@ def _slot_for(part: _Part, first: int, now: int) -> int:
 
 @separate
 def _consider(part: _Part, number: int, now: int) -> bool:
-    """Whether a slot has the fragment's datagram."""
+    """Whether slot `number` holds the fragment's datagram. If not, record the slot in `part` as a candidate for reuse."""
     datagram = DATAGRAMS[number]
     if datagram.until <= now or (not datagram.waiting and datagram.users.acquire() == datagram.returned):
         # Prefer the lowest free slot, which is probably still in the processor's cache.
@@ -294,7 +298,7 @@ def _add(skb: Skb, packet: Packet, part: _Part, number: int) -> int:
 
 @separate
 def _mark(seen: _Seen, first: int, last: int) -> int:
-    """Set the bits of some units; returns whether any were new, and whether any were already set."""
+    """Mark the units from `first` to `last` as received. The result has `_FRESH` if any were new, and `_SEEN` if any were already set."""
     bits = -1 << (first & 63)
     fresh = 0
     old = 0
@@ -341,7 +345,7 @@ def size_of(packet: Packet) -> int:
 
 @separate
 def become_head(skb: Skb, packet: Packet) -> bool:
-    """Make the frame the head of its datagram. False if the kernel refuses."""
+    """Turn the frame into the head of its reassembled packet. Returns False if the kernel refuses."""
     size = size_of(packet)
     packet.layers.rest = max(size - HEAD, 0)
     packet.length = DATAGRAMS[packet.datagram].link_size + DATAGRAMS[packet.datagram].header_size + size
@@ -350,7 +354,7 @@ def become_head(skb: Skb, packet: Packet) -> bool:
 
 @separate
 def keep_head(skb: Skb, packet: Packet) -> bool:
-    """Before the first `become_fragment`: copy the head, as actions have left it, to the slot."""
+    """Copy the head, with the changes made by actions, back to the slot. Call this before the first `become_fragment`."""
     datagram = DATAGRAMS[packet.datagram]
     datagram.name.identification = random32()
     datagram.link_size = packet.layers.l3 + sizeof(Vlan) * skb.vlan_present
@@ -373,7 +377,7 @@ def become_fragment(skb: Skb, packet: Packet) -> bool:
 
 @separate
 def _write(skb: Skb, packet: Packet, start: int, end: int, place: int) -> bool:
-    """Replace the frame's IP packet."""
+    """Replace the frame's IP packet with the slot's header and the payload bytes from `start` to `end`."""
     datagram = DATAGRAMS[packet.datagram]
     header = CONTENTS[packet.datagram].header
     extension = sizeof(FragmentHeader) if place and datagram.name.ends.family == 6 else 0
@@ -390,7 +394,7 @@ def _write(skb: Skb, packet: Packet, start: int, end: int, place: int) -> bool:
 
 @separate
 def _label(datagram: Datagram, header: _Header, size: int, place: int) -> None:
-    """Make the header that of a fragment or of the whole packet, with `size` bytes behind it."""
+    """Update the length and fragment fields of an IP header for `size` bytes of payload. `place` is 0 for the reassembled packet."""
     if datagram.name.ends.family == 4:
         ip = view(header, Ipv4)
         before = sum_of_header(ip)
@@ -432,7 +436,7 @@ def _store(skb: Skb, at: int, number: int, start: int, end: int) -> bool:
 
 
 def unit_at(number: int, offset: int) -> _Unit:
-    """The payload of a slot from an offset on."""
+    """The address of a byte offset in a slot's payload, for the helpers that copy bytes."""
     return CONTENTS[number].payload[below(offset // _UNIT, _UNITS)]
 
 

@@ -7,7 +7,7 @@ from pyovn.vswitch.datapath.ebpf.program.key import Address, Mac
 
 
 class Ethernet(Struct):
-    """IEEE 802.3."""
+    """An Ethernet header (IEEE 802.3)."""
 
     dst: Mac
     src: Mac
@@ -36,7 +36,7 @@ class Number(Struct):
 
 
 class Arp(Struct):
-    """RFC 826, for IPv4 over Ethernet."""
+    """An ARP packet for IPv4 over Ethernet (RFC 826)."""
 
     hardware: be16
     protocol: be16
@@ -50,7 +50,7 @@ class Arp(Struct):
 
 
 class Ipv4(Struct):
-    """RFC 791."""
+    """An IPv4 header without options (RFC 791)."""
 
     version: u8
     tos: u8
@@ -65,7 +65,7 @@ class Ipv4(Struct):
 
 
 class Ipv6(Struct):
-    """RFC 8200."""
+    """The fixed IPv6 header (RFC 8200)."""
 
     first: be32
     """Version, traffic class and flow label."""
@@ -85,24 +85,24 @@ class Extension(Struct):
 
 
 class FragmentHeader(Struct):
-    """RFC 8200, 4.5."""
+    """The IPv6 fragment header (RFC 8200, 4.5)."""
 
     protocol: u8
     reserved: u8
     place: be16
-    """The offset, and in the lowest bit whether more follow."""
+    """The fragment offset, with the more-fragments flag in the lowest bit."""
     identification: be32
 
 
 class Ports(Struct):
-    """The start of TCP, UDP and SCTP."""
+    """The source and destination ports that begin a TCP, UDP or SCTP header."""
 
     src: be16
     dst: be16
 
 
 class Tcp(Struct):
-    """RFC 9293, up to the window."""
+    """A TCP header up to the window field (RFC 9293)."""
 
     ports: Ports
     sequence: be32
@@ -113,7 +113,7 @@ class Tcp(Struct):
 
 
 class Udp(Struct):
-    """RFC 768."""
+    """A UDP header (RFC 768)."""
 
     ports: Ports
     length: be16
@@ -121,7 +121,7 @@ class Udp(Struct):
 
 
 class Icmp(Struct):
-    """RFC 792 and RFC 4443."""
+    """An ICMP or ICMPv6 header (RFC 792, RFC 4443)."""
 
     type: u8
     code: u8

@@ -1,4 +1,4 @@
-"""Hash tables from digests to the numbers of slots, without locks. A caller that finds a number must compare the slot's key."""
+"""Lock-free hash indexes from a key's hash (digest) to slot numbers. Hashes can collide, so the caller must compare the slot's key."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ NUMBER = 0xFFFFFFFF
 
 
 class Bucket(Struct):
-    """An entry is 0, or the high half of a digest with a number."""
+    """One bucket of an index. An entry is 0 if empty, else the high 32 bits of a hash combined with a slot number."""
 
     entries: Annotated[list[Atomic], ENTRIES]
 
@@ -25,8 +25,11 @@ def mix(state: int, word: int) -> int:
 
 
 def scaled(digest: int, length: int) -> int:
-    """A number below `length`, by the highest bits of the digest's low half. The lowest do not depend on the last bytes of the last
-    word, where fields in network byte order differ most."""
+    """Map a hash to `range(length)`, using the top bits of its low 32 bits.
+
+    The lowest bits would be a poor choice: they do not depend on the last bytes of the last word, where fields in network byte order
+    differ most.
+    """
     return (digest & NUMBER) * length >> 32
 
 

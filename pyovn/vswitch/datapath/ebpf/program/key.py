@@ -13,7 +13,7 @@ from pyovn.ebpf.language import Struct, be16, be32, i64, sizeof, u8, u16, u32
 MAX_OPTION_BYTES = 32
 """The maximum size of Geneve's options."""
 MAX_FORKS = 16
-"""How deep copies of a packet may nest."""
+"""The maximum nesting depth of packet copies."""
 
 
 class Mac(Struct):
@@ -35,7 +35,7 @@ class Tuple(Struct):
     dst: Address
     sport: be16
     dport: be16
-    """For ICMP, the ports are type and code in a key; in a connection, identifier and type."""
+    """For ICMP, `sport` and `dport` hold the type and code in a flow key, but the identifier and type in a connection."""
     protocol: u8
     family: u8
     """4 or 6; 0 without a valid IP header."""
@@ -115,7 +115,7 @@ class Key(Struct):
     in_port: be32
     recirc_id: be32
     generation: be16
-    """Tells the flows and recirculations of successive daemons apart."""
+    """Distinguishes the flows and recirculation ids of successive daemon processes."""
     frag: u8
     nd_options_type: u8
     dp_hash: be32
@@ -137,7 +137,7 @@ class Words(Struct):
 
 
 class Branch(Struct):
-    """One copy of a packet."""
+    """The state of one copy of a packet: its key and its position in the actions."""
 
     action: u32
     """The next action; 0 for none."""
@@ -169,12 +169,12 @@ class Layers(Struct):
     """The offsets of a frame's headers."""
 
     l2: i64
-    """The size of a tunnel's headers that are still before the frame."""
+    """The size of the tunnel headers that still precede the frame."""
     l3: i64
     """The offset of the network header from `l2`. The following offsets are relative to `l3`."""
     l4: i64
     payload: i64
-    """0 without a valid transport header."""
+    """The offset of the transport payload; 0 without a valid transport header."""
     end: i64
     quote_l4: i64
     rest: i64
@@ -195,7 +195,7 @@ class Packet(Struct):
     """Whether the packet was within its quota in some zone; see `connections.has_share`."""
     wire: Headers
     wire_quote: Tuple
-    """The headers that are currently in the frame's bytes."""
+    """The quoted tuple as it currently is in the frame's bytes. `wire` holds the other headers likewise."""
     wanted: Tuple
     """The tuple that connection tracking looks for."""
     is_single: i64
@@ -203,10 +203,10 @@ class Packet(Struct):
     is_going_up: i64
     """Whether a copy is on its way to the daemon, past the program at the uplink's egress."""
     device: i64
-    """The device by which the frame itself finally leaves."""
+    """The ifindex of the device to which the frame itself is redirected at the end."""
     datagram: i64
     cut_at: i64
-    """The slot of a reassembled packet, and where its next fragment begins; see `fragments`."""
+    """The payload offset of the next fragment to send. `datagram` is the reassembly slot; see `fragments`."""
     forks: i64
     current: Branch
     waiting: Annotated[list[Branch], MAX_FORKS]

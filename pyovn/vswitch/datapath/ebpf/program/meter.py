@@ -11,17 +11,17 @@ _TRIES = 16
 
 
 class Band(Struct):
-    """A rate, with the counters of the packets that have exceeded it."""
+    """A meter band: a rate, with counters for the packets that exceeded it."""
 
     paid_until: Atomic
     rate: i64
-    """In packets or kilobits a second."""
+    """The rate in packets or kilobits per second."""
     burst_ns: i64
     packets: Atomic
     octets: Atomic
     settled_packets: i64
     reported_octets: i64
-    """The counters when the daemon last read them."""
+    """With `settled_packets`, the counter values that the daemon read last."""
 
 
 class Meter(Struct):
@@ -35,7 +35,7 @@ class Meter(Struct):
     octets: Atomic
     settled_packets: i64
     reported_octets: i64
-    """The counters when the daemon last read them."""
+    """With `settled_packets`, the counter values that the daemon read last."""
     bands: Annotated[list[Band], MAX_BANDS]
 
 
@@ -44,7 +44,7 @@ METERS = Array("meters", Meter, MAX_METERS)
 
 @separate
 def admits(meter: Meter, length: int) -> bool:
-    """Whether a packet may pass; then all bands are charged."""
+    """Whether a packet may pass the meter. If so, it is charged to all bands."""
     meter.packets.add(1)
     meter.octets.add(length)
     now = monotonic_ns()

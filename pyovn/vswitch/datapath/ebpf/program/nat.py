@@ -24,18 +24,19 @@ SNAT, DNAT = 0x40, 0x80
 AS_COMMITTED = 1
 
 _ROWS = _COLUMNS = 256
-"""A search tries ROWS × COLUMNS tuples: all ports of a range. For a second after a search has failed, searches try only one row, so that a
-flood does not occupy the processor."""
+"""A search tries up to `_ROWS` × `_COLUMNS` tuples, enough for any port range. For a second after a failed search, searches try only one
+row, so that a flood does not occupy the processor.
+"""
 _STEP = 1_000_003
 """A prime: steps of this size visit every number of a smaller range."""
 
 
 class Nat(Struct):
-    """The translation that `ct` asks for."""
+    """The NAT arguments of a `ct` action."""
 
     address: Address
     addresses: u32
-    """The number of addresses from `address` on; 0 keeps the packet's."""
+    """The number of addresses in the range that starts at `address`; 0 keeps the packet's address."""
     port: u16
     last_port: u16
     """The end of the port range; 0 keeps the packet's port, if that is free."""
@@ -48,7 +49,7 @@ class _Search(Struct):
     slot: i64
     now: i64
     start: i64
-    """Where the search through the ports begins."""
+    """The random offset at which the search through the ports begins."""
     tried: i64
 
 
@@ -179,7 +180,7 @@ def _set_source_port(reply: Tuple, port: int) -> None:
 
 
 def nat_bits(connection: Connection) -> int:
-    """The value of `Connection.nat`."""
+    """Compute `Connection.nat`: the SNAT and DNAT bits that the difference between the two tuples implies."""
     original = connection.tuples[ORIGINAL]
     reply = connection.tuples[REPLY]
     if is_icmp(original.protocol):

@@ -1,6 +1,6 @@
-"""From a frame to its key, by the rules of `pyovn.packet.flow`: a layer counts only if all the bytes that it announces are there.
+"""Parses a frame into its key, like `pyovn.packet.flow`: a protocol layer is parsed only if its announced length fits in the frame.
 
-The frame is only read. Not even its headers are pulled together, which would break a buffer that is segmented along its fragment list.
+The frame is only read. Its headers are not even linearized, which would break a GSO buffer that is segmented along its fragment list.
 """
 
 from __future__ import annotations
@@ -190,7 +190,10 @@ def _skip_extensions(skb: Skb, cursor: Cursor) -> bool:
 
 @separate
 def find_fragment_header(skb: Skb, cursor: Cursor) -> int:
-    """Move from an IPv6 header to its first fragment header; returns the offset of the byte that names that, or 0."""
+    """Advance `cursor` from an IPv6 header to its first fragment header.
+
+    Returns the offset of the Next Header byte that points to the fragment header, or 0 if there is none.
+    """
     named_at = cursor.at + _NEXT_HEADER_AT
     first = Extension()
     skb.load_bytes(named_at, first, sizeof(first))
@@ -273,7 +276,7 @@ def _icmp(skb: Skb, packet: Packet) -> None:
 
 
 def _neighbor_discovery(skb: Skb, packet: Packet) -> None:
-    """RFC 4861, 4.3 and 4.4."""
+    """Parse the target and link-layer options of a neighbor solicitation or advertisement (RFC 4861, 4.3 and 4.4)."""
     key = packet.current.key
     start = l3_of(packet.layers) + packet.layers.payload
     cursor = Cursor(start + sizeof(key.neighbor.target), l3_of(packet.layers) + packet.layers.end)
@@ -312,7 +315,7 @@ def _nd_option(skb: Skb, cursor: Cursor, neighbor: Neighbor) -> int:
 
 @separate
 def _quote(skb: Skb, packet: Packet) -> bool:
-    """The packet in an ICMP error; False without its first 8 bytes of transport header (RFC 1122, 3.2.2)."""
+    """Parse the packet quoted in an ICMP error. Returns False if the first 8 bytes of its transport header are missing (RFC 1122, 3.2.2)."""
     quote = packet.current.quote
     l3 = l3_of(packet.layers)
     cursor = Cursor(l3 + packet.layers.payload, l3 + packet.layers.end)

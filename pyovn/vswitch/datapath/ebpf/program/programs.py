@@ -25,8 +25,10 @@ from pyovn.vswitch.datapath.ebpf.program.skb import NEXT_PROGRAM, SHOT, Skb, red
 from pyovn.vswitch.datapath.ebpf.program.upcall import EXECUTIONS
 
 _ROUNDS, _STEPS = 128, 64
-"""A packet gets at most ROUNDS × STEPS actions. The verifier walks every round of a loop; for loops in two functions, its work adds up
-while the rounds multiply."""
+"""A packet gets at most `_ROUNDS` × `_STEPS` actions.
+
+The verifier walks every iteration of a loop. With nested loops in two separate functions, it walks only the sum of the two counts.
+"""
 _VLAN_ID = 0xFFF
 _PACKET = PerCpu("packet", Packet, 1)
 
@@ -37,7 +39,7 @@ def receive(skb: Skb) -> int:
     if packet.is_going_up:
         return NEXT_PROGRAM
     role = DEVICES.get(Device(skb.ingress_ifindex))
-    # The two indexes differ at the uplink's egress.
+    # The two ifindexes differ only at the uplink's egress, where nftables forwards the frames of filtered ports.
     is_late = skb.ifindex != skb.ingress_ifindex
     if role is None or (role.kind == FILTERED_PORT) != is_late:
         return SHOT if is_late else NEXT_PROGRAM

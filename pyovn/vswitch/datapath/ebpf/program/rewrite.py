@@ -1,6 +1,6 @@
-"""From a key back to the frame. Checksums are updated incrementally (RFC 1624), so a wrong one stays wrong.
+"""Writes a changed key back to the frame. Checksums are updated incrementally (RFC 1624), so a wrong checksum stays wrong.
 
-Sums are in the byte order of the wire. A *change* is what a sum gains, in ones' complement.
+Sums are in network byte order. A *change* is the difference between the new and the old sum, in ones' complement.
 """
 
 from __future__ import annotations
@@ -136,8 +136,8 @@ def _transport(skb: Skb, packet: Packet) -> bool:
         failed = 0 if own == _NO_CHANGE and old.ends == new.ends else skb.store_bytes(at, Ports(new.ends.sport, new.ends.dport), 4, 0)
     old.ends = new.ends
     old.identifier = new.identifier
-    # If the checksum is left to a network card, it covers only the pseudo-header so far, so the kernel must be told which changes belong to
-    # that.
+    # With checksum offload, the field covers only the pseudo-header so far, so pass the changes of the pseudo-header to the kernel
+    # separately.
     at += checksum_at(protocol)
     flags = ZERO_IS_NONE if protocol == UDP else 0
     return not (failed or _update_checksum(skb, at, addresses, flags | PSEUDO_HEADER) or _update_checksum(skb, at, swap16(own), flags))

@@ -26,7 +26,7 @@ class Settings(Struct):
     vlan_limit: i64
     connection_buckets: i64
     usable_slots: i64
-    """The number of slots, from the start of the table, that new connections may use."""
+    """The number of connection slots, from the start of the table, that new connections may use."""
     gathered_families: i64
     """A bit for each IP version whose fragments are reassembled for connection tracking."""
     shortest_fragments: Annotated[list[i64], 2]
@@ -40,7 +40,7 @@ class Settings(Struct):
     flow_buckets: i64
     """The lengths of the flow table and of its index."""
     checks_sequence: i64
-    """Whether established connections stay strict; see `tcp`."""
+    """Whether sequence numbers are still checked after a TCP connection is established; see `tcp`."""
 
 
 class Tally(Struct):
@@ -64,10 +64,10 @@ class Backlog(Struct):
 
 
 class Port(Struct):
-    """A port, by its number."""
+    """The entry of a datapath port in `PORTS`."""
 
     ifindex: i64
-    """0 without a device; BY_DAEMON for one that only the daemon can write to."""
+    """The device's ifindex; 0 if the port has no device, BY_DAEMON if only the daemon can write to it."""
     mtu: i64
     backlog: Backlog
     lost: Tally
@@ -79,16 +79,20 @@ class Port(Struct):
 
 
 class Device(Struct):
-    """A device, or one of its VLANs."""
+    """The key of `DEVICES`: a device, or one VLAN on it."""
 
     ifindex: u32
     tag: u32
-    """Ethernet type and VLAN id."""
+    """The TPID in the high 16 bits and the VLAN id in the low bits; 0 for the device itself."""
 
 
 PORT, FILTERED_PORT, TUNNEL_DEVICE, UNDERLAY, IP_UNDERLAY, UPLINK, HOST_VLAN = range(7)
-"""A filtered port's frames pass other tools' filters first, and come back by the uplink's egress. By the underlay's devices, with or
-without Ethernet headers, datagrams arrive for `encap`. A host's VLAN has a VLAN device."""
+"""The values of `Role.kind`.
+
+A FILTERED_PORT's frames pass other tools' filters first, and return through the uplink's egress. UNDERLAY and IP_UNDERLAY devices
+receive tunnel datagrams for `encap`, with and without an Ethernet header. HOST_VLAN marks a tag that belongs to one of the host's VLAN
+devices.
+"""
 
 
 class Role(Struct):
@@ -101,4 +105,4 @@ class Role(Struct):
 SETTINGS = Array("settings", Settings, 1)
 PORTS = Array("ports", Port, MAX_PORTS)
 DEVICES = Hash("devices", Device, Role, 2 * MAX_PORTS)
-"""All devices that have the program."""
+"""The role of each device to which the program is attached."""

@@ -1,4 +1,4 @@
-"""A frame as programs at tc see it, and the kernel's helpers for it (bpf-helpers(7)). Helpers return 0 for success."""
+"""The packet buffer of tc programs, and the kernel's helpers for it (bpf-helpers(7)). Helpers return 0 for success."""
 
 from __future__ import annotations
 
@@ -7,13 +7,13 @@ from typing import Annotated, ClassVar
 from pyovn.ebpf.language import Context, Struct, be16, helper, u8, u32
 
 NEXT_PROGRAM, SHOT = -1, 2
-"""Results of a program: leave the frame to other programs and the host; drop it."""
+"""Return values of a program: NEXT_PROGRAM leaves the frame to other programs and the host, and SHOT drops it."""
 RECOMPUTE_CSUM = 1
 """A flag of `store_bytes`: update a network card's sum over the whole packet."""
 PSEUDO_HEADER, ZERO_IS_NONE = 0x10, 0x20
 """The flags of `l4_csum_replace`."""
 QUERY_LEVEL = 0
-"""For `csum_level`, which then returns one less than the number of checksums that a network card has verified."""
+"""The request that makes `csum_level` return the number of checksums that the network card has verified, minus one."""
 
 
 class Quad(Struct):
@@ -23,7 +23,7 @@ class Quad(Struct):
 
 
 class TunnelKey(Struct):
-    """struct bpf_tunnel_key."""
+    """The outer headers for a kernel tunnel device (struct bpf_tunnel_key)."""
 
     vni: u32
     remote: Quad
@@ -112,17 +112,17 @@ class Skb(Context):
 
 @helper(28)
 def csum_diff(old: int, old_size: int, new: Struct, new_size: int, seed: int) -> int:
-    """With 0 for the first two, the sum of at most 512 bytes, whose number is a multiple of 4."""
+    """With `old` and `old_size` 0, the ones' complement sum of `new`. Its size must be a multiple of 4, and at most 512 bytes."""
     raise NotImplementedError
 
 
 @helper(23)
 def redirect(ifindex: int, flags: int) -> int:
-    """The result of a program that sends its frame by a device."""
+    """Send the frame out of a device. The program must return the result."""
     raise NotImplementedError
 
 
 @helper(152)
 def redirect_neigh(ifindex: int, next_hop: int, size: int, flags: int) -> int:
-    """Like `redirect`, with the Ethernet header that the host's routes and neighbors give."""
+    """Like `redirect`, but fill in the Ethernet header from the host's routing and neighbor tables."""
     raise NotImplementedError

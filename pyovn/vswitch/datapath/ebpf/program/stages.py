@@ -13,7 +13,10 @@ FIN, SYN, RST, ACK, URG = 1, 2, 4, 16, 32
 
 
 class Stage(IntEnum):
-    """In lower case, the names of CT_Timeout_Policy in ovs-vswitchd.conf.db(5), as far as it has them. The numbers are stored in maps."""
+    """The stages of a connection. The numbers are stored in maps, so they must not change.
+
+    Where CT_Timeout_Policy (ovs-vswitchd.conf.db(5)) has a key for a stage, the key is the name in lower case.
+    """
 
     TCP_SYN_SENT = 1
     TCP_SYN_RECV = auto()
@@ -24,10 +27,10 @@ class Stage(IntEnum):
     TCP_TIME_WAIT = auto()
     TCP_CLOSE = auto()
     TCP_UNACK = auto()
-    """Only a time-out, which applies while data are not acknowledged."""
+    """Not a real stage: the timeout that applies while data is unacknowledged."""
     UDP_SINGLE = auto()
     UDP_MULTIPLE = auto()
-    """Answered, and in use for more than `STREAM_S`."""
+    """A UDP connection that has had a reply, and has been in use for more than `STREAM_S`."""
     ICMP_FIRST = auto()
     ICMP_REPLY = auto()
     SCTP_FIRST = auto()
@@ -36,7 +39,7 @@ class Stage(IntEnum):
     TCP_SYN_SENT2 = auto()
     """Both ends have sent a SYN."""
     TCP_RETRANSMIT = auto()
-    """Only a time-out, which applies while a segment is repeated or a window is closed."""
+    """Not a real stage: the timeout that applies while a segment is being retransmitted or a window is closed."""
 
 
 _TIMEOUTS_S = dict(zip(Stage, (120, 60, 432000, 120, 60, 30, 120, 10, 300, 30, 120, 30, 30, 10, 210, 600, 120, 300), strict=True))
@@ -46,8 +49,10 @@ INVALID = 0
 
 
 def timeouts_of(policy: Mapping[str, int]) -> dict[int, int]:
-    """Seconds until an idle connection expires, by stage, under a timeout policy; not for programs. For unanswered UDP, Open vSwitch uses
-    `udp_single` with the kernel module and `udp_first` in userspace."""
+    """The idle timeout in seconds for each stage, under a timeout policy. eBPF programs cannot call this.
+
+    For unanswered UDP, Open vSwitch uses `udp_single` with the kernel module and `udp_first` in userspace; both are accepted.
+    """
     seconds = {int(stage): policy.get(stage.name.lower()) or default for stage, default in _TIMEOUTS_S.items()}
     seconds[Stage.UDP_SINGLE] = policy.get("udp_single") or policy.get("udp_first") or seconds[Stage.UDP_SINGLE]
     return seconds

@@ -30,29 +30,36 @@ _SYN_SENT, _SYN_RECV, _ESTABLISHED, _FIN_WAIT, _CLOSE_WAIT, _LAST_ACK, _TIME_WAI
 _SYN_SENT2, _RETRANSMIT = int(Stage.TCP_SYN_SENT2), int(Stage.TCP_RETRANSMIT)
 
 REPLIED, ASSURED, STRICT = 1, 2, 4
-"""The *status* of a connection."""
+"""The bits of the `status` argument, which describes a connection before the current segment."""
 _ASSURED_AND_STRICT, _SYN_OR_RST = ASSURED | STRICT, SYN | RST
 
 STAGE, LIMIT_SHIFT = 0xFF, 8
 """An *outcome* has the next stage in its low byte. The next byte is a stage whose time-out also limits the connection's life."""
 RENEWS, ASSURES, ENDS, REJECTS, REOPENS = (1 << bit for bit in range(16, 21))
-"""Further bits of an outcome: the time-out starts again; the connection is now assured; it ends with this segment; the segment is
-invalid; the segment begins a new connection with the same tuple, and has not changed this one."""
+"""The flag bits of an outcome.
+
+RENEWS restarts the timeout, ASSURES marks the connection as assured, and ENDS deletes it after this segment. REJECTS makes the segment
+invalid. REOPENS means that the segment begins a new connection with the same tuple, and has not changed this one.
+"""
 _IGNORES, _TRUSTS = 1 << 21, 1 << 22
-"""Results of `_next_stage`: the segment passes and changes nothing; its numbers need no check."""
+"""Flags in the result of `_next_stage`. `_IGNORES` passes the segment without any change; `_TRUSTS` skips the window check."""
 _UNCHANGED = REJECTS | REOPENS | _IGNORES
 _RENEWS_UNACK, _RENEWS_RETRANSMIT = (RENEWS | limit << LIMIT_SHIFT for limit in (_UNACK, _RETRANSMIT))
 
 SCALE, SCALES, SELECTS, HAS_OPTIONS = 0xF, 0x10, 0x20, 0x40
-"""The options of a SYN: the window scale (RFC 7323), whether it has one, and whether it permits selective acknowledgments (RFC 2018)."""
+"""The bits of `Segment.options`: the window scale (RFC 7323), whether that option is present, whether SACK is permitted (RFC 2018), and
+whether the header has any options.
+"""
 MAX_SCALE = 14
 HEADER, LONGEST_HEADER = 20, 60
 TIMESTAMPS, WITH_TIMESTAMPS = 0x0101080A, 32
-"""The start of a segment's usual options (RFC 7323, appendix A), which need not be read, and the size of its header."""
+"""The first four option bytes of a segment that has only timestamps (RFC 7323, appendix A), and its header size. Such options need no
+parsing.
+"""
 
 NUMBERS, _BEFORE = 0xFFFFFFFF, 0x80000000
 _MIN_ACK_LAG = 66000
-"""An acknowledgment may lag behind the data by its sender's window, and at least by this."""
+"""An acknowledgment may lag behind the data by its sender's window, or by this many bytes if that is more."""
 _MAX_REPEATS = 3
 _FITS, _STALE, _IMPOSSIBLE = range(3)
 _END_OF_OPTIONS, _NO_OPERATION, _WINDOW_SCALE, _SACK_PERMITTED, _SACK = 0, 1, 3, 4, 5
@@ -74,18 +81,18 @@ class Side(Struct):
     """Whether this side is waiting for the acknowledgment of `end`."""
     options: u8
     is_liberal: u8
-    """Whether its segments may be outside the windows."""
+    """Whether this side's segments are accepted even outside the windows."""
 
 
 class Conversation(Struct):
-    """The state of a connection besides its stage. All zeros is that of a connection without a segment."""
+    """The TCP state of a connection, apart from its stage. It is all zeros before the first segment."""
 
     sides: Annotated[list[Side], 2]
     last_sequence: u32
     last_end: u32
     last_acknowledgment: u32
     last_window: u16
-    """The numbers and window of the last plain or ignored segment."""
+    """With the three fields above, the header values of the last plain ACK or ignored segment."""
     last_kind: u8
     last_direction: u8
     """The kind and direction of the last segment."""
@@ -93,14 +100,14 @@ class Conversation(Struct):
     """The options of the last ignored SYN."""
     repeats: u8
     is_closing: u8
-    """A FIN has been accepted."""
+    """Whether a FIN has been accepted."""
     is_simultaneous: u8
     expects_challenge: u8
-    """The next ACK may answer an ignored SYN (RFC 5961, 4.2), and not the last FIN."""
+    """Whether the next ACK may be a challenge ACK for an ignored SYN (RFC 5961, 4.2), rather than the acknowledgment of the last FIN."""
 
 
 def read_option(segment: Segment, header: Sequence[int], at: int, size: int) -> int:
-    """Note the option at an offset of a header of `size` bytes. Returns the offset of the next one, or `size` after a malformed one."""
+    """Parse the TCP option at offset `at` into `segment`. Returns the next option's offset, or `size` after a malformed option."""
     code = header[at]
     if code == _NO_OPERATION:
         return at + 1
@@ -126,7 +133,7 @@ def read_option(segment: Segment, header: Sequence[int], at: int, size: int) -> 
 
 @separate
 def begin(tcp: Conversation, segment: Segment) -> int:
-    """The outcome of a connection's first segment, which is a SYN or a plain one."""
+    """Initialize the state from a connection's first segment, which is a SYN or a plain ACK, and return the outcome."""
     sender = tcp.sides[0]
     if segment.kind == SYN:
         _start(sender, segment)
@@ -145,8 +152,11 @@ def begin(tcp: Conversation, segment: Segment) -> int:
 
 
 def take_over(tcp: Conversation) -> None:
-    """Prepare the empty state of a connection from a release that did not follow windows. Their scale is unknown, and with too small a
-    one the connection would seem to have unacknowledged data for ever."""
+    """Initialize the state of a connection inherited from a release that did not track windows.
+
+    The window scale is unknown, so assume the largest: with a smaller one, the connection would seem to have unacknowledged data
+    forever.
+    """
     _make_liberal(tcp)
     tcp.sides[0].options = SELECTS | MAX_SCALE
     tcp.sides[1].options = SELECTS | MAX_SCALE
@@ -154,7 +164,7 @@ def take_over(tcp: Conversation) -> None:
 
 @separate
 def advance(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
-    """The outcome of a segment with valid flags. `status` is the connection's status before the segment."""
+    """Update the state for a segment with valid flags, and return the outcome. `status` describes the connection before the segment."""
     kind = segment.kind
     mode = status & _ASSURED_AND_STRICT
     if stage == _ESTABLISHED and mode == ASSURED:
@@ -178,7 +188,7 @@ def advance(tcp: Conversation, segment: Segment, stage: int, direction: int, sta
         return outcome | ASSURES if after == _ESTABLISHED else outcome
     if kind == RST:
         return after | ENDS
-    # A client that repeats its SYN for ever must not keep a translation that leads nowhere.
+    # Do not renew the timeout for a repeated SYN, or the client could keep a NAT mapping to a dead backend forever.
     if kind == SYN:
         return after
     return after | _RENEWS_UNACK if after == _ESTABLISHED else outcome
@@ -213,12 +223,12 @@ def _reject(tcp: Conversation, kind: int, direction: int, status: int) -> int:
     return REJECTS
 
 
-# Stages
+# Stage transitions
 
 
 @separate
 def _next_stage(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
-    """A stage, perhaps with _TRUSTS; or REJECTS, REOPENS or _IGNORES."""
+    """The next stage, possibly combined with `_TRUSTS`; or else REJECTS, REOPENS or `_IGNORES`."""
     kind = segment.kind
     if kind == ACK:
         return _after_ack(tcp, segment, stage, direction)
@@ -265,7 +275,7 @@ def _after_syn(tcp: Conversation, segment: Segment, stage: int, direction: int) 
 
 def _after_syn_ack(tcp: Conversation, segment: Segment, stage: int, direction: int) -> int:
     if stage == _SYN_SENT and direction:
-        # A stray segment that came before must not make the real answer invalid.
+        # Discard the server's state from any earlier stray segment, which would make this genuine SYN-ACK invalid.
         if segment.acknowledgment == tcp.sides[0].end:
             _forget(tcp.sides[1])
         return _SYN_RECV
@@ -275,7 +285,7 @@ def _after_syn_ack(tcp: Conversation, segment: Segment, stage: int, direction: i
         return REJECTS
     if tcp.last_kind != SYN or tcp.last_direction or segment.acknowledgment != tcp.last_end:
         return _ignore(tcp, segment, stage, direction)
-    # The server accepts the SYN that was ignored, so both ends have begun anew.
+    # The server accepts the SYN that was ignored earlier, so restart the tracking of both sides.
     client = tcp.sides[0]
     _forget(client)
     _forget(tcp.sides[1])
@@ -314,7 +324,7 @@ def _after_reset(tcp: Conversation, segment: Segment, stage: int, direction: int
             return _CLOSE
         # The receiver will challenge this reset, and the connection may go on (RFC 5961, 3.2).
         after = stage
-    # The answer to an ignored segment has numbers that the windows do not know.
+    # A reset in response to an ignored segment has numbers outside the tracked windows, so skip the window check.
     may_answer = status & REPLIED if tcp.last_kind == SYN else tcp.last_kind == ACK and not status & ASSURED
     if may_answer and tcp.last_direction != direction and segment.acknowledgment == tcp.last_end:
         return after | _TRUSTS
@@ -325,7 +335,7 @@ def _after_reset(tcp: Conversation, segment: Segment, stage: int, direction: int
 
 @separate
 def _ignore(tcp: Conversation, segment: Segment, stage: int, direction: int) -> int:
-    """Remember a segment, in order to recognize the answer to it."""
+    """Record an ignored segment, so that the peer's response to it can be recognized."""
     tcp.last_kind = segment.kind
     tcp.last_direction = direction
     tcp.last_sequence = segment.sequence
@@ -338,7 +348,7 @@ def _ignore(tcp: Conversation, segment: Segment, stage: int, direction: int) -> 
     return _IGNORES
 
 
-# Windows
+# Window tracking
 
 
 def _start(side: Side, syn: Segment) -> None:

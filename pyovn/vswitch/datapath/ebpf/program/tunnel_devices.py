@@ -1,6 +1,6 @@
-"""Tunnels by the kernel's own Geneve and VXLAN devices, which take each packet's outer headers from the program.
+"""Tunnels through the kernel's Geneve and VXLAN devices, which get each packet's outer headers from the program.
 
-They are preferred to `encap`: their packets pass the host's routes, firewall and IPsec, and get GRO.
+They are preferred to `encap`, because their packets pass the host's routes, firewall and IPsec, and benefit from GRO.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def read_outer(skb: Skb, packet: Packet) -> bool:
 
 @separate
 def write_outer(skb: Skb, packet: Packet, encap: Encap) -> bool:
-    """Set the tunnel metadata for the device that will get the frame. Returns False for a control packet, whose flag cannot be set."""
+    """Set the tunnel metadata for the output device. Returns False for an OAM packet, because the helper cannot set that flag."""
     outer = TunnelKey(encap.header.vni >> 8, tos=outer_tos(packet, encap), ttl=outer_ttl(packet, encap))
     flags = (0 if encap.has_checksum else _ZERO_CHECKSUM) | (0 if encap.may_fragment else _DONT_FRAGMENT)
     if encap.ends.family == 4:

@@ -1,4 +1,4 @@
-"""The tuples of connections."""
+"""Helpers for conntrack tuples: protocol classes, ICMP type pairs, and the inversion of a tuple."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def counterpart(protocol: int, kind: int) -> int:
 
 
 def invert(into: Tuple, other: Tuple) -> None:
-    """The tuple of the other direction."""
+    """Set `into` to the tuple of the direction opposite to `other`."""
     into.src = other.dst
     into.dst = other.src
     into.protocol = other.protocol

@@ -1,8 +1,8 @@
 """Upcalls: the path to the daemon and back through a TAP device, the *uplink*.
 
-A frame on it has an outer tag whose 16 bits are the number of a *ticket* in shared memory, which holds the packet's metadata. Each port has
-a budget of waiting upcalls, which its destinations share. So a flood leaves other ports their share, and also the other guests behind its
-own port. BFD, LACP and the spanning trees have a budget and tickets of their own.
+A frame on the uplink has an outer VLAN tag whose 16 bits are the number of a *ticket* in shared memory, which holds the packet's
+metadata. Each port has a budget of waiting upcalls, which its destinations share. So a flood cannot starve other ports, or other guests
+behind the same port. BFD, LACP and the spanning tree protocols have their own budget and tickets.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pyovn.vswitch.datapath.ebpf.program.settings import PORTS, SETTINGS, Backlo
 from pyovn.vswitch.datapath.ebpf.program.skb import Skb
 
 MAX_TICKETS, URGENT_TICKETS, BUDGET = 4096, 1024, 256
-"""The urgent tickets come behind the others. `BUDGET` is the most that one destination may have waiting."""
+"""The numbers of ordinary and urgent tickets, which follow each other in `UPCALLS`, and the maximum backlog of one destination."""
 NO_TICKET = -1
 _LOAN_COST = 8
 """The cost of an upcall that borrows a slot of `fragments`, chosen so that one destination borrows at most a quarter of them."""
@@ -25,7 +25,7 @@ _TRIES = 32
 
 
 class Ticket(Struct):
-    """The metadata of a frame for the daemon, or from it."""
+    """The metadata of an upcall, or of a frame that the daemon injects."""
 
     taken: Atomic
     """The time since which the ticket is in use; the daemon clears it."""
@@ -41,7 +41,7 @@ class Ticket(Struct):
 
 
 class Sender(Struct):
-    """The far end of a tunnel. If the digests of two collide, the later one is charged for both."""
+    """The lost upcalls of a remote tunnel endpoint. If two endpoints have the same hash, the later one is charged for both."""
 
     address: Address
     lost: Tally
@@ -51,9 +51,9 @@ SENDERS = Array("senders", Sender, 1 << 10)
 UPCALLS = Array("upcalls", Ticket, MAX_TICKETS + URGENT_TICKETS)
 EXECUTIONS = Array("executions", Ticket, 1024)
 DESTINATIONS = Array("backlogs", Backlog, 1 << 14)
-"""The backlogs by a digest of port and destination."""
+"""The upcall backlog of each destination, indexed by `_destination_of`."""
 URGENT = Array("urgent", Backlog, 1)
-"""Takes the place of the port's backlog for `Reason.UPCALL_PROTOCOL`."""
+"""The backlog that is used instead of the port's for `Reason.UPCALL_PROTOCOL`."""
 _NEXT = Array("next_upcall", Atomic, 2)
 
 

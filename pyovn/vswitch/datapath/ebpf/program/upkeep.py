@@ -33,7 +33,7 @@ class Request(Struct):
     task: i64
     since: i64
     until: i64
-    """The request applies to the connections that expire between these times, and meet all terms."""
+    """With `since`, the range of expiry times of the selected connections. They must also satisfy all terms."""
     count: i64
     terms: Annotated[list[Term], WORDS]
 
@@ -53,7 +53,7 @@ REQUEST, FOUND = Array("upkeep", Request, 1), Array("found", Found, 1)
 
 
 def upkeep(skb: Skb) -> int:
-    """Carry out the daemon's request. New connections find room even if it never runs."""
+    """Execute the daemon's request. The datapath does not depend on this: new connections reclaim expired slots themselves."""
     request = REQUEST[0]
     now = coarse_ns()
     FOUND[0].count = 0
@@ -77,7 +77,7 @@ def _row(request: Request, first: int, now: int) -> None:
 @separate
 def _visit(request: Request, slot: int) -> None:
     connection = CONNECTIONS[slot]
-    # A packet may renew the connection meanwhile.
+    # Retry a few times, because a packet may change the connection's state concurrently.
     for _ in range(4):
         state = connection.state.acquire()
         if state < request.since or state > request.until or not connection.exists or not _meets_terms(request, connection):

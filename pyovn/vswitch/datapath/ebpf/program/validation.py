@@ -58,7 +58,7 @@ def validate(skb: Skb, packet: Packet) -> None:
         _read_segment(packet.segment, header, size, layers.end - layers.payload)
         if packet.segment.kind == stages.INVALID:
             packet.validity = _INVALID
-    # Only the whole of a fragmented packet could be checked.
+    # Skip the checksum of a fragment, which covers the whole datagram, and of a GSO buffer, which has none yet.
     if packet.current.key.frag or skb.gso_size:
         return
     if protocol == UDP:
@@ -171,8 +171,10 @@ def _sum_of_stored_chunk(number: int, at: int, end: int) -> int:
 
 @separate
 def _is_unfinished(skb: Skb, at: int) -> bool:
-    """Whether a card has yet to fill in a checksum of the frame, such as the inner one of a VM's own tunnel. Programs cannot read that
-    flag, but the kernel leaves the checksums of such frames alone when it is asked to adjust them."""
+    """Whether the frame still awaits checksum offload, for example for the inner packet of a VM's own tunnel.
+
+    Programs cannot read that flag. But the kernel ignores a request to adjust the checksum of such a frame, which this detects.
+    """
     before = Short()
     after = Short()
     if skb.load_bytes(at, before, sizeof(before)) or skb.l4_csum_replace(at, 0, 1, 0):
