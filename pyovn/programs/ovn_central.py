@@ -43,7 +43,7 @@ REMOTES = (
 
 @dataclass(frozen=True, slots=True)
 class _Writable:
-    """A task that disconnects ovn-northd from a database while that is a backup of another server's."""
+    """A task that marks a database as disconnected for ovn-northd while that database is a read-only backup of another server."""
 
     server: Server
     stores: Sequence[Local]

@@ -14,7 +14,7 @@ from pyovn.programs.client.ctl import end
 
 
 def main() -> None:
-    """Answer the runtime that has started this process, or carry out a person's command line."""
+    """Answer the container runtime that started this process or, without CNI_COMMAND, run the command line."""
     gc.disable()
     words, host = sys.argv[1:], ThisHost(os.environ)
     if "CNI_COMMAND" in os.environ or not (words or os.isatty(0)):

@@ -17,11 +17,11 @@ from pyovn.runtime.process.privileges import CAP_NET_ADMIN
 from pyovn.schemas import sb
 
 KEPT = (CAP_NET_ADMIN,)
-"""With `--user`, ovn-controller still writes the kernel's routes and neighbors."""
+"""The capabilities kept with `--user`, which ovn-controller needs to change the kernel's routes and neighbors."""
 
 
 def setup(process: Process) -> None:
-    """Set the daemon up, with the kernel's tables and the collector of its process."""
+    """Set up the daemon, and add the tasks that only a real process has: kernel routes and neighbors, and garbage collection."""
     machine = ovn_controller.setup(process)
     kernel_tasks = (
         KernelTask(process.loop, machine, routing.TABLES, routing.KernelTable, RouteTables),

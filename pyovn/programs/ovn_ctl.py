@@ -110,11 +110,11 @@ class Control:
     ovs: Folders
 
     def daemons(self, what: str) -> list[Daemon]:
-        """The daemons that a command means, in the order in which they start."""
+        """The daemons that a command's suffix (such as `northd`) covers, in the order in which they start."""
         return self.settings.chosen(self._all(what))
 
     def includes(self, what: str) -> int:
-        """Status 0 if the command means any daemon."""
+        """`includes_X`: exit status 0 if `start_X` would start any daemon."""
         return 0 if self.daemons(what) else 1
 
     def _all(self, what: str) -> list[Daemon]:
@@ -143,14 +143,14 @@ class Control:
         return [f"--{name}={self.settings[name]}" for name in self.settings.given if name in names]
 
     def start(self, what: str) -> int:
-        """Start daemons."""
+        """`start_X`: start the daemons, directly or, with --enable, as systemd units."""
         if self.settings.is_on("enable"):
             extra = ("--", *self.settings.extra) if self.settings.extra else ()
             systemd.enable(UNITS[what], [*self._given(self.settings.given.keys() - OF_THIS_CALL.keys()), *extra], self.daemons(what))
             service.await_connections(self.daemons(what))
             return service.report(self.daemons(what), say)
         if self.settings["supervised"]:
-            # A daemon that was started outside its unit has a monitor of its own, and does not report to systemd's watchdog.
+            # Stop a daemon that was started outside its unit: it has its own monitor process, and does not report to systemd's watchdog.
             self._stop_for_restart(what)
         for daemon in self.daemons(what):
             start(daemon, self.settings, self.ovn)
@@ -159,7 +159,7 @@ class Control:
         return 0
 
     def stop(self, what: str, *words: str) -> int:
-        """Stop daemons."""
+        """`stop_X`: stop the daemons in reverse order. `words` are arguments for their `exit` command."""
         for daemon in reversed(self.daemons(what)):
             if daemon.name == SOUTHBOUND_SERVER:
                 invitation_server.stop(self.ovn)
@@ -171,14 +171,16 @@ class Control:
         self.stop(what, *(["--restart"] if what == "controller" else []))
 
     def restart(self, what: str) -> int:
-        """Stop daemons and start them again."""
+        """`restart_X`: check that the daemons can start, then stop and start them."""
         check_restart(self.daemons(what), self.settings)
         with uninterrupted():
             self._stop_for_restart(what)
             return self.start(what)
 
     def restore(self, what: str) -> int:
-        """Restart a server with a backup in the place of its file. Unlike with `ovsdb-client restore`, the rows keep their uuids."""
+        """`restore_X FILE`: replace a server's file with a backup, and restart the server. Unlike `ovsdb-client restore`, this keeps the
+        rows' uuids.
+        """
         server = ovn.server(SERVERS[what], self.settings) if what in SERVERS else None
         if server is None or server.file is None or len(self.settings.words) != 2:
             raise ServiceError("usage: restore_nb_ovsdb FILE; also restore_sb_ovsdb, restore_ic_nb_ovsdb and restore_ic_sb_ovsdb")
@@ -212,9 +214,9 @@ class Control:
             return 0
         if what != "northd":
             return service.report(self.daemons(what), say)
-        # Health checks ask about `ovn-northd` alone, whose databases may be on another machine.
-        *servers, compiler = self._all(what)
-        status = service.report([compiler], say)
+        # The exit status covers only `ovn-northd`, because health checks use it and the databases may be on another machine.
+        *servers, northd = self._all(what)
+        status = service.report([northd], say)
         for server in servers:
             is_running, text = service.status(server)
             if server.file and os.path.exists(server.file.path) and (not is_running or "\n" in text):
@@ -224,11 +226,11 @@ class Control:
         return status
 
     def _pointer(self) -> str:
-        """A hint to run `ovn-nbctl problems`, if ovn-northd has found mistakes."""
+        """A hint to run `ovn-nbctl problems`, if ovn-northd has found configuration errors."""
         try:
             found = service.ask(self.daemons("northd")[-1], "debug/problems").splitlines()
         except ServiceError:
-            # ovn-northd is not running, or is the C implementation.
+            # ovn-northd is not running, or is upstream's, which lacks this command.
             return ""
         return f"{len(found)} problem{'s' if len(found) > 1 else ''}: `ovn-nbctl problems` lists them\n" if found else ""
 
@@ -293,7 +295,9 @@ class Control:
         return 0
 
     def _take_name(self, name: str) -> None:
-        """Store the chassis name for ovs-ctl and systemd. A running ovn-controller first deletes the chassis of another name."""
+        """Store the chassis name for ovs-ctl and systemd. If ovn-controller runs under another name, stop it first, so that it deletes its
+        old chassis.
+        """
         controller = self.daemons("controller")
         if any(map(service.pid_of, controller)) and external_id(self.settings, "system-id") != name:
             with exclusive(controller, self.settings):
@@ -304,7 +308,9 @@ class Control:
             systemd.store_option(ovn.controller(self.settings, self.ovn), self.settings, "ovn-controller-system-id")
 
     def _redeem(self, text: str, name: str) -> tuple[str, Membership]:
-        """Get a certificate for the chassis name, as RBAC demands. A host keeps its name, and a new one takes the token's."""
+        """Exchange a token for a certificate; returns the chassis name and the membership. RBAC requires the certificate to have the
+        chassis name. An existing host keeps its name, and a new one takes the token's.
+        """
         token = parse_token(text)
         with contextlib.suppress(ServiceError):
             name = name or (external_id(self.settings, "ovn-remote") and external_id(self.settings, "system-id"))
@@ -344,7 +350,7 @@ ABOUT_HOSTS: dict[str, Callable[[Settings, Folders], None]] = {
 
 def _about_hosts(control: Control, words: Sequence[str]) -> int:
     if control.settings.unknown and words[0] != "invite":
-        # The unknown option has been reported. Older commands go on after that, as upstream's do.
+        # The unknown option has already been reported. Only the commands that upstream also has continue after that, as upstream's do.
         return 1
     if len(words) > 1 and words[0].startswith(("list-", "renew-")):
         raise ServiceError(f"{words[0]} takes no arguments")
@@ -353,7 +359,7 @@ def _about_hosts(control: Control, words: Sequence[str]) -> int:
 
 
 def command(control: Control, words: Sequence[str]) -> int:
-    """Carry out a command."""
+    """Dispatch on the command's name; returns the exit status."""
     if not words:
         raise ServiceError("missing command name (use --help for help)")
     if control.settings.is_on("enable") and words[0] not in ("join", *(f"start_{what}" for what in UNITS)):

@@ -1,4 +1,4 @@
-"""`ovn-debug` as a process."""
+"""The entry point of `ovn-debug`."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pyovn.cli.ovn_debug import run
 
 
 def main(words: Sequence[str] | None = None) -> int:
-    """Run the command line of this process, or these words."""
+    """Run `words`, or by default this process's command line; returns the exit status."""
     return run(sys.argv[1:] if words is None else words, sys.stdout, sys.stderr)
 
 

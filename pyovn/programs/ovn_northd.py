@@ -10,7 +10,7 @@ from pyovn.runtime.process.collector import Collector
 
 
 def setup(process: Process) -> None:
-    """Set the daemon up, with the collector of its process."""
+    """Set up the daemon, and add the task that schedules garbage collection."""
     ovn_northd.setup(process)
     process.loop.add(Collector())
 

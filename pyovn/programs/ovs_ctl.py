@@ -105,13 +105,16 @@ class Control:
             warn(f"{NAME}: {line}")
 
     def _restore_flows(self, switch: Daemon) -> list[str]:
-        """Returns warnings. They are no failure, since a service manager would then stop the switch."""
+        """Restore the saved flows; returns warnings. Errors are only warnings, because a service manager would stop the switch if the start
+        failed.
+        """
         from pyovn.programs.services import saved_flows
 
         say("Restoring saved flows.")
         problems = saved_flows.restore(self.place.run, self._saved)
         try:
-            # Upstream's ovn-controller and that of earlier releases do not wait for the restore, which may have replaced their flows.
+            # Make controllers reconnect. Upstream's and older ovn-controllers do not wait for the restore, which may have replaced their
+            # flows.
             service.ask(switch, "bridge/reconnect", patience_s=saved_flows.PATIENCE_S)
         except ServiceError as error:
             problems.append(f"the flows of controllers ({error})")
@@ -152,7 +155,7 @@ class Control:
 
     def _save_for_restart(self) -> None:
         try:
-            # After an interrupted start, the switch still lacks the flows that were saved before.
+            # After an interrupted start, the switch lacks the flows that were saved before. Keep that copy instead of overwriting it.
             if self._saved.exists() and self._is_restoring():
                 return
         except ServiceError as error:
@@ -167,7 +170,7 @@ class Control:
         return bool(self._vsctl("--if-exists", "get", "Open_vSwitch", ".", RESTORING).strip())
 
     def _identity(self) -> Iterator[str]:
-        """The columns that identify this host."""
+        """The COLUMN=VALUE settings of the Open_vSwitch row that identify this host."""
         release = _os_release()
         yield f"ovs-version={OVS_VERSION}"
         yield f"db-version={commands.run('ovsdb-tool', 'db-version', self.settings['db-file']).strip()}"
@@ -190,7 +193,7 @@ class Control:
         return columns
 
     def _system_id(self) -> str:
-        """The id given, or the one kept for this host, which is made at the first start."""
+        """The value of --system-id, or else the id stored in system-id.conf, which is created at the first start."""
         kept = Path(self.place.settings, "system-id.conf")
         if self.settings["system-id"] not in ("", "random"):
             return self.settings["system-id"]
@@ -205,7 +208,7 @@ class Control:
         return name if self.settings.is_on("full-hostname") else name.partition(".")[0]
 
     def record_hostname(self) -> None:
-        """Record the host's name unless there is one."""
+        """Set external_ids:hostname, unless it is already set."""
         if not self._vsctl("--if-exists", "get", "Open_vSwitch", ".", "external-ids:hostname").strip():
             self._vsctl("set", "Open_vSwitch", ".", f'external-ids:hostname="{self._hostname()}"')
 
@@ -220,7 +223,7 @@ class Control:
             stop(daemon, self.settings, is_hung=is_hung and daemon is self.switch)
 
     def ipsec(self, verb: str) -> int:
-        """Start, stop or watch the daemon for IPsec."""
+        """Start, stop, restart or report on ovs-monitor-ipsec; returns the exit status."""
         daemon = ovs.ipsec_monitor(self.settings, self.place)
         if verb in ("status", "includes"):
             return service.report([daemon], say) if verb == "status" else 0
@@ -265,9 +268,9 @@ def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
 
 
 def command(control: Control, words: Sequence[str]) -> int:
-    """Carry out a command."""
+    """Dispatch on the command's name; returns the exit status."""
     if control.settings["supervised"] and tuple(words) in (("start",), ("start-ovs-ipsec",)):
-        # A daemon that was started outside its unit has a monitor of its own, and does not report to systemd's watchdog.
+        # Restart a daemon that was started outside its unit: it has its own monitor process, and does not report to systemd's watchdog.
         if words[0] != "start" or any(map(service.pid_of, control.daemons)):
             words = (f"re{words[0]}",)
     match words:

@@ -1,4 +1,4 @@
-"""`ovs-docker`."""
+"""The entry point of `ovs-docker`."""
 
 from __future__ import annotations
 

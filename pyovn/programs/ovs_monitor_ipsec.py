@@ -28,7 +28,9 @@ OPTIONS = (
     Option("command-timeout", "required", help="seconds for each call of swanctl (default: 120)"),
 )
 CHECK_S, RETRY_S = 15.0, 2.0
-"""How often certificates are read again and the IKE daemon is asked for its connections; and how soon, after a failure."""
+"""`CHECK_S` is the interval at which certificates are reread and strongSwan's connections are checked; `RETRY_S` replaces it after a
+failure.
+"""
 MAX_CERTIFICATES = 10_000
 """The number of certificates whose names are cached."""
 
@@ -36,7 +38,7 @@ log = logging.getLogger("ovs_monitor_ipsec")
 
 
 class Monitor:
-    """A task that keeps strongSwan in step with the database."""
+    """A task that keeps strongSwan's configuration in sync with the tunnels in the database."""
 
     def __init__(self, process: Process, store: Store, strongswan: StrongSwan) -> None:
         self._process, self._store, self._strongswan = process, store, strongswan

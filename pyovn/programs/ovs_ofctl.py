@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 
 class _Outside:
-    """The resources that depend on options. Each imports its modules when it is first used."""
+    """The I/O of `ovs-ofctl` that depends on its options: logging, daemon mode and connections. Modules are imported on first use."""
 
     def __init__(self, options: OfctlOptions) -> None:
         self._options = options

@@ -76,7 +76,7 @@ def _bits(options: Options) -> int:
 
 
 def command(options: Options) -> None:
-    """Carry out a command."""
+    """Run the command that the operands name."""
     place, force = Path(options.last("dir", DIRECTORY)), "force" in options
     match options.operands:
         case ("init",):

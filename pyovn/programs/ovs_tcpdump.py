@@ -1,7 +1,7 @@
 """`ovs-tcpdump`: runs tcpdump on a mirror of a switch port (ovs-tcpdump(8)).
 
-The mirror ends in a TAP device, on which the switch only sends: copies never reach the host's own network stack, and the device is
-deleted with this process, however that ends.
+The mirror's output is a TAP device, on which the switch only sends. Copies never reach the host's own network stack, and the kernel
+deletes the device when this process ends, even if it is killed.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ MARK = f"external_ids:{PortIds.ovs_tcpdump}"
 
 
 def parse(words: Sequence[str]) -> tuple[dict[str, str], list[str]]:
-    """This program's options, and the words for tcpdump."""
+    """Split the command line into this program's options and the arguments for tcpdump."""
     options, others, rest = dict[str, str](), list[str](), iter(words)
     for word in rest:
         name, equals, value = SHORT.get(word, word).partition("=")
@@ -68,7 +68,7 @@ def parse(words: Sequence[str]) -> tuple[dict[str, str], list[str]]:
 
 
 class PortMirror:
-    """The mirror that a command line asks for."""
+    """The temporary mirror that copies a port's packets to a device for tcpdump."""
 
     def __init__(self, options: dict[str, str]) -> None:
         self._options = options
@@ -87,7 +87,7 @@ class PortMirror:
 
     @contextmanager
     def running(self) -> Iterator[None]:
-        """Make device, port and mirror, and remove them afterwards."""
+        """Create the device, port and mirror, and remove them when the block ends."""
         is_missing = netdev.read_link(self.device) is None
         if is_missing and self._get("Port", self.device, MARK):
             # Remove the mirror that a killed earlier run has left.

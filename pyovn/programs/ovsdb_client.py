@@ -41,7 +41,7 @@ RETRY_S = 0.5
 
 
 class _Unreachable(CommandError):
-    """No server answers at a remote, though one might later."""
+    """No server answers at the remote. `ovsdb-client wait` retries after this error."""
 
 
 def main() -> NoReturn:
@@ -95,7 +95,7 @@ def _carry_out(name: str, remote: str, options: Options, daemon: Daemon) -> None
     client = _connect(remote, options)
 
     def stay(notify: OnNotification, asked: Asked) -> None:
-        # The usual end of holding a lock is that the server exits.
+        # A held lock normally ends when the server exits, so a lost connection is not an error here.
         with contextlib.suppress(ConnectError) if name in ("lock", "steal") else contextlib.nullcontext():
             follow(client, NAME, notify, asked)
 
@@ -110,7 +110,7 @@ def _carry_out(name: str, remote: str, options: Options, daemon: Daemon) -> None
 
 
 def _write(text: str) -> None:
-    """Print in UTF-8 whatever the locale is: a backup has checksums of its bytes."""
+    """Write UTF-8 regardless of the locale, because a backup contains checksums of its bytes."""
     data = memoryview(text.encode(errors="surrogateescape"))
     try:
         while data:

@@ -31,7 +31,7 @@ def main() -> None:
 def setup(process: Process, memory: Memory) -> None:
     """Set the daemon up, and run the command of `--run`."""
     if "run" not in process.options:
-        # Log this before detaching, while there is a console.
+        # Log the version only once the loop runs, so that a detaching daemon does not print it on the console.
         process.loop.post(lambda: log.info(version_text(process.name).splitlines()[0]))
     ovsdb_server.setup(process, memory)
     if "run" in process.options:

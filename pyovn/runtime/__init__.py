@@ -1,4 +1,4 @@
-"""Wrappers of the operating system. They know no daemon, and no machine imports them.
+"""Wrappers of the operating system. They depend on no daemon, and no state machine imports them.
 
     io/        the event loop, streams with and without TLS, the files of databases; recording and replaying all that a process receives
     linux/     netlink, network devices, routes, UDP sockets and bpf(2)

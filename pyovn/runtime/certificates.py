@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 
 
 class Certificate(NamedTuple):
-    """A certificate; times are Unix times."""
+    """The name, serial number and validity period (in Unix time) of a certificate."""
 
     name: str
     """The common name, without the id that ovs-pki adds."""
@@ -32,7 +32,7 @@ def certificate_of(fields: Mapping[str, Any]) -> Certificate:
 
 def read_certificate(file: str | Path) -> Certificate:
     """The first certificate of a PEM file; `OSError` if there is none."""
-    # The standard library's only reader of certificate files. Daemons cannot wait for `openssl`.
+    # This private function is the standard library's only reader of certificate files, and running `openssl` would block a daemon.
     module: Any = ssl
     try:
         return certificate_of(module._ssl._test_decode_cert(str(file)))
@@ -41,19 +41,19 @@ def read_certificate(file: str | Path) -> Certificate:
 
 
 class Revocation(NamedTuple):
-    """A line of the list."""
+    """An entry of the revocation list: certificates whose validity began up to `until` are revoked, except the serial numbers in `kept`."""
 
     until: int
     kept: tuple[str, ...] = ()
 
 
 def revocation_file(ca_cert: str | Path) -> str:
-    """The list that belongs to a CA's certificate."""
+    """The path of the revocation list that belongs to a CA's certificate."""
     return f"{ca_cert}.revoked"
 
 
 def read_revocations(file: str) -> dict[str, Revocation]:
-    """The lines of a list by name; none if the file does not exist. `ValueError` for a malformed line."""
+    """The entries of a revocation list by name; empty if the file does not exist. Raises `ValueError` for a malformed line."""
     try:
         lines = [line.split() for line in Path(file).read_text().splitlines()]
     except FileNotFoundError:
@@ -65,7 +65,6 @@ def read_revocations(file: str) -> dict[str, Revocation]:
 
 
 def format_revocations(revocations: Mapping[str, Revocation]) -> str:
-    """The text of a list."""
     return "".join(" ".join((name, str(until), *kept)) + "\n" for name, (until, kept) in sorted(revocations.items()))
 
 

@@ -7,7 +7,7 @@ from pathlib import Path
 
 PACKAGE = Path(__file__).resolve().parents[1]
 RECORD = "commit.txt"
-"""Written by `git archive` and by setup.py; a checkout has a placeholder there."""
+"""The file with the commit id. `git archive` and setup.py fill it in; in a checkout it holds a placeholder."""
 
 
 def commit(package: Path = PACKAGE) -> str:
@@ -27,5 +27,5 @@ def commit(package: Path = PACKAGE) -> str:
 def record_commit(folder: str) -> None:
     """Write the commit, for `pyovn --version`, into the copy of the package in a build directory."""
     record = Path(folder, "pyovn", RECORD)
-    record.unlink(missing_ok=True)  # It may be a link to the source.
+    record.unlink(missing_ok=True)  # Remove it first, because it may be a link to the source file.
     record.write_text(f"{commit()}\n")

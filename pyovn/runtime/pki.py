@@ -1,4 +1,4 @@
-"""Certificate authorities for switches and controllers, with the files of the reference's ovs-pki; `openssl` makes the keys."""
+"""Certificate authorities for switches and controllers, in the file layout of upstream's ovs-pki. `openssl` does the cryptography."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ BITS = 2048
 UNIT = "Open vSwitch certifier"
 
 MAX_NAME = 64
-"""The length of a common name (RFC 5280, appendix A.1)."""
+"""The maximum length of a common name (RFC 5280, appendix A.1)."""
 
 REQUEST = """\
 [req]
@@ -67,7 +67,7 @@ commonName = supplied
 [usr_cert]
 basicConstraints = CA:false
 """
-"""An authority's `ca.cnf`, with which the reference's ovs-pki signs."""
+"""A CA's `ca.cnf`. pyovn does not use it, but upstream's ovs-pki needs it to sign with this CA."""
 
 
 class PkiError(Exception):
@@ -93,7 +93,7 @@ def _configuration(folder: str, unit: str, name: str, dns: str) -> str:
 
 
 def _quoted(text: str) -> str:
-    """A value in openssl's configuration that stands for itself."""
+    """Quote a value so that openssl's configuration parser takes it literally."""
     return '"' + text.replace("\\", "\\\\").replace('"', '\\"') + '"'
 
 
@@ -106,7 +106,7 @@ def _subject_of(name: str) -> str:
 
 
 def _free(*files: Path, force: bool) -> None:
-    """Refuse to overwrite files."""
+    """Raise if any of these files exists, unless `force` is set."""
     for file in files:
         if file.exists() and not force:
             raise PkiError(f"{file} already exists and --force not supplied")
@@ -132,7 +132,7 @@ def make_authorities(pki: Path, bits: int, *, force: bool) -> None:
 
 
 def make_authority(pki: Path, kind: str, bits: int) -> None:
-    """Make the authority for switches or controllers. Its certificate is written last."""
+    """Create the CA for switches or controllers. Its certificate is written last, so its presence means that the CA is complete."""
     authority = AUTHORITIES[kind]
     private = pki / authority / "private"
     private.mkdir(parents=True, exist_ok=True)
@@ -152,7 +152,9 @@ def make_authority(pki: Path, kind: str, bits: int) -> None:
 
 
 def request(name: str, bits: int, *, force: bool, is_unique: bool) -> None:
-    """Make a private key and a request for a certificate. Its name gets an id, unless it `is_unique` or leaves no room for one."""
+    """Create a private key and a certificate request. A random id is appended to the common name, unless `is_unique` or the name is too
+    long.
+    """
     key, wanted = Path(f"{name}-privkey.pem"), Path(f"{name}-req.pem")
     _free(key, wanted, force=force)
     subject = _subject_of(name)
@@ -163,7 +165,7 @@ def request(name: str, bits: int, *, force: bool, is_unique: bool) -> None:
 
 
 def request_for(key: Path, subject: str, common: str = "") -> str:
-    """The text of a request for an existing key."""
+    """The PEM text of a certificate request for an existing key."""
     with TemporaryDirectory() as folder:
         configuration = _configuration(folder, UNIT, common or subject, subject)
         return openssl("req", "-new", "-config", configuration, "-reqexts", "request", "-key", str(key))
@@ -180,7 +182,7 @@ def authority_of(pki: Path, kind: str) -> Path:
 
 
 def sign(name: str, pki: Path, kind: str, *, force: bool) -> None:
-    """Sign a request."""
+    """Sign NAME-req.pem with the CA of this kind, and write NAME-cert.pem."""
     authority = authority_of(pki, kind)
     wanted, certificate = Path(f"{name}-req.pem"), Path(f"{name}-cert.pem")
     if not wanted.exists():
@@ -190,7 +192,7 @@ def sign(name: str, pki: Path, kind: str, *, force: bool) -> None:
 
 
 def _fresh() -> tuple[str, ...]:
-    """The options of `openssl x509` for a certificate that begins now."""
+    """The options of `openssl x509` for a new serial number and a validity period that begins now."""
     return "-set_serial", f"0x{uuid.uuid4().hex}", "-sha512", "-days", DAYS
 
 
@@ -214,14 +216,14 @@ def _sign_request(wanted: str, dns: str, authority: Path) -> tuple[str, Certific
 
 
 def requested_name(wanted: str) -> str:
-    """The host that the text of a request is for; empty if its subject has any other form than that of `request_for`."""
+    """The host name in a PEM certificate request; empty unless its subject has exactly the form that `request_for` produces."""
     subject = openssl("req", "-noout", "-subject", "-nameopt", "RFC2253", text=wanted).strip()
     found = re.fullmatch(rf"subject=CN=([\w.-]+),OU={UNIT},O=Open vSwitch", subject)
     return found[1] if found else ""
 
 
 def certify(wanted: str, host: str, pki: Path) -> tuple[str, Certificate]:
-    """A switch's certificate for the text of a request, which must be for this name and no other. Its extensions are not taken."""
+    """Sign a host's PEM request with the switch CA. The request must be for exactly `host`; its extensions are not copied."""
     if not host or requested_name(wanted) != host:
         raise PkiError(f"the request is not for {host}")
     return _sign_request(wanted, host, authority_of(pki, "switch"))
@@ -240,7 +242,7 @@ def renewed_authority(pki: Path, kind: str) -> str:
 
 
 def write(file: Path, text: str, *, is_private: bool) -> None:
-    """Replace a file at once, and durably. Only its owner can read a private one, also while it is written."""
+    """Replace a file atomically and durably. A private file is readable only by its owner, even while it is being written."""
     with NamedTemporaryFile("w", encoding="utf-8", dir=file.parent, prefix=".", delete=False) as new:
         new.write(text)
         new.flush()

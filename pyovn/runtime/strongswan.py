@@ -1,4 +1,4 @@
-"""strongSwan by its command line swanctl, and the kernel's IPsec state by `ip xfrm`. The IKE daemon runs as a service of its own."""
+"""Controls strongSwan with swanctl, and reads the kernel's IPsec state with `ip xfrm`. The IKE daemon runs as a separate service."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ class StrongSwan:
         self._prefix, self._timeout_s = prefix, timeout_s
 
     def write(self, files: Mapping[str, str]) -> None:
-        """Replace our files, which only their owner can read."""
+        """Write these files (by relative path), readable only by their owner, and delete the other files that have the prefix."""
         try:
             for name, text in files.items():
                 path = self._folder / name
@@ -46,7 +46,7 @@ class StrongSwan:
             self._swanctl("--terminate", "--ike", name, "--force")
 
     def loaded(self) -> set[str]:
-        """The connections that the daemon knows."""
+        """The names of the connections with the prefix that the IKE daemon has loaded."""
         return set(re.findall(rf"^({self._prefix}\w+):", self._swanctl("--list-conns"), re.MULTILINE))
 
     def active(self) -> dict[str, list[str]]:

@@ -1,6 +1,6 @@
-"""Command lists whose outputs must be the reference's: read them, run them on a reference beside, record what it answered.
+"""Lists of commands whose output must match upstream's: runs them with pyovn's or upstream's programs, and records upstream's output.
 
-`PYOVN_REFERENCE=DIR python -m tests.cli.agreement` records anew.
+`PYOVN_REFERENCE=DIR python -m tests.cli.agreement` updates the recordings.
 """
 
 from __future__ import annotations
@@ -24,23 +24,23 @@ SCHEMAS = {
     "ic_sb.db": "ovn/ovn-ic-sb.ovsschema", "vs.db": "openvswitch/vswitch.ovsschema", "vtep.db": "openvswitch/vtep.ovsschema",
 }  # fmt: skip
 HOST_PROGRAMS = ("ovs-vsctl", "vtep-ctl")
-"""Programs whose remote no variable of the environment names."""
+"""Programs that need --db, because no environment variable sets their database."""
 
 Run = Callable[[str, list[str]], Result]
 
 
 def commands(path: Path) -> list[str]:
-    """The command lines of a list."""
+    """The command lines in a list file, without comments and empty lines."""
     return [line for line in path.read_text().splitlines() if line and not line.startswith("#")]
 
 
 def normal(text: str) -> str:
-    """A text without what differs from run to run: uuids, times, the order of rows."""
+    """Normalize the parts of an output that differ between runs: uuids, time stamps and the order of lines."""
     return "\n".join(sorted(UUID.sub("UUID", STAMP.sub("TIME", text)).splitlines()))
 
 
 def play(lines: list[str], run: Run) -> Iterator[tuple[str, Result]]:
-    """Run a list. `name:= command` keeps the output, `$name` stands for it."""
+    """Run command lines and yield their normalized results. `name:= command` saves the output, and `$name` substitutes it later."""
     kept: dict[str, str] = {}
     for line in lines:
         words = [re.sub(r"\$(\w+)", lambda found: kept.get(found[1], ""), word) for word in shlex.split(line)]
@@ -52,24 +52,24 @@ def play(lines: list[str], run: Run) -> Iterator[tuple[str, Result]]:
 
 
 def ours(lines: list[str]) -> list[tuple[str, Result]]:
-    """What our programs answer."""
+    """The results of these command lines with pyovn's programs."""
     bench = Bench()
     return list(play(lines, lambda program, words: bench.run(program, *front(program), *words)))
 
 
 def front(program: str) -> list[str]:
-    """Options that every command line of a program gets: there is no switch that could follow."""
+    """Options for every command line of a program. ovs-vsctl needs --no-wait, because no ovs-vswitchd runs."""
     return ["--no-wait"] if program == "ovs-vsctl" else []
 
 
 def found(folder: Path, name: str) -> Path:
-    """A file of the reference, wherever in its folder it is."""
+    """Find a program or schema in upstream's installation directory."""
     return next(folder / place / name for place in ("bin", "sbin", "share", ".") if (folder / place / name).exists())
 
 
 @contextmanager
 def server(folder: Path, work: Path) -> Iterator[Run]:
-    """The reference's programs on its own server with empty databases."""
+    """Start upstream's ovsdb-server with empty databases; yields a function that runs upstream's programs against it."""
     for file, schema in SCHEMAS.items():
         subprocess.run([found(folder, "ovsdb-tool"), "create", work / file, found(folder, schema)], check=True)
     sock = f"unix:{work}/sock"
@@ -91,13 +91,13 @@ def server(folder: Path, work: Path) -> Iterator[Run]:
 
 
 def reference(folder: Path, lines: list[str]) -> list[tuple[str, Result]]:
-    """What the reference answers."""
+    """The results of these command lines with upstream's programs."""
     with tempfile.TemporaryDirectory() as work, server(folder, Path(work)) as run:
         return list(play(lines, run))
 
 
 def write(path: Path, answers: list[tuple[str, Result]]) -> None:
-    """Record answers."""
+    """Write results to a recording file."""
     pieces = []
     for line, result in answers:
         pieces.append(f"$ {line}\n= {result.status}\n")
@@ -106,7 +106,7 @@ def write(path: Path, answers: list[tuple[str, Result]]) -> None:
 
 
 def read(path: Path) -> list[tuple[str, Result]]:
-    """Recorded answers."""
+    """Read the results from a recording file."""
     answers: list[tuple[str, Result]] = []
     for block in ("\n" + path.read_text()).split("\n$ ")[1:]:
         line, *rest = block.splitlines()

@@ -1,4 +1,4 @@
-"""A database server beside the command lines under test, in the same process; no sockets, no clock."""
+"""In-process databases for testing command lines, without sockets or a clock."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ PROGRAMS = {
 
 
 class Result(NamedTuple):
-    """What a command line did."""
+    """The exit status and output of a command line."""
 
     status: int
     out: str
@@ -35,14 +35,13 @@ class Result(NamedTuple):
 
 
 class Direct:
-    """A client straight on databases."""
+    """A `Client` that runs transactions directly on in-process databases, and records the methods called."""
 
     def __init__(self, databases: Mapping[str, Database]) -> None:
         self.databases = databases
         self.calls: list[str] = []
 
     def call(self, method: str, params: list[Any], /) -> Any:
-        """Answer a request."""
         self.calls.append(method)
         database = self.databases[params[0]]
         if method == "get_schema":
@@ -55,8 +54,8 @@ class Direct:
         return result
 
     def wait(self, seconds: float | None, /) -> None:
-        """Nothing ever happens unasked here."""
-        raise AssertionError("a command waits for what cannot come")
+        """Fail the test: these databases send no notifications, so a command that waits would hang."""
+        raise AssertionError("a command waits for a notification, but these databases send none")
 
     def close(self) -> None:
         """Nothing to close."""
@@ -76,11 +75,10 @@ class Bench:
         self.client = Direct({database.schema.name: database for database in made})
 
     def connect(self, target: Target) -> Client:
-        """What a program asks for."""
+        """The `Connect` function for the programs: every target gets the same client."""
         return self.client
 
     def run(self, program: str, *words: str, env: Mapping[str, str] | None = None) -> Result:
-        """Run a command line."""
         out, err = StringIO(), StringIO()
         described = import_module(PROGRAMS[program]).PROGRAM
         status = run(described, list(words), env or {}, out=out, err=err, connect=self.connect, open_switch=open_switch)

@@ -1,6 +1,6 @@
-"""Random command lines, right and wrong, on the databases that earlier ones made; ours must answer what the reference answers.
+"""Differential test: random valid and invalid command lines run in sequence, and pyovn's results must equal upstream's.
 
-`PYOVN_REFERENCE=DIR python -m tests.cli.random_lines SEED [COUNT]` prints where they differ.
+`PYOVN_REFERENCE=DIR python -m tests.cli.random_lines SEED COUNT` prints the differences.
 """
 
 from __future__ import annotations
@@ -28,10 +28,10 @@ SCHEMAS = {
 }  # fmt: skip
 WEIGHTS = {"ovn-nbctl": 60, "ovn-sbctl": 12, "ovn-ic-nbctl": 8, "ovn-ic-sbctl": 6, "ovs-vsctl": 18, "vtep-ctl": 10}
 BATCH = 120
-"""So many lines run on the same databases."""
+"""The number of command lines that run before the databases are reset."""
 
 LEFT_OUT = frozenset(("problems", "wait-until", "emer-reset", "init", "sync"))
-"""Commands that only we have, that wait, or whose answer depends on more than the databases."""
+"""Commands that are not generated: upstream lacks them, they wait, or their result depends on more than the databases."""
 
 NUMBERS = ("0", "1", "7", "100", "1000", "4095", "4096", "32767", "32768", "65535", "65536", "-1", "x", "1.5", "")
 ADDRESSES = (
@@ -103,11 +103,11 @@ ROWS = (
     ("ovs-vsctl", "add-br br0 -- add-br br1 br0 100 -- add-port br0 e0 -- add-bond br0 b0 e1 e2 -- set-controller br0 tcp:1.2.3.4"),
     ("vtep-ctl", "add-ps ps0 -- add-port ps0 p0 -- add-ls sw0 -- add-lr r0 -- bind-ls ps0 p0 100 sw0"),
 )
-"""What the databases hold at first."""
+"""The commands that populate the databases before each batch."""
 
 
 class Author:
-    """Writes command lines from a seed."""
+    """Generates random command lines from a seed."""
 
     def __init__(self, seed: int) -> None:
         self.draw = random.Random(seed)
@@ -119,11 +119,11 @@ class Author:
         self.schemas = {name: schema_of(module).to_json()["tables"] for name, module in SCHEMAS.items()}
 
     def chance(self, probability: float) -> bool:
-        """Whether it comes so."""
+        """True with this probability."""
         return self.draw.random() < probability
 
     def line(self) -> tuple[str, list[str]]:
-        """A program and its words."""
+        """A random program name and its arguments."""
         program = self.draw.choices(list(WEIGHTS), list(WEIGHTS.values()))[0]
         words: list[str] = []
         while self.chance(0.15):
@@ -150,7 +150,7 @@ class Author:
         return [*self.options(command), name, *given]
 
     def options(self, command: Command) -> list[str]:
-        """Options of a command, sometimes those of another."""
+        """A random subset of a command's options, sometimes with an invalid one."""
         found = []
         for name, form in command.options.items():
             if self.chance(0.25):
@@ -167,7 +167,7 @@ class Author:
         return self.draw.choice(POOLS.get(part, ("x", "1", "")))
 
     def database_arguments(self, program: str, command: Command) -> list[str]:
-        """TABLE, perhaps RECORD, and columns of it."""
+        """Random arguments for a generic database command: TABLE, perhaps RECORD, and columns."""
         table = self.draw.choice(list(self.schemas[program]))
         given = [self.misspelt(table)]
         if "RECORD" in command.usage:
@@ -186,7 +186,7 @@ class Author:
         return given
 
     def misspelt(self, name: str) -> str:
-        """A name, or something like it."""
+        """A table or column name, often abbreviated, in another case, or invalid."""
         forms = (name, name, name, name, name.lower(), name.replace("_", "-"), name[:4], name[:1], name + "x", "")
         return self.draw.choice(forms)
 
@@ -204,11 +204,11 @@ class Author:
         return word if form == "COLUMN" else f"{word}{self.operator()}{self.value(columns[column]['type'])}"
 
     def operator(self) -> str:
-        """= mostly."""
+        """Usually `=`, and otherwise another operator, which may be invalid."""
         return "=" if self.chance(0.85) else self.draw.choice(("!=", "<", ">=", "{<=}", "{in}", "==", ""))
 
     def value(self, kind: Any) -> str:
-        """A value of a type, or of another."""
+        """A random value for a column of this type, which may be invalid."""
         key = kind["key"] if isinstance(kind, dict) else kind
         base = key["type"] if isinstance(key, dict) else key
         atoms = {
@@ -225,19 +225,21 @@ class Author:
 
 
 LIBRARY_LOG = re.compile(r"^.*\|socket_util\|ERR\|.*\n", re.MULTILINE)
-"""What the reference's parser of addresses says in the log; we do not."""
+"""The log lines of upstream's address parser, which pyovn does not print."""
 SHORT_UUID = re.compile(r"(?<=uuid=)0x[0-9a-f]{8}")
 
 
 def flat(result: Result) -> Result:
-    """A result without what differs from run to run; the lines within a line of --oneline in order."""
+    """Normalize a result for comparison, including the order of the escaped lines within --oneline output."""
     result = result._replace(err=LIBRARY_LOG.sub("", result.err), out=SHORT_UUID.sub("UUID", result.out))
     out = "\n".join("\\n".join(sorted(line.split("\\n"))) for line in normal(result.out).splitlines())
     return Result(result.status, normal(out), normal(result.err))
 
 
 def differences(folder: Path, seed: int, count: int) -> Iterator[tuple[str, Result, Result]]:
-    """Lines that the reference in `folder` answers otherwise than ours: the line, the reference's answer, ours."""
+    """Yield (command line, upstream's result, pyovn's result) for each random line on which they differ; `folder` has
+    upstream's programs.
+    """
     author = Author(seed)
     for first in range(0, count, BATCH):
         lines = [(program, line.split()) for program, line in ROWS] + [author.line() for _ in range(min(BATCH, count - first))]
@@ -245,7 +247,7 @@ def differences(folder: Path, seed: int, count: int) -> Iterator[tuple[str, Resu
 
 
 def differences_in(folder: Path, lines: list[tuple[str, list[str]]]) -> Iterator[tuple[str, Result, Result]]:
-    """Those of lines that are run one after the other on the same databases."""
+    """Run `lines` in order on fresh databases with both implementations, and yield the differences."""
     bench = Bench()
     with tempfile.TemporaryDirectory() as work, server(folder, Path(work)) as run:
         for program, words in lines:

@@ -1,4 +1,4 @@
-"""Every command list gets from our programs what the reference answered: outputs, error lines, exit statuses."""
+"""pyovn's ctl programs give upstream's recorded output, errors and exit status for every list of commands."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`ovs-appctl` and `ovn-appctl`: how a daemon is found, what is said when it is not."""
+"""`ovs-appctl` and `ovn-appctl`: finding the target daemon, error messages and output formats."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.runtime.processes import Place
 
 @pytest.fixture(scope="module")
 def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Place]:
-    """A folder with a daemon."""
+    """A run directory with a running ovsdb-server and a stale pid file."""
     made = Place(tmp_path_factory.mktemp("appctl"))
     made.start("ovsdb-server", "--no-dbs")
     (made.folder / "dead.pid").write_text("1\n")

@@ -1,4 +1,4 @@
-"""`ovn-central` as a process: to its clients it is two database servers and a compiler."""
+"""`ovn-central` as a process: its clients see two database servers and ovn-northd."""
 
 from __future__ import annotations
 
@@ -24,12 +24,11 @@ def place(tmp_path: Path) -> Iterator[Place]:
 
 
 def start(place: Place) -> None:
-    """Start the daemon on the files of the folder."""
     assert place.start("ovn-central").returncode == 0
 
 
 def flows(place: Place) -> int:
-    """How many logical flows the southbound has."""
+    """The number of logical flows in the southbound database."""
     return len(place.run("ovn-sbctl", "--bare", "--columns=_uuid", "list", "Logical_Flow").stdout.split())
 
 

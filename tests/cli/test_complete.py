@@ -1,4 +1,4 @@
-"""Tab completion: what can follow on a command line, and bash asking for it."""
+"""Tab completion: the candidates for a command line, and the integration with bash."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def bench() -> Bench:
 
 
 def asked(bench: Bench, line: str) -> tuple[int, list[str]]:
-    """What bash is answered for a line."""
+    """The exit status and candidates that completion returns for a line."""
     out = io.StringIO()
     program = import_module(PROGRAMS[line.split()[0]]).PROGRAM
     return run(program, [line, BREAKS], {}, out=out, connect=bench.connect), out.getvalue().splitlines()

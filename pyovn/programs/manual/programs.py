@@ -119,7 +119,7 @@ def pages() -> Iterator[Page]:
 
 
 def _opening(synopsis: str, text: str) -> list[Part]:
-    """The first sections of a program's page."""
+    """The SYNOPSIS and DESCRIPTION sections of a program's page."""
     return [Heading("SYNOPSIS"), Example(synopsis), Heading("DESCRIPTION"), Paragraph(text)]
 
 

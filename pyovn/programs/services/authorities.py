@@ -24,18 +24,18 @@ from pyovn.runtime.certificates import (
 )
 
 HOSTS, CENTRAL = "switch", "controller"
-"""The kinds of CA, as ovs-pki names them."""
+"""The kinds of CA as ovs-pki names them: "switch" signs the hosts' certificates, and "controller" the central node's."""
 
 
 @dataclass(frozen=True, slots=True)
 class Authorities:
-    """A directory that `ovs-pki init` could have made. Callers that change it hold `locked`."""
+    """A directory with both CAs, in the layout of `ovs-pki init`. Callers that change it must hold `locked`."""
 
     folder: Path
 
     @classmethod
     def of(cls, folders: Folders) -> Authorities:
-        """The CAs of invitations."""
+        """The CAs that `ovn-ctl invite` uses, in OVN's configuration directory."""
         return cls(Path(folders.settings, "pki").absolute())
 
     def ca_cert(self, kind: str) -> Path:
@@ -48,24 +48,24 @@ class Authorities:
         return self.ca_cert(HOSTS).with_name("private").exists()
 
     def need_keys(self) -> None:
-        """Refuse a machine without the CAs."""
+        """Raise `ServiceError` unless this machine has the CAs' private keys."""
         if not self.can_sign:
             raise ServiceError(f"{self.folder} has no CAs; run this on the central node that has invited the hosts")
 
     @property
     def revocation_file(self) -> str:
-        """The list of revoked certificates."""
+        """The path of the list of revoked certificates."""
         return revocation_file(self.ca_cert(HOSTS))
 
     def revocations(self) -> dict[str, Revocation]:
-        """The entries of the revocation list."""
+        """The entries of the revocation list, by host name."""
         try:
             return read_revocations(self.revocation_file)
         except ValueError as error:
             raise ServiceError(str(error)) from None
 
     def issued(self) -> list[Certificate]:
-        """The hosts' certificates, oldest first. Releases before 26.3.6 kept no record."""
+        """The certificates issued to hosts, sorted by expiry. Those issued by releases before 26.3.6 were not recorded, and are missing."""
         found = []
         for file in self.ca_cert(HOSTS).with_name("newcerts").glob("*.pem"):
             with suppress(OSError):
@@ -100,12 +100,12 @@ class Authorities:
 
     @contextmanager
     def locked(self) -> Iterator[None]:
-        """Exclude other commands, and the threads of the invitation server."""
+        """Hold a file lock that excludes other commands and the invitation server's threads."""
         lock = os.open(self.folder.parent, os.O_RDONLY)
         try:
             fcntl.flock(lock, fcntl.LOCK_EX)
             yield
         finally:
-            # A forked server may still share the lock, so closing the file would not end it.
+            # Unlock explicitly: a forked server may share the descriptor, so closing it would not release the lock.
             fcntl.flock(lock, fcntl.LOCK_UN)
             os.close(lock)

@@ -37,7 +37,7 @@ def start(daemon: Daemon, settings: Settings, place: Folders) -> None:
 
 
 def stop(daemon: Daemon, settings: Settings, *words: str, is_hung: bool = False) -> None:
-    """Stop a daemon by its exit command with these words, and its unit if it runs in one."""
+    """Stop a daemon, with `words` as arguments of its `exit` command. If it runs in a systemd unit, stop the unit too."""
     unit = systemd.supervising_unit(daemon, settings)
     service.stop(daemon, say, *words, is_hung=is_hung)
     if unit:

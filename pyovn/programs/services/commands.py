@@ -27,7 +27,9 @@ def warn(text: str) -> None:
 
 
 def _print(text: str, stream: TextIO) -> None:
-    """A stream that fails is discarded, so that a closed terminal or pipe does not leave a command half done."""
+    """Print a line. If that fails, redirect the stream to /dev/null, so that a closed terminal or pipe does not leave a command
+    half done.
+    """
     try:
         print(text, file=stream, flush=True)
     except OSError:
@@ -36,7 +38,7 @@ def _print(text: str, stream: TextIO) -> None:
 
 
 def program(name: str) -> str:
-    """The file of a program: beside this one's Python if this package is installed there, otherwise by PATH."""
+    """The path of a program: in the directory of this Python if pyovn is installed there, and otherwise from PATH."""
     folder = os.path.dirname(sys.executable)
     is_ours = os.path.exists(f"{folder}/ovn-central") and os.path.exists(f"{folder}/{name}")
     return f"{folder}/{name}" if is_ours and "/" not in name else shutil.which(name) or name

@@ -1,4 +1,4 @@
-"""Prepares the file of a database server: creates it, converts it to the current schema, or makes it a cluster's."""
+"""Prepares the file of a database server: creates it, converts it to the current schema, or converts it to a clustered database."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ CLUSTER_S = 30.0
 
 
 def prepare_file(file: File, say: Callable[[str], object]) -> None:
-    """Make a file ready for its server. The old file is kept beside a changed one."""
+    """Create or convert a file so that its server can start. Before a conversion, a copy of the old file is kept beside it."""
     make_folders(os.path.dirname(file.path))
     if not os.path.exists(file.path):
         say(f"Creating {file.path}.")
@@ -41,7 +41,9 @@ def need_folder(path: str) -> None:
 
 
 def check_file(file: File, server: str) -> None:
-    """Refuse a file or schema with which a server would not start. A running `server` may have the only complete copy of the rows."""
+    """Raise if a server would not start with this file or schema. Call it before stopping `server`, which may hold the only intact copy of
+    the rows.
+    """
     need_folder(file.path)
     if not file.cluster:
         _refuse_clustered(file)
@@ -56,13 +58,13 @@ def check_file(file: File, server: str) -> None:
 
 
 def _refuse_clustered(file: File) -> None:
-    """pyovn's own server cannot open the file of a cluster member."""
+    """Raise if the file belongs to a cluster member, because pyovn's own server cannot open it."""
     if _is_clustered(file.path):
         raise ServiceError(f"{file.path} belongs to a cluster; give ovn-ctl this member's options, such as --db-...-cluster-local-addr")
 
 
 def _check_schema(file: File) -> None:
-    """A conversion to the schema of another database would drop all rows."""
+    """Raise if the file and the schema are of different databases, because a conversion would drop all rows."""
     wanted, name = run("ovsdb-tool", "schema-name", file.schema).strip(), run("ovsdb-tool", "db-name", file.path).strip()
     if name != wanted:
         raise ServiceError(f"{file.path} holds the database {name}, but {file.schema} is the schema of {wanted}")
@@ -89,7 +91,7 @@ def check_backup(file: File, backup: str) -> None:
 
 
 def replace_file(file: File, backup: str, say: Callable[[str], object]) -> None:
-    """Put a copy of a backup in the place of a database's file. The old file is kept beside it."""
+    """Replace a database's file with a copy of a backup. The old file is kept beside it."""
     path = os.path.realpath(file.path)
     make_folders(os.path.dirname(path))
     copy = shutil.copyfile(backup, _unused(f"{path}.restoring"))
@@ -102,7 +104,7 @@ def replace_file(file: File, backup: str, say: Callable[[str], object]) -> None:
 
 
 def _is_clustered(path: str) -> bool:
-    """False for a file that cannot be read, which a later step reports."""
+    """Whether the file belongs to a cluster member. An unreadable file counts as standalone; a later step reports the error."""
     try:
         with open(path, "rb") as stream:
             return stream.read(len(CLUSTER_HEADER)) == CLUSTER_HEADER
@@ -129,12 +131,12 @@ def _numbers(version: str) -> list[int]:
 
 
 def _unused(path: str) -> str:
-    """This name, or the first with a number after it that no file has: a backup never replaces another."""
+    """`path` if no such file exists, or else `path.N` with the first free number, so that no backup is overwritten."""
     return next(name for name in chain([path], (f"{path}.{number}" for number in count(1))) if not os.path.exists(name))
 
 
 def _make_clustered(file: File, say: Callable[[str], object]) -> None:
-    """Replace a standalone file: the first member of a cluster begins with its rows, and one that joins gets the cluster's."""
+    """Convert a standalone file to a clustered one. A cluster's first member keeps its rows; a joining member gets the cluster's."""
     backup, made = _unused(f"{file.path}.standalone"), _unused(f"{file.path}.clustered")
     names = {file.path: made, file.schema: file.path}
     rows = "its rows" if file.schema in file.cluster else "the cluster's rows"
@@ -154,7 +156,7 @@ def upgrade_cluster(file: File, say: Callable[[str], object]) -> None:
     def is_earlier() -> bool:
         return _numbers(client("get-schema-version", name)) < _numbers(new)
 
-    # A member that knows the schema to be current need not wait for the others.
+    # If the local copy already has the current schema, there is no need to wait for the cluster.
     with contextlib.suppress(ServiceError):
         if not is_earlier():
             return

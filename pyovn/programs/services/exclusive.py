@@ -61,7 +61,7 @@ def _try_lock(lock: int) -> bool:
 
 @contextmanager
 def uninterrupted() -> Iterator[None]:
-    """Ignore a hangup and Ctrl-C, also in child processes. The operator's own connection may depend on the stopped daemon."""
+    """Ignore SIGHUP and Ctrl-C, also in child processes. The operator's own connection may drop while the daemon is stopped."""
     before = {number: signal.signal(number, signal.SIG_IGN) for number in TERMINAL_SIGNALS}
     try:
         yield

@@ -12,7 +12,9 @@ MAX_PORT = 65535
 
 
 def enable_protocol(protocol: str, source_port: str, destination_port: str) -> str:
-    """Accept such packets, unless a rule already covers them; returns a message. A host without iptables needs no rule."""
+    """Add an iptables rule that accepts the protocol and ports, unless one exists; returns a message. A host without iptables needs no
+    rule.
+    """
     number = _number(protocol)
     if number is None:
         raise ServiceError(f"unknown protocol {protocol}")
@@ -34,7 +36,7 @@ def enable_protocol(protocol: str, source_port: str, destination_port: str) -> s
 
 
 def _number(protocol: str) -> int | None:
-    """Containers often lack /etc/protocols, so the names that Python has come first."""
+    """The number of an IP protocol, or None. Python's constants are tried first, because containers often lack /etc/protocols."""
     try:
         return (
             int(protocol) if protocol.isdecimal() else getattr(socket, f"IPPROTO_{protocol.upper()}", 0) or socket.getprotobyname(protocol)

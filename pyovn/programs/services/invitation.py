@@ -1,7 +1,7 @@
 """Invitations: the token that `ovn-ctl invite` prints, and the two messages by which a host exchanges it for a certificate.
 
-The host connects by TLS, and checks the central node's certificate against the token's fingerprint before it says anything. Then it sends
-the token's secret with a request for a certificate, and gets a `Welcome` or a `Refusal`. Each message is a JSON array on a line.
+The host connects by TLS, and checks the central node's certificate against the token's fingerprint before it sends anything. Then it
+sends the token's secret with a certificate request, and gets a `Welcome` or a `Refusal`. Each message is a JSON array on one line.
 
 To renew its certificate, a host sends an empty secret. Both ends then verify each other's certificates by their CAs.
 """
@@ -23,7 +23,7 @@ from pyovn.programs.services.commands import ServiceError
 PORT = 6649
 TIMEOUT_S = 30.0
 MAX_MESSAGE, MAX_TOKEN = 1 << 16, 1024
-"""Longer input is refused unparsed."""
+"""The maximum lengths of a message and of a token. Longer input is rejected without parsing it."""
 HOST_NAME = re.compile(r"\A[A-Za-z0-9][A-Za-z0-9_.-]{0,63}\Z")
 
 _PREFIX = "ovn1."
@@ -60,18 +60,18 @@ class Welcome(NamedTuple):
 
 
 class Refusal(NamedTuple):
-    """Why a host gets no certificate."""
+    """The reply that denies a host its certificate, with the reason."""
 
     reason: str
 
 
 def encode(message: tuple[object, ...]) -> bytes:
-    """A message as JSON. The launcher of ovn-ctl has only the standard library."""
+    """Encode a message as JSON. This does not use msgspec, because ovn-ctl starts with only the standard library."""
     return json.dumps(message, separators=(",", ":")).encode()
 
 
 def decode(data: bytes, kind: type[T]) -> T | None:
-    """A message of this kind; None for anything else."""
+    """Decode a message of type `kind`; None if the data is anything else."""
     with suppress(ValueError, RecursionError):
         values = json.loads(data) if len(data) <= MAX_MESSAGE else None
         if isinstance(values, list) and [*map(type, values)] == [*get_type_hints(kind).values()]:
@@ -80,12 +80,12 @@ def decode(data: bytes, kind: type[T]) -> T | None:
 
 
 def format_token(token: Token) -> str:
-    """A token as one word without a colon, which every remote has."""
+    """Encode a token as one word. It has no colon, which lets `ovn-ctl join` tell it from a remote."""
     return _PREFIX + base64.urlsafe_b64encode(encode(token)).decode().rstrip("=")
 
 
 def parse_token(text: str) -> Token:
-    """The token in a word."""
+    """Decode and validate a token; raises `ServiceError` if it is invalid."""
     with suppress(ValueError):
         token = decode(base64.urlsafe_b64decode(text.removeprefix(_PREFIX) + "=="), Token) if len(text) <= MAX_TOKEN else None
         if token and HOST_NAME.match(token.host) and _ADDRESS.match(token.address) and 0 < token.port <= 0xFFFF and token.secret:
@@ -100,7 +100,6 @@ def fingerprint_of(certificate: bytes) -> str:
 
 
 def send(stream: socket.socket, message: Application | Welcome | Refusal) -> None:
-    """Send a message."""
     stream.sendall(encode(message) + b"\n")
 
 

@@ -1,7 +1,8 @@
-"""The central node's end of invitations and renewals: a process that listens while some are open.
+"""The central node's side of invitations and renewals: a server process that listens while any are open.
 
-Each address and port at which hosts have been invited has a file `server-ADDRESS-PORT` among the invitations. Its server holds a lock on
-it. The file outlasts the server, so that ovn-ctl can start that again with the southbound database, as after a reboot.
+Each address and port at which hosts have been invited has a file `server-ADDRESS-PORT` in the directory of invitations. The server for
+that address holds a lock on the file. The file outlives the server, so that ovn-ctl can restart the server together with the southbound
+database, for example after a reboot.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ log = logging.getLogger("invitations")
 
 
 class Record(NamedTuple):
-    """The content of a server's file: the central node's key and certificate."""
+    """The contents of a server's file: the paths of the central node's key and certificate."""
 
     key: str
     certificate: str
@@ -47,7 +48,7 @@ class Record(NamedTuple):
 
 
 def listen(address: str, port: int, *, may_be_absent: bool = False) -> socket.socket:
-    """A listening socket. At boot, the address `may_be_absent` for a while."""
+    """A listening socket. With `may_be_absent`, binding succeeds even if the address is not configured yet, as happens at boot."""
     listener = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET)
     try:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -67,7 +68,7 @@ def known_ends(invitations: Invitations) -> dict[tuple[str, int], Path]:
 
 
 def _record(invitations: Invitations, file: Path) -> Record:
-    """Releases before 26.3.6 left the file empty."""
+    """Read a server's file. Releases before 26.3.6 left it empty; in that case the default paths are used."""
     usual = invitations.authorities.folder.with_name("central")
     return decode(file.read_bytes(), Record) or Record(f"{usual}-privkey.pem", f"{usual}-cert.pem")
 
@@ -83,7 +84,9 @@ def _is_served(file: Path) -> bool:
 
 
 def _end_server(file: Path) -> None:
-    """Kill the process that holds the lock. It changes no file meanwhile, because the caller has the lock of the CAs."""
+    """Kill the server that holds the file's lock. The caller must hold the CAs' lock, so that the server is not killed while it writes a
+    file.
+    """
     name = str(file.resolve())
     for link in glob.glob("/proc/[0-9]*/fd/*"):
         with suppress(OSError):
@@ -93,13 +96,13 @@ def _end_server(file: Path) -> None:
 
 
 def start(invitations: Invitations, end: tuple[str, int], record: Record, logs: str, *, is_resumed: bool = False) -> None:
-    """Start a server at an address and port, unless ours is there. The caller has the lock of the CAs."""
+    """Start a server at the address and port `end`, unless a current one runs there. The caller must hold the CAs' lock."""
     invitations.folder.mkdir(mode=0o700, exist_ok=True)
     file = invitations.folder / f"server-{end[0]}-{end[1]}"
     if _is_served(file):
         if file.stat().st_size:
             return
-        # The server of an earlier release neither records nor revokes certificates.
+        # An empty file means a server of an earlier release, which neither records nor revokes certificates, so replace it.
         _end_server(file)
     _context(invitations, record)
     with listen(*end, may_be_absent=is_resumed) as listener, file.open("wb", buffering=0) as running:
@@ -120,7 +123,7 @@ def start(invitations: Invitations, end: tuple[str, int], record: Record, logs: 
 
 
 def resume(folders: Folders) -> None:
-    """Start the servers again if invitations are open. A failure is only a warning, because the database matters more."""
+    """Restart the servers if invitations are open. A failure is only a warning, so that it does not keep the database from starting."""
     invitations = Invitations(Authorities.of(folders))
     if not (ends := known_ends(invitations)):
         return
@@ -139,7 +142,7 @@ def _as_warning() -> Iterator[None]:
 
 
 def stop(folders: Folders) -> None:
-    """End the servers; the invitations stay."""
+    """Stop the servers, but keep the invitations."""
     invitations = Invitations(Authorities.of(folders))
     for file in known_ends(invitations).values():
         with suppress(OSError), invitations.authorities.locked():
@@ -148,7 +151,7 @@ def stop(folders: Folders) -> None:
 
 
 def _detach(log_file: str, kept: tuple[int, int]) -> None:
-    """Leave the terminal, and close the command's other files, whose locks would otherwise stay."""
+    """Detach from the terminal, and close the inherited descriptors except `kept`, so that the server does not keep the command's locks."""
     nothing = os.open(os.devnull, os.O_RDWR)
     for number in range(3):
         os.dup2(nothing, number)
@@ -176,7 +179,7 @@ def _serve(invitations: Invitations, listener: socket.socket, record: Record, ru
 
 
 def _context(invitations: Invitations, record: Record) -> ssl.SSLContext:
-    """It is made for each client, because the files may have been renewed."""
+    """The server's TLS context. It is created for each client, because the certificates may have been renewed."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version, context.verify_mode = ssl.TLSVersion.TLSv1_3, ssl.CERT_OPTIONAL
     context.load_cert_chain(record.certificate, record.key)

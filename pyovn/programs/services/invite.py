@@ -24,19 +24,19 @@ from pyovn.runtime.certificates import read_certificate
 from pyovn.runtime.io.folders import make_folders
 
 OPTIONS = {"valid-for": "3600", "invite-port": str(PORT), "invite-remote": "", "replace": "no"}
-"""With their defaults."""
+"""The options of `ovn-ctl invite`, with their defaults."""
 MAX_VALID_S = 366 * 86400
 
 
 def named_host(settings: Settings) -> str:
-    """The one argument of a command about a host."""
+    """The HOST argument of a command, validated."""
     if len(settings.words) != 2 or not HOST_NAME.match(settings.words[1]):
         raise ServiceError(f"{settings.words[0]} needs the host's name: up to 64 letters, digits, dots and dashes")
     return settings.words[1]
 
 
 def invite(settings: Settings, folders: Folders) -> None:
-    """Print a token."""
+    """Enable TLS and RBAC if necessary, open an invitation for a host, and print its token."""
     host, seconds, port = named_host(settings), number_of(settings, "valid-for", MAX_VALID_S), number_of(settings, "invite-port", 65535)
     check_options(settings["invite-remote"], "", "")
     given = given_address(settings)
@@ -68,7 +68,9 @@ def invite(settings: Settings, folders: Folders) -> None:
 
 
 def _names(host: str, hostnames: dict[str, str], authorities: Authorities, *, may_replace: bool) -> list[str]:
-    """The names that the token can certify: `host`, and the chassis with that hostname, whose machine keeps its chassis name."""
+    """The names that the token may certify: `host` and, if exactly one chassis has that hostname, its chassis name, which the machine
+    keeps.
+    """
     named = [] if host in hostnames else [name for name, hostname in hostnames.items() if hostname == host and HOST_NAME.match(name)]
     names, certified = [host, *named[: len(named) == 1]], authorities.certified_names()
     uses = [f"{name} has a valid certificate" for name in names if name in certified]
@@ -80,7 +82,7 @@ def _names(host: str, hostnames: dict[str, str], authorities: Authorities, *, ma
 
 
 def given_address(settings: Settings) -> str:
-    """The address in `--db-sb-addr`; empty if it stands for all."""
+    """The address in `--db-sb-addr`; empty if it is the wildcard address."""
     try:
         given = ip_address(settings["db-sb-addr"].strip("[]"))
     except ValueError:
@@ -101,7 +103,7 @@ def address_for_hosts(listeners: list[str]) -> str:
 
 
 def list_invitations(settings: Settings, folders: Folders) -> None:
-    """Print the unused invitations, and the time for renewals."""
+    """Print the unused invitations, and until when hosts can renew their certificates."""
     invitations = _readable(folders)
     for invitation in sorted(invitations.unused().values()):
         say(f"{' or '.join(invitation.names)}: valid until {format_time(invitation.expires)}, for {invitation.remote}")
@@ -121,7 +123,7 @@ def cancel_invitation(settings: Settings, folders: Folders) -> None:
 
 
 def _readable(folders: Folders) -> Invitations:
-    """Raises `PermissionError` where a search for files would find nothing."""
+    """The invitations. Raises `PermissionError` if their directory is unreadable, where a glob would silently find nothing."""
     invitations = Invitations(Authorities.of(folders))
     with suppress(FileNotFoundError):
         os.listdir(invitations.folder)

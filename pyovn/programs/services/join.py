@@ -1,4 +1,4 @@
-"""`ovn-ctl join TOKEN`: exchanges a token for a certificate. The key is made here and stays here."""
+"""`ovn-ctl join TOKEN`: exchanges a token for a certificate. The private key is generated on the host and never leaves it."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def vsctl(settings: Settings, *words: str) -> str:
 
 
 def external_id(settings: Settings, key: str) -> str:
-    """A setting of this host; empty if it is not set."""
+    """One of this host's `external_ids`; empty if it is not set."""
     return vsctl(settings, "--if-exists", "get", "Open_vSwitch", ".", f"external_ids:{key}").strip().strip('"')
 
 
@@ -41,8 +41,9 @@ def tls_files(folder: Path) -> list[Path]:
 
 
 def redeem(token: Token, folder: Path, name: str = "") -> Membership:
-    """Get a certificate for `name`, or else for the token's, and put it into a folder with its key and both CA certificates.
-    A refusal changes nothing."""
+    """Get a certificate for `name` (default: the token's host), and write it to a directory with its key and both CA certificates. If the
+    request is refused, nothing is written.
+    """
     if not os.access(next(place for place in (folder, *folder.parents) if place.exists()), os.W_OK):
         raise ServiceError(f"{folder}: Permission denied")
     with TemporaryDirectory() as scratch:
@@ -57,7 +58,7 @@ def redeem(token: Token, folder: Path, name: str = "") -> Membership:
 
 
 def apply(token: Token, request: str) -> Welcome:
-    """Send a request for a certificate to the central node that the token names, and to no other."""
+    """Send a certificate request to the central node, after verifying it by the token's fingerprint."""
     try:
         return exchange((token.address, token.port), client_context(), Application(token.secret, request), token.fingerprint)
     except ConnectionRefusedError:

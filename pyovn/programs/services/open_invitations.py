@@ -25,13 +25,13 @@ NO_RENEWAL = "the central node accepts no renewals now; run `ovn-ctl renew-centr
 
 class Invitation(NamedTuple):
     host: str
-    """The name in the token. A space and the chassis name follow, if this is the hostname of a chassis that may keep its name."""
+    """The host name in the token. If that is the hostname of an existing chassis, a space and the chassis name follow."""
     remote: str
     expires: float
 
     @property
     def names(self) -> list[str]:
-        """The names of which the host may have one certified."""
+        """The names that the host may request its certificate for."""
         return self.host.split()
 
 
@@ -65,7 +65,7 @@ class Invitations:
         return renewal.expires if (renewal := _read(self._renewal)) else None
 
     def unused(self) -> dict[Path, Invitation]:
-        """The invitations that have not expired, keyed by files."""
+        """The invitations that have not expired, by file."""
         return {file: invitation for file in self.folder.glob("*.json") if (invitation := _read(file))}
 
     def cancel(self, name: str) -> int:
@@ -76,7 +76,7 @@ class Invitations:
         return len(files)
 
     def expire(self) -> bool:
-        """Delete expired invitations; returns whether a host may still come."""
+        """Delete expired invitations; returns whether any invitation, or the renewal period, is still open."""
         files = {*self.folder.glob("*.json"), self._renewal}
         expired = {file for file in files if _read(file) is None}
         for file in expired:
@@ -84,8 +84,9 @@ class Invitations:
         return files != expired
 
     def answer(self, application: Application, shown: Certificate | None = None) -> Welcome | Refusal:
-        """Sign a request that has a valid secret, or that comes from a host that has `shown` a valid certificate. A refusal changes
-        nothing."""
+        """Sign a request that has a valid secret, or that comes from a host whose TLS certificate (`shown`) is valid. A refusal changes
+        nothing.
+        """
         try:
             return self._admit(application) if application.secret else self._renew(application.request, shown)
         except (pki.PkiError, ServiceError) as error:
@@ -97,7 +98,7 @@ class Invitations:
         if (name := pki.requested_name(application.request)) not in invitation.names:
             raise ServiceError(f"the request is not for {' or '.join(invitation.names)}")
         certificate = self.authorities.certify(application.request, name, replaces=True)
-        # Another token for this name would revoke the new certificate.
+        # Cancel all tokens for this name, because using another one would revoke the new certificate.
         self.cancel(name)
         return self._welcome(certificate, invitation.remote)
 

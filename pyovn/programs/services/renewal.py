@@ -80,7 +80,7 @@ def renew_host(settings: Settings, folders: Folders) -> None:
 
 
 def _ask_any(servers: list[str], port: int, context: ssl.SSLContext, application: Application) -> Welcome:
-    """Only one member of a cluster has the CAs."""
+    """Try each server until one renews the certificate, because only one member of a cluster has the CAs."""
     failures = []
     for server in servers:
         try:
@@ -93,7 +93,7 @@ def _ask_any(servers: list[str], port: int, context: ssl.SSLContext, application
 
 
 def _replace(file: Path, certificate: str, key: str | Path = "") -> None:
-    """Upstream's daemons load a certificate again only when its key has changed, too."""
+    """Write a renewed certificate, and touch its key, because upstream's daemons reload a certificate only when the key has changed too."""
     pki.write(file.resolve(), certificate, is_private=False)
     if key:
         os.utime(key)

@@ -88,7 +88,7 @@ def save(rundir: str, directory: Path, describe: Callable[[str], str]) -> None:
 
 
 def _save_bridge(rundir: str, bridge: str, directory: Path, describe: Callable[[str], str]) -> str:
-    """Returns the bridge's line of the script."""
+    """Write a bridge's files; returns its line of the restore script, or "" if no switch listens on its socket."""
     try:
         if (client := _connect(rundir, bridge)) is None:
             return ""
@@ -228,7 +228,7 @@ def _dump_meters(client: OpenFlowClient) -> Iterator[str]:
 
 
 def _dump_groups(client: OpenFlowClient) -> Iterator[str]:
-    """All groups are first added empty, because they may refer to each other."""
+    """The lines that restore the groups. All groups are first added without buckets, because they may refer to each other."""
     groups = [group for reply in client.ask(of.GroupDescRequest(), of.GroupDescReply) for group in reply.groups]
     yield from (f"{_ADD_OR_MODIFY}group_id={group.group_id},type=all" for group in groups)
     yield from (_ADD_OR_MODIFY + _text(client, of.GroupDescReply((group,))) for group in groups)
@@ -239,7 +239,7 @@ def _dump_flows(client: OpenFlowClient) -> Iterator[str]:
     for data in client.replies(of.FlowStatsRequest()):
         if data[1] == ERROR_TYPE:
             raise Refusal(data)
-        # With `check_overlap`, the switch would refuse a flow that overlaps one that was added after it.
+        # Drop `check_overlap`: on restore, it would make the switch refuse a flow that overlaps one that was originally added later.
         yield from map(str.strip, printer.lines(data).replace(" check_overlap ", " ").splitlines())
 
 
@@ -249,7 +249,7 @@ def _parse_flow(line: str) -> of.FlowMod:
 
 
 def _text(client: OpenFlowClient, reply: Message) -> str:
-    """The entry of a reply in one line."""
+    """Format a reply that has a single entry as one line, without its heading."""
     return " ".join(format_bytes(encode(reply, client.version, 0)).partition("\n")[2].split())
 
 
@@ -259,4 +259,4 @@ _PARTS: dict[str, tuple[Callable[[OpenFlowClient], Iterator[str]], Callable[[str
     "groups": (_dump_groups, lambda line: parse_group(line.removeprefix(_ADD_OR_MODIFY), of.GroupCommand.ADD_OR_MODIFY)[0]),
     _FLOWS: (_dump_flows, _parse_flow),
 }
-"""How each file is written and parsed, keyed by suffix. Entries may refer to those of earlier files."""
+"""For each file suffix, the functions that dump and parse its lines, in restore order: entries may refer to those of earlier files."""

@@ -37,7 +37,7 @@ class NoAnswer(ServiceError):
 
 
 def pid_of(daemon: Daemon) -> int:
-    """The process of a daemon; 0 if it does not run."""
+    """The process id of a daemon; 0 if it does not run."""
     try:
         return read_pidfile(daemon.pidfile)
     except DaemonError:
@@ -65,12 +65,12 @@ def check_start(daemon: Daemon) -> None:
 
 
 def start_supervised(daemon: Daemon, say: Callable[[str], object]) -> None:
-    """Start a daemon for its unit, and tell systemd its process."""
-    # The watchdog is for the daemon, not for this process; and systemd does not pass the watchdog's interval to a reload.
+    """Start a daemon from within its systemd unit, and report its process id to systemd."""
+    # Let the daemon, not this process, own the watchdog. systemd does not pass the watchdog's interval to a reload, so supply it.
     os.environ.pop("WATCHDOG_PID", None)
     os.environ.setdefault("WATCHDOG_USEC", str(WATCHDOG_S * 1_000_000))
     if daemon.file and daemon.file.cluster:
-        # Open vSwitch's server has no watchdog.
+        # Disable the watchdog, because upstream's ovsdb-server, which runs clustered databases, does not support it.
         notify(os.environ, "WATCHDOG_USEC=0")
     start(daemon, say)
     notify(os.environ, f"MAINPID={pid_of(daemon)}")
@@ -93,7 +93,7 @@ def start(daemon: Daemon, say: Callable[[str], object]) -> None:
 
 
 def _umask(text: str) -> int:
-    """The value of an option for a umask; -1 for none."""
+    """Parse an octal umask option; -1 if it is empty."""
     if text and not re.fullmatch("0?[0-7]{1,3}", text):
         raise ServiceError(f"{text} is not a umask such as 0027")
     return int(text or "-1", 8)
@@ -160,7 +160,7 @@ def _priority(nice: str) -> Iterator[None]:
 
 
 def answers(daemon: Daemon, *words: str) -> bool:
-    """Send a daemon a command; false if the daemon hangs. Other failures do not show that, and are ignored."""
+    """Send a command to a daemon; returns False only if it times out. Other failures do not indicate a hang, and are ignored."""
     try:
         ask(daemon, *words, patience_s=LISTEN_S)
     except ServiceError as error:
@@ -169,7 +169,7 @@ def answers(daemon: Daemon, *words: str) -> bool:
 
 
 def stop(daemon: Daemon, say: Callable[[str], object], *words: str, is_hung: bool = False) -> None:
-    """Stop a daemon: by its exit command with these words, or by signals if it hangs or the command does not end it."""
+    """Stop a daemon by its `exit` command, with `words` as arguments, or by signals if it hangs or does not end."""
     pid = pid_of(daemon)
     if not pid:
         return
@@ -215,9 +215,11 @@ def report(daemons: Iterable[Daemon], say: Callable[[str], object]) -> int:
 
 
 def _troubles(daemon: Daemon) -> Iterator[str]:
-    """A switch's datapath; addresses that a daemon cannot listen on, rows that it cannot write, expiring certificates, lost databases."""
+    """Status lines for a running daemon: its datapath, failed listeners, refused rows, expiring certificates and lost
+    database connections.
+    """
     try:
-        # The reference's daemons do not have every command.
+        # Upstream's daemons lack some of these commands, so ask only for those that are listed.
         known = ask(daemon, "list-commands").split()
         if "dpif/show-provider" in known:
             yield f"its datapath: {ask(daemon, 'dpif/show-provider').strip()}"
@@ -234,7 +236,7 @@ def _troubles(daemon: Daemon) -> Iterator[str]:
 
 
 def _unreached(daemon: Daemon, known: Container[str]) -> list[str]:
-    """The databases that a daemon with these commands has no connection to."""
+    """The databases that a daemon is not connected to; `known` has the management commands that it supports."""
     return [database for database, command in daemon.peers if command in known and ask(daemon, command).strip() != "connected"]
 
 
@@ -251,7 +253,7 @@ def await_connections(daemons: Iterable[Daemon]) -> None:
 def await_chassis(controller: Daemon, timeout_s: float) -> None:
     """Wait until ovn-controller has made this host a usable chassis; `ServiceError` says why it has not."""
     ends = time.monotonic() + timeout_s
-    # The original `ovn-controller` lacks this command.
+    # Upstream's `ovn-controller` lacks this command.
     if CHASSIS_STATUS not in ask(controller, "list-commands", patience_s=timeout_s).split():
         return
     while (answer := ask(controller, CHASSIS_STATUS, patience_s=timeout_s).strip()) != CHASSIS_READY:
@@ -261,7 +263,7 @@ def await_chassis(controller: Daemon, timeout_s: float) -> None:
 
 
 def _last_error(log: str) -> str:
-    """The error among the last lines of a log."""
+    """The latest ERR or EMER line among the last five lines of a log; empty if there is none."""
     try:
         with open(log, "rb") as file:
             file.seek(max(0, os.path.getsize(log) - TAIL))

@@ -1,4 +1,4 @@
-"""The central node's running database servers, as the commands for certificates and hosts read and set them up."""
+"""Queries and configures the central node's running database servers, for the `ovn-ctl` commands about certificates and hosts."""
 
 from __future__ import annotations
 
@@ -22,23 +22,23 @@ from pyovn.runtime import pki
 
 ROLE = "ovn-controller"
 SECOND_PORT = 6652
-"""The port for hosts while another listener has the usual one."""
+"""The TLS port for hosts if the usual southbound port is already in use."""
 
 
 def number_of(settings: Settings, option: str, maximum: int) -> int:
-    """The value of an option that is a positive number."""
+    """Parse an option that must be a number from 1 to `maximum`."""
     if not 0 < (number := whole_number(settings[option])) <= maximum:
         raise ServiceError(f"--{option} must be a number from 1 to {maximum}")
     return number
 
 
 def bracketed(address: str) -> str:
-    """An address as a remote has it."""
+    """An address in the form that remotes use: IPv6 addresses in brackets."""
     return f"[{address}]" if ":" in address else address
 
 
 class Database:
-    """A database of this machine, by its name in ovn-ctl's options."""
+    """A local database server; `name` is its prefix in ovn-ctl's options, such as "sb"."""
 
     def __init__(self, settings: Settings, name: str) -> None:
         self.settings, self.name = settings, name
@@ -51,12 +51,12 @@ class Database:
         return commands.run(self._client, database, "--no-leader-only", f"--timeout={TIMEOUT_S:.0f}", *words)
 
     def rows(self, table: str, columns: str) -> list[list[Any]]:
-        """Some columns of a table's rows."""
+        """These columns (comma-separated) of all rows of a table."""
         rows: list[list[Any]] = json.loads(self.ctl("--format=json", f"--columns={columns}", "list", table))["data"]
         return rows
 
     def plain_listeners(self) -> Iterator[tuple[str, str]]:
-        """The targets at which the server listens without TLS, each with the way to close it."""
+        """The targets at which the server listens without TLS, each with instructions for closing it."""
         remotes = service.ask(self.server, "ovsdb-server/list-remotes").split()
         for remote in remotes:
             if remote.startswith("ptcp:"):
@@ -101,7 +101,9 @@ class Southbound(Database):
         raise ServiceError(f"{failure}; hosts need a port with TLS and RBAC, so choose another by --db-sb-port")
 
     def tls_files(self, authorities: Authorities) -> list[str]:
-        """The server's key, certificate and CA certificate; empty if it has none. Those of other CAs are refused."""
+        """The paths of the server's key, certificate and CA certificate; empty without TLS. Raises if they belong to other CAs than
+        `authorities`.
+        """
         for files in self.rows("SSL", "private_key,certificate,ca_cert"):
             own = authorities.ca_cert(HOSTS)
             try:
@@ -114,7 +116,9 @@ class Southbound(Database):
         return []
 
     def enable_tls(self, authorities: Authorities) -> tuple[str, str]:
-        """The files of the server's key and certificate. Those and the CAs are made if they are missing."""
+        """Enable TLS on the server, creating the CAs, key and certificate if they are missing. Returns the paths of the key and
+        certificate.
+        """
         files = self.tls_files(authorities)
         for kind in (CENTRAL, HOSTS):
             if not authorities.ca_cert(kind).exists():
@@ -146,7 +150,7 @@ class Southbound(Database):
         raise ServiceError(f"the southbound database does not listen at {target}; `ovn-ctl status_sb_ovsdb` may say why")
 
     def revocation_gap(self, authorities: Authorities) -> str:
-        """Why the server would accept a revoked certificate; empty if it refuses those."""
+        """The reason why the server would still accept a revoked certificate; empty if it rejects them."""
         if REVOCATION_FILE not in service.ask(self.server, "list-commands").split():
             return (
                 "this southbound server ignores revocations, because it is Open vSwitch's or that of an earlier release."

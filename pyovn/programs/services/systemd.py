@@ -21,7 +21,7 @@ NOT_FOR_DAEMONS = frozenset((
     "ovn-manage-ovsdb", "ovsdb-server", "ovs-vswitchd", "monitor", "enable", "encap-ip", "encap-type", "timeout", "system-id",
     "system-type", "system-version", "external-id", "record-hostname", "full-hostname", "delete-bridges", "delete-transient-ports",
 ))  # fmt: skip
-"""Options that choose daemons, or that the command itself carries out. A unit need not have them."""
+"""Options that select daemons, or that the command itself carries out. They do not reach the daemon, so a unit need not have them."""
 
 
 def is_running() -> bool:
@@ -62,7 +62,7 @@ def _unit_for(daemon: Daemon, settings: Settings) -> str:
 
 
 def supervising_unit(daemon: Daemon, settings: Settings) -> str:
-    """The unit whose main process a running daemon is; empty if there is none."""
+    """The systemd unit that has the running daemon as its main process; empty if there is none."""
     unit, pid = _unit_for(daemon, settings), service.pid_of(daemon)
     return unit if unit and pid and _show(unit, "MainPID") == str(pid) else ""
 
@@ -105,7 +105,7 @@ def start_unit(daemon: Daemon, settings: Settings) -> bool:
         return False
     if lacking := _lacking_options(unit, settings):
         warn(f"{daemon.name} starts outside systemd, because {options_file(MEMBERS[unit].group)} lacks {' '.join(lacking)}.")
-        # A unit that has failed would otherwise start the daemon again.
+        # Stop the unit, which would otherwise restart the daemon after a failure.
         stop_unit(unit)
         return False
     say(f"Starting {daemon.name}.")
@@ -113,21 +113,22 @@ def start_unit(daemon: Daemon, settings: Settings) -> bool:
         _systemctl("start", ALONE, unit)
     except ServiceError:
         raise ServiceError(f"{service.status(daemon)[1]}; see `journalctl -u {unit}`") from None
-    # The unit's options can leave the daemon out.
+    # The unit may have succeeded without starting the daemon, because its options can exclude it.
     return bool(service.pid_of(daemon))
 
 
 def stop_unit(unit: str) -> None:
-    """Stop a unit, and wait until its own stop command has ended, which would also stop a successor of its daemon."""
+    """Stop a unit, and wait for its stop command to end. Otherwise that command could stop a daemon that is started next."""
     _systemctl("stop", ALONE, unit)
 
 
 def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> None:
-    """Let systemd start a group's daemons, now and at boot; those that run elsewhere are restarted in their units.
-    Without options, those that the group has are kept."""
+    """Let systemd start a group's daemons, now and at boot. Daemons that run outside systemd are restarted in their units. If `options` is
+    empty, the group keeps its current options.
+    """
     need_systemd()
     folder = Path(UNIT_FOLDER)
-    # The Debian package has the units, and units in this directory would hide its later versions.
+    # Do not write units if the Debian package provides them, because copies in this directory would hide its later versions.
     if (folder / f"{group}.service").exists() or not _is_ours(Path(PACKAGED_UNITS, f"{group}.service")):
         install_units(folder)
     file = Path(options_file(group))

@@ -10,7 +10,7 @@ from pyovn.programs.services.commands import ServiceError
 
 LOOPBACK = "127.0.0.1"
 ANY_OTHER_HOSTS = ("198.51.100.1", "2001:db8::1")
-"""The routes to them are the default routes."""
+"""Documentation addresses. They have no specific route, so looking them up finds the default route of each IP version."""
 
 
 def check_options(remotes: str, addresses: str, types: str) -> None:
@@ -44,7 +44,7 @@ def _listed(text: str) -> list[str]:
 
 
 def source_address(host: str) -> str:
-    """This host's source address for packets to another."""
+    """The source address that this host would use to send to `host`."""
     try:
         with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET, socket.SOCK_DGRAM) as probe:
             # Connecting a UDP socket sends nothing.

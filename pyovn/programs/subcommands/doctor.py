@@ -1,4 +1,4 @@
-"""`pyovn doctor`."""
+"""The entry point of `pyovn doctor`."""
 
 from __future__ import annotations
 

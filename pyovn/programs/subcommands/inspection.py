@@ -1,4 +1,4 @@
-"""`pyovn problems` and `pyovn preview`."""
+"""The entry points of `pyovn problems` and `pyovn preview`."""
 
 from __future__ import annotations
 

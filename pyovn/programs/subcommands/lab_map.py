@@ -50,7 +50,6 @@ class LabMap:
         self._loop.post(partial(self._view.show, *self._copies()))
 
     def close(self) -> None:
-        """Stop serving."""
         self._loop.post(self._loop.stop)
         self._thread.join()
         self._listener.close()

@@ -24,7 +24,7 @@ from pyovn.programs.subcommands.lab_terminal import agrees, has_color, progress,
 
 PAGES = ("two_switches", "dhcp", "gateway", "high_availability", "zones")
 LIMITS = 20.0, 1000
-"""Seconds of processor time and megabytes for one command."""
+"""The limits for one command: seconds of CPU time, and megabytes of memory."""
 WARNING = (
     "Files of this machine are read-only there, and package installations and reboots are "
     "stubs.\nThis does not protect you from a malicious page."
@@ -64,7 +64,9 @@ def play_pages(names: Sequence[str], options: Options) -> int:
 
 
 def play(report: Report, sites: PageSites) -> Iterator[Played]:
-    """Run a page's commands and add them to the report. One that exceeds the limits ends the page, because it leaves work half done."""
+    """Run a page's commands and add them to the report. A command that exceeds the limits ends the page, because it leaves work
+    half done.
+    """
     for steps in report.page.examples:
         if not report.stopped:
             yield from _play_example(report.page, steps, sites, report)

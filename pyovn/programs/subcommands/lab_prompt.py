@@ -58,7 +58,7 @@ def _use_real(topology: Topology, options: Options) -> int:
 
 
 def _use(cloud: Cloud, topology: Topology, options: Options) -> int:
-    """Build the network and run the lines; without any, ask for them."""
+    """Build the network, then run the lines from -c or the standard input, or prompt for them on a terminal."""
     build(topology, cloud, progress)
     progress()
     with closing(_MappedPrompt(cloud, topology, _write_file, is_watched="json" not in options)) as prompt:
@@ -66,7 +66,7 @@ def _use(cloud: Cloud, topology: Topology, options: Options) -> int:
 
 
 class _MappedPrompt(Prompt):
-    """A prompt whose map, once it is open, follows each line."""
+    """A prompt that, once the map is open, updates it after each line."""
 
     _map: LabMap | None = None
 

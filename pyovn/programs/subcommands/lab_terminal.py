@@ -15,8 +15,8 @@ from pyovn.lab.page.report import harmless
 
 
 def prepare() -> None:
-    """Hide the logs of simulated daemons, except for faults of the code, and print text in any language whatever the locale is."""
-    # A network is many objects that live long, and scanning them often would cost an eighth of the time.
+    """Hide the logs of simulated daemons, except for reports of bugs, and escape output that the locale cannot encode."""
+    # A network consists of many long-lived objects. With the default threshold, garbage collection would take an eighth of the time.
     gc.set_threshold(200_000)
     logging.getLogger().addHandler(logging.NullHandler())
     if logging.lastResort:
@@ -31,14 +31,14 @@ def has_color() -> bool:
 
 
 def progress(text: str = "") -> None:
-    """Replace the line of progress, or remove it."""
+    """Replace the progress line on the terminal, or remove it if `text` is empty."""
     if sys.stderr.isatty():
         sys.stderr.write(f"\r\x1b[K{harmless(text)[:70]}" + (" ..." if text else ""))
         sys.stderr.flush()
 
 
 def say(text: str) -> None:
-    """Print in place of the line of progress."""
+    """Remove the progress line, and print `text`."""
     progress()
     sys.stdout.write(text)
     sys.stdout.flush()
@@ -52,7 +52,7 @@ def refuse(text: str, status: int = 2) -> int:
 
 
 def agrees(commands: Iterable[tuple[str, str]], hosts: Iterable[str], *, uses_own: bool, also: str) -> bool:
-    """Say which commands are going to run on which hosts, and ask."""
+    """List the commands and the hosts that they will run on, and ask for confirmation."""
     text = "".join(f"  {host}# {command}\n" for host, command in commands) + (
         f"\nThe commands above run as root, in new network, mount and process namespaces for each of: {', '.join(hosts)}.\n"
         f"Before them, the daemons {'of pyovn' if uses_own else 'found on PATH'} start there. The namespaces are not connected to this "

@@ -1,4 +1,4 @@
-"""`pyovn map`: serves the picture of the network to browsers, and figures to Prometheus."""
+"""`pyovn map`: serves a picture of the network to browsers, and metrics to Prometheus."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ OPTIONS = (
     ),
 )
 MAX_QUESTIONS = 16
-"""How many questions may wait."""
+"""The maximum number of `pyovn why` questions that may be queued."""
 
 
 def usage() -> str:
@@ -71,7 +71,7 @@ def usage() -> str:
 
 
 class Questions:
-    """Asks `pyovn why` in a thread, because this may take a while."""
+    """Answers the map's `pyovn why` questions in a worker thread, so that they do not block the loop."""
 
     def __init__(self, loop: Loop, view: View, remotes: Sequence[str], tls: dict[str, str]) -> None:
         self._loop = loop
@@ -82,7 +82,7 @@ class Questions:
         self._threads = ThreadPoolExecutor(1)
         self._waiting = 0
         self._latest: tuple[list[Change], Preview] | None = None
-        """The northbound rows of the latest question without a southbound database, and their compiled network."""
+        """A cache of the northbound rows of the latest question, and of the network computed from them."""
 
     def ask(self, source: str, destination: str, traffic: str, then: Then) -> bool:
         if self._waiting >= MAX_QUESTIONS:
@@ -182,7 +182,7 @@ def _serve(options: Options) -> int:
 
 
 def _store(network: Network, module: ModuleType, where: str, tables: Mapping[type[Table], Interest] | None = None) -> Store:
-    """The database in a file, or a copy of a server's that follows it."""
+    """The database in a file, or a live replica of the database at a remote."""
     if not is_remote(where):
         return read_database(module, where)
     replica = Replica(module, remotes_of(where, new_uuid()), tables=tables)

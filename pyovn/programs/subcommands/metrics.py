@@ -27,7 +27,7 @@ from pyovn.runtime.io.tls import Tls
 from pyovn.runtime.process.forked import Forked
 
 TIMEOUT_S = 2
-"""For each daemon. Prometheus gives a whole scrape 10 seconds."""
+"""The time-out for each daemon. It is short because Prometheus allows only 10 seconds for a whole scrape."""
 
 
 def main(words: Sequence[str]) -> int:
@@ -58,7 +58,9 @@ def _collect(options: Options) -> str:
 
 
 def _collect_in_fork(loop: Loop, options: Options) -> Later:
-    """The threads and connections that wait for a hanging daemon end with the fork, so they cannot pile up in the server."""
+    """Collect the metrics in a fork. Threads and connections that wait for a hung daemon end with it, so they cannot pile up in
+    the server.
+    """
     try:
         return Forked(loop, "pyovn-metrics", partial(_collect, options)).later
     except OSError as error:

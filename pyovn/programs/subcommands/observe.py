@@ -1,4 +1,4 @@
-"""`pyovn observe`."""
+"""The entry point of `pyovn observe`."""
 
 from __future__ import annotations
 

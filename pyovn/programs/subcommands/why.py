@@ -1,4 +1,4 @@
-"""`pyovn why` and `pyovn check`."""
+"""The entry points of `pyovn why` and `pyovn check`, and their access to this machine."""
 
 from __future__ import annotations
 
@@ -78,14 +78,14 @@ def check(words: list[str]) -> int:
 
 
 class _Flushed:
-    """The standard output, where each report appears at once, in a pipe too."""
+    """The standard output, flushed after each write so that reports appear at once even in a pipe."""
 
     def write(self, text: str) -> None:
         print(text, end="", flush=True)
 
 
 def _run(command: Callable[..., int], words: list[str]) -> int:
-    # Rows and results stay, and have no cycles: searching them for garbage would only make pauses.
+    # Rows and results are long-lived and have no cycles, so frequent garbage collection would only cause pauses.
     gc.set_threshold(100_000, 50, 100)
     try:
         return command(words, os.environ, out=_Flushed(), err=sys.stderr, connect=connect, host=ThisHost())

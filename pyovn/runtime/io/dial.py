@@ -18,7 +18,7 @@ from pyovn.runtime.io.unixsocket import connect_unix
 
 _silences = count(1)
 _silent: dict[str, int] = {}
-"""Addresses that did not answer, with a counter of the latest time-out."""
+"""Addresses whose connection attempts have timed out, each with a sequence number that is higher for more recent time-outs."""
 
 
 def dial(remote: Remote) -> socket.socket:
@@ -86,6 +86,6 @@ def closed_on_failure(sock: socket.socket) -> Iterator[None]:
 
 
 def reason_of(error: Exception) -> str:
-    """The system's error message."""
+    """The message for an error: `strerror` for a system error, or else the exception's text."""
     number = error.errno if isinstance(error, OSError) and not isinstance(error, (ssl.SSLError, socket.gaierror)) else None
     return os.strerror(number) if number else str(error)

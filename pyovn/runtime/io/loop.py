@@ -40,7 +40,9 @@ class Loop:
         self.is_busy = False
         """Whether a task has work left from its last turn."""
         self.buffer = memoryview(bytearray(READ_SIZE))
-        """The buffer that all streams read into. A new one for each read would be mapped and unmapped, which costs five times the read."""
+        """The buffer that all streams read into. A new buffer for each read would be mapped and unmapped, which costs five times as much as
+        the read.
+        """
         self._running = True
         self._woke_at = 0.0
         self._epoll = select.epoll()
@@ -124,7 +126,6 @@ class Loop:
         signal.set_wakeup_fd(self._pipe[1], warn_on_full_buffer=False)
 
     def close(self) -> None:
-        """Close the loop's descriptors."""
         self._epoll.close()
         for fd in self._pipe:
             os.close(fd)

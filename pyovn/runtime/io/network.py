@@ -14,7 +14,9 @@ from pyovn.runtime.io.tls import Tls
 
 @dataclass(frozen=True, slots=True)
 class Network:
-    """The context of connections: the loop, the directory of relative socket names, the TLS identity and the default port."""
+    """The `Transport` on real sockets. It holds the loop, the directory for relative socket names, the TLS identity and the
+    default port.
+    """
 
     loop: Loop
     rundir: str

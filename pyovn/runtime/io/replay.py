@@ -52,12 +52,12 @@ class Recorder:
         self.write(FORMAT, self.seed, self.now)
 
     def stamp(self) -> float:
-        """Record the time of the following entries."""
+        """Read the clock, and use that time for the following entries."""
         self.now = time.monotonic()
         return self.now
 
     def turn(self) -> float:
-        """End of input: the time at which tasks run."""
+        """Record that this iteration's input is complete and the tasks will run; returns the time at which they run."""
         self.write("turn", self.stamp())
         self.flush()
         return self.now
@@ -67,7 +67,7 @@ class Recorder:
         self._file.flush()
 
     def number(self) -> int:
-        """The number of a new stream."""
+        """Allocate the number that identifies a new stream in the recording."""
         self._streams += 1
         return self._streams
 
@@ -76,7 +76,7 @@ class Recorder:
 
     @contextlib.contextmanager
     def asking(self, kind: str, errors: type[Exception]) -> Iterator[None]:
-        """Record whether the block fails, and how."""
+        """Record whether the block raises one of `errors`, and with which text, so that `Player.asked` can replay it."""
         try:
             yield
         except errors as error:
@@ -85,7 +85,7 @@ class Recorder:
         self.write(kind, "")
 
     def listening(self, port: int) -> int:
-        """The number of a new listener on this port."""
+        """Record the port of a new listener; returns the listener's number."""
         self._listeners += 1
         self.write("port", port)
         return self._listeners - 1
@@ -111,7 +111,7 @@ class Player:
         self._listeners: list[Callable[[str], object]] = []
 
     def add(self, stream: Replayed) -> int:
-        """Register a new stream for its entries; returns its number."""
+        """Register a new stream, so that its recorded events are delivered to it; returns its number."""
         number = len(self._streams) + 1
         self._streams[number] = stream
         return number
@@ -122,7 +122,7 @@ class Player:
         return int(self._take("port")[0])
 
     def asked(self, kind: str, error: type[Exception]) -> None:
-        """Replay an immediate result: raises if it was an error."""
+        """Replay the outcome that `Recorder.asking` recorded: raise `error` if the call failed."""
         problem = self._take(kind)[0]
         if problem:
             raise error(problem)
@@ -133,7 +133,7 @@ class Player:
         return entry
 
     def happened(self, kind: str, number: int) -> list[Any] | None:
-        """The arguments of the next entry if it has this kind and stream."""
+        """If the next entry has this kind and stream number, consume it and return its arguments; otherwise None."""
         if self._next is None or self._next[0] != kind or self._next[2] != number:
             return None
         return self._take(kind)
@@ -177,7 +177,7 @@ class Player:
         return words
 
     def _read(self) -> list[Any] | None:
-        """The next entry with its data; None at the end, where the process may have been killed."""
+        """The next entry with its data. Returns None at the end, or at a truncated entry, which a killed process leaves."""
         line = self._file.readline()
         if not line.endswith(b"\n"):
             return None

@@ -33,7 +33,7 @@ tls_log = logging.getLogger("stream_ssl")
 STREAMS, LISTENERS, ACCEPTED = counter("stream_open"), counter("pstream_open"), counter("stream_accept")
 
 BACKLOG_LIMIT = 1024 * 1024
-"""The number of buffered bytes from which a peer counts as slow."""
+"""The size of the output backlog, in bytes, above which a peer counts as slow."""
 
 WRITE_PARTS = 64
 ACCEPT_BATCH = 8
@@ -62,17 +62,19 @@ class Stream:
         self.secure: Callable[[socket.socket], ssl.SSLSocket] | None = None
         """Wraps the socket in TLS, which Python allows only after connecting; None without TLS."""
         self._others: deque[Remote] = deque()
-        """Further addresses to try."""
+        """The remaining addresses of a host name, to try if this connection attempt fails."""
         self._dialed = ""
-        """The current address of a host given by name."""
+        """The address that is being tried, if the host was given by name. It is recorded as timed out if the stream is closed meanwhile."""
         self.on_handshake: Callable[[ssl.SSLSocket], str] | None = None
-        """Called after the TLS handshake; any result but "" ends the connection."""
+        """Called after the TLS handshake. A non-empty result is the reason for ending the connection."""
         self.on_progress: Callable[[], None] | None = None
         """Called when the peer has taken bytes that the kernel had no room for."""
         self.certified_name = ""
         """The common name on the peer's verified certificate, "" without one."""
         self._refusal: Callable[[], str] | None = None
-        """Returns why a client must no longer be served. It is called before each read and write, so a revocation takes effect at once."""
+        """Returns the reason why a client must no longer be served, or "". It is called before each read and write, so a revocation takes
+        effect at once.
+        """
         self._recorder = loop.recorder
         self._number = loop.recorder.number() if loop.recorder is not None else loop.player.add(self) if loop.player is not None else 0
 
@@ -82,7 +84,7 @@ class Stream:
         return next((str(pair[1]) for part in fields for pair in part if pair[0] == "commonName"), "")
 
     def check_client(self, tls: Tls, sock: ssl.SSLSocket) -> str:
-        """The `on_handshake` of an accepted stream."""
+        """The `on_handshake` of an accepted stream: check the client's certificate for revocation, now and on later reads and writes."""
         if shown := sock.getpeercert():
             self._refusal = partial(tls.refusal, certificate_of(shown))
         return self._refused()
@@ -131,7 +133,7 @@ class Stream:
             self.on_progress()
 
     def is_slow(self, *, was_slow: bool) -> bool:
-        """Whether the peer is slow: from the limit on, until the buffer is empty."""
+        """Whether the peer is slow. It becomes slow when the backlog exceeds the limit, and stays so until the backlog is empty."""
         if self._loop.player is not None:
             slow = was_slow is not bool(self._loop.player.happened("slow", self._number))
             self.backlog = int(slow)
@@ -142,7 +144,7 @@ class Stream:
         return slow
 
     def unread(self) -> int:
-        """About how many bytes the peer has not read yet. Only for a Unix socket does that include those in the kernel."""
+        """An estimate of the bytes that the peer has not read yet. Bytes in the kernel are counted only for a Unix socket."""
         in_kernel = array("i", [0])
         if self._sock is not None and self._sock.family == socket.AF_UNIX:
             fcntl.ioctl(self._sock, termios.TIOCOUTQ, in_kernel)
@@ -156,7 +158,7 @@ class Stream:
                 self._loop.watch_read(self._sock.fileno(), self._read if wanted else None)
 
     def close(self) -> None:
-        """Send what the kernel accepts immediately and close, without notifying the user."""
+        """Send as much as the kernel accepts immediately, and close without notifying the user."""
         self.user = None
         if self._dialed:
             record_timeout(self._dialed)
@@ -294,7 +296,7 @@ class Stream:
             self._read_decrypted()
 
     def _read_decrypted(self) -> None:
-        """TLS may have decrypted data buffered that the kernel does not report."""
+        """Read the data that TLS has already decrypted and buffered, because epoll does not report it."""
         while isinstance(self._sock, ssl.SSLSocket) and self._sock.pending() and self.user is not None:
             self.deliver(self._sock.recv(READ_SIZE))
 
@@ -377,7 +379,9 @@ class Listener:
         return self._again_at
 
     def _pause(self, error: OSError) -> None:
-        """Pause accepting: clients wait in the queue, and retrying at once would only slow down others."""
+        """Stop accepting for a while after an error. Clients wait in the listen queue; retrying at once would only slow down existing
+        sessions.
+        """
         assert self._sock is not None
         log.warning("%s: accept: %s", self.name, reason_of(error))
         self._loop.watch_read(self._sock.fileno(), None)
@@ -453,7 +457,7 @@ def listen(loop: Loop, remote: Remote, accept: Callable[[Stream], object], *, tl
     with loop.recorder.asking("listen", RemoteError) if loop.recorder is not None else contextlib.nullcontext():
         sock = _listening_socket(remote)
     listener = Listener(loop, sock, name, accept)
-    # Without TLS files, the socket is opened all the same, and TLS connections are refused until there are some.
+    # Without TLS files the socket is still opened, but connections are refused until the files are configured.
     listener.tls = (tls or Tls()) if remote.scheme == "pssl" else None
     if not remote.port and listener.port:
         log.info("%d:%s: listening on port %d", remote.port, remote.host, listener.port)

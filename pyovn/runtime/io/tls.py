@@ -48,8 +48,9 @@ class Tls(Identity):
         return "" if self.settings.authority in ("", "none") else revocation_file(self.settings.authority)
 
     def refusal(self, client: Certificate) -> str:
-        """Why a verified client must not be served; "" if it may. While the list of revocations is unreadable, its last content stays
-        in use. If it has never been read, all clients are refused."""
+        """The reason to refuse a verified client; "" if it may be served. While the revocation list is unreadable, its last contents stay
+        in use. If it has never been read, all clients are refused.
+        """
         file = self.revocation_file
         # A CA whose directory was moved stays in use, so its revocations must stay too.
         is_moved = self._revocations and not os.path.exists(self.settings.authority)
@@ -79,7 +80,7 @@ class Tls(Identity):
 
     @property
     def version(self) -> int:
-        """A number that grows when existing connections use an old certificate or CA."""
+        """A counter that increases whenever the certificate or CA changes, so that callers know when to reconnect."""
         self._current()
         return self._version
 
@@ -104,7 +105,7 @@ class Tls(Identity):
     def learn(self, sock: ssl.SSLSocket) -> str:
         """Store the CA certificate of the first server; returns the error, or ""."""
         shown: Any = sock
-        chain = shown._sslobj.get_unverified_chain()  # # Public as SSLSocket.get_unverified_chain from Python 3.13 on.
+        chain = shown._sslobj.get_unverified_chain()  # Public as SSLSocket.get_unverified_chain from Python 3.13 on.
         if not chain:
             return "the server shows no certificate"
         fields = chain[-1].get_info()
@@ -150,7 +151,7 @@ def _expiry_times(settings: TlsSettings) -> Iterator[tuple[str, int]]:
 
 
 def _stamp(name: str) -> object:
-    """A value that changes with a file's content."""
+    """A file's inode, modification time and size, for detecting changes; None if it is missing."""
     try:
         status = os.stat(name)
     except OSError:

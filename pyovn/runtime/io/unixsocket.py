@@ -24,7 +24,7 @@ def bind_unix(sock: socket.socket, file: str) -> None:
 
 
 def _through_directory(file: str, call: Callable[[str], None]) -> None:
-    """Call with a short path, through the open directory."""
+    """Call `call` with the path or, if that is too long, with a short alias through the open directory in /proc/self/fd."""
     if len(os.fsencode(file)) <= MAX_NAME:
         call(file)
         return

@@ -58,7 +58,7 @@ class Batch:
         self._beside_sizes = self._messages.cast("P")[_BESIDE_SIZE_AT // _WORD :: _STEP // _WORD]
 
     def receive(self, descriptor: int, head: int) -> list[tuple[bytes, bytes, bytes]]:
-        """Messages that have arrived, up to a limit: their first `head` bytes, the rest, and control messages in the kernel's format."""
+        """Receive up to `NUMBER` waiting messages. Each is returned as (its first `head` bytes, the rest, raw control messages)."""
         count = self._receive(descriptor, self._at, NUMBER, socket.MSG_DONTWAIT, None)
         if count <= 0:
             return []

@@ -23,7 +23,7 @@ HASH, ARRAY, PER_CPU_ARRAY = 1, 2, 6
 MAX_NAME = 15
 _SCHED_CLS = 3
 INGRESS, EGRESS = 46, 47
-"""The hooks of tcx."""
+"""The tcx attach types BPF_TCX_INGRESS and BPF_TCX_EGRESS."""
 _MAPPABLE = 1 << 10
 _PORTION = 8192
 
@@ -143,7 +143,6 @@ class Map:
             here = after
 
     def items(self) -> Iterator[tuple[bytes, bytes]]:
-        """All keys, with their values."""
         for keys, values in self._portions():
             for key_at, at in zip(range(0, len(keys), self.key_size), range(0, len(values), self.value_size)):
                 yield keys[key_at : key_at + self.key_size], values[at : at + self.value_size]
@@ -185,7 +184,7 @@ def open_program(number: int) -> int:
 
 
 def id_of(program: int) -> int:
-    """The id of a program."""
+    """The kernel's id of the program with this descriptor."""
     return int(struct.unpack_from("=4xI", _info(program, bytes(_INFO_SIZE)))[0])
 
 

@@ -35,7 +35,7 @@ class SharedArray(Generic[Value]):
         self.stride = sizeof(value) + 7 & ~7
         self.memory = mmap.mmap(kernel.descriptor, self.length * self.stride)
         self.words = memoryview(self.memory).cast("q")
-        """A word that is written here is updated atomically for eBPF programs."""
+        """The array as 64-bit words. eBPF programs see a write to one word atomically."""
 
     def __getitem__(self, index: int) -> Value:
         return self.value.from_buffer(self.memory, index * self.stride)
@@ -74,8 +74,9 @@ class Maps:
     """One instance of each declared map, created when it is first needed."""
 
     def __init__(self, prefix: str, inherited: Mapping[str, bpf.Map] = {}, lengths: Mapping[Map[Any], int] = {}) -> None:
-        """The kernel's name of a map is `prefix` and the declared one. Maps in `inherited` are used by that name, and closed with the
-        others. `lengths` replaces declared ones."""
+        """A map's name in the kernel is `prefix` plus its declared name. Maps in `inherited` are reused by that name, and closed with the
+        others. `lengths` overrides the declared sizes.
+        """
         self._prefix, self._lengths, self._open = prefix, lengths, dict(inherited)
 
     def _kernel_map(self, declared: Map[Any]) -> bpf.Map:
@@ -95,7 +96,9 @@ class Maps:
         return SharedHash(self._kernel_map(declared), declared)
 
     def load(self, image: Image) -> int:
-        """Load a program for tc that uses these maps; returns its descriptor. The verifier's refusal begins with the source's line."""
+        """Load a tc program that uses these maps; returns its descriptor. If the verifier rejects it, the error begins with the source
+        line.
+        """
         code = image.relocated(lambda declared: self._kernel_map(declared).descriptor)
         try:
             return bpf.load_program(code, self._prefix + image.name, image.btf, image.functions)

@@ -10,19 +10,21 @@ from pyovn.runtime.linux import links
 from pyovn.runtime.linux.netlink import DUMP, LINKS, TRAFFIC_CONTROL, Netlink, Reply, Watch, attributes
 
 TYPE_AND_VLAN_ID = 0xFFFF0FFF
-"""The bits of a tag that decide its device."""
+"""The bits of a VLAN tag that select the VLAN device: the Ethernet type and the VLAN id, without the priority."""
 
 _DELETE_QDISC, _NEW_FILTER, _DELETE_FILTER = 37, 44, 45
 _VLAN_ID, _VLAN_PROTOCOL = 1, 5
 
 
 class DeviceUsers:
-    """A *tag* is the Ethernet type and the VLAN id of a VLAN device, as in a frame's four bytes."""
+    """Tracks the VLAN devices and tc filters on the host's devices. A *tag* is a VLAN device's Ethernet type and VLAN id, as four bytes of
+    a frame.
+    """
 
     def __init__(self) -> None:
         self._watch = Watch(LINKS | TRAFFIC_CONTROL)
         self._vlans: dict[int, tuple[int, int]] = {}
-        """Parent and tag, by the index of each VLAN device."""
+        """The parent's index and the tag of each VLAN device, by the VLAN device's index."""
         self._read_all()
 
     def _read_all(self) -> None:
@@ -40,7 +42,7 @@ class DeviceUsers:
         return frozenset(tag for parent, tag in self._vlans.values() if parent == ifindex)
 
     def changed(self) -> set[int] | None:
-        """The devices whose users may have changed since the last call; None for all."""
+        """The indexes of the devices whose VLAN devices or tc filters may have changed since the last call; None if any may have."""
         news = self._watch.news()
         if news is None:
             self._read_all()

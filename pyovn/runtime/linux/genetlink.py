@@ -32,11 +32,11 @@ BUFFER, BATCH = 1 << 21, 1 << 15
 PATIENCE_S = 0.002
 
 Request: TypeAlias = tuple[int, int, bytes]
-"""Family, flags and body."""
+"""A generic netlink request: (family number, flags, body)."""
 
 
 def open_socket(protocol: int = NETLINK_GENERIC) -> socket.socket:
-    """A bound socket with large buffers, as far as this process may have them."""
+    """A bound netlink socket, with buffers as large as this process is permitted to have."""
     sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_CLOEXEC, protocol)
     for option in (socket.SO_RCVBUF, socket.SO_SNDBUF):
         set_buffer_size(sock, option, BUFFER)
@@ -81,7 +81,7 @@ class Channel:
         return replies
 
     def _collect(self, replies: dict[int, bytes | OSError]) -> None:
-        """Raises `OSError` if replies were lost."""
+        """Read all waiting replies into `replies`. Raises `OSError` if some were lost to a buffer overflow."""
         overflow = None
         while True:
             try:
@@ -101,7 +101,7 @@ class Channel:
                     replies[number] = reply
 
     def dump(self, family: int, body: bytes) -> Iterator[bytes]:
-        """The replies to a dump, which has a socket of its own: other requests may be sent meanwhile."""
+        """Yield the replies to a dump. It uses its own socket, so other requests may be sent in the meantime."""
         with open_socket(self._protocol) as sock:
             sock.send(message(family, REQUEST | DUMP, 0, body))
             while True:
@@ -111,8 +111,9 @@ class Channel:
                     return
 
     def dump_in_background(self, family: int, body: bytes, needle: bytes = b"") -> Iterator[list[bytes]]:
-        """The replies to a dump that contain `needle`, in batches; an empty one if none has come within `PATIENCE_S`. A thread makes the
-        system calls: with a filter, the kernel may walk a whole table in one of them."""
+        """Yield batches of the dump's replies that contain `needle`, or an empty batch if nothing arrives within `PATIENCE_S`. A thread
+        makes the system calls, because with a filter the kernel may walk a whole table in one call.
+        """
         with open_socket(self._protocol) as sock, ThreadPoolExecutor(1) as thread:
             request, is_last = message(family, REQUEST | DUMP, 0, body), False
             while not is_last:

@@ -35,7 +35,7 @@ _NESTED = 0x8000
 
 
 class Barrier:
-    """Keeps packets from ports' devices out of the host's network stack."""
+    """The nftables table that drops frames from ports' devices before they reach the host's network stack."""
 
     def __init__(self) -> None:
         self._netlink: Netlink | None = None
@@ -89,7 +89,9 @@ class Barrier:
         return True
 
     def end(self, *, is_final: bool) -> None:
-        """Close the barrier. Unless `is_final`, packets are still dropped until the next process takes over."""
+        """Close the netlink session. With `is_final`, the table is deleted; otherwise it keeps dropping packets until the next process
+        takes over.
+        """
         if self._netlink is not None:
             if is_final:
                 with suppress(OSError):
@@ -115,7 +117,7 @@ class Barrier:
 
 
 def _own(netlink: Netlink) -> bool:
-    """Create the table or take it over. Returns whether it has an owner (Linux 5.12) and outlasts it (6.9)."""
+    """Create the table or take it over. Returns whether the table both has an owner (Linux 5.12) and outlives that owner (Linux 6.9)."""
     for flags in (_OWNED | _LASTING, _OWNED, 0):
         try:
             netlink.exchange(*_batch((_NEW_TABLE, CREATE, _OURS + _number(2, flags))))
@@ -128,7 +130,7 @@ def _own(netlink: Netlink) -> bool:
 
 
 def _stopped(netlink: Netlink) -> set[str]:
-    """The devices that have a chain."""
+    """The names of the devices that have a drop chain in the switch's table."""
     chains = [dict(attributes(reply.body[len(_FAMILY) :])) for reply in netlink.request(_GET_CHAIN, _FAMILY, DUMP)]
     return {os.fsdecode(chain[3].rstrip(b"\0").removeprefix(CHAIN)) for chain in chains if chain[1] == TABLE + b"\0"}
 
@@ -139,7 +141,7 @@ def _chain(name: str) -> bytes:
 
 
 def _accept_tag(tag: int) -> bytes:
-    """The expressions of a rule: load the bytes of the outer tag, mask and compare them, accept."""
+    """The expressions of a rule that accepts frames with this outer VLAN tag: load the tag, mask it, compare it, accept."""
     register, mask = _number(1, _REGISTER), TYPE_AND_VLAN_ID.to_bytes(4)
     verdict = attribute(2 | _NESTED, attribute(2 | _NESTED, _number(1, _ACCEPT)))
     return (
@@ -163,6 +165,6 @@ def _value(kind: int, data: bytes) -> bytes:
 
 
 def _batch(*commands: tuple[int, int, bytes]) -> list[tuple[int, int, bytes]]:
-    """nftables carries out a batch of commands (type, flags, body) as a whole. Only the last one is acknowledged."""
+    """Wrap commands (type, flags, body) in a batch, which nftables applies atomically. Only the last command is acknowledged."""
     messages = [(kind, REQUEST | flags | ACK * (at == len(commands)), _FAMILY + body) for at, (kind, flags, body) in enumerate(commands, 1)]
     return [(_BATCH_BEGIN, REQUEST, _EDGE), *messages, (_BATCH_END, REQUEST, _EDGE)]

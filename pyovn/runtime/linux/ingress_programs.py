@@ -1,4 +1,6 @@
-"""The switch's eBPF programs at devices: by tcx, or before Linux 6.6 as filters of tc. They stay when the process ends."""
+"""Attaches the switch's eBPF programs to devices: with tcx or, before Linux 6.6, as tc filters. They stay attached when the
+process ends.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +45,7 @@ def attach(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
 
 
 def detach(ifindex: int, but: int = -1) -> bool:
-    """Detach the switch's programs from a device's ingress, except one; False if there was none."""
+    """Detach the switch's programs from a device's ingress, except the program `but`; returns whether any was detached."""
     with _programs(ifindex) as (ours, _):
         doomed = [each for each in ours if but < 0 or bpf.id_of(each) != bpf.id_of(but)]
         has_filter = sum(bpf.detach(each, ifindex) for each in doomed) < len(doomed)
@@ -70,7 +72,7 @@ def _detach_sharing(ifindex: int, maps: set[int]) -> None:
 
 
 def maps_at(ifindex: int) -> dict[str, bpf.Map]:
-    """The maps of the switch's program at a device, by name; none if there is none."""
+    """The maps of the switch's program on a device, by name; empty if no such program is attached."""
     with _programs(ifindex) as (ours, _):
         return bpf.maps_of(ours[0]) if ours else {}
 

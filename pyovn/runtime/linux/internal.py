@@ -19,7 +19,7 @@ from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attrib
 
 _VETH_INFO_PEER = 1
 _LONGEST = 65535
-"""The near end's MTU; only the far end's matters."""
+"""The MTU of the near end. It is the maximum, so that only the far end's MTU limits frames."""
 _PURPOSE = b"Open vSwitch's end of internal port "
 _NUMBER = struct.Struct("=I")
 
@@ -75,7 +75,7 @@ class InternalPorts:
             self._netlink.request(links.RTM_DELLINK, by_name(near_end(name)))
 
     def names(self) -> Iterator[str]:
-        """Ports with a veth pair."""
+        """The names of the internal ports that have a veth pair in this namespace."""
         for reply in self._netlink.request(links.RTM_GETLINK, by_index(), DUMP):
             alias = links.parse(reply.body).attributes.get(links.IFLA_IFALIAS, b"").rstrip(b"\0")
             if alias.startswith(_PURPOSE):

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from pyovn.runtime.linux.netlink import DUMP, Netlink, Watch, attributes
 
 IN, OUT = 0, 1
-"""The directions of policies."""
+"""The policy directions XFRM_POLICY_IN and XFRM_POLICY_OUT."""
 
 _GET_POLICY, _GET_DEFAULT = 0x15, 0x28
 _EXPIRY_GROUP, _POLICY_GROUP = 0x2, 0x8
@@ -31,7 +31,9 @@ class Traffic(NamedTuple):
 
 
 class Selector(NamedTuple):
-    """The flows whose addresses and port, as one number, have a value under a mask. `size` is that of `Traffic.ends`, 0 for any."""
+    """The traffic that a policy selects, as a value and mask over addresses and port combined into one number. `size` is the length of
+    `Traffic.ends`, or 0 for any address family.
+    """
 
     direction: int
     size: int = 0
@@ -101,7 +103,7 @@ def _blocked_by_default(netlink: Netlink) -> Iterator[Selector]:
 def _selector(policy: bytes) -> Selector | None:
     target, source, port, port_mask, family, target_bits, source_bits, protocol, *_, direction, action = _POLICY.unpack_from(policy)
     attrs = dict(attributes(policy[_POLICY.size :]))
-    # The policies of an XFRM interface apply within that device, to whatever is sent by it.
+    # Skip policies for other protocols, those that allow cleartext, and those of an XFRM interface, which apply only within that device.
     if protocol not in (0, socket.IPPROTO_UDP) or _INTERFACE_ID in attrs or (action != _BLOCK and _TEMPLATES not in attrs):
         return None
     size = 4 if family == socket.AF_INET else 16

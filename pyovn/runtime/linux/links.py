@@ -35,13 +35,13 @@ class Link(NamedTuple):
 
 
 def parse(body: bytes) -> Link:
-    """A message's body. One about tc has family and index in the same places."""
+    """Parse the body of a link message. This also works for the family and index of a tc message, which are at the same offsets."""
     family, _, ifindex, flags, _ = _IFINFOMSG.unpack_from(body)
     return Link(family, ifindex, flags, dict(attributes(body[_IFINFOMSG.size :])))
 
 
 def by_index(ifindex: int = 0, flags: int = 0) -> bytes:
-    """The start of a request about a device, or about all; `flags` are to be set."""
+    """The start of a request about the device with this index, or about all for 0. The request sets the interface flags `flags`."""
     return _IFINFOMSG.pack(0, 0, ifindex, flags, flags)
 
 
@@ -56,6 +56,6 @@ def link_info(kind: bytes, data: bytes = b"") -> bytes:
 
 
 def get(netlink: Netlink, request: bytes) -> Link:
-    """One device; `OSError` if it does not exist."""
+    """Query one device with a request from `by_index` or `by_name`; raises `OSError` if it does not exist."""
     (reply,) = netlink.request(RTM_GETLINK, request)
     return parse(reply.body)

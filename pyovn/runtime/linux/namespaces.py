@@ -13,7 +13,7 @@ _CLONE_NEWNET = 0x40000000
 
 @contextmanager
 def within(file: str) -> Iterator[None]:
-    """Run this thread in the network namespace of a file, if one is named; raises `OSError`."""
+    """Run this thread in the network namespace at path `file`; does nothing if that is empty. Raises `OSError`."""
     if not file:
         yield
         return

@@ -71,13 +71,13 @@ def read_attributes(netlink: Netlink, name: str) -> dict[int, bytes]:
 
 
 def index_and_name(message: bytes) -> tuple[int, str]:
-    """Which device a message of the group `LINKS` is about."""
+    """The index and name of the device in a link notification."""
     link = links.parse(message)
     return link.ifindex, os.fsdecode(link.attributes.get(links.IFLA_IFNAME, b"").rstrip(b"\0"))
 
 
 def owner_in(attrs: dict[int, bytes]) -> str:
-    """The device that this one belongs to, such as a Linux bridge or bond; empty if none."""
+    """The name of the master device, such as a Linux bridge or bond, in a device's attributes; empty if it has none."""
     return socket.if_indextoname(struct.unpack("=I", attrs[links.IFLA_MASTER])[0]) if links.IFLA_MASTER in attrs else ""
 
 
@@ -98,7 +98,7 @@ def is_tap(name: str) -> bool:
 
 
 def hardware_type(name: str) -> int:
-    """The kind of a device's link-layer header; `OSError` if it does not exist."""
+    """The device's ARPHRD type, which identifies its link-layer header; raises `OSError` if the device does not exist."""
     return int(struct.unpack_from("H", _ioctl(_SIOCGIFHWADDR, name), 16)[0])
 
 
@@ -143,7 +143,6 @@ def set_mac(name: str, mac: str) -> None:
 
 
 def set_mtu(name: str, mtu: int) -> None:
-    """Set the MTU."""
     try:
         _ioctl(_SIOCSIFMTU, name, struct.pack("i", mtu))
     except OSError as error:
@@ -167,7 +166,7 @@ def disable_lro(name: str) -> None:
 
 
 def silence(name: str) -> None:
-    """Stop the kernel from sending packets of its own on a device without addresses."""
+    """Disable IPv6 on a device, so that the kernel sends no packets of its own on it."""
     with suppress(OSError), open(f"/proc/sys/net/ipv6/conf/{name}/disable_ipv6", "w") as file:
         file.write("1")
 

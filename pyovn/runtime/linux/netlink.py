@@ -101,7 +101,7 @@ class Netlink:
         return self.exchange((kind, flags | (REQUEST if flags & DUMP == DUMP else REQUEST | ACK), body))
 
     def exchange(self, *messages: tuple[int, int, bytes]) -> list[Reply]:
-        """Send several messages (type, flags, body) at once, of which one has a reply."""
+        """Send several messages (type, flags, body) in one datagram; exactly one of them must produce a reply, which is returned."""
         self._number += 1
         self._sock.send(b"".join(message(kind, flags, self._number, body) for kind, flags, body in messages))
         replies: list[Reply] = []

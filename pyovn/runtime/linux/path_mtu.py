@@ -15,9 +15,9 @@ from contextlib import suppress
 from pyovn.runtime.linux.socket_filter import RETURN, attach_filter
 
 _RECEIVE_ERRORS = {socket.AF_INET: (socket.IPPROTO_IP, 11), socket.AF_INET6: (socket.IPPROTO_IPV6, 25)}
-"""IP_RECVERR and IPV6_RECVERR."""
+"""For each address family, the socket option (level, name) IP_RECVERR or IPV6_RECVERR."""
 _ERRNO = struct.Struct("=I")
-"""The beginning of struct sock_extended_err."""
+"""The errno field at the start of struct sock_extended_err."""
 MAX_ERRORS = 64
 """The number of errors that are read at a time."""
 
@@ -37,7 +37,7 @@ class PathMtuWatch:
         return [sock.fileno() for sock in self._sockets]
 
     def narrowed(self) -> set[bytes]:
-        """The addresses to which a datagram was too long since the last call."""
+        """The destinations for which a datagram has exceeded the path MTU since the last call."""
         return {host for sock in self._sockets for host in _too_long_for(sock)}
 
     def close(self) -> None:
@@ -58,7 +58,7 @@ def _too_long_for(sock: socket.socket) -> Iterator[bytes]:
 def _error_socket(family: socket.AddressFamily) -> socket.socket:
     sock = socket.socket(family, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.IPPROTO_UDP)
     attach_filter(sock, [(RETURN, 0, 0, 0)])
-    # Datagrams may have arrived before the filter.
+    # Discard datagrams that arrived before the filter was attached.
     with suppress(BlockingIOError):
         while sock.recv(1):
             pass

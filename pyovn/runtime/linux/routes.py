@@ -36,7 +36,7 @@ class Route(NamedTuple):
     mtu: int
     source: bytes
     is_narrow: bool = False
-    """Whether the MTU is less than the device's. If it was learned, it expires without a notification."""
+    """Whether the path MTU is less than the device's. A learned path MTU expires without a notification, so such routes must be polled."""
 
 
 class Routes:
@@ -65,7 +65,7 @@ class Routes:
         return self._differ([key for key in self._known if is_news or key[0] in narrowed])
 
     def widened(self) -> bool:
-        """Whether a path MTU has expired; the narrow routes are looked up again."""
+        """Look up the routes with a reduced MTU again; returns whether any has changed, as happens when a learned path MTU expires."""
         return self._differ([key for key, route in self._known.items() if route is not None and route.is_narrow])
 
     def close(self) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import socket
 
 _FORCED = {socket.SO_SNDBUF: 32, socket.SO_RCVBUF: 33}
-"""SO_SNDBUFFORCE and SO_RCVBUFFORCE."""
+"""For each buffer option, its privileged variant: SO_SNDBUFFORCE or SO_RCVBUFFORCE."""
 
 
 def set_buffer_size(sock: socket.socket, option: int, size: int) -> None:

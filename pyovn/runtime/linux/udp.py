@@ -77,11 +77,11 @@ class UdpPort:
         self._sock = sock
         self._version = version
         self._poll = select.poll()
-        """Polling is cheaper than the exception from reading an empty socket."""
+        """Used to check for further datagrams, which is cheaper than the exception from reading an empty socket."""
         self._poll.register(sock, select.POLLIN)
         self._senders: dict[tuple[int, bool], socket.socket] = {}
         self._queues: dict[int, socket.socket] = {}
-        """Sockets for sending, by priority: a full queue must not delay others."""
+        """A separate sending socket for each priority, so that a full queue does not delay other priorities."""
 
     def fileno(self) -> int:
         """The descriptor to watch for datagrams."""
@@ -97,7 +97,7 @@ class UdpPort:
             self._sock.setsockopt(_UDP, _GRO, is_wanted)
 
     def read(self) -> list[Datagram]:
-        """Received datagrams, up to a limit."""
+        """Read up to `BATCH` waiting datagrams."""
         datagrams: list[Datagram] = []
         receive = self._sock.recvmsg
         try:
@@ -112,8 +112,9 @@ class UdpPort:
         return datagrams
 
     def split(self, count: int, selector: Program) -> list[UdpPort]:
-        """Further sockets for this port; `UdpError` if that fails. `selector` returns the number of the socket for each payload, where
-        this one is 0. The port was bound exclusively, so no other program has it."""
+        """Open `count` more sockets on this port; raises `UdpError`. The BPF program `selector` picks the socket for each payload, where 0
+        is this one. The port was first bound exclusively, so no other program shares it.
+        """
         others: list[UdpPort] = []
         try:
             self._sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
@@ -178,7 +179,7 @@ class UdpPort:
     def _new_sender(self) -> socket.socket:
         sender = socket.socket(self._sock.family, self._sock.type | socket.SOCK_NONBLOCK, self._sock.proto)
         sender.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, BUFFER_SIZE)
-        # Replies go to the tunnels' port, never to this one.
+        # This socket needs no receive buffer, because peers send to the tunnel port and never to this source port.
         sender.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 0)
         return sender
 
@@ -198,7 +199,7 @@ _SERVICE: dict[int, tuple[int, int]] = {4: (_IP, _IP_TOS), 6: (_IPV6, _IPV6_TCLA
 
 
 _SEGMENTATION_ERRORS = (errno.EINVAL, errno.EIO, errno.EMSGSIZE, errno.EOPNOTSUPP)
-"""The kernel's errors if it, the device or the path does not support segmentation."""
+"""The errors with which the kernel reports that it, the device or the path does not support UDP segmentation."""
 
 
 def open_udp(port: int, *, version: int = 4, is_shared: bool = False) -> UdpPort:
@@ -243,7 +244,7 @@ _RECEIVE_OPTIONS = {
 
 @lru_cache(maxsize=4096)
 def _control_messages(version: int, source: str, tos: int | None, ttl: int) -> Ancillary:
-    """Control messages for sending."""
+    """The control messages that set a sent datagram's source address, type of service and TTL."""
     service = () if tos is None else ((*_SERVICE[version], struct.pack("i", tos)),)
     if version == 6:
         address = ((_IPV6, _IPV6_PKTINFO, ip_address(source).packed + struct.pack("I", 0)),) if source else ()
@@ -277,7 +278,7 @@ class GreSocket(UdpPort):
     """Receives all GRE packets for this host, for one IP version."""
 
     def read(self) -> list[Datagram]:
-        """The received packets; for IPv4, the kernel includes the IP header."""
+        """The received GRE packets. The kernel includes the IPv4 header, which is removed here."""
         packets = super().read()
         return packets if self._version == 6 else [one._replace(payload=one.payload[4 * (one.payload[0] & 0xF) :]) for one in packets]
 

@@ -18,9 +18,9 @@ from pyovn.core.machine import NEVER
 YOUNG = 700
 """The number of new objects that triggers a collection."""
 BULK = 100_000
-"""This many new objects at once are a database's rows or compiled flows, and are not worth scanning."""
+"""If this many objects are new at once, they are a database's rows or computed flows, and are frozen without a scan."""
 MAX_TURNS = 16
-"""Python's count of new objects does not grow while as many old ones are freed, so they are scanned after this many turns in any case."""
+"""Collect after this many turns in any case, because Python's count of new objects does not grow while equally many old ones are freed."""
 MAX_SCANNED = 50_000
 """If a full collection leaves more objects than this, they are frozen."""
 
@@ -40,8 +40,9 @@ def _freeze_survivors(most: int, phase: str, info: dict[str, int]) -> None:
 
 
 class Pacer:
-    """A task that starts collections which Python would put off. A daemon that replaces its objects one by one never seems to have new
-    ones, and would at last scan all replacements at once."""
+    """A task that starts collections that Python would postpone. Python counts allocations minus deallocations, so a daemon that replaces
+    its objects one by one triggers no collection, and would eventually scan all replacements in one long pause.
+    """
 
     def __init__(self) -> None:
         self._turns = self._unscanned = 0
@@ -60,7 +61,7 @@ class Pacer:
 
 
 class Collector:
-    """A task that should be the last of its loop."""
+    """A task that replaces automatic garbage collection: it scans new objects once and then freezes them. Add it to the loop last."""
 
     def __init__(self) -> None:
         gc.disable()
@@ -80,7 +81,7 @@ class Collector:
 
 
 def trim() -> None:
-    """Return free memory, if the C library supports it."""
+    """Return free heap memory to the system, if the C library has `malloc_trim`."""
     import ctypes
 
     give_back = getattr(ctypes.CDLL(None), "malloc_trim", None)

@@ -19,7 +19,7 @@ from pyovn.runtime.process.title import set_title, title
 RESTARTING_SIGNALS = {signal.SIGABRT, signal.SIGALRM, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGPIPE, signal.SIGSEGV}
 RESTARTING_SIGNALS |= {signal.SIGXCPU, signal.SIGXFSZ}
 CRASHED = os.EX_SOFTWARE
-"""The exit status of a daemon that an exception has ended after its start."""
+"""The exit status of a daemon that an unhandled exception has ended after start-up. The monitor restarts the daemon on this status."""
 MIN_LIFE_S = 10.0
 """Minimum seconds between restarts of a program that crashes, after the first."""
 
@@ -38,7 +38,7 @@ class Daemon:
     overwrite_pidfile: bool = False
     user: str = ""
     capabilities: tuple[int, ...] = ()
-    """The capabilities that the daemon keeps as that user."""
+    """The capabilities that the daemon keeps when it changes to `user`."""
     keeps_streams: bool = False
     startup_fd: int = -1
     pidfile_fd: int = -1

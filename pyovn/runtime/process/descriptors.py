@@ -7,7 +7,7 @@ import os
 
 _MFD_CLOEXEC = 1
 _SYS_PIDFD_OPEN = 434
-"""The same on all architectures of Debian but MIPS. The C library has a wrapper only since glibc 2.36."""
+"""The system call number, which is the same on all Debian architectures except MIPS. glibc has a wrapper only since 2.36."""
 
 
 def memfd_create(name: str) -> int:

@@ -16,12 +16,13 @@ from pyovn.runtime.process.privileges import end_with_parent
 from pyovn.runtime.process.title import set_title
 
 FIRST_TO_BE_KILLED = "1000"
-"""The `oom_score_adj` with which the kernel ends the fork before the daemon, if memory runs out."""
+"""The `oom_score_adj` that makes the kernel kill the fork before the daemon if memory runs out."""
 
 
 class Forked:
-    """A task that lasts until the fork has ended. `later` gets the text that `work` returns; the fork is killed if that is abandoned.
-    Raises `OSError`."""
+    """A task that runs `work` in a fork, and lasts until the fork has ended. `later` receives the text that `work` returns; if `later` is
+    abandoned, the fork is killed. The constructor raises `OSError`.
+    """
 
     def __init__(self, loop: Loop, title: str, work: Callable[[], str]) -> None:
         self.later = Later()

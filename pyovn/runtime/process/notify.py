@@ -21,7 +21,7 @@ def notify(env: Mapping[str, str], state: str) -> None:
 
 
 def watchdog_s(env: Mapping[str, str]) -> float:
-    """After how many seconds of silence the service manager ends this process; 0 for never."""
+    """The watchdog time-out in seconds, after which systemd kills a process that sends no keep-alive; 0 if there is no watchdog."""
     is_meant = env.get("WATCHDOG_PID", str(os.getpid())) == str(os.getpid())
     return whole_number(env.get("WATCHDOG_USEC", "")) / 1e6 if is_meant else 0.0
 

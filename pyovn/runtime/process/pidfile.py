@@ -1,4 +1,4 @@
-"""Pid files: a daemon keeps its own locked while it runs, and command lines find it by that."""
+"""Pid files. A daemon keeps its pid file locked while it runs, so command lines can tell a live daemon from a stale file."""
 
 from __future__ import annotations
 

@@ -7,18 +7,20 @@ import sys
 from contextlib import suppress
 
 _ARG_START = 45
-"""The place of `arg_start` and `arg_end` in /proc/PID/stat, among the fields after the name (proc(5))."""
+"""The index of `arg_start`, which `arg_end` follows, among the fields after the name in /proc/PID/stat (proc(5))."""
 
 
 def title() -> list[str]:
-    """The words of this process's command line, as others see it."""
+    """This process's command line as ps(1) shows it."""
     with suppress(OSError), open("/proc/self/cmdline", "rb") as file:
         return os.fsdecode(file.read().rstrip(b"\0")).split("\0")
     return sys.orig_argv
 
 
 def set_title(name: str, *arguments: str, command: str = "") -> None:
-    """Overwrite the command line, as far as it has room; Python has a copy of its own. `command` is the kernel's name, if not `name`."""
+    """Overwrite the process's command line in memory, truncated to its original size; `sys.argv` is a separate copy. `command` is the
+    kernel's process name (default: `name`).
+    """
     with suppress(OSError):
         with open("/proc/self/comm", "wb") as file:
             file.write(os.fsencode(command or os.path.basename(name)))

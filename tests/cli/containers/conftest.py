@@ -1,4 +1,4 @@
-"""The fixture of the tests with one host."""
+"""The `host` fixture: a lab network with a single host."""
 
 import pytest
 

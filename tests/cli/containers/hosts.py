@@ -1,4 +1,4 @@
-"""Hosts for the plugin: one of the lab, and any host with a step that goes wrong. `cni` plays the runtime."""
+"""Hosts for testing the CNI plugin: a lab host, and a wrapper that injects a fault at one step. `cni` acts as the container runtime."""
 
 import errno
 import json
@@ -21,7 +21,9 @@ ovn-nbctl --wait=sb lsp-add-router-port net0 net0-r0 r0-net0
 
 
 def cni(host, command, container="a", env=None, **fields):
-    """What the plugin answers for `eth0` of a container, which is also the name of its namespace; it has a code if the plugin fails."""
+    """Run the plugin for `eth0` of a container, whose namespace has the same name. Returns the JSON answer, which has a "code"
+    on failure.
+    """
     variables = {"CNI_COMMAND": command, "CNI_CONTAINERID": container, "CNI_IFNAME": "eth0", "CNI_NETNS": f"/run/netns/{container}"}
     config, out = {"cniVersion": "1.1.0", "name": "net0", "type": "ovn-cni", **fields}, StringIO()
     status = plugin.run({**variables, **(env or {})}, json.dumps(config).encode(), host, out)
@@ -31,7 +33,7 @@ def cni(host, command, container="a", env=None, **fields):
 
 
 def network(hosts):
-    """Hosts with the namespaces `a` and `b`."""
+    """Build a lab with this many hosts, the logical switch net0, and the namespaces `a` and `b` on each host."""
     net = load(f"hosts = {hosts}")
     net.must("node1", NETWORK + "ovn-nbctl set-connection ptcp:6641")
     for node in net.hosts():
@@ -40,12 +42,12 @@ def network(hosts):
 
 
 def remote(host):
-    """The field of the configuration for a host that is not the central node."""
+    """The `northbound` configuration field for a host that is not the central node."""
     return {"northbound": f"tcp:{host.net.addresses['node1']}:6641"}
 
 
 def remains(host):
-    """The containers' logical ports, DNS rows, ports and devices."""
+    """The names of all logical ports, DNS rows, bridge ports and devices that containers have left."""
     rows = "ovn-nbctl --bare --columns=name find Logical_Switch_Port type!=router; ovn-nbctl --bare --columns=_uuid list DNS"
     ports = host.sh(f"{rows}; ovs-vsctl list-ports br-int").split()
     return [name for name in ports if not name.startswith("ovn-")] + [word for word in host.sh("ip -br link").split() if word[:3] == "cni"]
@@ -68,7 +70,7 @@ def addresses(result):
 
 
 class LabNamespace:
-    """A namespace of the lab, by its `ip`."""
+    """A `Namespace` in the lab, implemented with the lab's `ip` command."""
 
     def __init__(self, net, node, name):
         self.net, self.node, self.prefix = net, node, f"ip -n {name}" if name else "ip"
@@ -103,7 +105,7 @@ class LabNamespace:
             self.ip(f"link del {name}")
 
     def silence(self, name):
-        """The lab's kernel cannot be told so."""
+        """Do nothing: the lab's kernel has no such settings."""
 
     def set_up(self, name, mac):
         self.ip(f"link set {name} {f'address {mac}' if mac else ''} up")
@@ -116,7 +118,7 @@ class LabNamespace:
 
 
 class LabHost:
-    """A node of the lab."""
+    """A lab node as the plugin's `Host`."""
 
     def __init__(self, net, node):
         self.net, self.node = net, node
@@ -139,16 +141,19 @@ class LabHost:
         return nullcontext()
 
     def limit(self, seconds):
-        """Nothing in the lab waits for ever."""
+        """Do nothing: no wait in the lab is unbounded."""
 
 
 class Killed(BaseException):
-    """The end of the plugin's process."""
+    """Simulates that the plugin's process is killed."""
 
 
 class Faulty:
-    """A host on which one call of a database or a namespace is where the plugin is `killed`, or is `refused`, or its answer `lost`.
-    If the fault is a function, it runs before that call, as another process would. Only the calls for which `counts` holds are steps."""
+    """A host that injects a fault at database or namespace call number `step`. Only calls for which `counts` holds are numbered.
+
+    The fault is "killed" (the plugin dies), "refused" (the call fails), "lost" (the call succeeds but its reply is lost), or a function,
+    which runs before the call as a concurrent process would.
+    """
 
     def __init__(self, host, step, fault, counts=lambda name, arguments: True):
         self.host, self.step, self.fault, self.counts = host, step, fault, counts
@@ -164,14 +169,14 @@ class Faulty:
 
 
 def is_change(name, arguments):
-    """Whether a call of a `Faulty` host changes something. To run another process before each of these is to run it after each read."""
+    """Whether a call changes state. Injecting a concurrent process before each change covers every point after a read."""
     if name == "call":
         return any(operation["op"] in ("insert", "update", "mutate") for operation in arguments[1][1:])
     return name in ("add_veth", "set_up", "add_address")
 
 
 class Steps:
-    """An object of a `Faulty` host."""
+    """A proxy for a database client or namespace of a `Faulty` host; it counts the calls and injects the fault."""
 
     def __init__(self, host, inner, error):
         self.host, self.inner, self.error = host, inner, error

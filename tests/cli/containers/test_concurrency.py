@@ -1,4 +1,4 @@
-"""A whole ADD runs before each transaction in which another ADD gets its addresses."""
+"""Concurrent ADDs: a second ADD runs to completion before each transaction in which the first one gets its addresses."""
 
 from itertools import count
 
@@ -8,14 +8,14 @@ from tests.cli.containers.hosts import Faulty, addresses, cni, reaches, remains
 
 MAC = "0a:00:00:00:00:03"
 FIRST_DYNAMIC = {"MAC": f"MAC={MAC}", "IPv4": "IP=10.5.0.2", "IPv6": "IP=fd05::800:ff:fe00:3"}
-"""Requests for each of the addresses that the first container gets if it requests nothing."""
+"""CNI_ARGS that request each of the addresses which ovn-northd would assign dynamically to the first container."""
 PAIRS = [
     *((wish, wish, 1) for wish in (*FIRST_DYNAMIC.values(), "IP=10.5.0.150,fd05::150")),
     *(("", wish, 1) for wish in FIRST_DYNAMIC.values()),
     *((wish, "", 1) for wish in FIRST_DYNAMIC.values()),
     ("", "", 2),
 ]
-"""CNI_ARGS of both containers, and how many must succeed at least."""
+"""The CNI_ARGS of both containers, and the minimum number of ADDs that must succeed."""
 
 
 def is_about_addresses(name, arguments):

@@ -1,4 +1,4 @@
-"""Seeded mutations of what runtimes send. `PYOVN_SEEDS` sets the number of seeds."""
+"""Fuzz the plugin with seeded mutations of a runtime's request. `PYOVN_SEEDS` sets the number of seeds."""
 
 import json
 import os
@@ -31,14 +31,14 @@ PARTS = ("network", "attachment", "namespace", "northbound", "timeout_s", "previ
 
 
 def places(value):
-    """Each list or object within a value, with each of its keys."""
+    """Yield (container, key) for every element of the nested lists and objects in a value."""
     for key in range(len(value)) if isinstance(value, list) else value if isinstance(value, dict) else ():
         yield value, key
         yield from places(value[key])
 
 
 def mutated(random):
-    """An environment, and the bytes of a configuration."""
+    """A randomly mutated request: its environment and the bytes of its configuration."""
     env, config = dict(ENV), deepcopy(CONFIG)
     for _ in range(random.randint(1, 2)):
         container, key = random.choice(list(places(config)))

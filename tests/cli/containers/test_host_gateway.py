@@ -16,7 +16,7 @@ def test_each_host_is_the_gateway_of_its_containers():
     one.net.sync()
     for address in (*addresses(first), *addresses(second)):
         one.sh(f"ping -c 1 -W 1 {address}")
-    # The reply's source is not an address of the host's port.
+    # The host's reply has a source address that is not its port's, so port security must allow it.
     assert reaches(one, "a", one.net.addresses["node1"])
     one.sh("ovn-nbctl problems")
 

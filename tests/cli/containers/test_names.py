@@ -1,4 +1,4 @@
-"""Containers' names in DNS and in the tools."""
+"""Containers' names in OVN's DNS, and in the output of `ovn-nbctl show`, `pyovn graph` and `pyovn why`."""
 
 from tests.cli.containers.hosts import addresses, cni, network, remains, remote
 

@@ -17,7 +17,7 @@ def host():
 
 
 def ovs_docker(host, line):
-    """What the program says on its standard error, which it does just if it fails."""
+    """Run ovs-docker, and check that it writes to stderr exactly when it fails; returns that text."""
     err = StringIO()
     status = run(line.split(), Docker(host, {}, lambda name: f"/run/netns/{name}"), out=StringIO(), err=err)
     assert status == bool(err.getvalue())

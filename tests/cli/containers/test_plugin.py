@@ -1,4 +1,4 @@
-"""The CNI plugin in the lab: containers' packets, what the commands answer, and what stays after a fault at any step."""
+"""The CNI plugin in the lab: containers' connectivity, the commands' answers, and clean-up after a fault at any step."""
 
 import json
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""The ports of containers that no longer exist are deleted without DEL or GC, and no others."""
+"""Reclaiming deletes the ports of vanished containers without DEL or GC, and never those of running containers."""
 
 import json
 from itertools import count
@@ -13,7 +13,7 @@ FIXED = {"CNI_ARGS": "IP=10.5.0.61;K8S_POD_NAME=web"}
 
 @pytest.fixture
 def reclaim(tmp_path, capsys):
-    """Runs the command for a directory with one network; returns the lines of its output."""
+    """A function that runs `ovn-cni reclaim` on a directory with one network, and returns the printed port names."""
 
     def run(host, **fields):
         (tmp_path / "net0.conflist").write_text(
