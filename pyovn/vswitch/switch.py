@@ -71,14 +71,14 @@ class Switch:
         self.store = store
         self.ofproto = Ofproto()
         self.userspace = self.ofproto.datapath = UserspaceDatapath(self.ofproto)
-        """The Python datapath, which is in use until `use_datapath`."""
+        """The Python datapath, which is used until `use_datapath` selects another."""
         self.agent = Agent(self.ofproto)
         self.applied = AppliedConfig(self.ofproto, self.agent)
         self._silence = fail_open.Silence()
         self.has_output = False
         """Whether there is output for a controller or the database; reset by the caller that delivers it."""
         self.leads = False
-        """Whether this switch holds the database's lock; another one may still have to end first."""
+        """Whether this switch holds the database's lock and the host's devices, and so applies the configuration."""
         self.may_lead = True
         """False while the switch that had the lock before still uses the host's devices."""
         self.packet_ins = 0
@@ -92,7 +92,7 @@ class Switch:
         self._is_refused = False
         self._macs_at = NEVER
         self._expiry_round = 0
-        """The revalidator's round that expiring flows wait for."""
+        """The number of the revalidator round whose counters are needed before flows can expire."""
 
     def receive(self, port: str | None, data: Any, now: float) -> None:
         """Receive a frame, a datagram, or a device event (see `effects.py`)."""
@@ -115,7 +115,7 @@ class Switch:
             elif isinstance(data, Unsent):
                 take_back(self.userspace, data, now)
             else:
-                self._device_news(port or "", data, now)
+                self._device_event(port or "", data, now)
         except Exception as error:
             if not isinstance(data, _PACKETS):
                 raise
@@ -125,7 +125,7 @@ class Switch:
             send_packet_ins(self.agent, port)
 
     def receive_alike(self, port: str, frames: Sequence[bytes | OffloadedFrame], now: float) -> int:
-        """Receive a batch of leading frames that can be processed together. Returns their number."""
+        """Forward in one batch the leading frames that can be processed together, and return their number."""
         try:
             return len(frames) if self.ofproto.awaits_flows else receive_alike(self.userspace, port, frames, now)
         except Exception as error:
@@ -133,13 +133,13 @@ class Switch:
             return 1
 
     def _lose_packet(self, port: str | None, error: Exception) -> None:
-        """An exception drops only the packet that caused it."""
+        """Log an exception raised while processing a packet, and count that packet as an error. The switch keeps running."""
         self.userspace.trail = None
         log_skipped(f"a packet from {port or 'a tunnel'}", error)
         if port in self.ofproto.by_device:
             self.ofproto.by_device[port][1].rx_errors += 1
 
-    def _device_news(self, interface: str, data: object, now: float) -> None:
+    def _device_event(self, interface: str, data: object, now: float) -> None:
         if isinstance(data, Examined):
             interfaces.was_examined(self.applied, interface, data)
             return
@@ -180,7 +180,7 @@ class Switch:
         self._report(now)
 
     def _run_protocols(self, now: float) -> None:
-        """BFD, LACP, spanning trees and bonds."""
+        """Run the timers of BFD, LACP, spanning trees and bonds."""
         if self.ofproto.liveness.looks_for_data(now):
             self._count(now)
         liveness.tick(self.ofproto.liveness, partial(send_own, self.ofproto, now), now)
@@ -188,7 +188,7 @@ class Switch:
         bonds.tick(self.ofproto.bonds, self._bond_changed, partial(send_own, self.ofproto, now), now)
 
     def _follow_database(self, now: float) -> None:
-        """Apply the configuration, or nothing while another switch has the lock. A lost database connection changes neither."""
+        """Apply configuration changes. While another switch has the lock, run no bridges. A lost database connection changes nothing."""
         if not self.store.synced:
             return
         applied = self.applied
@@ -229,7 +229,7 @@ class Switch:
         self._news = True
 
     def versions(self, bridge: str) -> tuple[int, ...]:
-        """The OpenFlow versions that a bridge speaks in sessions that begin now (`Bridge.protocols`), all by default."""
+        """The OpenFlow versions that a bridge offers to new sessions (`Bridge.protocols`); all by default."""
         state = self.applied.bridges.get(bridge)
         asked = state.wanted.row.protocols if state is not None else ()
         return tuple(version for version in VERSIONS if VERSION_NAMES[version] in asked) or VERSIONS
@@ -252,12 +252,12 @@ class Switch:
         return min(rules_at, self._macs_at, self._silence.at, self._counters_at, self._report_due(), *parts, *exports)
 
     def _bond_changed(self, bond: Bond) -> None:
-        """A bond changed its active member: update the database."""
+        """Revalidate the bridge's megaflows and update the database, after a bond has moved traffic between its members."""
         invalidate(self.ofproto.changes, ports_of(self.ofproto.bridges[bond.bridge]), BOND_CHANGED)
         self._news = True
 
     def take(self) -> list[Effect]:
-        """Frames and datagrams to send, devices and sockets to open and close."""
+        """Return and clear the pending effects: packets to send, and devices and sockets to open or close."""
         effects, self.ofproto.effects = self.ofproto.effects, []
         return effects  # type: ignore[return-value]
 
@@ -269,7 +269,7 @@ class Switch:
         return session
 
     def detach(self, session: Session) -> None:
-        """The session ended; its flows stay, and the requests that have arrived are still carried out."""
+        """Remove a closed session. Its flows stay, and the requests that have already arrived are still executed."""
         if session in self.agent.sessions:
             self.agent.sessions.remove(session)
             session.is_blocked = None
@@ -278,7 +278,7 @@ class Switch:
         self._news = True
 
     def open_channel(self, bridge: str) -> LocalChannel:
-        """A session with a bridge within this process."""
+        """Open an in-process OpenFlow session with a bridge, and return the controller's end."""
         ours, theirs = channel_pair()
         self.attach(bridge, ours)
         return theirs
@@ -322,13 +322,13 @@ class Switch:
         return bool(self._news or self.applied.unreported or self.ofproto.liveness.news)
 
     def _report_due(self) -> float:
-        """While a transaction is in progress, the copy of the database is outdated and is not compared."""
+        """The time of the next report to the database. None is made during a transaction, because the local replica is outdated then."""
         if not (self._has_report and self.leads and self.store.connected) or (self._pending is not None and not self._pending.done):
             return NEVER
         return self._pause_ends if self._is_refused or self.applied.steps else 0.0
 
     def _report(self, now: float) -> None:
-        """Write to the database."""
+        """Write changed status columns and counters to the database, if a report is due."""
         applied = self.applied
         if now >= self._counters_at:
             self._counters_at, self._has_counted, self._news = now + COUNTERS_INTERVAL_S, True, True
@@ -340,7 +340,7 @@ class Switch:
                 self._news = True
                 applied.unreported |= {name: None for state in applied.bridges.values() for name in state.ports}
         interfaces.fit_mtu(applied)
-        # `cur_cfg` must not be ahead of the devices.
+        # Wait for pending device changes, so that `cur_cfg` does not announce a configuration that the devices lack.
         if now < self._report_due() or any(type(effect) is SetDevice for effect in self.ofproto.effects):
             return
         applied.unreported |= self.ofproto.liveness.news

@@ -62,7 +62,9 @@ def show_dpif(switch: Switch, words: list[str], now: float) -> str:
 
 def _port(switch: Switch, bridge: Bridge, port: BridgePort) -> str:
     described = ", ".join(f"{name}={value}" for name, value in _options(switch, bridge, port).items())
-    return f"{port.name} {port.number}/{_dp_port_number(switch, port)}: ({_type(switch.ofproto, port)}{': ' if described else ''}{described})"
+    return (
+        f"{port.name} {port.number}/{_dp_port_number(switch, port)}: ({_type(switch.ofproto, port)}{': ' if described else ''}{described})"
+    )
 
 
 def _dp_port_number(switch: Switch, port: BridgePort) -> str:

@@ -97,9 +97,9 @@ class Ofproto:
     segments: SegmentCache = field(default_factory=SegmentCache)
     rounds: Rounds = field(default_factory=Rounds)
     unsettled: list[Megaflow] = field(default_factory=list)
-    """Megaflows with hits that no other counter has yet."""
+    """The megaflows whose recent hits have not been added to port, group and mirror counters yet."""
     uncredited: dict[Megaflow, tuple[int, int]] = field(default_factory=dict)
-    """Megaflows with hits that their flows have not counted yet, each with the packets and bytes that are already counted."""
+    """The megaflows whose hits have not been credited to their OpenFlow flows yet, each with the packets and bytes already credited."""
     recirc_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
     packet_out_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
     userspace_actions: dict[Userspace, Userspace] = field(default_factory=dict)
@@ -113,19 +113,19 @@ class Ofproto:
     """The ports that are network devices, by name."""
     patches: dict[str, tuple[Bridge, BridgePort]] = field(default_factory=dict)
     tunnels: dict[int, list[IngressPort]] = field(default_factory=dict)
-    """Tunnel ports, keyed by remote address; 0 for those that take any."""
+    """The tunnel ports, keyed by remote address. The key 0 holds those that accept any address."""
     dp_ports: DatapathPorts = field(default_factory=DatapathPorts)
     effects: list[object] = field(default_factory=list)
     packet_ins: list[object] = field(default_factory=list)
     link_frames: dict[tuple[BridgePort, str], deque[bytes]] = field(default_factory=dict)
-    """The frames that ports have received for LACP or a spanning tree in this turn."""
+    """The LACP and spanning tree frames received in this event loop iteration, keyed by port and protocol."""
     exporters: dict[tuple[str, int], Exporter] = field(default_factory=dict)
     """The IPFIX exporters, keyed by bridge and collector set."""
     observers: Observers = field(default_factory=Observers)
     chance: int = 0
     """The state of the random number generator for samples that the daemon takes itself."""
     epoch_s: float = 0.0
-    """The time of day at the switch's time 0."""
+    """The wall-clock time, in seconds since 1970, at which the switch's clock was 0."""
     hits: int = 0
     misses: int = 0
     lost: int = 0
@@ -140,9 +140,9 @@ class Ofproto:
     warn_at: float = 0.0
     """The earliest time for the next warning about a packet that exceeds the pipeline's limits."""
     rules_at: float = NEVER
-    """When the next flow may expire."""
+    """The earliest time at which a flow may expire."""
     underlay: Underlay | None = None
-    """The underlay of tunnels, if they do not use the kernel's."""
+    """The simulated underlay network of dummy devices; None if tunnels use the kernel's network."""
 
 
 def _new_id(ofproto: Ofproto, *, is_userdata: bool = False) -> int:
@@ -163,7 +163,7 @@ def recirc_point(ofproto: Ofproto, state: FrozenState) -> RecircPoint:
 
 
 def with_userdata(ofproto: Ofproto, action: Userspace) -> Userspace:
-    """The action with the number that identifies it in upcalls."""
+    """Return the action with the `userdata` that identifies it in upcalls. Equal actions share one value."""
     numbered = ofproto.userspace_actions.get(action)
     if numbered is None:
         numbered = ofproto.userspace_actions[action] = action._replace(userdata=_new_id(ofproto, is_userdata=True))
@@ -173,15 +173,14 @@ def with_userdata(ofproto: Ofproto, action: Userspace) -> Userspace:
 
 def forget_id(ofproto: Ofproto, number: int) -> None:
     """Free a recirculation id or userdata."""
-    meant = ofproto.by_id.pop(number)
-    if not isinstance(meant, RecircPoint):
-        del ofproto.userspace_actions[meant._replace(userdata=0)]
-    elif ofproto.recirc_points.get(meant.state) is meant:
-        del ofproto.recirc_points[meant.state]
+    target = ofproto.by_id.pop(number)
+    if not isinstance(target, RecircPoint):
+        del ofproto.userspace_actions[target._replace(userdata=0)]
+    elif ofproto.recirc_points.get(target.state) is target:
+        del ofproto.recirc_points[target.state]
 
 
 def every_tunnel(ofproto: Ofproto) -> Iterator[BridgePort]:
-    """All tunnel ports."""
     return (ingress.port for some in ofproto.tunnels.values() for ingress in some)
 
 
@@ -198,9 +197,9 @@ def count_lost(ofproto: Ofproto, port: str | None, packets: int) -> None:
 
 
 def add_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
-    """Add a port to a bridge; `DatapathError` if the datapath cannot have it."""
+    """Add a port to a bridge and to the datapath. Raises `DatapathError` if the datapath refuses it."""
     state = fresh_state(bridge, port.number, FROM_THE_START, tunnelled=port.kind.is_tunnel)
-    # Only the module shares Linux's connection tracking, and only an internal port keeps a packet's state.
+    # A packet can arrive with conntrack state only from an internal port of the kernel module, which shares Linux's connection tracking.
     state = state._replace(from_host=port.kind is Kind.INTERNAL and not ofproto.datapath.follows_tracker)
     ingress = ofproto.ingress_ports[port.name] = IngressPort(bridge, port, RecircPoint(state, 0, port))
     try:
@@ -218,7 +217,7 @@ def add_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
 
 
 def remove_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
-    """Remove a port from its bridge."""
+    """Remove a port from its bridge and from the datapath, and invalidate the megaflows that use it."""
     ofproto.datapath.remove_port(port)
     ingress = ofproto.ingress_ports.pop(port.name)
     del bridge.ports[port.number]
@@ -230,7 +229,7 @@ def remove_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
         ofproto.tunnels[remote].remove(ingress)
         if not ofproto.tunnels[remote]:
             del ofproto.tunnels[remote]
-    # The datapath may give its number to the next port.
+    # Delete the megaflows that output to the port, because the datapath may give its number to the next port.
     invalidate(ofproto.changes, sent_by(port), removes=True)
     _invalidate_port(ofproto, bridge, port)
 
@@ -250,7 +249,7 @@ def _invalidate_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None
 
 
 def received_by(port: BridgePort) -> Dependency:
-    """The dependency of a first pass on its port."""
+    """The dependency of a first-pass megaflow on its input port."""
     return port
 
 

@@ -16,11 +16,11 @@ from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.spanning_tree.tree import State
 from pyovn.vswitch.tunnel.gre import GreConfig
 
-_DEAF = int(PortConfig.DOWN | PortConfig.NO_RECV)
+_NOT_RECEIVING = int(PortConfig.DOWN | PortConfig.NO_RECV)
 
 
 class Kind(Enum):
-    """The kind of a port."""
+    """The type of a port, as in `Interface.type`."""
 
     INTERNAL = "internal"
     SYSTEM = "system"
@@ -51,7 +51,7 @@ class Kind(Enum):
 
 
 class TunnelConfig(NamedTuple):
-    """The configuration of a tunnel port; None: set by flows (`flow`, `inherit`). Addresses are numbers, 0 for any."""
+    """The configuration of a tunnel port. None means `flow` or `inherit`: the value is set per packet. Addresses are numbers, 0 for any."""
 
     remote: int | None = 0
     local: int | None = 0
@@ -76,7 +76,7 @@ class TunnelConfig(NamedTuple):
 
     @property
     def ends(self) -> tuple[object, ...]:
-        """The fields that distinguish tunnels."""
+        """The fields by which received packets are assigned to a tunnel port. No two ports may agree in all of them."""
         return self.remote, self.local, self.family, self.in_key, self.port, self.gre.version
 
 
@@ -88,9 +88,9 @@ class VlanConfig(NamedTuple):
     trunks: frozenset[int] = frozenset()
     priority_tags: str = "never"
     cvlans: frozenset[int] = frozenset()
-    """The customers' VLANs that a `dot1q-tunnel` port carries; empty: all."""
+    """The customer VLANs that a `dot1q-tunnel` port carries; an empty set allows all."""
     outer_type: int = ETH_VLAN
-    """The Ethernet type of the tag that its packets get on trunks."""
+    """The Ethernet type of the service tag that the port's packets get on trunks."""
     protected: bool = False
     """Whether the port is protected. Protected ports cannot forward to each other."""
 
@@ -115,7 +115,7 @@ class VlanConfig(NamedTuple):
         if self.mode == "access" or self.is_qinq:
             return vlan == self.tag
         if self.mode != "trunk" and self.tag and not vlan:
-            # Without a tag, its packets would enter the native VLAN.
+            # Do not carry VLAN 0: its packets would leave untagged, and the peer would put them into the native VLAN.
             return False
         return not self.trunks or vlan in self.trunks or (self.mode != "trunk" and vlan == self.tag)
 
@@ -137,7 +137,7 @@ class LinkModes(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class BridgePort:
-    """A port of a bridge."""
+    """An OpenFlow port of a bridge, with its configuration, state and counters."""
 
     number: int
     name: str
@@ -148,7 +148,7 @@ class BridgePort:
     vlan: VlanConfig = field(default_factory=VlanConfig)
     config: int = 0
     up: bool = True
-    """The link state."""
+    """Whether the link is up."""
     link_resets: int = 0
     """The number of link state changes."""
     admin_up: bool = True
@@ -164,37 +164,37 @@ class BridgePort:
     tx_bytes: int = 0
     tx_dropped: int = 0
     policers: tuple[MeterState, ...] = ()
-    """The meters for received packets."""
+    """The meters that implement ingress policing."""
     marks: Mapping[int, int] = field(default_factory=dict)
     """The DSCP value for IP packets by queue."""
     queues: tuple[int, ...] = (0,)
     announced: PortDesc | None = None
     """The description that was last sent to controllers."""
     sequence: int = 0
-    """The latest sequence number, if the tunnel uses them."""
+    """The last GRE sequence number sent, if the tunnel uses them."""
     monitor: Monitor | None = None
     """The BFD session, if any."""
     lacp_enabled: bool | None = None
-    """Whether LACP lets it carry traffic; None without LACP."""
+    """Whether LACP lets the port carry traffic; None without LACP."""
     stp_state: State | None = None
-    """None if it is in no spanning tree."""
+    """The port's spanning tree state; None if it is in no spanning tree."""
 
     @property
     def send_only(self) -> bool:
-        """Whether a controller has set its `no-receive` flag."""
-        return bool(self.config & _DEAF)
+        """Whether a controller has set the port's `no-receive` or `down` flag, so that received packets are dropped."""
+        return bool(self.config & _NOT_RECEIVING)
 
     @property
     def is_operational(self) -> bool:
-        """Whether its link is up, and its BFD session, if any, allows forwarding."""
+        """Whether the port's link is up, and its BFD session, if any, allows forwarding."""
         return self.up and (self.monitor is None or self.monitor.forwarding)
 
     @property
     def is_live(self) -> bool:
-        """Whether it is operational, and neither a controller nor LACP has taken it out of use."""
+        """Whether the port is operational, and neither a controller nor LACP has disabled it."""
         return self.is_operational and not self.config & PortConfig.DOWN and self.lacp_enabled is not False
 
     @property
     def is_blocked(self) -> bool:
-        """Whether a spanning tree keeps it from forwarding."""
+        """Whether a spanning tree keeps the port from forwarding."""
         return self.stp_state is not None and self.stp_state is not State.FORWARDING

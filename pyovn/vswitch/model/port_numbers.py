@@ -6,12 +6,12 @@ from collections.abc import Container
 from dataclasses import dataclass, field
 
 HIGHEST_GIVEN = 0x7FFF
-"""Higher numbers are left for ports that request one."""
+"""The highest number that is assigned automatically. Higher numbers are left for ports that request one."""
 
 
 @dataclass(slots=True, eq=False)
 class PortNumbers:
-    """A bridge's assigned numbers."""
+    """The state of a bridge's port number allocation."""
 
     last: int = 0
     """The latest number that was assigned automatically."""

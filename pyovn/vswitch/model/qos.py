@@ -22,7 +22,7 @@ _DEFAULT_BURST_KBIT, _DEFAULT_BURST_KPKTS = 8000, 16
 
 
 class Queue(NamedTuple):
-    """A queue with rates in bit/s and bursts in bits; 0: not set."""
+    """A queue's settings, with rates in bit/s and the burst in bits. 0 means not set."""
 
     min_rate: int = 0
     max_rate: int = 0
@@ -37,11 +37,11 @@ class Qos(NamedTuple):
     max_rate: int = 0
     """The maximum rate of all queues together, in bit/s; 0: unlimited."""
     queues: tuple[tuple[int, Queue], ...] = ((0, Queue()),)
-    """By number; queue 0 always exists and is the default."""
+    """The queues with their numbers. Queue 0 always exists, and is the default."""
 
 
 class Policing(NamedTuple):
-    """Ingress policing; 0: unlimited, and the default burst."""
+    """The ingress policing settings. A rate of 0 is unlimited, and a burst of 0 selects the default."""
 
     kbits: int = 0
     kbits_burst: int = 0
@@ -59,7 +59,7 @@ class Service(NamedTuple):
 
 
 def wanted_service(store: Store, port: db.Port, interface: db.Interface) -> Service:
-    """The configuration in the database; a bond's queues apply to each of its devices."""
+    """Read an interface's QoS and policing settings from the database. A bond's queues apply to each of its devices."""
     policing = Policing(
         interface.ingress_policing_rate, interface.ingress_policing_burst,
         interface.ingress_policing_kpkts_rate, interface.ingress_policing_kpkts_burst,

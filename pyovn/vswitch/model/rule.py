@@ -29,14 +29,14 @@ from pyovn.openflow.references import nested
 
 @dataclass(slots=True, eq=False)
 class Tally:
-    """A count of packets."""
+    """A packet and byte counter."""
 
     packets: int = 0
     bytes: int = 0
 
 
 class LearnedFlows(NamedTuple):
-    """The flows that are deleted with the last `learn(delete_learned)` action that makes them."""
+    """The learned flows with one table and cookie. They are deleted with the last `learn(delete_learned)` action that creates them."""
 
     table: int
     cookie: int
@@ -48,7 +48,7 @@ Use: TypeAlias = Group | Meter | LearnedFlows
 
 @dataclass(slots=True, eq=False)
 class Visibility:
-    """Whether packets see some flows, and whether they will once the transaction that changes these flows is committed."""
+    """Whether lookups see a set of flows now (`is_visible`), and whether they will after the current transaction commits (`stays`)."""
 
     is_visible: bool
     stays: bool
@@ -59,7 +59,7 @@ IN_EFFECT, GONE = Visibility(is_visible=True, stays=True), Visibility(is_visible
 
 @dataclass(slots=True, eq=False)
 class Rule:
-    """A flow; times in seconds of the switch's clock, timeouts in seconds with 0 for never."""
+    """An OpenFlow flow. Times are seconds on the switch's clock; timeouts are in seconds, with 0 for none."""
 
     table: int
     match: Match
@@ -79,7 +79,7 @@ class Rule:
     replacement: Rule | None = None
     """The flow that has replaced this one. It takes over the counters, including the packets that the kernel reports later."""
     conjunctions: tuple[Conjunction, ...] = ()
-    """The conjunctive matches of which the flow is a part; such a flow does not match by itself."""
+    """The conjunctive matches of which the flow is a clause. Such a flow never matches by itself."""
     uses: tuple[Use, ...] = ()
     shortcut: Any = field(default=None, init=False)
     """A cache for `xlate/shortcuts.py`."""

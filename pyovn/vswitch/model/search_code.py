@@ -26,14 +26,14 @@ for rule in found:
 
 
 def search_function(subtables: Sequence[Subtable], with_conjunctions: Callable[..., Any]) -> Any:
-    """A function of a partition and a flow. It holds until the subtables' order or their highest priorities change."""
+    """Generate a function that searches these subtables for a packet. It is valid until their order or highest priorities change."""
     names: dict[str, Any] = {"with_conjunctions": with_conjunctions}
     for number, subtable in enumerate(subtables):
         names[f"rules{number}"] = subtable.rules
         names |= {f"stage{number}_{place}": keys for place, keys in enumerate(subtable.stage_keys)}
         for at, prefixes in subtable.prefixes.items():
             names[f"values{number}_{at}"], names[f"prefix{number}_{at}"] = prefixes.counts, prefixes.distinguishing_bits
-    # The source contains only this module's own text and numbers.
+    # `exec` is safe here, because the source contains only this module's own text and numbers.
     exec(_code(tuple((subtable.stages, subtable.max_priority) for subtable in subtables)), names)
     search = names.pop("search")
     # Python specializes code for its globals, so each function needs its own copy.
@@ -57,7 +57,7 @@ def _code(subtables: tuple[tuple[tuple[Stage, ...], int], ...]) -> CodeType:
 
 
 def _probe(number: int, stages: Sequence[Stage]) -> Iterator[str]:
-    """One chain of conditions, each of which excludes the packet; the last branch has the matching flows."""
+    """Generate one `if`/`elif` chain for a subtable. Each condition rules the packet out, and the `else` branch handles the matching flows."""
     keyword, bits = "if", 0
     terms: Terms = ()
     for place, stage in enumerate(stages):

@@ -45,7 +45,7 @@ class SegmentCache:
     count: int = 0
 
     def add(self, partition: Partition, flow: Flow, read: Mapping[int, int], tables: Iterable[Classifier], segment: object) -> None:
-        """Keep the segment of a packet, which depends on the bits in `read` and on the flows of these tables."""
+        """Cache a packet's segment, which depends on the bits in `read` and on the flows of `tables`."""
         if self.count >= MAX_SEGMENTS:
             self.clear()
         segments = self.by_start.get(partition) or self.by_start.setdefault(partition, Segments(partition))
@@ -61,13 +61,12 @@ class SegmentCache:
         self.count += 1
 
     def clear(self) -> None:
-        """Forget all segments."""
         self.by_start.clear()
         self.by_table.clear()
         self.count = 0
 
     def forget(self, changed: FlowChanges) -> None:
-        """Forget the segments that these flows may change."""
+        """Drop the cached segments that these flow changes may affect."""
         for table, matches in changed.matches.items():
             by_metadata = self.by_table.get(table, {})
             for segments in [each for metadata in (by_metadata if None in matches else matches) for each in by_metadata.get(metadata, ())]:

@@ -44,7 +44,7 @@ class Prefixes:
         self.counts: dict[int, int] = {}
 
     def count(self, value: int, step: int) -> None:
-        """A key with this value was added (1) or deleted (-1)."""
+        """Record that a key with this value was added (`step` 1) or deleted (-1)."""
         before = self.counts.get(value, 0)
         self.counts[value] = before + step
         if not before:
@@ -54,10 +54,13 @@ class Prefixes:
             del self._sorted[bisect(self._sorted, value) - 1]
 
     def distinguishing_bits(self, absent: int) -> int:
-        """The shortest prefix of the mask in which a value differs from all others. Its neighbors share the longest prefix with it."""
+        """The shortest prefix mask that distinguishes `absent` from all stored values.
+
+        Only its two neighbors in sorted order are compared, because they share the longest prefixes with it.
+        """
         values = self._sorted
-        place = bisect(values, absent)
-        below, above = absent ^ values[place - 1], absent ^ values[place % len(values)]
+        index = bisect(values, absent)
+        below, above = absent ^ values[index - 1], absent ^ values[index % len(values)]
         first_difference = (below if below < above else above).bit_length() - 1
         unread = first_difference - first_difference % self._step
         return self._mask >> unread << unread
@@ -83,7 +86,8 @@ class Subtable:
     def __init__(self, shape: Shape) -> None:
         self.stages, self.key_of, self._places = _layout_of(shape)
         self.rules: dict[Key, list[Rule]] = {}
-        """By the values of all stages. Each list has descending priorities, and at most one visible flow of each."""
+        """The flows, keyed by their masked values. Each list is sorted by descending priority, with at most one visible flow per priority.
+        """
         self.priorities: dict[int, int] = {}
         """The number of flows by priority."""
         self.max_priority = -1
@@ -108,20 +112,18 @@ class Subtable:
         return self.rules[key], bits
 
     def add(self, key: Key, rule: Rule) -> None:
-        """Add a flow."""
         rules = self.rules.get(key)
         if rules is None:
             self.rules[key] = [rule]
             self._count_key(key, 1)
         else:
             insort(rules, rule, key=_descending)
-            # Dumps list the newest flows of a subtable last, as upstream's do.
+            # Move the key to the end, so that dumps list the newest flows of a subtable last, as upstream's do.
             self.rules[key] = self.rules.pop(key)
         self.priorities[rule.priority] = self.priorities.get(rule.priority, 0) + 1
         self.max_priority = max(self.max_priority, rule.priority)
 
     def remove(self, key: Key, rule: Rule) -> None:
-        """Remove a flow."""
         rules = self.rules[key]
         rules.remove(rule)
         if not rules:
@@ -150,7 +152,7 @@ def _descending(rule: Rule) -> int:
 
 @lru_cache(maxsize=4096)
 def _layout_of(shape: Shape) -> tuple[tuple[Stage, ...], Callable[[Key], Key], dict[int, int]]:
-    """The stages, a function that puts the values of a match in their order, and the place of each slot in that order."""
+    """The stages for a shape, a function that reorders a match's values by stage, and each slot's index in that order."""
     by_stage: tuple[dict[int, int], ...] = ({}, {}, {}, {})
     for at, mask in zip(*shape):
         by_stage[1 if at in _LAYER2 else 2 if at in _LAYER3 else 3 if at in _LAYER4 else 0][at] = mask

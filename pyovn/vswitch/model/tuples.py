@@ -10,5 +10,5 @@ Named = TypeVar("Named", bound=tuple[object, ...])
 
 
 def maker(kind: type[Named]) -> Callable[[tuple[object, ...]], Named]:
-    """A function that takes the values of all fields, and does not check their number."""
+    """A fast constructor for a named tuple. It takes one tuple with all field values, and does not check its length."""
     return partial(tuple.__new__, kind)

@@ -33,7 +33,7 @@ class Route(NamedTuple):
     mark: int = 0
     is_local: bool = False
     by_user: bool = False
-    """Whether it was added by a user rather than for an address."""
+    """Whether the route was added with `ovs/route/add`, rather than derived from a device's address."""
 
 
 class Neighbor(NamedTuple):
@@ -48,7 +48,7 @@ class Underlay:
     """The routing and neighbor tables of the underlay."""
 
     routes: list[Route] = field(default_factory=list)
-    """Longest prefix first."""
+    """The routes, longest prefix first."""
     neighbors: dict[tuple[str, Address], Neighbor] = field(default_factory=dict)
     macs: dict[str, int] = field(default_factory=dict)
     """The Ethernet addresses of the devices."""
@@ -56,7 +56,7 @@ class Underlay:
     """The UDP ports of tunnels."""
     aging_s: float = AGING_S
     sources: range | None = None
-    """The UDP source ports, if an operator has chosen them."""
+    """The range of UDP source ports, if it was set with `tnl/egress_port_range`."""
     carries_tunnels: bool = True
     """The datapath feature `tnl_push_pop`."""
 
@@ -94,7 +94,7 @@ def find_route(underlay: Underlay, destination: Address, mark: int = 0, source: 
 
 
 def source_for(underlay: Underlay, device: str, towards: Address) -> Address | None:
-    """The device's address that is closest to another one."""
+    """The device's own address that shares the longest prefix with `towards`, or None."""
     own = [route.source for route in underlay.routes if route.is_local and route.device == device and route.source is not None]
     same = [address for address in own if address.version == towards.version]
     return max(same, key=lambda address: -(int(address) ^ int(towards)), default=None)
@@ -124,7 +124,7 @@ def send(underlay: Underlay, datagram: Udp, now: float) -> tuple[str, bytes] | N
     if local is None:
         return None
     if mac is None:
-        return route.device, _question(own, local, hop)
+        return route.device, _neighbor_request(own, local, hop)
     payload, protocol = datagram.payload, GRE
     if datagram.port:
         source = underlay.sources[datagram.source % len(underlay.sources)] if underlay.sources else datagram.source
@@ -157,7 +157,7 @@ def receive_frame(underlay: Underlay, device: str, frame: bytes, now: float) -> 
 
 
 def _snoop_tunnel(underlay: Underlay, protocol: int, data: bytes, ends: tuple[int, int, int], rest: tuple[int, int]) -> Datagram | None:
-    """Process UDP or GRE; `rest` is type of service and TTL."""
+    """Return the tunnel datagram in a UDP or GRE packet for a local endpoint. `rest` is the type of service and the TTL."""
     if protocol not in (ipv4.UDP, GRE):
         return None
     remote, local, family = ends
@@ -202,8 +202,8 @@ def _snoop_ipv6(underlay: Underlay, device: str, packet: ipv6.Ipv6, now: float) 
     return _icmp6_frame((own, asker), solicitation.target, packet.src, answer)
 
 
-def _question(own: int, local: Address, hop: Address) -> bytes:
-    """An ARP or ND request."""
+def _neighbor_request(own: int, local: Address, hop: Address) -> bytes:
+    """Build an ARP request or neighbor solicitation for the next hop."""
     if hop.version == 4:
         request = arp.Arp(arp.REQUEST, own, int(local), 0, int(hop))
         return ethernet.build(Ethernet(BROADCAST, own, TYPE_ARP, arp.build(request)))
@@ -227,10 +227,9 @@ def has_address(underlay: Underlay, device: str) -> bool:
 
 
 def is_own(underlay: Underlay, address: Address, device: str = "") -> bool:
-    """Whether it is a local address, of any device or the given one."""
+    """Whether `address` is a local address: of `device` if given, else of any device."""
     return any(route.is_local and route.source == address and device in ("", route.device) for route in underlay.routes)
 
 
 def address_of(number: int, family: int) -> Address:
-    """An address from a number."""
     return IPv4Address(number) if family == 4 else IPv6Address(number)

@@ -1,4 +1,5 @@
-"""Where sampled packets go: to IPFIX collectors, and to `pyovn observe`.
+"""The consumers of sampled packets: IPFIX exporters and `pyovn observe`.
 
-Translation adds `Sample` actions (`xlate/sampling.py`). The datapath passes their packets up, and `datapath/upcalls.py` passes them here.
+Translation adds `Sample` actions (`xlate/sampling.py`). The datapath sends their packets to the daemon as upcalls, and
+`datapath/upcalls.py` passes them here.
 """

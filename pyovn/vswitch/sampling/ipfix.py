@@ -17,7 +17,7 @@ VERSION, TEMPLATE_SET, FIRST_TEMPLATE = 10, 2, 256
 ACTIVE_TIMEOUT, FORCED_END, LACK_OF_RESOURCES = 2, 4, 5
 """Values of flowEndReason."""
 MAX_DOMAINS = 1 << 16
-"""Flows may take the observation domain from any field. Beyond this number of domains, sequence numbers restart."""
+"""The maximum number of observation domains, which flows can take from any field. Beyond it, all sequence numbers restart."""
 
 Element: TypeAlias = tuple[int, int]
 """An information element's number and length."""
@@ -46,7 +46,7 @@ class Key(NamedTuple):
 
 @dataclass(slots=True)
 class Record:
-    """Counters, scaled by the probability of sampling."""
+    """The counters of one flow record, scaled up by the sampling probability."""
 
     first: float
     last: float
@@ -65,15 +65,15 @@ class Domain:
 
 
 class Exporter:
-    """The exporter of a collector set. `epoch_s` is the time of day at the switch's time 0."""
+    """The IPFIX exporter of a collector set. `epoch_s` is the wall-clock time at which the switch's clock was 0."""
 
     def __init__(self, settings: Settings, epoch_s: float) -> None:
         self.settings, self._epoch_s = settings, epoch_s
         self.records: dict[Key, Record] = {}
-        """Oldest first."""
+        """The cached flow records, oldest first."""
         self.flows = self.messages = 0
         self.sampled = {0: 0, ETH_IPV4: 0, ETH_IPV6: 0}
-        """Packets, keyed by Ethernet type; 0 for others."""
+        """The number of sampled packets by Ethernet type. The key 0 counts non-IP packets."""
         self._templates: dict[tuple[Element, ...], int] = {}
         self._domains: dict[int, Domain] = {}
 
@@ -81,9 +81,9 @@ class Exporter:
         """Count a sampled frame. Returns the datagrams to send now."""
         flow = empty_flow()
         layers = dissect(frame, flow)
-        found = [*_fields(sample, flow)]
+        fields = [*_fields(sample, flow)]
         key = Key(
-            sample.domain, tuple(element for element, _ in found), b"".join(value.to_bytes(size, "big") for (_, size), value in found)
+            sample.domain, tuple(element for element, _ in fields), b"".join(value.to_bytes(size, "big") for (_, size), value in fields)
         )
         if key not in self.records:
             self.records[key] = Record(now, now)
@@ -101,7 +101,7 @@ class Exporter:
         return next(iter(self.records.values())).first + self.settings.active_timeout_s if self.records else NEVER
 
     def expire(self, now: float, *, is_final: bool = False) -> list[Export]:
-        """Send the records that are old or too many, or all."""
+        """Export the records that have timed out or exceed `max_flows`; with `is_final`, export all. Returns the datagrams to send."""
         sent: list[Export] = []
         while self.records and (is_final or self.due() <= now or len(self.records) > self.settings.max_flows):
             reason = FORCED_END if is_final else ACTIVE_TIMEOUT if self.due() <= now else LACK_OF_RESOURCES

@@ -23,9 +23,9 @@ BURST_EVERY_S = 0.5
 so that quiet ports find tokens between the bursts."""
 MAX_OBSERVERS, MAX_WAITING = 16, 2000
 MAX_METERS = 1000
-"""Further senders share their port's meter."""
+"""The maximum number of meters. Beyond it, new senders share their port's meter."""
 LEASE_S = 10.0
-"""An observer that has not read for this long is removed."""
+"""An observer that has not read its events for this long is removed."""
 OBSERVED = ("", "observed")
 """The dependency of megaflows that were translated while an observer was active."""
 
@@ -36,7 +36,7 @@ class Observer:
 
     expires: float
     left_out_before: int
-    """`Observers.left_out` at its last read."""
+    """The value of `Observers.left_out` at this observer's last read."""
     waiting: list[tuple[float, Observed, bytes]] = field(default_factory=list)
     overflow: int = 0
 

@@ -43,7 +43,7 @@ def _transact(call: Call, message: Any) -> Steps:
 
 
 def _apply(call: Call, transaction: Transaction, message: Any) -> Iterable[None]:
-    """The part of a request that may fail."""
+    """Apply the part of a request that may fail, inside the transaction."""
     if isinstance(message, FlowMod):
         version = call.session.channel.version
         if version < OF12:
@@ -66,7 +66,7 @@ def _apply(call: Call, transaction: Transaction, message: Any) -> Iterable[None]
 
 
 def _complete(call: Call, message: Any) -> None:
-    """The part of a request that has visible effects, after all parts that may fail."""
+    """Apply the externally visible part of a request. This runs only after all parts that may fail have succeeded."""
     if isinstance(message, FlowMod):
         call.session.flow_mods.count(message.command, call.now)
     elif isinstance(message, of.PacketOut):
@@ -144,7 +144,7 @@ def _commit(call: Call, bundle: OpenBundle) -> Steps:
     while bundle.messages:
         _, message = bundle.messages.popleft()
         if bundle.has_packets:
-            # A packet must see the tables as the earlier messages left them. Other packets must not, so do not pause here.
+            # A packet-out must see the tables as the bundle's earlier messages left them. Other packets must not, so do not pause here.
             finish(_transact(call, message))
         else:
             yield

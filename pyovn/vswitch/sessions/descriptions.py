@@ -1,4 +1,4 @@
-"""Ports and durations as OpenFlow messages describe them."""
+"""Helpers that express ports and durations in the form of OpenFlow messages."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pyovn.vswitch.model.port import BridgePort
 from pyovn.vswitch.spanning_tree.tree import State
 
 _STP_STATES: dict[State | None, int] = {State.LEARNING: 1 << 8, State.FORWARDING: 2 << 8, State.BLOCKING: 3 << 8}
-"""OpenFlow 1.0's bits; later versions have only BLOCKED."""
+"""OpenFlow 1.0's port state bits for spanning tree states. Later versions have only BLOCKED."""
 
 
 def describe_port(port: BridgePort) -> PortDesc:
@@ -27,5 +27,5 @@ def lasted(duration_s: float) -> tuple[int, int]:
 
 
 def asked_ports(bridge: Bridge, asked: int = ports.NONE) -> list[BridgePort]:
-    """One port or all, by number."""
+    """The port with number `asked`, or all ports for NONE, sorted by number."""
     return [bridge.ports[number] for number in sorted(bridge.ports) if asked in (ports.NONE, number)]

@@ -23,9 +23,9 @@ log = logging.getLogger("connmgr")
 RECEIVED = counter("ofproto_recv_openflow")
 
 MAX_STEPS = 400
-"""The maximum number of a session's messages or flows in one event loop iteration. Packets are handled in between."""
+"""The maximum number of steps (messages or flows) of one session per event loop iteration. Packets are handled in between."""
 MAX_PACKETS = 4
-"""The number of a controller's packets that are sent in one turn."""
+"""The maximum number of a session's packet-outs per event loop iteration."""
 COSTS: dict[type[object], int] = {of.PacketOut: MAX_STEPS // MAX_PACKETS, of.Resume: 20, statistics.RestOfDump: 200}
 """The messages that count as more than one step."""
 READ_COUNTERS = frozenset(
@@ -49,7 +49,7 @@ def serve(agent: Agent, now: float) -> bool:
     for session in (*agent.ended, *agent.sessions):
         busy |= _attend(agent, session, now)
     agent.ended = [session for session in agent.ended if session.waiting]
-    # This comes last, so that timers and the database have a turn between two long requests.
+    # Advance the long request last, so that timers and the database get to run between two long requests.
     if long_request is not None and _advance(long_request[1]) < MAX_STEPS:
         agent.request = None
     if busy:
@@ -79,7 +79,7 @@ def _attend(agent: Agent, session: Session, now: float) -> bool:
 
 
 def _may_overtake(agent: Agent, session: Session, kind: type[object]) -> bool:
-    """Whether a message may pass a long request. Packets may, unless the request could change their path."""
+    """Whether a message may overtake a long or blocked request. Packets may, unless the request could change their path."""
     if kind is of.Resume:
         return bool(agent.request or session.is_blocked)
     return kind is of.PacketOut and session.is_blocked is not None and all(type(each) in READ_COUNTERS for _, each in session.waiting)
@@ -100,8 +100,11 @@ def _take_turn(agent: Agent, session: Session) -> None:
 
 
 def _must_wait(agent: Agent, session: Session) -> bool:
-    """A barrier and the reply to a commit wait until the megaflows have followed the session's changes. A request for counters waits
-    until these are read. Other sessions go on meanwhile."""
+    """Whether the session's next message must wait for the revalidator. Other sessions continue meanwhile.
+
+    A barrier or commit reply waits until the megaflows reflect the session's changes. A statistics request waits until the counters are
+    read.
+    """
     ofproto, kind = agent.ofproto, type(session.waiting[0][1])
     if session.is_blocked is not None or session in agent.ended:
         session.is_blocked = None

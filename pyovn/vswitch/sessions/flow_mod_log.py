@@ -12,7 +12,7 @@ from pyovn.openflow.message import FlowCommand
 log = logging.getLogger("connmgr")
 
 DELAY_S, INTERVAL_S = 10.0, 60.0
-"""A line follows the first change after this delay, and the previous line after this interval."""
+"""A log line is written `DELAY_S` after the first change, but no sooner than `INTERVAL_S` after the previous line."""
 
 _WORDS = {
     "adds": (FlowCommand.ADD,),
@@ -23,7 +23,7 @@ _WORDS = {
 
 @dataclass(slots=True)
 class FlowModLog:
-    """A session's flow commands since its last line."""
+    """The flow_mod commands of a session since its last log line."""
 
     commands: Counter[FlowCommand] = field(default_factory=Counter)
     since: float = 0.0
@@ -31,7 +31,7 @@ class FlowModLog:
     due: float = NEVER
 
     def count(self, command: FlowCommand, now: float) -> None:
-        """A command was carried out."""
+        """Count an executed command, and schedule a log line."""
         if not self.commands:
             self.since, self.due = now, max(now + DELAY_S, self.quiet_until)
         self.commands[command] += 1

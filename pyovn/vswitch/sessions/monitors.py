@@ -1,6 +1,6 @@
-"""Flow monitors: controllers watch changes of the flow tables (OpenFlow 1.4, 7.3.5.16, and its forerunners).
+"""Flow monitors: controllers watch changes of the flow tables (OpenFlow 1.4, 7.3.5.16, and the earlier extensions).
 
-For a controller that reads too slowly they pause, and keep only the latest change of each flow.
+If a controller reads too slowly, its monitors pause, and keep only the latest change of each flow.
 """
 
 from __future__ import annotations
@@ -25,7 +25,7 @@ from pyovn.vswitch.tables.transaction import Steps
 PAUSED, RESUMED = counter("ofmonitor_pause"), counter("ofmonitor_resume")
 
 UPDATES_AT_ONCE = 100
-"""The number of flows in one message."""
+"""The maximum number of flow updates in one message."""
 
 _FLAGS = {of.FlowEvent.ADDED: of.MonitorFlag.ADD, of.FlowEvent.DELETED: of.MonitorFlag.DELETE, of.FlowEvent.MODIFIED: of.MonitorFlag.MODIFY}
 
@@ -75,7 +75,7 @@ def _sees(monitor: of.FlowMonitor, change: FlowChange) -> bool:
 
 
 def report(session: Session, changes: Sequence[FlowChange], own_xid: int | None) -> None:
-    """Report the changes that match the session's monitors. `own_xid` is its own request, if that caused them."""
+    """Report the changes that match the session's monitors. `own_xid` is the xid of the session's own request, if that caused them."""
     updates, abbreviation = [], []
     for change in changes if session.monitors else ():
         flags = reduce(or_, (monitor.flags for monitor in session.monitors.values() if _sees(monitor, change)), 0)
@@ -90,7 +90,7 @@ def report(session: Session, changes: Sequence[FlowChange], own_xid: int | None)
 
 
 def _hold(held: dict[Hashable, of.FlowUpdate], update: of.FlowUpdate) -> list[of.FlowUpdate]:
-    """Keep an update for later; returns it if it is the deletion of a flow that the controller knows."""
+    """Keep an update until the monitors resume. The deletion of a flow that the controller knows is returned instead, to be sent now."""
     flow = update.table, update.priority, update.match
     before = held.pop(flow, None)
     if update.event is of.FlowEvent.DELETED:

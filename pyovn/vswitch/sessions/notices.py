@@ -26,14 +26,14 @@ from pyovn.vswitch.tables.transaction import Steps, Transaction
 from pyovn.vswitch.xlate.packet_ins import Punt, packet_in
 
 MAX_WAITING = 16
-"""While this many messages of a controller are queued, its packet-ins are held back. Its replies would wait behind these messages."""
+"""While this many messages from a controller are queued, packet-ins for it are held back, because its replies would only queue up too."""
 MAX_RELEASED, MAX_FLUSHED = 8, 200
 """The maximum number of held packet-ins that are sent in one iteration, and before the reply to a barrier."""
 
 OVERFLOW, UNSENT, PORT_UPDATES = counter("packet_in_overflow"), counter("connmgr_async_unsent"), counter("ofproto_update_port")
 
 
-def _hears(session: Session, masks: tuple[int, int], reason: int) -> bool:
+def _is_subscribed(session: Session, masks: tuple[int, int], reason: int) -> bool:
     return bool((session.miss_send_len or not session.service) and masks[session.role is of.Role.SLAVE] >> reason & 1)
 
 
@@ -46,7 +46,7 @@ def _reason_for(session: Session, reason: int) -> int | None:
         reason = of.PacketInReason.NO_MATCH
     elif reason >= of.PacketInReason.ACTION_SET and version < OF14:
         reason = of.PacketInReason.ACTION
-    return reason if _hears(session, session.async_config.packet_in, reason) else None
+    return reason if _is_subscribed(session, session.async_config.packet_in, reason) else None
 
 
 def follow_listeners(agent: Agent) -> None:
@@ -89,7 +89,7 @@ def _sender_of(agent: Agent, port: str | None, punt: Punt) -> str | None:
 
 
 def release_packet_ins(agent: Agent, session: Session) -> bool:
-    """Send some of the packet-ins that wait for a session, if it has caught up; returns whether it has."""
+    """Send some of the held packet-ins of a session. Returns False, without sending, if the controller is still behind."""
     if not session.channel.connected:
         session.packet_ins.clear()
     if not _has_room(agent, session):
@@ -99,7 +99,7 @@ def release_packet_ins(agent: Agent, session: Session) -> bool:
 
 
 def flush_packet_ins(session: Session) -> None:
-    """Before the reply to a barrier, send the packet-ins that wait, unless they are a flood."""
+    """Send the held packet-ins before a barrier reply, unless there are more than `MAX_FLUSHED`."""
     if len(session.packet_ins) <= MAX_FLUSHED:
         _release(session, MAX_FLUSHED)
 
@@ -121,10 +121,10 @@ def port_changed(agent: Agent, bridge: Bridge, port: BridgePort, reason: of.Port
         return
     PORT_UPDATES.count += 1
     port.announced = _without_liveness(new) if reason is of.PortReason.ADD else new
-    # OpenFlow 1.0 has no liveness.
+    # Do not report a pure liveness change to OpenFlow 1.0 sessions, which have no such flag.
     min_version = OF11 if reason is of.PortReason.MODIFY and old and _without_liveness(old) == _without_liveness(new) else OF10
     for session in agent.sessions_of(bridge):
-        if session.channel.version >= min_version and _hears(session, session.async_config.port_status, reason):
+        if session.channel.version >= min_version and _is_subscribed(session, session.async_config.port_status, reason):
             session.notify(of.PortStatus(reason, port.announced))
     if reason is of.PortReason.ADD:
         port_changed(agent, bridge, port, of.PortReason.MODIFY)
@@ -135,14 +135,14 @@ def _without_liveness(port: of.PortDesc) -> of.PortDesc:
 
 
 def forward_request(call: Call, message: of.GroupMod | of.MeterMod) -> None:
-    """Show other controllers a change of a group or meter."""
+    """Forward a group or meter change to the other controllers that asked for such requests."""
     for session in call.agent.sessions_of(call.bridge):
-        if session is not call.session and _hears(session, session.async_config.request_forward, isinstance(message, of.MeterMod)):
+        if session is not call.session and _is_subscribed(session, session.async_config.request_forward, isinstance(message, of.MeterMod)):
             session.notify(of.RequestForward(message), call.xid)
 
 
 def flows_changed(agent: Agent, bridge: Bridge, cause: Call | None = None) -> Steps:
-    """Complete a change of flows, and report it."""
+    """Finish a flow change: delete orphaned learned flows, and send vacancy events, monitor updates and flow-removed messages."""
     while bridge.unused:
         transaction = Transaction(agent.ofproto, bridge, agent.now)
         yield from transaction.run(delete_learned(transaction))
@@ -167,7 +167,7 @@ def _send_removed(session: Session, rule: Rule, reason: of.RemovedReason, now: f
     version = session.channel.version
     if version < OF14 and reason > (of.RemovedReason.GROUP_DELETE if version == OF13 else of.RemovedReason.DELETE):
         reason = of.RemovedReason.DELETE
-    if _hears(session, session.async_config.flow_removed, reason):
+    if _is_subscribed(session, session.async_config.flow_removed, reason):
         times = *lasted(now - rule.created), rule.idle_timeout, rule.hard_timeout
         session.notify(of.FlowRemoved(rule.match, rule.priority, reason, rule.table, rule.cookie, *times, rule.packets, rule.bytes))
 
@@ -180,5 +180,5 @@ def _send_vacancy_event(agent: Agent, bridge: Bridge, number: int) -> None:
     if table.vacancy < table.thresholds[0] if is_down else table.vacancy > table.thresholds[1]:
         table.next_event = of.TableReason.VACANCY_UP if is_down else of.TableReason.VACANCY_DOWN
         for session in agent.sessions_of(bridge):
-            if _hears(session, session.async_config.table_status, event):
+            if _is_subscribed(session, session.async_config.table_status, event):
                 session.notify(of.TableStatus(event, describe_table(number, table)))

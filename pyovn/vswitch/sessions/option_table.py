@@ -10,7 +10,7 @@ from pyovn.vswitch.model.changes import invalidate_all
 from pyovn.vswitch.sessions.session import Call, Handlers
 
 MAX_BYTES = 256
-"""The length of all options of a Geneve header."""
+"""The maximum total length of the mapped Geneve options."""
 
 
 def _change(call: Call, message: of.TlvTableMod) -> None:

@@ -23,7 +23,7 @@ STEPS_OF_A_SLICE = 150
 
 
 def check_packet(transaction: Transaction, message: of.PacketOut) -> None:
-    """Refuse a packet that cannot be sent."""
+    """Raise `OpenFlowError` if a packet-out refers to a buffer, or to a group or meter that does not exist."""
     if message.buffer_id is not None:
         raise OpenFlowError(Fault.OFPBRC_BUFFER_UNKNOWN, "the switch buffers no packets")
     checked_uses(transaction, message.actions)

@@ -52,13 +52,13 @@ class Session:
     held: dict[Hashable, of.FlowUpdate] | None = None
     """While the monitors are paused: the latest update of each flow."""
     table_features: dict[int, of.TableFeatures] = field(default_factory=dict)
-    """The parts of an incomplete request, by table."""
+    """The parts of a multipart table features request that have arrived so far, by table."""
     target: str = ""
-    """The target, if the database names the controller."""
+    """The `Controller.target` of a configured controller; empty for an accepted connection."""
     waiting: deque[tuple[int, Message]] = field(default_factory=deque)
     """Received messages that have not been processed yet."""
     resumed: deque[tuple[int, Message]] = field(default_factory=deque)
-    """Packets that have come during a long request. Like packets from ports, they do not wait for it."""
+    """Packet-out and resume messages that arrived during a long request. Like packets from ports, they do not wait for it."""
     packet_ins: FairQueue[tuple[str | None, Punt, int]] = field(default_factory=lambda: FairQueue(MAX_PACKET_INS))
     """Packet-ins that are held while the peer is behind, each with its port and reason."""
     is_slow: Callable[[], bool] = bool
@@ -66,9 +66,9 @@ class Session:
     is_congested: Callable[[], bool] = bool
     """Whether the peer has not yet read the last few messages."""
     changed: int = 0
-    """`Changes.version` after its last request that concerned megaflows."""
+    """The value of `Changes.version` after the session's last request that affected megaflows."""
     round: int = 0
-    """The first round of the revalidator after its last request for counters."""
+    """The number of the first revalidator round that begins after the session's last statistics request."""
     is_blocked: Callable[[], bool] | None = None
     """Whether the first queued message must still wait for the revalidator; None until its wait begins."""
     peer: str = "local"
@@ -80,7 +80,7 @@ class Session:
         return bool(self.waiting) and not (self.is_blocked and self.is_blocked())
 
     def log_flow_mods(self, now: float) -> None:
-        """Log how many flows it has changed since the last time."""
+        """Log how many flows the session has changed since the last log line."""
         self.flow_mods.write(f"{self.bridge}<->{self.target or self.peer}", now)
 
     def notify(self, message: Message, xid: int = 0) -> None:
@@ -91,7 +91,7 @@ class Session:
 
 @dataclass(slots=True, eq=False)
 class Agent:
-    """The sessions of all bridges."""
+    """The switch's OpenFlow endpoint: the sessions of all bridges, and the long request in progress."""
 
     ofproto: Ofproto
     sessions: list[Session] = field(default_factory=list)
@@ -100,9 +100,9 @@ class Agent:
     bundle_idle_s: float = 10.0
     now: float = 0.0
     request: tuple[Session, Steps] | None = None
-    """The rest of a request that takes several turns. Until it ends, only packets change or read the tables."""
+    """The session and remaining steps of a request that spans event loop iterations. Until it ends, only packets use the tables."""
     ended: list[Session] = field(default_factory=list)
-    """Sessions whose peers have gone, but which have messages left. These come before all other requests."""
+    """Closed sessions that still have unprocessed messages. These are processed before all other requests."""
 
     def sessions_of(self, bridge: Bridge) -> list[Session]:
         """The established sessions of a bridge."""
@@ -135,7 +135,7 @@ class Call(NamedTuple):
 
     @property
     def now(self) -> float:
-        """The time of the present turn."""
+        """The time of the current event loop iteration."""
         return self.agent.now
 
     @property
@@ -148,7 +148,7 @@ class Call(NamedTuple):
         return self.epoch == self.session.channel.epoch and self.session.channel.connected
 
     def reply(self, message: Message) -> None:
-        """Send an answer."""
+        """Send a reply with the request's xid, unless the connection has been closed."""
         if self.is_awaited:
             self.session.channel.send(message, self.xid)
 

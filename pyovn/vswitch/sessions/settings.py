@@ -14,7 +14,7 @@ from pyovn.vswitch.sessions.notices import flush_packet_ins
 from pyovn.vswitch.sessions.session import Call, Handlers, Session
 
 VERSION = "3.7.0"
-"""The compatible version of Open vSwitch."""
+"""The Open vSwitch version that the switch reports in its description."""
 
 _INVALID_TTL = 1 << of.PacketInReason.INVALID_TTL
 _FRAGMENT_BITS = 0b11
@@ -24,7 +24,7 @@ DEFAULT_MISS_SEND_LEN = 128
 
 
 def begin(session: Session) -> None:
-    """A new session starts with default settings."""
+    """Reset a session to the default settings after its connection was established."""
     session.epoch = session.channel.epoch
     session.role, session.controller_id, session.held = of.Role.EQUAL, 0, None
     session.miss_send_len = 0 if session.service else DEFAULT_MISS_SEND_LEN
@@ -83,18 +83,18 @@ def _controller_id(call: Call, message: of.SetControllerId) -> None:
 
 
 def _set_async(call: Call, message: of.SetAsync) -> None:
-    """A service connection that selects messages gets them from then on."""
+    """Set the asynchronous message configuration. This also enables such messages on a service connection."""
     call.session.async_config = message.applied_to(call.session.async_config)
     if call.session.service and not call.session.miss_send_len:
         call.session.miss_send_len = DEFAULT_MISS_SEND_LEN
 
 
-def _noted(call: Call, message: object) -> None:
+def _ignore(call: Call, message: object) -> None:
     """Ignore a message that the connection has already handled."""
 
 
 HANDLERS: Handlers = {
-    **dict.fromkeys((of.Hello, of.EchoReply, of.Error, of.SetPacketInFormat, of.SetFlowFormat, of.FlowModTableId, of.FlowAge), _noted),
+    **dict.fromkeys((of.Hello, of.EchoReply, of.Error, of.SetPacketInFormat, of.SetFlowFormat, of.FlowModTableId, of.FlowAge), _ignore),
     of.EchoRequest: lambda call, message: of.EchoReply(message.data),
     of.BarrierRequest: _barrier,
     of.DescRequest: lambda call, message: of.DescReply("pyovn", "Open vSwitch", VERSION, "None", "None"),

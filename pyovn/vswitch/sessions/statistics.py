@@ -44,14 +44,14 @@ class RestOfDump(Message, frozen=True):
 
 
 def _flows(call: Call, message: of.FlowStatsRequest) -> Steps:
-    by_place: defaultdict[tuple[int, int], list[Rule]] = defaultdict(list)
+    by_table_and_priority: defaultdict[tuple[int, int], list[Rule]] = defaultdict(list)
     for rule in _selected(call.bridge, message):
         if rule is not None:
-            by_place[rule.table, -rule.priority].append(rule)
+            by_table_and_priority[rule.table, -rule.priority].append(rule)
         yield
     rules: deque[Rule] = deque()
-    for place in sorted(by_place):
-        rules += by_place.pop(place)
+    for key in sorted(by_table_and_priority):
+        rules += by_table_and_priority.pop(key)
         yield
     _some_flows(call, RestOfDump(rules, message.is_plain))
 
@@ -64,7 +64,7 @@ def _some_flows(call: Call, rest: RestOfDump) -> None:
 
 
 def flow_stats(rule: Rule, now: float) -> of.FlowStats:
-    """A flow with its statistics."""
+    """The statistics entry of a flow, for a flow dump."""
     seconds, nanoseconds = lasted(now - rule.created)
     return of.FlowStats(
         rule.match, rule.actions, rule.table, rule.priority, rule.cookie, seconds, nanoseconds, rule.idle_timeout,
@@ -100,7 +100,7 @@ def _port_desc(call: Call, message: of.PortDescRequest) -> Message:
 
 
 def _queues(bridge: Bridge, message: of.QueueStatsRequest | of.QueueConfigRequest) -> list[tuple[int, int]]:
-    """The queues that a request names, with their ports."""
+    """The (port, queue) pairs that a request selects."""
     # OpenFlow 1.0 uses ALL where later versions use ANY.
     number = ports.NONE if message.port == ports.ALL else message.port
     if number != ports.NONE and number not in bridge.ports:
@@ -113,7 +113,7 @@ def _queues(bridge: Bridge, message: of.QueueStatsRequest | of.QueueConfigReques
 
 
 def _queue_stats(call: Call, message: of.QueueStatsRequest) -> Message:
-    """Only the kernel counts the packets of queues; `qos/show` asks it."""
+    """Reply with unknown counters, because only the kernel counts the packets of queues. `qos/show` prints its counts."""
     QUEUE_REQUESTS.count += 1
     return of.QueueStatsReply(tuple(of.QueueStats(*each, NOT_COUNTED, NOT_COUNTED, NOT_COUNTED) for each in _queues(call.bridge, message)))
 

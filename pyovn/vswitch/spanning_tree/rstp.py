@@ -1,4 +1,4 @@
-"""The Rapid Spanning Tree Protocol as a machine: runs the state machines of IEEE 802.1D-2004, clause 17."""
+"""The Rapid Spanning Tree Protocol: runs the state machines of IEEE 802.1D-2004, clause 17."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ MACHINES = (port_protocol_migration, bridge_detection, port_role_transitions, to
 
 
 class Rstp(RstpBridge):
-    """See `SpanningTree`."""
+    """The `SpanningTree` implementation for RSTP."""
 
     ageing_time = NEVER
 
@@ -34,7 +34,7 @@ class Rstp(RstpBridge):
         return self.ports[port].role
 
     def configure(self, settings: BridgeSettings, ports: Mapping[str, PortSettings], now: float) -> None:
-        """See `SpanningTree` (17.13). With another protocol version, all ports begin anew."""
+        """Apply new settings (17.13). If the protocol version changes, all ports are reinitialized."""
         before = self.ports if settings.rstp_version == self.settings.rstp_version else {}
         self.settings, self.ports, self.reselect = settings, {}, True
         for name, wanted in ports.items():
@@ -53,7 +53,7 @@ class Rstp(RstpBridge):
         self._run()
 
     def receive(self, port: str, data: Bpdu, now: float) -> None:
-        """See `Machine`. A port's own BPDUs are discarded (9.3.4)."""
+        """Process a BPDU received on a port. The port's own BPDUs are discarded (9.3.4)."""
         by = self.ports[port]
         if by.settings.port_enabled and data.priority[2:] != (self.settings.bridge_id, by.settings.port_id):
             port_receive(by, data)

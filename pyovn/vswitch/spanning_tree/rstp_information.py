@@ -1,4 +1,4 @@
-"""RSTP, from received BPDUs to the roles of ports (IEEE 802.1D-2004, 17.23 to 17.25, 17.27 and 17.28)."""
+"""The RSTP state machines that derive port roles from received BPDUs (IEEE 802.1D-2004, 17.23 to 17.25, 17.27 and 17.28)."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from pyovn.vswitch.spanning_tree.rstp_variables import MIGRATE_TIME, SETBACK_TIM
 from pyovn.vswitch.spanning_tree.tree import Role
 
 _ADDRESS, _PORT_NUMBER = 0xFFFF_FFFF_FFFF, 0xFFF
-"""The parts of identifiers without their priorities."""
+"""Masks that strip the priority from a bridge identifier and from a port identifier."""
 
 
 def port_receive(port: RstpPort, message: Bpdu) -> None:
@@ -49,7 +49,7 @@ def bridge_detection(bridge: RstpBridge, port: RstpPort) -> bool:
 
 
 def port_information(bridge: RstpBridge, port: RstpPort) -> bool:
-    """Keeps the best priority vector of a port's link."""
+    """The Port Information machine: records the best priority vector on the port's link, and ages it out."""
     if not port.settings.port_enabled:
         if port.info_is is InfoIs.DISABLED:
             return False
@@ -78,14 +78,14 @@ def _update(port: RstpPort) -> None:
 
 
 def _receive(bridge: RstpBridge, port: RstpPort, message: Bpdu) -> None:
-    """rcvInfo(), and the state that its result leads to."""
+    """Classify a received BPDU as the standard's rcvInfo() does, and enter the resulting state."""
     role = message.flags & bpdu.ROLE if message.type == bpdu.RST else bpdu.DESIGNATED
     if message.type == bpdu.TCN:
         port.rcvd_tcn = True
     elif role == bpdu.DESIGNATED and (message.priority <= port.port_priority or _is_same_sender(message.priority, port.port_priority)):
         _superior_or_repeated_designated(bridge, port, message)
     elif role == bpdu.DESIGNATED:
-        # INFERIOR_DESIGNATED: a neighbor that is learning despite this port's BPDUs does not receive them.
+        # INFERIOR_DESIGNATED: if the neighbor is learning, it does not receive this port's better BPDUs, so raise a dispute.
         if message.flags & bpdu.LEARNING:
             port.disputed, port.agreed = True, False
     elif role and message.priority >= port.port_priority:
@@ -96,8 +96,11 @@ def _receive(bridge: RstpBridge, port: RstpPort, message: Bpdu) -> None:
 
 
 def _is_agreement(port: RstpPort, message: Bpdu) -> bool:
-    """Stricter than the standard: an agreement that names another root answers an earlier proposal, and one that may have crossed this
-    port's own would let both ends forward. The next proposal gets another."""
+    """Whether to accept a BPDU as an agreement. This is stricter than the standard.
+
+    An agreement that names another root answers an earlier proposal, and one that may have crossed this port's own agreement would let
+    both ends forward. Ignoring them is safe, because the next proposal gets a new agreement.
+    """
     return bool(message.flags & bpdu.AGREEMENT) and message.priority.root == port.port_priority.root and not port.agree_while
 
 

@@ -7,7 +7,7 @@ from pyovn.vswitch.spanning_tree.tree import Role
 
 
 def port_role_transitions(bridge: RstpBridge, port: RstpPort) -> bool:
-    """Make one transition, if there is one."""
+    """Make at most one transition of the Port Role Transitions machine, and return whether it did."""
     if port.role is not port.selected_role:
         port.role = port.selected_role
         if port.role not in (Role.ROOT, Role.DESIGNATED):
@@ -23,7 +23,7 @@ def port_role_transitions(bridge: RstpBridge, port: RstpPort) -> bool:
 
 
 def _rest(port: RstpPort, fd_while: float) -> bool:
-    """DISABLED_PORT and ALTERNATE_PORT."""
+    """Enter DISABLED_PORT or ALTERNATE_PORT, the states in which a discarding port stays. Returns whether anything changed."""
     if port.fd_while == fd_while and port.synced and not (port.sync or port.re_root or port.rr_while):
         return False
     port.fd_while, port.synced, port.rr_while, port.sync, port.re_root = fd_while, True, 0, False, False

@@ -58,7 +58,7 @@ def _active(bridge: RstpBridge, port: RstpPort) -> bool:
 
 
 def set_tc_prop_tree(bridge: RstpBridge, source: RstpPort | None) -> None:
-    """Let all other ports pass a topology change on."""
+    """setTcPropTree(): make all ports except `source` propagate a topology change."""
     for port in bridge.ports.values():
         port.tc_prop |= port is not source
 
@@ -70,7 +70,7 @@ def _new_tc_while(bridge: RstpBridge, port: RstpPort) -> None:
 
 
 def port_transmit(bridge: RstpBridge, port: RstpPort) -> None:
-    """Send a BPDU if one is due; this runs when the other machines have come to rest."""
+    """The Port Transmit machine: send a BPDU if one is due. It runs after the other machines have settled."""
     if not port.settings.port_enabled:  # TRANSMIT_INIT
         port.new_info, port.tx_count = True, 0
         return
@@ -86,7 +86,7 @@ def port_transmit(bridge: RstpBridge, port: RstpPort) -> None:
 
 
 def _message(port: RstpPort) -> Bpdu | None:
-    """txRstp(), txConfig() or txTcn()."""
+    """The BPDU that the standard's txRstp(), txConfig() or txTcn() would send; None if the port has nothing to send."""
     flags = bpdu.TOPOLOGY_CHANGE * bool(port.tc_while)
     if port.send_rstp:
         flags |= _ROLE_FLAGS.get(port.role, bpdu.ALTERNATE_OR_BACKUP) | bpdu.PROPOSAL * port.proposing | bpdu.AGREEMENT * port.agree

@@ -10,7 +10,7 @@ from pyovn.vswitch.spanning_tree.tree import BridgeSettings, Flush, PortSettings
 
 MIGRATE_TIME = 3
 MAX_SETBACKS, SETBACK_TIME = 2, 4
-"""See `RstpBridge.is_counting`."""
+"""The number of worsenings of the root path that are tolerated, and the seconds without one that reset the count."""
 
 
 class InfoIs(Enum):
@@ -31,7 +31,7 @@ class Migration(Enum):
 
 
 class TopologyChange(Enum):
-    """The states in which the Topology Change machine rests."""
+    """The stable states of the Topology Change machine."""
 
     INACTIVE = auto()
     LEARNING = auto()
@@ -42,7 +42,7 @@ TIMERS = (
     "agree_while", "edge_delay_while", "fd_while", "hello_when", "mdelay_while", "rb_while", "rcvd_info_while", "rr_while", "tc_while",
     "tx_count",
 )  # fmt: skip
-"""The variables of a port that each second decrements."""
+"""The port variables that are decremented once per second."""
 
 
 @dataclass(slots=True, eq=False)
@@ -108,17 +108,17 @@ class RstpPort:
 
     @property
     def hello_time(self) -> float:
-        """HelloTime."""
+        """The standard's HelloTime for this port, in seconds."""
         return self.designated_times.hello_time
 
     @property
     def fwd_delay(self) -> float:
-        """FwdDelay."""
+        """The standard's FwdDelay: the root bridge's forward delay, in seconds."""
         return self.designated_times.forward_delay
 
     @property
     def forward_delay(self) -> float:
-        """The time in each state on the way to forwarding, without an agreement."""
+        """The standard's forwardDelay: the time that a port without an agreement spends discarding, and again learning."""
         return self.hello_time if self.send_rstp else self.fwd_delay
 
 
@@ -136,14 +136,15 @@ class RstpBridge:
     for them."""
     effects: list[Send | Flush] = field(default_factory=list)
     setbacks: int = 0
-    """How often the path to the root has become worse, without a pause of `SETBACK_TIME`."""
+    """How often the path to the root has become worse, with less than `SETBACK_TIME` between any two such events."""
     setback_while: int = 0
 
     @property
     def is_counting(self) -> bool:
-        """Whether a root that is gone may be announced around a cycle with a rising cost (counting to infinity).
+        """Whether the bridge may be counting to infinity: a root that is gone is still announced around a cycle, with a rising cost.
 
-        Agreements then cross the changes that outdate them, and by the standard's rules alone all ports of the cycle can end up forwarding.
-        As an addition to the standard, such a bridge blocks its designated ports, except edge ports, until the path has settled.
+        Agreements can then be outdated when they arrive, and under the standard's rules alone all ports of the cycle can end up
+        forwarding. As an addition to the standard, such a bridge blocks its designated ports, except edge ports, until the path has
+        settled.
         """
         return self.setbacks > MAX_SETBACKS

@@ -28,12 +28,12 @@ class StpPort:
     originated: float = NEVER
     """The Message Age Timer: when the root sent the information that this port holds."""
     forward_delay_timer: float = NEVER
-    """When the port entered the state of listening or learning; the delay is the root's at any time."""
+    """When the port entered the listening or learning state. The deadline is computed from the root's current forward delay."""
     held_until: float = -NEVER
 
 
 class Stp:
-    """See `SpanningTree`."""
+    """The `SpanningTree` implementation for STP."""
 
     def __init__(self, settings: BridgeSettings, now: float) -> None:
         self.settings = settings
@@ -49,7 +49,7 @@ class Stp:
 
     @property
     def ageing_time(self) -> float:
-        """See `SpanningTree`: addresses age quickly during a topology change (8.3.5)."""
+        """The MAC aging limit: the forward delay during a topology change (8.3.5), otherwise none."""
         return self.root_times.forward_delay if self._topology_change else NEVER
 
     def role(self, port: str) -> Role:
@@ -58,7 +58,7 @@ class Stp:
         return Role.ROOT if port == self.root_port else Role.DESIGNATED if self._is_designated(self.ports[port]) else Role.ALTERNATE
 
     def configure(self, settings: BridgeSettings, ports: Mapping[str, PortSettings], now: float) -> None:
-        """See `SpanningTree` (8.8)."""
+        """Apply new bridge and port settings (8.8)."""
         self._now = now
         designated = [port for port in self.ports.values() if self._is_designated(port)]
         was_active = [port for port in self.ports.values() if port.state in (State.LEARNING, State.FORWARDING)]
@@ -80,7 +80,7 @@ class Stp:
         self._topology_change_detection()
 
     def receive(self, port: str, data: Bpdu, now: float) -> None:
-        """See `Machine` (8.7.1, 8.7.2). A bridge that speaks RSTP changes to STP when it hears this one."""
+        """Process a BPDU (8.7.1, 8.7.2). RST BPDUs are ignored, because an RSTP neighbor falls back to STP on receiving STP BPDUs."""
         self._now, by = now, self.ports[port]
         if by.state is State.DISABLED:
             return
@@ -92,7 +92,7 @@ class Stp:
             self._transmit_config(by)
 
     def tick(self, now: float) -> None:
-        """See `Machine` (8.7.3 to 8.7.8)."""
+        """Handle the timers that have expired (8.7.3 to 8.7.8)."""
         self._now = now
         if now >= self._topology_change_timer:
             self._topology_change_timer, self._topology_change_detected, self._topology_change = NEVER, False, False

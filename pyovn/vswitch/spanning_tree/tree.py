@@ -31,22 +31,22 @@ class Role(Enum):
 
 
 def word_for(protocol: str, value: State | Role) -> str:
-    """A state or role as Open vSwitch writes it."""
+    """The name of a state or role as Open vSwitch prints it: lower case for STP, capitalized for RSTP."""
     return value.name.lower() if protocol == "STP" else value.name.title()
 
 
 class BridgeSettings(NamedTuple):
-    """The settings of a bridge; the last two are RSTP's."""
+    """The spanning tree settings of a bridge. `rstp_version` and `tx_hold_count` apply only to RSTP."""
 
     bridge_id: int
     times: Times = Times()
     rstp_version: bool = True
-    """False: speak only STP."""
+    """Whether to use RSTP BPDUs. If false, the RSTP machines run in STP compatibility mode."""
     tx_hold_count: int = 6
 
 
 class PortSettings(NamedTuple):
-    """The settings of a port, and whether its link is up; the last four are RSTP's."""
+    """The spanning tree settings of a port, and whether its link is up. The last four fields apply only to RSTP."""
 
     port_id: int
     path_cost: int
@@ -59,7 +59,7 @@ class PortSettings(NamedTuple):
 
 
 class Send(NamedTuple):
-    """An effect: send a BPDU, after the ports have taken their present states."""
+    """An effect: send a BPDU. The caller must apply the current port states to the datapath first."""
 
     port: str
     bpdu: Bpdu
@@ -72,7 +72,7 @@ class Flush(NamedTuple):
 
 
 class TreePort(Protocol):
-    """A port of a tree."""
+    """The state that STP and RSTP both expose for a port."""
 
     settings: PortSettings
     port_priority: PriorityVector
@@ -83,11 +83,11 @@ class TreePort(Protocol):
 
 
 class SpanningTree(Protocol):
-    """A machine whose ports are the names of a bridge's ports."""
+    """The state machine interface of STP and RSTP. Ports are identified by their interface names."""
 
     settings: BridgeSettings
     root_priority: PriorityVector
-    """The root, this bridge's cost to it, and the next bridge and port on the way."""
+    """The root bridge, this bridge's path cost to it, and the designated bridge and port on that path."""
     root_times: Times
     root_port: str | None
 

@@ -38,7 +38,7 @@ def flow_mod(transaction: Transaction, command: FlowMod) -> Steps:
             yield from _refuse_overlap(transaction, command)
         _add(transaction, command)
     elif command.command in (FlowCommand.DELETE, FlowCommand.DELETE_STRICT):
-        for rule in _meant(transaction, command):
+        for rule in _matching_flows(transaction, command):
             if rule is not None and leads_to(rule.actions, command.out_port, command.out_group):
                 take_out(transaction, rule, RemovedReason.DELETE)
             yield
@@ -47,13 +47,13 @@ def flow_mod(transaction: Transaction, command: FlowMod) -> Steps:
 
 
 def check_table(command: FlowMod) -> None:
-    """Refuse a command for a table that cannot have its flow."""
+    """Raise `OpenFlowError` if a command names an invalid table, or has a `goto_table` that does not lead to a later table."""
     if command.table == TABLES:
         raise OpenFlowError(Fault.OFPBRC_EPERM, f"table {TABLES} is reserved for the switch")
     if command.table == ALL_TABLES and command.command is FlowCommand.ADD:
         raise OpenFlowError(Fault.OFPFMFC_BAD_TABLE_ID, "a flow is added to one table")
     last = command.actions[-1] if command.actions else None
-    # goto_table only goes to later tables, so that packets come to an end (OpenFlow 1.5.1, 5.5).
+    # goto_table may only lead to later tables, which guarantees that the pipeline terminates (OpenFlow 1.5.1, 5.5).
     if isinstance(last, GotoTable) and (last.table >= TABLES or last.table <= command.table != ALL_TABLES):
         raise OpenFlowError(Fault.OFPBIC_BAD_TABLE_ID, f"table {command.table} goes on to table {last.table}, which is not later")
 
@@ -116,16 +116,16 @@ def configure_table(ofproto: Ofproto, bridge: Bridge, number: int, settings: Tab
 
 
 def _modify_all(transaction: Transaction, command: FlowMod) -> Steps:
-    meant: list[Rule] = []
-    for rule in _meant(transaction, command):
-        meant += () if rule is None else (rule,)
+    matched: list[Rule] = []
+    for rule in _matching_flows(transaction, command):
+        matched += () if rule is None else (rule,)
         yield
-    if not meant and command.may_add and not command.cookie_mask:
+    if not matched and command.may_add and not command.cookie_mask:
         table, cookie = 0 if command.table == ALL_TABLES else command.table, command.new_cookie or command.cookie
         yield from flow_mod(transaction, replace_value(command, command=FlowCommand.ADD, table=table, cookie=cookie))
         return
     uses = checked_uses(transaction, command.actions)
-    for rule in filter(transaction.has, meant):
+    for rule in filter(transaction.has, matched):
         _modify(transaction, rule, command, uses)
         yield
 
@@ -142,13 +142,13 @@ def _modify(transaction: Transaction, old: Rule, command: FlowMod, uses: tuple[U
 
 
 def take_out(transaction: Transaction, rule: Rule, reason: RemovedReason) -> None:
-    """Remove a flow."""
+    """Remove a flow, and journal the removal if a flow monitor or a flow-removed message needs it."""
     transaction.remove(rule)
     if transaction.bridge.is_monitored or rule.flags & _SEND_FLOW_REM:
         transaction.journal.append(FlowChange(FlowEvent.DELETED, rule, reason))
 
 
-def _meant(transaction: Transaction, command: FlowMod) -> Iterator[Rule | None]:
+def _matching_flows(transaction: Transaction, command: FlowMod) -> Iterator[Rule | None]:
     """The flows that a modify or delete command matches; see `select`."""
     priority = command.priority if command.command in (FlowCommand.MODIFY_STRICT, FlowCommand.DELETE_STRICT) else None
     for rule in select(transaction.bridge, command.match, command.table, priority=priority, cookie=(command.cookie, command.cookie_mask)):

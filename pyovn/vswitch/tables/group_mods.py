@@ -48,7 +48,7 @@ def group_mod(transaction: Transaction, command: GroupMod) -> Steps:
 
 
 def _numbered(buckets: tuple[Bucket, ...]) -> tuple[Bucket, ...]:
-    """Buckets without an id get their position."""
+    """Give each bucket without an id its position as id. Raises `OpenFlowError` if two ids are equal."""
     numbered = tuple(replace(b, bucket_id=at) if b.bucket_id is None else b for at, b in enumerate(buckets))
     if len({bucket.bucket_id for bucket in numbered}) != len(numbered):
         raise OpenFlowError(Fault.OFPGMFC_BUCKET_EXISTS, "two buckets have one number")

@@ -1,4 +1,4 @@
-"""Flows that come and go without a controller: learned flows, timeouts, and learned flows that outlive their `learn` action."""
+"""Flows that are added and removed without a controller: learned flows, timeouts, and the cleanup for `learn(delete_learned)`."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def shorten_timeouts(ofproto: Ofproto, op: ShortenTimeouts) -> None:
 
 
 def expire_rules(ofproto: Ofproto, now: float) -> None:
-    """Remove the flows whose time has passed, by counters that are up to date."""
+    """Remove the flows whose timeouts have passed. The flow counters must be up to date as of `now`."""
     for bridge in ofproto.bridges.values():
         transaction = Transaction(ofproto, bridge, now)
         for rule in [rule for rule in bridge.timed if now >= rule.expires]:

@@ -32,13 +32,13 @@ def finish(steps: Iterable[None]) -> None:
 
 
 class Transaction:
-    """One change. While it pauses, others may change only the flows that it has not touched."""
+    """One atomic change to a bridge. While it is paused, other code may change only the flows that it has not touched."""
 
     def __init__(self, ofproto: Ofproto, bridge: Bridge, now: float) -> None:
         self.ofproto, self.bridge, self.now = ofproto, bridge, now
         self.journal: list[FlowChange] = []
         self.groups: dict[int, GroupEntry | None] = {}
-        """The changed groups. None for a deleted one."""
+        """The changed groups by id; None marks a deleted group."""
         self.meters: dict[int, MeterState | None] = {}
         self._coming, self._going = Visibility(is_visible=False, stays=True), Visibility(is_visible=True, stays=False)
         self._added: list[Rule] = []
@@ -48,25 +48,25 @@ class Transaction:
         self._cookies: set[int] = set()
         self._unused: dict[LearnedFlows, None] = {}
 
-    # The bridge as it will be after the commit
+    # Queries about the bridge as it will be after the commit
 
     def has(self, rule: Rule) -> bool:
-        """Whether a flow is in its table."""
+        """Whether the flow will be in its table after the commit."""
         return rule.visibility is self._coming or (rule.visibility.is_visible and rule.visibility.stays)
 
     def count(self, table: int) -> int:
-        """The number of flows in a table."""
+        """The number of flows that the table will have after the commit."""
         return table_of(self.bridge, table).count + self._growth.get(table, 0)
 
     def group(self, number: int) -> GroupEntry | None:
-        """A group, if it exists."""
+        """The group as it will be after the commit, or None."""
         return self.groups.get(number, self.bridge.groups.get(number))
 
     def meter(self, number: int) -> MeterState | None:
-        """A meter, if it exists."""
+        """The meter as it will be after the commit, or None."""
         return self.meters.get(number, self.bridge.meters.get(number))
 
-    # Changes
+    # Adding and removing flows
 
     def add(self, rule: Rule) -> None:
         """Add a flow; one with equal match and priority must have been removed before."""
@@ -98,10 +98,10 @@ class Transaction:
         self._touched.add((self.bridge.tables[rule.table], classifier.metadata_of(rule.match)), rule.match)
         self._cookies.add(rule.cookie)
 
-    # Commit
+    # Committing and aborting
 
     def run(self, changes: Iterable[None] = (), *, is_trial: bool = False) -> Steps:
-        """Make changes and commit them. Nothing is changed if they raise an exception, or in a trial."""
+        """Run the steps in `changes` and commit the result. If they raise an exception, or with `is_trial`, roll back instead."""
         try:
             yield from changes
         except Exception:
@@ -134,10 +134,10 @@ class Transaction:
         for cookie in self._cookies & bridge.counted_cookies:
             invalidate(changes, cookie_of(bridge, cookie), FLOWS_CHANGED)
         for number, group in self.groups.items():
-            _place(bridge.groups, number, group)
+            _put_or_delete(bridge.groups, number, group)
             invalidate(changes, group_of(bridge, number), FLOWS_CHANGED)
         for number, meter in self.meters.items():
-            _place(bridge.meters, number, meter)
+            _put_or_delete(bridge.meters, number, meter)
             (METERS_DELETED if meter is None else METERS_SET).count += 1
             invalidate(changes, meter_of(bridge, number), FLOWS_CHANGED)
         bridge.journal += self.journal
@@ -146,12 +146,12 @@ class Transaction:
 
 
 def start_timer(ofproto: Ofproto, bridge: Bridge, rule: Rule) -> None:
-    """A flow has a new timeout."""
+    """Schedule the expiry of a flow whose timeout is new or has changed."""
     bridge.timed[rule] = None
     ofproto.rules_at = min(ofproto.rules_at, rule.expires)
 
 
-def _place(table: dict[int, T], number: int, entry: T | None) -> None:
+def _put_or_delete(table: dict[int, T], number: int, entry: T | None) -> None:
     if entry is None:
         table.pop(number, None)
     else:

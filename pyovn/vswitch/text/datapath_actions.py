@@ -1,6 +1,6 @@
 """Prints the actions of megaflows in Open vSwitch's syntax: `set(ipv4(ttl=63)),ct(commit,zone=5),recirc(0x1)`.
 
-Fields are written when the packet is sent, and only if they differ from the packet's.
+A `set` action is printed only when a later action needs the packet, and only for fields whose value has changed.
 """
 
 from __future__ import annotations
@@ -51,12 +51,12 @@ _AROUND_FRAMES = {
     Shape.STRIP_MPLS: "pop_eth,pop_mpls(eth_type=0x6558)",
 }
 _IRREVERSIBLE = (Ct, CtClear, Meter, CheckPktLen)
-"""Operations that run on a clone, because they cannot be undone."""
+"""The actions that cannot be undone, so that a copy of the packet that has them is printed as `clone(…)`."""
 
 
 @dataclass(slots=True)
 class Words:
-    """How ports are printed: by number or by name."""
+    """The context for formatting datapath actions: the switch, and whether ports are printed by name or by number."""
 
     ofproto: Ofproto
     names: bool = False
@@ -64,7 +64,7 @@ class Words:
     """The tunnels whose outer packets are being printed."""
 
     def port(self, port: BridgePort) -> str:
-        """One port."""
+        """The name or number of a port in the datapath."""
         name = datapath_name(port)
         return name if self.names else str(self.ofproto.dp_ports.numbers.get(name, 0))
 
@@ -87,9 +87,9 @@ def datapath_actions(actions: Sequence[DpAction], flow: Flow, words: Words) -> s
 class _Writer:
     words: Words
     base: Flow
-    """The packet's current fields."""
+    """The packet's fields after the actions printed so far."""
     flow: Flow
-    """The packet's wanted fields."""
+    """The packet's fields including changes that have not been printed yet."""
     written: dict[int, int] = field(default_factory=dict)
     outer_type: int = ETH_VLAN
     out: list[str] = field(default_factory=list)
@@ -129,7 +129,7 @@ class _Writer:
             self.base = self.flow.copy()
 
     def _copy(self, op: Clone) -> None:
-        """Changes to a copy are undone afterwards, or else made within `clone`."""
+        """Format a `Clone`: inline if its changes can be undone afterwards, otherwise as `clone(…)`."""
         if any(isinstance(inner, _IRREVERSIBLE) or (isinstance(inner, Reshape) and inner.shape in _AROUND_FRAMES) for inner in op.actions):
             self._commit()
             self.out.append(f"clone({_Writer(self.words, self.base.copy(), self.flow.copy()).text(op.actions)})")
@@ -203,7 +203,7 @@ def _encapsulate(op: TunnelOutput, words: Words, flow: Flow) -> list[str]:
 
 
 def _push(op: TunnelOutput, words: Words, tos: int, ttl: int) -> list[str]:
-    """The outer packet goes through the bridge of its output device."""
+    """Format a native tunnel output as `tnl_push`, followed by the outer packet's actions in the bridge of the output device."""
     ofproto = words.ofproto
     pushed = push(ofproto, op, tos, ttl)
     found = None if pushed is None else ofproto.by_device.get(pushed.device)
@@ -249,7 +249,7 @@ def _by_length(op: CheckPktLen, words: Words, flow: Flow) -> list[str]:
 
 
 def _controller_text(op: Controller, words: Words, flow: Flow) -> list[str]:
-    """The recirculation id stands for the pipeline's fields that the controller gets; `ofproto/trace` shows them for it."""
+    """Format a controller action. Its recirculation id identifies the pipeline state that the controller gets, for `ofproto/trace`."""
     point = op.resume or recirc_point(words.ofproto, op.state._replace(action_set=()))
     inside = (
         f"reason={op.reason},dont_send=0,continuation={int(op.resume is not None)},recirc_id={point.recirc_id},"

@@ -68,7 +68,7 @@ def passes(ofproto: Ofproto, state: FrozenState, flow: Flow, ct_next: Sequence[i
         megaflow, xlate = _translate(ofproto, here, packet)
         start[slot.RECIRC_ID] = xlate.flow[slot.RECIRC_ID] = packet[slot.RECIRC_ID]
         yield Round(title, here, start, xlate, megaflow)
-        waiting += _goes_on(megaflow.actions, packet.copy(), states)
+        waiting += _later_passes(megaflow.actions, packet.copy(), states)
 
 
 def _translate(ofproto: Ofproto, state: FrozenState, flow: Flow) -> tuple[Megaflow, Xlate]:
@@ -84,20 +84,20 @@ def _translate(ofproto: Ofproto, state: FrozenState, flow: Flow) -> tuple[Megafl
     return megaflow, xlate
 
 
-def _goes_on(actions: Sequence[DpAction], flow: Flow, states: Iterator[int]) -> Iterator[tuple[str, FrozenState, Flow]]:
-    """The recirculation points to which a megaflow leads, with the packets there."""
+def _later_passes(actions: Sequence[DpAction], flow: Flow, states: Iterator[int]) -> Iterator[tuple[str, FrozenState, Flow]]:
+    """Yield the title, state and packet fields of each later pass that a megaflow's actions lead to."""
     for op in actions:
         if isinstance(op, SetFields):
             op.apply(flow)
         elif isinstance(op, Clone):
-            yield from _goes_on(op.actions, flow.copy(), states)
+            yield from _later_passes(op.actions, flow.copy(), states)
         elif isinstance(op, Ct) and op.then is not None:
             yield _tracked(op, op.then, flow, next(states, None))
         elif isinstance(op, Recirc) and op.hash_basis is not None:
             yield _hashed(op.then, op.hash_basis, flow)
         elif isinstance(op, CheckPktLen):
-            for point, found in ((op.other, "not larger"), (op.longer, "larger")):
-                title = f"recirc({point.recirc_id:#x}) - resume check_pkt_larger: {found} than {op.length} bytes"
+            for point, comparison in ((op.other, "not larger"), (op.longer, "larger")):
+                title = f"recirc({point.recirc_id:#x}) - resume check_pkt_larger: {comparison} than {op.length} bytes"
                 yield title, point.state, _at(point, flow)
         elif isinstance(op, Reshape):
             for at, value in reshaped(flow, op).items():
@@ -185,7 +185,7 @@ _BEFORE_TYPE = ("pkt_mark=", "recirc_id=", "dp_hash=", "skb_priority=", "ct_")
 
 
 def _megaflow(each: Round) -> Match:
-    """The fields that were read, and those that chose the input port."""
+    """The match on a trace's `Megaflow:` line: the fields that were read, and those that selected the input port."""
     start, masks = each.start, each.xlate.wildcards.copy()
     if any(isinstance(op, Output) and op.queue for op in each.megaflow.actions):
         masks[slot.SKB_PRIORITY] = -1

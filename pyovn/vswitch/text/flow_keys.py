@@ -51,7 +51,7 @@ MAC = Form(format_mac, parse_mac, format_mac)
 IPV4 = Form(format_ipv4, parse_ipv4, format_ipv4)
 IPV6 = Form(format_ipv6, parse_ipv6, format_ipv6)
 PRESENT = Form(lambda value: "" if value else "0", _number)
-"""Values that are omitted if they are 1."""
+"""The form of a flag that is printed only if it is 0."""
 FRAGMENT = Form(lambda value: _FRAGMENT_NAMES.get(value, str(value)), _fragment)
 
 _PORTS = (Part("src", slot.TP_SRC, 16, DECIMAL), Part("dst", slot.TP_DST, 16, DECIMAL))
@@ -111,14 +111,14 @@ KEYS: dict[str, tuple[Part, ...]] = {
 """The keys in printing order, each with its values."""
 
 TUNNEL_KEY = 8
-"""The flag of a tunnel header that has a key."""
+"""The tunnel flag that marks the presence of a key."""
 
 _FLAGS = {"ct_state": CT_STATES, "tcp_flags": TCP_FLAGS, "flags": {1: "oam", 2: "df", 4: "csum", TUNNEL_KEY: "key"}}
 _IGNORED = frozenset(("packet_type", "ufid", "pmd", "key32", "nd_ext"))
 
 
 class FlowKey(NamedTuple):
-    """Values and masks by slot; values keep the bits outside their masks."""
+    """A parsed flow key: values and masks by slot. Values keep the bits outside their masks."""
 
     values: dict[int, int]
     masks: dict[int, int]
@@ -135,9 +135,9 @@ class FlowKey(NamedTuple):
 
 def parse_flow_key(text: str, ports: Mapping[str, int] | None = None) -> FlowKey:
     """Parse a flow key, or a whole line of `dpctl/dump-flows`; ValueError names the part that is wrong. `ports`: port numbers by name."""
-    found = FlowKey({}, {}, [])
-    _read(re.split(r",\s*(?:packets|actions):", text)[0], found, ports or {})
-    return found
+    parsed = FlowKey({}, {}, [])
+    _read(re.split(r",\s*(?:packets|actions):", text)[0], parsed, ports or {})
+    return parsed
 
 
 def _read(text: str, parsed: FlowKey, ports: Mapping[str, int], depth: int = 0) -> None:
@@ -187,7 +187,7 @@ def _option(text: str) -> tuple[int, int, bytes]:
 
 
 def option_text(option_class: int, option_type: int, data: bytes, mask: int = -1) -> str:
-    """An option of a Geneve header."""
+    """Format a Geneve option as `{class=…,type=…,len=…,VALUE}`."""
     full = (1 << 8 * len(data)) - 1
     value = f",{masked_hex(int.from_bytes(data, 'big'), mask & full, full)}" if mask & full else ""
     return f"{{class={hexadecimal(option_class)},type={hexadecimal(option_type)},len={len(data)}{value}}}"
@@ -218,7 +218,7 @@ def _parse_flags(text: str, names: Mapping[int, str]) -> tuple[int, int]:
 
 
 def _keys(text: str) -> Iterator[tuple[str, str]]:
-    """The keys of a text with the contents of their parentheses."""
+    """Split a flow key into (name, text in parentheses) pairs."""
     for word in split_outside(text):
         name, bracket, inside = word.partition("(")
         if not bracket or not inside.endswith(")"):
@@ -246,7 +246,7 @@ def split_outside(text: str) -> Iterator[str]:
 
 
 def format_key(name: str, values: Mapping[int, int], masks: Mapping[int, int], *, whole: bool = False) -> str:
-    """One key with its matched values, or with all of them; empty if there are none."""
+    """Format one key with its matched values, or with `whole` all values. Empty if nothing is matched."""
     out = []
     for part in KEYS[name]:
         full = (1 << part.bits) - 1
@@ -277,7 +277,7 @@ def payload_keys(flow: Flow) -> tuple[str, ...]:
 
 
 def label_text(entry: int, mask: int | None = None) -> str:
-    """An MPLS label stack entry."""
+    """Format an MPLS label stack entry, with an optional mask."""
     out = []
     for part in KEYS["mpls"]:
         full = (1 << part.bits) - 1

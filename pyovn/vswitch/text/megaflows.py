@@ -1,4 +1,4 @@
-"""Megaflows as operators see them, in `dpctl/dump-flows`."""
+"""Formats megaflows for `dpctl/dump-flows`."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ def ufid(megaflow: Megaflow) -> UUID:
 
 
 def megaflow_text(megaflow: Megaflow, words: Words, now: float, *, whole: bool = False) -> str:
-    """A line of a dump. The counters lack the first packet, as in Open vSwitch."""
+    """Format a megaflow as one line of a dump. As in Open vSwitch, the counters exclude the packet that caused the miss."""
     packets = max(megaflow.settled_packets - 1, 0)
     size, used = (megaflow.settled_bytes - megaflow.first_bytes, f"{now - megaflow.used:.3f}s") if packets else (0, "never")
     match = match_text(megaflow, words, whole=whole)
@@ -32,14 +32,13 @@ def megaflow_text(megaflow: Megaflow, words: Words, now: float, *, whole: bool =
 
 
 def actions_text(megaflow: Megaflow, words: Words) -> str:
-    """A megaflow's actions as text."""
     if megaflow.is_slow:
         return "userspace(pid=0,slow_path(action))"
     return datapath_actions(megaflow.actions, megaflow.key, words)
 
 
 def match_text(megaflow: Megaflow, words: Words, *, whole: bool = False) -> str:
-    """The first packet's values with the megaflow's masks; `whole`: also those that it does not match on."""
+    """Format a megaflow's match from its first packet's values and its masks. With `whole`, include wildcarded fields too."""
     point, flow = megaflow.point, megaflow.key
     bridge = words.ofproto.bridges[point.state.bridge]
     key = partial(format_key, values=dict(enumerate(flow)), masks=dict(megaflow.mask), whole=whole)

@@ -1,4 +1,4 @@
-"""Log messages about misses."""
+"""Logs new megaflows, and the warnings that translation raises on a miss."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class _Addition:
 
 
 def log_upcall(ofproto: Ofproto, megaflow: Megaflow, xlate: Xlate, now: float) -> None:
-    """Log a new megaflow for debugging, and warn of mistakes in its flows. A loop is shown by a trace."""
+    """Log a new megaflow at debug level, and any translation warning at a limited rate. For a resubmit loop, also log a trace."""
     if additions.isEnabledFor(logging.DEBUG):
         additions.debug("flow_add: %s", _Addition(ofproto, megaflow))
     if not xlate.warning or now < ofproto.warn_at:

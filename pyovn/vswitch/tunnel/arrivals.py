@@ -14,7 +14,7 @@ from pyovn.vswitch.tunnel.encap import Decapsulated, TunnelError, decode
 
 @dataclass(eq=False)
 class Arrival:
-    """A tunnel's sender with its header, and the port for its datagrams."""
+    """The cached result for datagrams with the same outer addresses and tunnel header: the tunnel port that receives them."""
 
     bridge: Bridge
     port: BridgePort
@@ -33,12 +33,12 @@ class Arrival:
 
     @cached_property
     def is_steady(self) -> bool:
-        """Whether all its datagrams have the same header. GRE may contain sequence numbers."""
+        """Whether all these datagrams have the same, short header, so that the result can be cached. GRE may have sequence numbers."""
         return self.size <= PREFIX_SIZE and not self.port.kind.is_gre
 
     @cached_property
     def prefix(self) -> bytes:
-        """The bytes that identify these datagrams."""
+        """The prefix of the exact-match key for these datagrams: tunnel header, outer addresses and type of service."""
         return self.header + self.remote.to_bytes(16, "big") + self.local.to_bytes(16, "big") + bytes((self.tos,))
 
 
@@ -50,7 +50,7 @@ MAX_ARRIVALS = 20_000
 def arrival_of(
     tunnels: Callable[[int], Iterable[tuple[Bridge, BridgePort]]], known: dict[tuple[object, ...], Arrival], datagram: Datagram
 ) -> Arrival | None:
-    """The tunnel port that matches a datagram best, of those that `tunnels` has for its sender."""
+    """Find the tunnel port that best matches a datagram, among those that `tunnels` returns for its sender. `known` is the cache."""
     sender = (datagram.port, datagram.remote, datagram.local, datagram.tos, datagram.payload[:PREFIX_SIZE])
     arrival = known.get(sender)
     if arrival is not None:
@@ -60,14 +60,14 @@ def arrival_of(
         if port.tunnel is None or port.tunnel.port != datagram.port:
             continue
         try:
-            got = decode(port.kind, datagram.payload)
+            decoded = decode(port.kind, datagram.payload)
         except TunnelError:
             continue
-        fit = accepts(port, datagram.remote, datagram.local, got.key)
+        fit = accepts(port, datagram.remote, datagram.local, decoded.key)
         if fit is not None and fit > best:
-            header = datagram.payload[: len(datagram.payload) - len(got.frame)]
+            header = datagram.payload[: len(datagram.payload) - len(decoded.frame)]
             ends = datagram.remote, datagram.local, datagram.family, datagram.tos
-            best, arrival = fit, Arrival(bridge, port, got._replace(frame=b""), header, *ends)
+            best, arrival = fit, Arrival(bridge, port, decoded._replace(frame=b""), header, *ends)
     if arrival is not None and arrival.is_steady:
         if len(known) >= MAX_ARRIVALS:
             known.clear()

@@ -113,7 +113,7 @@ def source_port(ends: bytes) -> int:
 
 
 def datagrams(op: TunnelOutput, frames: list[bytes], now: float = 0.0) -> list[Udp]:
-    """The datagrams for a packet's frames, all of one length except the last; the port counts them as sent."""
+    """Encapsulate a packet's frames, and count them as sent on the port. All frames but the last must have the same length."""
     port, config = op.port, op.port.tunnel
     assert config is not None
     tos, ttl, ends = _inner(frames[0])
@@ -156,11 +156,11 @@ def _header(is_geneve: bool, key: int, options: tuple[tuple[int, int, bytes], ..
 
 
 def _inner(frame: bytes) -> tuple[int, int, bytes]:
-    """Type of service, TTL, and a hash input that identifies the frame's connection; 0 if it is not IP."""
+    """The inner frame's type of service and TTL (0 if it is not IP), and the bytes that identify its connection for hashing."""
     at = 18 if frame[12:14] == b"\x81\0" else 14
     kind = frame[at - 2 : at]
     if kind == b"\x08\0" and len(frame) >= at + 20:
-        # Only the first fragment has ports.
+        # Hash fragments without ports, because only the first fragment has them.
         has_ports = frame[at] == 0x45 and frame[at + 9] in (TCP, UDP) and not (frame[at + 6] & 0x3F or frame[at + 7])
         return frame[at + 1], frame[at + 8], frame[at + 12 : at + (24 if has_ports else 20)]
     if kind == b"\x86\xdd" and len(frame) >= at + 40:

@@ -36,7 +36,7 @@ class GreConfig(NamedTuple):
 
 
 class Carried(NamedTuple):
-    """The contents of a packet."""
+    """The contents of a GRE packet: its key or ERSPAN session id, the inner frame, and the ERSPAN version (0 for plain GRE)."""
 
     key: int
     frame: bytes
@@ -70,7 +70,7 @@ def _option(options: Mapping[str, str], key: str, base: int, allowed: range, def
 
 
 def encode(config: GreConfig, key: int, frame: bytes, number: int, now: float) -> bytes | None:
-    """The payload of an IP packet, the tunnel's `number`th; None if the session id is too large for ERSPAN."""
+    """Encapsulate a frame in GRE, with sequence number `number`. Returns None if the key is too large for an ERSPAN session id."""
     if config.version:
         if key > MAX_SESSION:
             return None

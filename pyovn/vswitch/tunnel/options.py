@@ -38,7 +38,7 @@ def parse_tunnel(kind: Kind, options: Mapping[str, str]) -> TunnelConfig:
 
 
 def _address(kind: Kind, options: Mapping[str, str], name: str) -> IPv4Address | IPv6Address | None:
-    """An address, 0.0.0.0 for any, None if flows set it."""
+    """Parse an endpoint option. 0.0.0.0 means any address, and None stands for `flow`."""
     text = options.get(name, "0.0.0.0")
     if text == "flow":
         return None
@@ -56,7 +56,7 @@ def _number(address: IPv4Address | IPv6Address | None) -> int | None:
 
 
 def _key(kind: Kind, options: Mapping[str, str], name: str) -> int | None:
-    """The key of one direction, else of both; None if flows set it."""
+    """Parse `in_key` or `out_key`, falling back to `key`. None stands for `flow`."""
     name = name if name in options else "key"
     text = options.get(name, "0")
     if text == "flow":

@@ -85,7 +85,7 @@ def _controller(xlate: Xlate, action: act.Controller, frame: ActionFrame) -> Non
 
 
 def _send_to_controller(xlate: Xlate, frame: ActionFrame, action: act.Controller, reason: int) -> None:
-    """Send the packet to controllers. A pause ends the walk, and the remaining actions run when the packet is resumed."""
+    """Send the packet to controllers. With `pause`, translation stops here, and the remaining actions run when the packet is resumed."""
     commit(xlate)
     resume = freeze(xlate) if action.pause else None
     meter_id = action.meter_id or CONTROLLER_METER
@@ -118,13 +118,13 @@ def _resubmit(xlate: Xlate, action: act.Resubmit, frame: ActionFrame) -> None:
 @performs(act.SetField)
 def _set_field(xlate: Xlate, action: act.SetField, frame: ActionFrame) -> None:
     if is_header(action.field.slot):
-        # `mod_tp_src` and `mod_tp_dst` are for all protocols with ports.
+        # `mod_tp_src` and `mod_tp_dst` apply to any protocol with ports.
         needs = PORTS if isinstance(action, act.ModField) and action.field.need in PORTS else (action.field.need,)
         if not any(has_header(xlate, need) for need in needs):
             caution(xlate, f"unmet prerequisites for {action.field.name}, set_field ignored")
             return
         if action.field.need in (Need.IP, Need.IPV4, Need.IPV6):
-            # The protocol decides which checksum changes with the field.
+            # Match on the protocol too, because it determines which L4 checksum must be updated.
             peek(xlate, slot.NW_PROTO)
         # A changed packet is mirrored again.
         xlate.mirrored.clear()
@@ -268,7 +268,7 @@ def _fin_timeout(xlate: Xlate, action: act.FinTimeout, frame: ActionFrame) -> No
 
 @performs(act.CheckPktLarger)
 def _check_pkt_larger(xlate: Xlate, action: act.CheckPktLarger, frame: ActionFrame) -> None:
-    """The length is not a field, so the packet continues in one of two ways."""
+    """The packet length is not a matchable field, so recirculate to one of two points: with the result bit set, or cleared."""
     kept = read_bits(xlate.flow, action.target)
     write(xlate, action.target, 1)
     longer = freeze(xlate)

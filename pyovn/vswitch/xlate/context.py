@@ -40,7 +40,7 @@ from pyovn.vswitch.model.rule import Rule, Tally
 
 MAX_DEPTH: Final = 64
 MAX_RESUBMITS: Final = 4096
-"""Maximum depth and number of look-ups for one packet; it is dropped if it exceeds them. These limits are against loops."""
+"""The limits on the nesting depth and the number of lookups for one packet, which stop loops. A packet that exceeds them is dropped."""
 WIDE, RESUBMITS_PER_COPY, MAX_COPIES = 32, 32, 8192
 """A flow with more than `WIDE` actions, or a group with that many buckets, copies packets to many ports. On a packet's first visit, each
 action or bucket raises the look-up limit, for at most `MAX_COPIES` actions and buckets in total."""
@@ -52,7 +52,7 @@ MAX_PUSHES = 65536 // 5
 
 
 class Excess(Enum):
-    """The limits of the pipeline, each with its two texts in traces."""
+    """The limits of the pipeline. Each value holds the trace's summary text and its detail text."""
 
     DEPTH = "Recursion too deep", f"over max translation depth {MAX_DEPTH}"
     RESUBMITS = "Too many resubmits", f"over {MAX_RESUBMITS} resubmit actions"
@@ -60,7 +60,7 @@ class Excess(Enum):
 
 
 Step: TypeAlias = tuple[Callable[["Xlate", Any, "ActionFrame"], None], Any, int]
-"""A function, its argument, and the index of the action that follows it."""
+"""A prepared action: the function that executes it, its argument, and the index of the next action."""
 
 
 class ActionFrame:
@@ -91,7 +91,7 @@ class ActionFrame:
 
 
 class Hit(NamedTuple):
-    """A look-up, for traces: depth, position, and the flow found."""
+    """A trace event for a table lookup, with the flow that matched. `otherwise` is printed if none did."""
 
     depth: int
     table: int
@@ -100,21 +100,21 @@ class Hit(NamedTuple):
 
 
 class Did(NamedTuple):
-    """An action, for traces."""
+    """A trace event for an executed action."""
 
     depth: int
     action: Action
 
 
 class Remark(NamedTuple):
-    """A comment on an action, for traces."""
+    """A trace event for a remark about an action."""
 
     depth: int
     text: str
 
 
 class Branch(NamedTuple):
-    """The beginning of a bridge or a bucket, for traces."""
+    """A trace event for entering a bridge, a group bucket or the action set."""
 
     depth: int
     title: str
@@ -137,11 +137,11 @@ class Xlate:
         self.wildcards = _always_matched(self.flow)
         self.frames = [ActionFrame(todo.actions, todo.table, todo.cookie, todo.depth, reason=todo.reason) for todo in state.todo]
         self.pending: dict[int, int] = {}
-        """Written bits that are not yet part of an action, by slot."""
+        """The written header bits, by slot, for which `commit` has not emitted a `SetFields` action yet."""
         self.tunnel = {at: mask for at, _, mask in state.tunnel}
         """The written bits of tunnel fields, by slot."""
         self.stack = list(state.stack)
-        """The (value, bits) of `push`."""
+        """The stack of the `push` and `pop` actions, as (value, width in bits)."""
         self.action_set = list(state.action_set)
         self.tracked = self.was_tracked = state.tracked
         self.tunnelled, self.hashed, self.is_new = state.tunnelled, state.hashed, state.is_new
@@ -153,9 +153,9 @@ class Xlate:
         self.may_be_translated = False
         """Whether NAT in this pass may have given the packet other addresses and ports than `flow` has."""
         self.failed: Excess | None = None
-        """The limit that was exceeded: the packet is dropped."""
+        """The limit that was exceeded, if any. The packet is then dropped."""
         self.warning = ""
-        """A mistake in the flows, for the log."""
+        """A description of an error in the OpenFlow flows, such as a stack underflow, for the log."""
         self.is_unparsed = False
         """Whether the last MPLS label was removed, so that the headers behind it are unknown."""
         self.origin: BridgePort | None = None
@@ -213,13 +213,13 @@ def consult_bits(xlate: Xlate, bits: int) -> None:
 
 
 def peek(xlate: Xlate, at: int) -> int:
-    """Read a whole slot."""
+    """Read a whole slot, and add it to the megaflow's mask."""
     consult(xlate, at, -1)
     return xlate.flow[at]
 
 
 def read(xlate: Xlate, source: Subfield) -> int:
-    """Read some bits of a field."""
+    """Read some bits of a field, and add them to the megaflow's mask."""
     entry, offset = source.field, source.offset
     at, ones = entry.slot, (1 << source.bits) - 1
     if entry.parts > 1:
@@ -245,7 +245,7 @@ def put(xlate: Xlate, entry: Field, value: int, mask: int) -> None:
 
 
 def parts_of(entry: Field, value: int, mask: int) -> list[tuple[int, int, int]]:
-    """The (slot, value, mask) for some bits of a field. A value may have further bits."""
+    """Split a masked write to a field into (slot, value, mask) triples. A value may have bits outside its mask."""
     first, count = entry.slot, entry.parts
     if first in _PORTS:
         value &= 0xFFFF
@@ -274,7 +274,7 @@ def store(xlate: Xlate, at: int, value: int, mask: int) -> None:
 
 
 def commit(xlate: Xlate) -> None:
-    """Make an action of the bits written so far."""
+    """Emit a `SetFields` action for the pending writes, if any."""
     if not xlate.pending:
         return
     slots = tuple([(at, ~mask, xlate.flow[at] & mask) for at, mask in sorted(xlate.pending.items())])
@@ -294,7 +294,7 @@ def depend(xlate: Xlate, what: Dependency) -> None:
 
 
 def frozen(xlate: Xlate, todo: tuple[Todo, ...], *, tracked: bool = False, was_committed: bool = False) -> FrozenState:
-    """The pipeline's state, with these actions left to do. `tracked` says that the packet passes connection tracking first."""
+    """Capture the pipeline's state, with `todo` as the remaining actions. `tracked` means that the packet passes conntrack first."""
     flow = xlate.flow
     return FrozenState(
         xlate.bridge.name,
@@ -354,7 +354,7 @@ class OnCopy:
 
     def __exit__(self, kind: object, error: object, traceback: object) -> None:
         xlate = self._xlate
-        # Changes after the last output have no effect.
+        # Discard pending writes to the copy, because no output follows them.
         xlate.pending.clear()
         inner, xlate.actions = xlate.actions, self._outer
         xlate.flow, xlate.known, xlate.stack, xlate.tunnel = self._fields
@@ -376,8 +376,10 @@ def _is_reversible(xlate: Xlate, action: DpAction) -> bool:
 
 
 def _add_and_undo(xlate: Xlate, actions: list[DpAction]) -> None:
-    """Change the packet itself, and change it back before the next action. Linux can defer only nine clones of one packet, and has to
-    defer them after three recirculations."""
+    """Instead of cloning, change the packet itself, and restore its fields before the next action.
+
+    This avoids a limit of Linux: after three recirculations it must defer clones, and it can defer only nine per packet.
+    """
     for action in actions:
         for at, keep, _ in action.slots if isinstance(action, SetFields) else ():
             consult(xlate, at, ~keep)
@@ -453,7 +455,7 @@ def _know(known: Masks, slots: Iterable[int]) -> None:
 
 
 _PORTS: Final = (slot.IN_PORT, slot.ACTSET_OUTPUT)
-"""Slots that hold port numbers of 16 bits, also for fields of 32."""
+"""The slots that hold 16-bit port numbers, even when accessed through a 32-bit field."""
 _CONNECTION = slice(slot.CT_STATE, slot.CT_TP_DST + 1)
 _NO_CONNECTION, _KNOWN_CONNECTION = ((bits,) * (_CONNECTION.stop - _CONNECTION.start) for bits in (0, -1))
 

@@ -11,7 +11,7 @@ from functools import lru_cache
 from itertools import accumulate
 
 MAX_BLOCKS, MAX_EXTRA_BITS = 16, 6
-"""Shares get up to `MAX_EXTRA_BITS` more precision, as long as they need at most `MAX_BLOCKS` blocks, or no more than without it."""
+"""Shares get up to `MAX_EXTRA_BITS` extra bits of precision, unless that needs more than `MAX_BLOCKS` blocks and more than before."""
 
 
 def choose(weights: tuple[int, ...], dp_hash: int) -> tuple[int, int]:
@@ -23,7 +23,10 @@ def choose(weights: tuple[int, ...], dp_hash: int) -> tuple[int, int]:
 
 @lru_cache(maxsize=4096)
 def _blocks(weights: tuple[int, ...]) -> tuple[int, list[int], list[tuple[int, int]]]:
-    """The mask of the bits in use, where blocks start, and their (size, bucket). The largest come first, so each is aligned."""
+    """Divide the hash values into blocks. Returns the mask of the bits used, each block's start, and its (size, bucket).
+
+    The largest blocks come first, so that each is aligned to its size.
+    """
     min_bits = (-(-sum(weights) // min(weights)) - 1).bit_length()
     choices = [_divide(weights, 1 << bits) for bits in range(min_bits, min_bits + MAX_EXTRA_BITS + 1)]
     limit = max(MAX_BLOCKS, len(choices[0]))
@@ -33,7 +36,7 @@ def _blocks(weights: tuple[int, ...]) -> tuple[int, list[int], list[tuple[int, i
 
 
 def _divide(weights: tuple[int, ...], values: int) -> list[tuple[int, int]]:
-    """Apportion by largest remainders."""
+    """Share `values` hash values among the weights by the largest remainder method, as power-of-two (size, bucket) blocks."""
     total = sum(weights)
     parts = [divmod(weight * values, total) for weight in weights]
     shares = [whole for whole, _ in parts]

@@ -25,12 +25,12 @@ def connection_hash(xlate: Xlate, seed: int) -> int:
 
 
 def _port(xlate: Xlate, at: int) -> int:
-    """Only the first fragment has ports, and all must take the same path."""
+    """A transport port for hashing. It is 0 for fragments, because only the first has ports and all must take the same path."""
     return peek(xlate, at) if peek(xlate, slot.NW_PROTO) in (TCP, UDP, SCTP) and not xlate.flow[slot.NW_FRAG] else 0
 
 
 def fields_hash(xlate: Xlate, fields: Selection, seed: int) -> int:
-    """A hash of those of a group's fields that the packet has."""
+    """A hash of a select group's fields. Fields that the packet lacks are skipped."""
     values = [read(xlate, whole(field.name)) & bits for field, bits in fields if has_header(xlate, field.need)]
     return crc32(repr((seed, values)).encode())
 

@@ -18,7 +18,7 @@ RECEIVERS = {"bfd": "the BFD session", "lacp": "LACP", "stp": "the spanning tree
 
 
 def to_protocol(xlate: Xlate, port: BridgePort) -> bool:
-    """Pass a packet that a port receives to one of the port's protocols, if it is for that."""
+    """If a received packet belongs to BFD, LACP or the spanning tree on its port, send it there and return True."""
     protocol = _protocol(xlate, port)
     if protocol:
         remark(xlate, f"for {RECEIVERS[protocol]} of {port.name}")
@@ -37,7 +37,7 @@ def _protocol(xlate: Xlate, port: BridgePort) -> str:
 
 
 def _is_sent_to(xlate: Xlate, address: int) -> bool:
-    """A tagged frame belongs to a VLAN, not to the link."""
+    """Whether the frame has this destination and no VLAN id. A tagged frame belongs to a VLAN, not to the link's own protocols."""
     return peek(xlate, slot.ETH_DST) == address and not normal.outer_tag(xlate) & 0xFFF
 
 

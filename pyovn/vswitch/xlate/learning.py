@@ -15,7 +15,7 @@ from pyovn.vswitch.xlate.context import Xlate, depend, read, remark, write
 
 
 def learn(xlate: Xlate, action: Learn) -> None:
-    """The flow for this packet, to be added by every packet that matches the megaflow."""
+    """Build the learned flow from this packet. Every packet that matches the megaflow then adds or refreshes it."""
     bridge, command = xlate.bridge, _rule(xlate, action)
     xlate.learning.append(LearnRule(bridge, command, action.limit))
     if xlate.events is not None:
@@ -27,22 +27,22 @@ def learn(xlate: Xlate, action: Learn) -> None:
 
 
 def _rule(xlate: Xlate, action: Learn) -> FlowMod:
-    asked: dict[Field, tuple[int, int]] = {}
+    match: dict[Field, tuple[int, int]] = {}
     actions: list[Action] = []
     if action.fin_idle_timeout or action.fin_hard_timeout:
         actions.append(FinTimeout(action.fin_idle_timeout, action.fin_hard_timeout))
     for spec in action.specs:
         if isinstance(spec, LearnMatch):
-            value, mask = asked.get(spec.target.field, (0, 0))
-            got = _value(xlate, spec.source) << spec.target.offset
-            asked[spec.target.field] = (value & ~spec.target.mask | got & spec.target.mask, mask | spec.target.mask)
+            value, mask = match.get(spec.target.field, (0, 0))
+            bits = _value(xlate, spec.source) << spec.target.offset
+            match[spec.target.field] = (value & ~spec.target.mask | bits & spec.target.mask, mask | spec.target.mask)
         elif isinstance(spec, LearnLoad):
-            got = _value(xlate, spec.source) << spec.target.offset
-            actions.append(SetField(spec.target.field, got & spec.target.mask, spec.target.mask, load=True))
+            bits = _value(xlate, spec.source) << spec.target.offset
+            actions.append(SetField(spec.target.field, bits & spec.target.mask, spec.target.mask, load=True))
         else:
             actions.append(Output(_value(xlate, spec.source) & 0xFFFF))
     return FlowMod(
-        Match.of(asked), tuple(actions), FlowCommand.ADD, action.table, action.priority, action.cookie,
+        Match.of(match), tuple(actions), FlowCommand.ADD, action.table, action.priority, action.cookie,
         idle_timeout=action.idle_timeout, hard_timeout=action.hard_timeout, flags=action.flags & 1,
     )  # fmt: skip
 

@@ -24,7 +24,7 @@ from pyovn.vswitch.tunnel import gre
 from pyovn.vswitch.tunnel.encap import header_of
 
 _TYPES = {Kind.GRE: 3, Kind.VXLAN: 4, Kind.GENEVE: 5, Kind.ERSPAN: 107, Kind.IP6ERSPAN: 108, Kind.IP6GRE: 109}
-"""The port types in the datapath."""
+"""The datapath's vport type number for each kind of tunnel."""
 
 _OVER_IPV6 = {Kind.GRE: Kind.IP6GRE, Kind.ERSPAN: Kind.IP6ERSPAN}
 
@@ -92,7 +92,7 @@ def _tunnel_text(op: TunnelOutput, config: TunnelConfig, header: bytes) -> str:
     udp = f"udp(src=0,dst={config.port},csum={0xFFFF * config.has_checksum(op.family):#x})"
     if op.port.kind is Kind.VXLAN:
         return f"{udp},vxlan(flags=0x8000000,vni={op.key:#x})"
-    # OVN's options are critical: the receiver must understand them (RFC 8926, 3.5).
+    # Print `crit` if an option has the critical bit, as OVN's do (RFC 8926, 3.5).
     flags = ("oam," if op.oam else "") + ("crit," if any(option[1] & 0x80 for option in op.options) else "")
     options = f",options({''.join(option_text(*option) for option in op.options)})" if op.options else ""
     return f"{udp},geneve({flags}vni={op.key:#x}{options})"

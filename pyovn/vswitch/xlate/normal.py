@@ -42,7 +42,7 @@ def forward(xlate: Xlate) -> tuple[list[BridgePort], int]:
 
 
 def learn_source(xlate: Xlate, in_port: BridgePort) -> None:
-    """Only learn from a packet."""
+    """Learn a packet's source address without forwarding the packet."""
     depend(xlate, ports_of(xlate.bridge))
     if (vlan := in_port.vlan.vlan_of(outer_tag(xlate))) is not None:
         _learn_source(xlate, in_port, vlan)
@@ -68,7 +68,10 @@ def _learn_source(xlate: Xlate, in_port: BridgePort, vlan: int) -> bool:
 
 
 def _admits(xlate: Xlate, port: BridgePort, vlan: int, source: int) -> bool:
-    """Without LACP, a bond's partner may send one packet to several members, or return our own: such packets are dropped."""
+    """Whether to accept a packet from a bond member.
+
+    Without LACP, the upstream switch may flood a packet to several members, or reflect the bond's own packets. Such copies are dropped.
+    """
     bond = xlate.bridge.bonds[port]
     if bond.is_negotiated:
         return port.is_live
@@ -102,7 +105,7 @@ def _targets(xlate: Xlate, in_port: BridgePort | None, vlan: int) -> Iterator[Br
 
 
 def _learned(xlate: Xlate, vlan: int, address: int) -> BridgePort | None:
-    """The port of an address."""
+    """The port on which an address was learned, or None. The megaflow then depends on that entry."""
     bridge = xlate.bridge
     depend(xlate, mac_of(bridge, vlan, address))
     port = bridge.ports.get(mac_learning.find(bridge.macs, vlan, address) or 0)
@@ -125,8 +128,10 @@ def is_reserved(bridge: Bridge, port: BridgePort) -> bool:
 
 
 def choose_member(xlate: Xlate, port: BridgePort, vlan: int) -> BridgePort | None:
-    """The member by which a packet leaves a bond, None if all are down; other ports are returned unchanged. For `balance-tcp`,
-    the active member stands for all."""
+    """The bond member through which a packet leaves, or None if all are down. A port outside a bond is returned unchanged.
+
+    For `balance-tcp` this returns the active member as a placeholder, and `output.py` chooses the member by hash.
+    """
     bond = xlate.bridge.bonds.get(port)
     if bond is None:
         return port

@@ -39,7 +39,7 @@ from pyovn.vswitch.xlate.native_tunnels import describe_path, popped
 from pyovn.vswitch.xlate.pipeline import run_apart
 from pyovn.vswitch.xlate.selection import DP_HASH
 
-_MUTE = int(PortConfig.DOWN | PortConfig.NO_FWD)
+_NOT_FORWARDING = int(PortConfig.DOWN | PortConfig.NO_FWD)
 _DSCP = 0xFC
 
 
@@ -74,7 +74,7 @@ def _leave_by_number(xlate: Xlate, number: int, max_len: int) -> None:
 
 
 def _leave(xlate: Xlate, port: BridgePort, max_len: int = 0) -> None:
-    if port.config & _MUTE:
+    if port.config & _NOT_FORWARDING:
         caution(xlate, f"{'port is down' if port.config & PortConfig.DOWN else 'OFPPC_NO_FWD set'}, skipping output")
         return
     if port.is_blocked:
@@ -92,7 +92,7 @@ def _leave(xlate: Xlate, port: BridgePort, max_len: int = 0) -> None:
         _through_tunnel(xlate, port, port.tunnel, max_len)
     else:
         if xlate.ofproto.underlay is not None:
-            # Packets for a tunnel endpoint and others for the host need different megaflows.
+            # Read the fields that identify tunnel packets, so that these get a different megaflow than other packets for the host.
             depend(xlate, TUNNELS)
             popped(xlate.ofproto, port, partial(peek, xlate))
         commit(xlate)
@@ -109,7 +109,7 @@ def _is_from_protected_port(xlate: Xlate) -> bool:
 
 
 def _leave_whole(xlate: Xlate, port: BridgePort, max_len: int) -> None:
-    """Like `_leave`, but a bond that balances connections chooses its member in another pass. So a few megaflows cover all of them."""
+    """Like `_leave`, but a `balance-tcp` bond chooses its member by `dp_hash` in a second pass, so that few megaflows are needed."""
     bond = xlate.bridge.bonds.get(port)
     if bond is None or bond.spreads is not Mode.BALANCE_TCP or max_len or len(members := enabled_ports(bond)) < 2:
         _leave(xlate, port, max_len)
@@ -139,7 +139,7 @@ def _mark(xlate: Xlate, dscp: int) -> int | None:
 
 
 def arrive(xlate: Xlate) -> None:
-    """A packet enters a bridge: mirrors of its input port get it unchanged."""
+    """Send a packet that enters a bridge to the mirrors that select its input port."""
     port = xlate.bridge.ports.get(xlate.flow[slot.IN_PORT])
     for mirror in xlate.bridge.mirrors:
         if port is not None and (mirror.sources is None or port.name in mirror.sources):
@@ -158,13 +158,13 @@ def _mirror(xlate: Xlate, mirror: Mirror, where: BridgePort) -> None:
             return
     xlate.mirrored.add(mirror.uuid)
     xlate.tallies.append(mirror)
-    for port, on_vlan in list(_watchers(xlate.bridge, mirror, vlan)):
+    for port, on_vlan in list(_mirror_outputs(xlate.bridge, mirror, vlan)):
         member = normal.choose_member(xlate, port, on_vlan)
         if member is not None:
             _leave_tagged(xlate, member, on_vlan, where.vlan, mirror.longest)
 
 
-def _watchers(bridge: Bridge, mirror: Mirror, vlan: int) -> Iterator[tuple[BridgePort, int]]:
+def _mirror_outputs(bridge: Bridge, mirror: Mirror, vlan: int) -> Iterator[tuple[BridgePort, int]]:
     """The output ports for mirrored packets of a VLAN, and their VLAN."""
     for port in normal.whole_ports(bridge):
         if mirror.output:
@@ -175,7 +175,7 @@ def _watchers(bridge: Bridge, mirror: Mirror, vlan: int) -> Iterator[tuple[Bridg
 
 
 def _through_patch(xlate: Xlate, port: BridgePort) -> None:
-    """The packet enters the peer's bridge."""
+    """Translate the packet through the bridge of a patch port's peer."""
     depend(xlate, PATCHES)
     found = xlate.ofproto.patches.get(port.peer)
     if found is None or found[1].peer != port.name:
@@ -224,7 +224,7 @@ def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_le
 
 
 def _ends(xlate: Xlate, config: TunnelConfig) -> tuple[int, int, int]:
-    """Address family, remote and local address."""
+    """The address family and the remote and local addresses of a tunnel output, from the port's options or the packet's fields."""
     family, remote, local = config.family, config.remote, config.local
     if remote is None:
         remote = peek(xlate, slot.TUN_DST)
@@ -237,7 +237,7 @@ def _ends(xlate: Xlate, config: TunnelConfig) -> tuple[int, int, int]:
 
 
 def _options(xlate: Xlate) -> tuple[tuple[int, int, bytes], ...]:
-    """The packet's tunnel options."""
+    """The Geneve options to send, as (class, type, data), from the nonzero `tun_metadata` fields."""
     options = []
     for index, mapping in sorted(xlate.bridge.tlv.items()):
         value = peek(xlate, slot.TUN_METADATA0 + index) % (1 << 8 * mapping.length)

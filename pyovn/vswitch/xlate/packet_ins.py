@@ -36,7 +36,7 @@ def metadata_of(action: Controller, packet_flow: Flow) -> Match:
     """The metadata of a packet-in for a packet that has these fields in the datapath."""
     flow = packet_flow.copy()
     thaw(flow, action.state)
-    # Without the Ethernet type, conntrack's fields have no meaning.
+    # Include the Ethernet type for tracked packets, because it is a prerequisite of the conntrack fields.
     slots = (*_METADATA_SLOTS, *[slot.ETH_TYPE] * bool(flow[slot.CT_STATE]), *(slot.TUN_METADATA0 + index for index in action.bridge.tlv))
     return Match(tuple(sorted((at, flow[at], WIDTHS[at]) for at in slots if flow[at])))
 
@@ -52,7 +52,7 @@ def packet_in(punt: Punt, reason: int) -> PacketIn:
 
 
 def resumed(ofproto: Ofproto, message: PacketIn) -> tuple[FrozenState, Packet] | None:
-    """The state and packet for a resumption; None if its pause is no longer known."""
+    """The pipeline state and the packet for a resume message; None if its continuation is no longer known."""
     point = ofproto.by_id.get(int.from_bytes(message.continuation.removeprefix(_CONTINUATION), "big"))
     if not isinstance(point, RecircPoint):
         return None
@@ -61,7 +61,7 @@ def resumed(ofproto: Ofproto, message: PacketIn) -> tuple[FrozenState, Packet] |
 
 
 def state_with(state: FrozenState, metadata: Match, packet: Packet) -> FrozenState:
-    """A state with the pipeline's and the tunnel's fields that a controller set; other fields are written to the packet."""
+    """Apply a controller's metadata: return `state` with its pipeline and tunnel fields, and write the other fields to the packet."""
     flow = packet.flow.copy()
     flow[:PIPELINE_END] = state.head
     flow[slot.METADATA] = 0

@@ -94,7 +94,7 @@ def _run_action_set(xlate: Xlate, last: ActionFrame) -> None:
 
 
 def run_apart(xlate: Xlate, frame: ActionFrame) -> None:
-    """Carry out `frame` with its effects on the packet, separately from the remaining actions."""
+    """Execute `frame` to its end, with its own action set. Changes to the packet persist, but the caller's remaining actions do not run."""
     outer = xlate.frames, xlate.action_set, xlate.explain_depth
     xlate.frames, xlate.action_set = [frame], []
     run(xlate)
@@ -129,7 +129,7 @@ def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool
         xlate.missed.append(table)
         return False
     xlate.rules.append(rule)
-    # goto_table always ends, so it does not count towards the limit (ovs-actions(7), resubmit).
+    # A jump to a later table cannot loop, so it does not count towards the depth limit (ovs-actions(7), resubmit).
     deeper = frame.depth + (number <= frame.table or frame.depth == NO_FLOW)
     begin_flow(xlate, rule, deeper, frame.reason)
     return True
@@ -163,7 +163,7 @@ def _clauses(table: OpenFlowTable, rule: Rule | None, flow: Flow) -> Iterator[st
 
 
 def go_to(xlate: Xlate, first: int, frame: ActionFrame) -> None:
-    """A look-up in which the table's configuration decides about a packet that matches no flow."""
+    """Look up the packet as `goto_table` does: if no flow matches, the table's miss configuration applies."""
     in_port, bridge = xlate.flow[slot.IN_PORT], xlate.bridge
     for number in range(first, TABLES):
         if look_up(xlate, number, in_port, frame):
@@ -182,4 +182,4 @@ def go_to(xlate: Xlate, first: int, frame: ActionFrame) -> None:
 
 
 ALONE = Rule(0, Match(), 0xF0F0F0, (Output(ports.NORMAL),))
-"""The flow of a bridge without controllers: above all priorities, and in no table."""
+"""The NORMAL flow of a bridge in fail-open mode. It outranks all priorities, and is in no table."""

@@ -1,7 +1,7 @@
-"""Whether a packet in the pipeline has a field.
+"""Checks whether a packet in the pipeline has the header that a field belongs to.
 
-Protocols share slots, so an action on a field that the packet lacks would change another one. A flow's match rules that out, but buckets,
-packet-outs and the actions of OpenFlow 1.0 meet any packet.
+Protocols share slots, so an action on a field that the packet lacks would change another field. A flow's match normally rules that out,
+but group buckets, packet-outs and OpenFlow 1.0 actions can be applied to any packet.
 """
 
 from __future__ import annotations

@@ -14,11 +14,11 @@ from pyovn.vswitch.sampling.observers import OBSERVED
 from pyovn.vswitch.xlate.context import Xlate, consult, depend, peek, read, userspace
 
 TRAIL = 24
-"""The number of last flows that a sample names. That is enough to find the deciding one."""
+"""The number of most recently matched flows that a sample records, which is enough to find the flow that decided its fate."""
 COLLECTORS = ("", "collectors")
-"""The dependency on the set of collector sets."""
+"""The dependency on which collector sets have an exporter."""
 _SOURCE_BITS = {ETH_IPV4: (slot.NW_SRC, 0x071F), ETH_IPV6: (slot.IPV6_SRC, 0xFF)}
-"""The bits that tell senders apart. They are few, because a flood with forged addresses makes a megaflow for each value."""
+"""The source address bits that distinguish senders. They are few, because a spoofed flood creates a megaflow for each value."""
 _EGRESS = 2
 _ICMP_FATES = {
     ICMP: {(8, 0): Fate.NEW, (3, 4): Fate.TOO_BIG},
@@ -27,7 +27,7 @@ _ICMP_FATES = {
 
 
 def sample(xlate: Xlate, action: act.Sample) -> None:
-    """Without an exporter for the collector set, the action has no effect."""
+    """Translate the `sample` action. It has no effect if the collector set has no exporter."""
     depend(xlate, COLLECTORS)
     if (xlate.bridge.name, action.collector_set_id) in xlate.ofproto.exporters and action.probability:
         domain, point = (read(xlate, each) if isinstance(each, Subfield) else each for each in (action.obs_domain_id, action.obs_point_id))
@@ -38,7 +38,7 @@ def sample(xlate: Xlate, action: act.Sample) -> None:
 
 
 def observe(xlate: Xlate) -> None:
-    """Put a sample before the finished actions, if their packets are of interest."""
+    """Insert a metered sample before the translated actions, if `pyovn observe` reports such packets."""
     depend(xlate, OBSERVED)
     observers, actions = xlate.ofproto.observers, [*flattened(xlate.actions)]
     outputs = [action.port.name for action in actions if isinstance(action, dp.Output | dp.TunnelOutput)]

@@ -40,9 +40,9 @@ from pyovn.vswitch.xlate.pipeline import run_apart
 from pyovn.vswitch.xlate.prerequisites import has_header
 
 DP_HASH = "dp_hash"
-"""The fields of the `bundle` actions that bonds leave to their second pass; controllers cannot name them."""
+"""The `fields` value of the internal `bundle` action that selects a bond member by `dp_hash`. Controllers cannot use it."""
 MAX_DRAWS = 256
-"""The datapath computes a digest for each bucket, so the daemon chooses in larger groups."""
+"""The largest select group in which the datapath chooses the bucket. It computes one digest per bucket."""
 _DATAPATH_NAMES = "eth_src eth_dst ip_src ip_dst ipv6_src ipv6_dst nw_proto tcp_src tcp_dst udp_src udp_dst sctp_src sctp_dst"
 _DATAPATH_FIELDS = frozenset(FIELDS[name].name for name in _DATAPATH_NAMES.split())
 
@@ -90,8 +90,11 @@ def _needs_hash(xlate: Xlate, group: GroupMod) -> bool:
 
 
 def _datapath_choice(xlate: Xlate, group: GroupMod) -> Choice | None:
-    """Let the datapath hash a group's fields for the first packet of a connection, which would otherwise miss. For a long stream, a
-    megaflow of its own is cheaper. A trace shows the choice itself."""
+    """The `Choice` that lets the datapath select the bucket for a connection's first packet; None if the daemon must choose.
+
+    Each new connection would otherwise cause a miss. For later packets, a megaflow of their own is cheaper. A trace always shows the
+    daemon's choice.
+    """
     if not (group.type is GroupType.SELECT and group.selection_fields and xlate.ofproto.datapath.chooses_buckets):
         return None
     if xlate.hashed or xlate.events is not None or len(group.buckets) > MAX_DRAWS or len(group.selection_fields) > MAX_FIELDS:

@@ -25,45 +25,45 @@ from pyovn.vswitch.xlate.pipeline import PERFORM, begin_flow, look_up, run_apart
 
 _REGISTERS = frozenset((slot.METADATA, *range(slot.REG0, REGISTERS_END)))
 _PORT_REGISTERS = (slot.REG0 + 14, slot.REG0 + 15)
-"""OVN keeps its logical ports in these."""
+"""The registers in which OVN keeps the logical input and output ports."""
 _VARIED_SLOTS = (
     slot.ETH_SRC, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.TP_SRC, slot.TP_DST, slot.ARP_SHA, slot.ARP_THA,
     slot.ND_TARGET, *range(slot.CT_NW_SRC, slot.CT_TP_DST + 1),
 )  # fmt: skip
 _VARIED_BITS = packed((at, ~(1 << 40) if at == slot.ETH_SRC else -1) for at in _VARIED_SLOTS)
-"""Packets differ too much in these bits for a cache, so a look-up that reads one ends a segment. The multicast bit is not among them."""
+"""The bits that vary too much between packets for caching, so that a lookup that reads one ends a segment."""
 _MAX_CHAIN = 256
 """Maximum number of look-ups in a chain: each goes to a later table, and table IDs have 8 bits."""
 
 
 class Loads(NamedTuple):
-    """Constants for registers."""
+    """A merged sequence of constant loads into registers."""
 
     slots: tuple[tuple[int, int, int], ...]
-    """(slot, bits to keep, value of the others)."""
+    """The loads as (slot, mask of the bits to keep, new value of the other bits)."""
     writes: tuple[int, ...]
     """The same loads in the format of `Megaflow.writes`."""
 
 
 Shortcut: TypeAlias = tuple[Loads | None, int] | list[Step]
-"""`Rule.shortcut`: loads and a later table to go on to, or any other actions."""
+"""The type of `Rule.shortcut`: (loads, next table) for a flow that only loads and resubmits, else a list of prepared steps."""
 
 
 class Segment(NamedTuple):
-    """The result of some look-ups in a row (`model/segments.py`)."""
+    """The cached result of consecutive lookups; see `model/segments.py`."""
 
     partitions: tuple[Partition, ...]
     rules: tuple[Rule, ...]
     loads: Loads | None
     bits: int
     following: Partition
-    """The next look-up, which is not cached."""
+    """The partition of the next lookup, which is not cached."""
     last: Rule | None
-    """The last of the flows, if it has other actions; then no look-up follows."""
+    """The segment's last flow, if it does more than load and resubmit. In that case no lookup follows."""
 
 
 def resubmit(xlate: Xlate, number: int, frame: ActionFrame) -> None:
-    """Look the packet up in a table with its own input port, and in those that the flows go on to."""
+    """Execute `resubmit(,TABLE)`, and follow in one loop the chain of flows that only load registers and resubmit."""
     flow, bridge = xlate.flow, xlate.bridge
     depth = frame.depth + (number <= frame.table)
     is_usual = xlate.events is None and not (flow[slot.NW_FRAG] or bridge.is_alone or xlate.is_unparsed)
@@ -80,7 +80,10 @@ def resubmit(xlate: Xlate, number: int, frame: ActionFrame) -> None:
 
 
 def _follow_chain(xlate: Xlate, number: int) -> tuple[Rule | None, int]:
-    """The first flow that does more than load registers and go on, and the bits read. Segments and single look-ups alternate."""
+    """Follow a chain of lookups, using cached segments where possible.
+
+    Returns the first flow that does more than load registers and resubmit (None on a miss), and the bits read.
+    """
     flow, bridge, by_start = xlate.flow, xlate.bridge, xlate.ofproto.segments.by_start
     tables, partitions, rules, bits = bridge.tables, xlate.partitions, xlate.rules, 0
     while True:
@@ -112,7 +115,7 @@ def _follow_chain(xlate: Xlate, number: int) -> tuple[Rule | None, int]:
 
 
 def _record(xlate: Xlate, start: Partition) -> Segment:
-    """Find the segment of a packet, without changing the packet. Only values of `metadata` that flows name get segments."""
+    """Compute and cache the packet's segment, without changing the packet. The common partition gets no segments."""
     if start.metadata is None:
         return Segment((), (), None, 0, start, None)
     flow, partition, last, bits = xlate.flow.copy(), start, None, 0
@@ -162,7 +165,7 @@ def _prepare(rule: Rule) -> Shortcut:
 
 
 def _steps(actions: Actions) -> list[Step]:
-    """One step for each action. The first of several loads does them all."""
+    """Prepare one step for each action. In a run of loads, the first step does them all and skips the rest."""
     steps = [_step(action, following) for following, action in enumerate(actions, 1)]
     start = 0
     while start < len(actions):
@@ -204,7 +207,7 @@ def _add_load(slots: dict[int, tuple[int, int]], at: int, value: int, mask: int)
 
 
 def _as_loads(slots: dict[int, tuple[int, int]]) -> Loads:
-    # A cleared register needs no record.
+    # Omit registers that are cleared, because `datapath/overlap.py` always assumes that a slot may have been 0.
     writes = [(at, value if mask == WIDTHS[at] else UNKNOWN) for at, (value, mask) in slots.items() if value or mask != WIDTHS[at]]
     return Loads(tuple((at, ~mask, value) for at, (value, mask) in slots.items()), tuple(word for write in writes for word in write))
 

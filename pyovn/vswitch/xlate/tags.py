@@ -45,7 +45,7 @@ def count_tags(xlate: Xlate) -> int:
 
 
 def push_vlan(xlate: Xlate, eth_type: int = ETH_VLAN) -> bool:
-    """Add a tag of zeros; returns whether the other fields are still known."""
+    """Push an all-zero VLAN tag. Returns False if the packet must be recirculated to be parsed again."""
     count = count_tags(xlate)
     if not count and eth_type == ETH_VLAN:
         store(xlate, slot.VLAN_TCI, slot.VLAN_PRESENT, 0xFFFF)
@@ -56,7 +56,7 @@ def push_vlan(xlate: Xlate, eth_type: int = ETH_VLAN) -> bool:
 
 
 def pop_vlan(xlate: Xlate) -> bool:
-    """Remove the outer tag, if any; returns whether the other fields are still known."""
+    """Pop the outer VLAN tag, if any. Returns False if the packet must be recirculated to be parsed again."""
     count, has_more = count_tags(xlate), xlate.flow[slot.ETH_TYPE] in VLAN_TYPES
     if count == 1 and not has_more:
         store(xlate, slot.VLAN_TCI, 0, 0xFFFF)
@@ -91,9 +91,9 @@ def pop_mpls(xlate: Xlate, eth_type: int) -> None:
 
 
 def encap(xlate: Xlate, packet_type: int) -> bool:
-    """Add an Ethernet header or a label in front; False if that is not possible.
+    """Add an Ethernet header or an MPLS label in front of the packet. Returns False if that is not possible.
 
-    A packet of another type than Ethernet keeps an Ethernet header without addresses, with which it would also leave.
+    Internally a non-Ethernet packet keeps an Ethernet header with zero addresses, and would be sent with it.
     """
     is_ethernet = xlate.flow[slot.PACKET_TYPE] == act.ETHERNET
     if packet_type != act.ETHERNET and is_ethernet:
@@ -127,7 +127,7 @@ def decap(xlate: Xlate, packet_type: int) -> bool:
 
 
 def needs_headers(xlate: Xlate, action: act.Action) -> bool:
-    """Whether an action may read or write what follows the Ethernet header."""
+    """Whether an action may read or write the headers after the Ethernet header."""
     match action:
         case act.Output(ports.CONTROLLER) | act.Controller() | act.WriteActions() | act.Note():
             return False

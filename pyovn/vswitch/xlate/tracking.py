@@ -19,7 +19,7 @@ from pyovn.vswitch.xlate.pipeline import look_up
 _SHARED = ((slot.NW_SRC, slot.CT_NW_SRC), (slot.NW_DST, slot.CT_NW_DST), (slot.NW_PROTO, slot.CT_NW_PROTO),
            (slot.TP_SRC, slot.CT_TP_SRC), (slot.TP_DST, slot.CT_TP_DST),
            (slot.IPV6_SRC, slot.CT_IPV6_SRC), (slot.IPV6_DST, slot.CT_IPV6_DST))  # fmt: skip
-"""The fields that a packet and its connection share."""
+"""Each packet field, paired with the corresponding field of the conntrack original tuple."""
 
 _HELPERS = {21: "ftp", 69: "tftp"}
 
@@ -43,7 +43,7 @@ def through_tracker(xlate: Xlate, action: act.Ct) -> None:
 
 
 def note_if_new(xlate: Xlate) -> None:
-    """For a packet that is committed: whether it begins its connection."""
+    """Record, for `pyovn observe`, whether a packet that is being committed starts a new connection."""
     consult(xlate, slot.CT_STATE, NEW)
     xlate.is_new |= bool(xlate.flow[slot.CT_STATE] & NEW)
 
@@ -76,7 +76,7 @@ def _marks(xlate: Xlate, action: act.Ct) -> tuple[tuple[int, int] | None, tuple[
 
 @lru_cache(maxsize=4096)
 def translation_of(action: act.Nat) -> Nat:
-    """A `nat` action with addresses as numbers."""
+    """Convert an OpenFlow `nat` action to the datapath's `Nat`, with addresses as numbers."""
     first = int(ip_address(action.address)) if action.address else 0
     last = int(ip_address(action.last_address)) if action.last_address else first
     return Nat(action.kind, first, last, action.port, action.last_port, action.hash, action.random, action.persistent)
