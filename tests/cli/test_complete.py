@@ -114,7 +114,7 @@ def test_lines_split_as_bash_does(line: str, words: list[str]) -> None:
 
 @pytest.fixture(scope="module")
 def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Place]:
-    """A folder with a server of the northbound database in it."""
+    """A run directory with a northbound database server, and launchers for the programs that bash completes."""
     if shutil.which("bash") is None:
         pytest.skip("there is no bash")
     here = Place(tmp_path_factory.mktemp("complete"))

@@ -1,4 +1,4 @@
-"""What the agent's daemon takes from the host's database beside what the agent does."""
+"""The settings that the ovn-controller daemon reads from its host: the TLS identity and the chassis name override."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ def test_ssl_table_is_monitored() -> None:
     assert vswitch.SSL in interests()
 
 
-def test_a_file_may_name_the_chassis(tmp_path: Path) -> None:
+def test_system_id_override_file_sets_the_chassis_name(tmp_path: Path) -> None:
     loop = Loop()
     process = Process("ovn-controller", Options({}), {"OVN_SYSCONFDIR": str(tmp_path)}, Network(loop, ""), None)
     loop.close()

@@ -1,4 +1,4 @@
-"""Which command lines are for a daemon, what it is sent, and a daemon from its start to its end."""
+"""Daemon mode of the ctl programs: which command lines use it, what is sent to the daemon, and the daemon's life cycle."""
 
 from __future__ import annotations
 

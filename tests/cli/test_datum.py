@@ -1,4 +1,4 @@
-"""Values as command lines write them: what is printed can be read back, what is wrong is named."""
+"""Column values as text: printed values parse back, and invalid ones get specific errors."""
 
 from __future__ import annotations
 

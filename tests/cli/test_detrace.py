@@ -1,4 +1,4 @@
-"""ovn-detrace: cookies become logical flows, ports and northbound rows."""
+"""ovn-detrace annotates cookies with their logical flows, ports and northbound rows."""
 
 from io import StringIO
 
@@ -24,7 +24,7 @@ ROWS = {
 
 
 class Server:
-    """Answers `select` of whole tables."""
+    """A fake `Client` that answers `select` of whole tables from `ROWS`."""
 
     def __init__(self, target):
         if target.remotes == "unix:gone":
@@ -62,7 +62,7 @@ def test_each_step_is_followed_by_the_meaning_of_its_cookie():
     )
 
 
-def test_a_missing_database_is_named_and_the_rest_explained():
+def test_unreachable_database_is_reported_and_the_others_are_used():
     out, err = StringIO(), StringIO()
     assert run(["--ovnnb=unix:gone"], {}, TRACE.splitlines(keepends=True), out=out, err=err, connect=Server) == 0
     assert "unix:gone: connection refused" in err.getvalue()

@@ -1,4 +1,4 @@
-"""`pyovn`, the front door: finds each command's function, and helps who does not find it."""
+"""The `pyovn` command: dispatching to subcommands, --help, and suggestions for mistyped names."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ def test_each_command_has_its_function(name):
 
 def test_help_lists_every_command(capsys):
     assert run([]) == 0
-    told = capsys.readouterr().out
-    assert [name for name in COMMANDS if name not in told] == []
+    output = capsys.readouterr().out
+    assert [name for name in COMMANDS if name not in output] == []
 
 
 def test_mistyped_command_gets_a_suggestion(capsys):

@@ -1,4 +1,4 @@
-"""Command lines of daemons: what getopt takes, ours takes; what it refuses is refused in its words."""
+"""Daemons' option parsing accepts the same command lines as GNU getopt, and rejects others with getopt's messages."""
 
 from __future__ import annotations
 
@@ -52,7 +52,7 @@ def test_invalid_options_are_refused(words: list[str], text: str) -> None:
     assert str(caught.value) == text
 
 
-def test_operands_may_end_the_options() -> None:
+def test_stop_at_operand_leaves_later_options_unparsed() -> None:
     assert parse_options(["-h", "vlog/set", "-v"], KNOWN, stop_at_operand=True) == Options({"help": ("",)}, ("vlog/set", "-v"))
 
 

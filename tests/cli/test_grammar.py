@@ -1,4 +1,4 @@
-"""Command lines taken apart."""
+"""Parsing of ctl command lines into global options and commands."""
 
 from __future__ import annotations
 
@@ -66,5 +66,5 @@ def test_invalid_lines_get_errors(line: str, error: str) -> None:
     assert str(raised.value) == error
 
 
-def test_only_the_module_of_the_command_is_loaded() -> None:
+def test_add_port_belongs_to_exactly_one_module() -> None:
     assert [module for module, names in vsctl.PROGRAM.families.items() if "add-port" in names.split()] == ["port"]

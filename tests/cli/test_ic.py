@@ -1,4 +1,4 @@
-"""`ovn-ic` as a process: it joins a zone, is told to pause, and another takes over."""
+"""`ovn-ic` as a process: it joins an availability zone, and a standby instance takes over when it exits or pauses."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ REMOTES = tuple(f"--{name}-db={SOCKET}" for name in ("ovnnb", "ovnsb", "ic-nb", 
 
 @pytest.fixture
 def place(tmp_path: Path) -> Iterator[Place]:
-    """A server of all four databases of a zone called `az1`."""
+    """An ovsdb-server with all four databases of the availability zone `az1`."""
     made, files = Place(tmp_path), []
     for module in (nb, sb, ic_nb, ic_sb):
         name = module.SCHEMA
@@ -41,18 +41,18 @@ def start(place: Place, name: str, *words: str) -> None:
 
 
 def tell(place: Place, name: str, *words: str) -> str:
-    """What a daemon answers to a command."""
+    """Send a management command to the daemon `name`; returns its reply."""
     return place.appctl(*words, target=f"{place.folder}/{name}.ctl")
 
 
 def add_switch(place: Place, name: str) -> None:
-    """Ask for a transit switch, and wait until every zone has it."""
+    """Add a transit switch, and wait until every zone has applied it."""
     done = place.run("ovn-ic-nbctl", f"--db={SOCKET}", "--wait=sb", "--timeout=120", "ts-add", name)
     assert (done.returncode, done.stderr) == (0, "")
 
 
 def switches(place: Place) -> list[str]:
-    """The names of the zone's switches."""
+    """The names of the zone's logical switches."""
     return sorted(place.run("ovn-nbctl", f"--db={SOCKET}", "--bare", "--columns=name", "list", "Logical_Switch").stdout.split())
 
 
@@ -72,7 +72,7 @@ def test_only_one_of_several_daemons_is_active(place: Place) -> None:
     assert (tell(place, "second", "is-paused"), tell(place, "second", "status")) == ("true\n", "Status: paused\n")
     start(place, "third")
     add_switch(place, "c")
-    assert tell(place, "third", "status") == "Status: active\n", "a paused one leaves the lock to others"
+    assert tell(place, "third", "status") == "Status: active\n", "a paused instance must release the lock"
     tell(place, "second", "resume")
     assert tell(place, "second", "status") == "Status: standby\n"
     assert "Statistics for 'ovn-ic-loop'" in tell(place, "third", "stopwatch/show")

@@ -1,4 +1,4 @@
-"""JSON read and written without `json` is what `json` reads and writes."""
+"""`json_values` reads and writes the same JSON as the standard library's `json`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The launchers find interpreter and package where an installation puts them, and where they were put by hand."""
+"""The launcher scripts find the interpreter and the package in regular and editable installations, and through symbolic links."""
 
 from __future__ import annotations
 
@@ -15,7 +15,9 @@ PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"
 
 
 def launcher(place: Path, folder: str) -> Path:
-    """A launcher of ovn-nbctl below `place`, beside an interpreter."""
+    """Install an ovn-nbctl launcher and a link to the interpreter in `place`/bin. `folder` is the source directory of an editable
+    installation.
+    """
     text = (ROOT / "launchers" / "launcher.sh").read_text()
     marks = {"PROGRAM": "ovn-nbctl", "MODULE": "pyovn.programs.ovn_nbctl", "FUNCTION": "main", "PYTHON": PYTHON, "FOLDER": folder}
     for mark, value in marks.items():
@@ -29,7 +31,7 @@ def launcher(place: Path, folder: str) -> Path:
 
 
 def packages(place: Path) -> None:
-    """The package as `pip install` leaves it."""
+    """Link the package into site-packages below `place`, where `pip install` would put it."""
     folder = place / "lib" / PYTHON / "site-packages"
     folder.mkdir(parents=True)
     (folder / "pyovn").symlink_to(ROOT / "pyovn")

@@ -1,4 +1,4 @@
-"""The rules of a switch beside the rows they come from (lflow-list --ovs)."""
+"""`ovn-sbctl lflow-list --ovs` prints the OpenFlow flows of each logical flow."""
 
 from __future__ import annotations
 
@@ -17,10 +17,9 @@ COOKIE = 0x12345678
 
 
 class Switch:
-    """One that has a rule for one row."""
+    """A fake switch with a single OpenFlow flow, whose cookie is `COOKIE`."""
 
     def flows(self, cookie: int) -> list[FlowStats]:
-        """The rules with this cookie."""
         rule = FlowStats(table=8, cookie=COOKIE, priority=50, match=Match.of({"reg0": 1}), actions=(Resubmit(0xFFF8, 9),), duration_s=3)
         return [rule] if cookie == COOKIE else []
 

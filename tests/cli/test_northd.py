@@ -1,4 +1,4 @@
-"""`ovn-northd` as a process: it compiles, is told to pause, and another takes over."""
+"""`ovn-northd` as a process: it computes southbound rows, and a standby instance takes over when it exits or pauses."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ FLAGS = ("--detach", "--no-chdir", "--log-file", "-vconsole:off", "--ovnnb-db=un
 
 @pytest.fixture
 def place(tmp_path: Path) -> Iterator[Place]:
-    """A server of both databases."""
+    """An ovsdb-server with the northbound and southbound databases."""
     made = Place(tmp_path)
     for name, module in (("nb", nb), ("sb", sb)):
         (tmp_path / f"{name}.ovsschema").write_text(json.dumps(schema_of(module).to_json()))
@@ -32,19 +32,19 @@ def place(tmp_path: Path) -> Iterator[Place]:
 
 
 def start(place: Place, name: str) -> None:
-    """Start a compiler whose control socket and pid file are called `name`."""
+    """Start an ovn-northd whose control socket and pid file are called `name`."""
     done = place.program([sys.executable, "-c", MAIN, *FLAGS, f"--pidfile={name}.pid", f"--unixctl={place.folder}/{name}.ctl"])
     assert done.returncode == 0, done.stderr
     place.started.append(f"{place.folder}/{name}.ctl")
 
 
 def tell(place: Place, name: str, *words: str) -> str:
-    """What a compiler answers to a command."""
+    """Send a management command to the ovn-northd `name`; returns its reply."""
     return place.appctl(*words, target=f"{place.folder}/{name}.ctl")
 
 
 def add_switch(client: BlockingClient, name: str) -> None:
-    """Ask for a switch, and wait until the southbound has it."""
+    """Add a logical switch, and wait until the southbound database has it."""
     insert = {"op": "insert", "table": "Logical_Switch", "row": {"name": name}}
     count = {"op": "mutate", "table": "NB_Global", "where": [], "mutations": [["nb_cfg", "+=", 1]]}
     read = {"op": "select", "table": "NB_Global", "where": [], "columns": ["nb_cfg"]}
@@ -55,7 +55,7 @@ def add_switch(client: BlockingClient, name: str) -> None:
 
 
 def datapaths(client: BlockingClient) -> int:
-    """How many datapaths the southbound has."""
+    """The number of datapaths in the southbound database."""
     select = {"op": "select", "table": "Datapath_Binding", "where": [], "columns": ["tunnel_key"]}
     return len(rows_of(client.call("transact", ["OVN_Southbound", select])))
 
@@ -85,7 +85,7 @@ def test_only_one_of_several_instances_is_active(place: Place) -> None:
     assert tell(place, "second", "status") == "Status: paused\n"
     start(place, "third")
     add_switch(client, "c")
-    assert tell(place, "third", "status") == "Status: active\n", "a paused one leaves the lock to others"
+    assert tell(place, "third", "status") == "Status: active\n", "a paused instance must release the lock"
     tell(place, "second", "resume")
     assert tell(place, "second", "status") == "Status: standby\n"
     assert "Node: contents.empty_stages" in tell(place, "second", "inc-engine/show-stats")

@@ -1,4 +1,4 @@
-"""ovs-ofctl on a switch in this process: flows, groups, meters and ports, and what happens with wrong input."""
+"""ovs-ofctl against an in-process switch: flows, groups, meters, ports, and invalid input."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.vswitch.board import Board, make_board
 
 
 class BoardSocket:
-    """The management socket of a board's bridge."""
+    """A fake socket to the OpenFlow management interface of the test switch's bridge br0."""
 
     def __init__(self, board: Board, versions: tuple[int, ...]) -> None:
         self.board, self.connection = board, Connection.accepted(versions)
@@ -39,22 +39,24 @@ class BoardSocket:
 
 @dataclass
 class OfctlRunner:
-    """Runs command lines on a board, with files by name."""
+    """Runs ovs-ofctl against a test switch. `files` has the contents of input files by name; the last run's stderr and exit status are
+    kept.
+    """
 
     board: Board = field(default_factory=lambda: make_board("p1", "p2"))
     files: dict[str, str] = field(default_factory=dict)
     versions: tuple[int, ...] = VERSIONS
     serve: Callable[[SwitchWatcher], int] | None = None
-    said: list[str] = field(default_factory=list)
+    stderr: list[str] = field(default_factory=list)
     status: int = 0
 
     def __call__(self, *argv: str) -> str:
         """Run a command line; returns its output, without numbers that depend on the time."""
         written: list[str] = []
-        self.said.clear()
+        self.stderr.clear()
         world = OfctlWorld(
             lambda switch, suffix: BoardSocket(self.board, self.versions), lambda name: self.files[name].encode(errors="surrogateescape"),
-            self.files.__contains__, written.append, lambda text: self.said.append(text.removeprefix("ovs-ofctl: ").rstrip("\n")), float,
+            self.files.__contains__, written.append, lambda text: self.stderr.append(text.removeprefix("ovs-ofctl: ").rstrip("\n")), float,
             serve=self.serve,
         )  # fmt: skip
         self.status = run(argv, world)
@@ -66,7 +68,7 @@ class OfctlRunner:
 
 
 FLOWS = [
-    # what is written, and what the switch then has, as the ovs-ofctl of Open vSwitch 3.7 shows it
+    # Each flow as it is added, and as Open vSwitch 3.7's ovs-ofctl then dumps it.
     ("in_port=1 actions=2", "in_port=1 actions=output:2"),
     ("in_port=p1 actions=p2", "in_port=1 actions=output:2"),
     ("priority=1,dl_src=02:00:00:00:00:01/ff:ff:ff:00:00:00 actions=mod_dl_dst:02:00:00:00:00:02,output:2",
@@ -85,11 +87,11 @@ FLOWS = [
 
 @pytest.mark.parametrize(("written", "shown"), FLOWS)
 def test_flows_are_added_and_shown(written: str, shown: str) -> None:
-    desk = OfctlRunner()
-    desk("add-flow", "br0", written)
-    assert desk.said == []
-    assert desk.flows() == [shown]
-    # What is shown can be written.
+    ofctl = OfctlRunner()
+    ofctl("add-flow", "br0", written)
+    assert ofctl.stderr == []
+    assert ofctl.flows() == [shown]
+    # The dumped form must be valid input, too.
     other = OfctlRunner()
     other("add-flow", "br0", shown)
     assert other.flows() == [shown]
@@ -114,90 +116,90 @@ WRONG = [
 
 
 @pytest.mark.parametrize(("flow", "column", "error"), WRONG)
-def test_a_wrong_flow_changes_nothing(flow: str, column: int, error: str) -> None:
-    desk = OfctlRunner(files={"flows": f"tcp actions=drop\n# a comment\n\n{flow}\nudp actions=drop\n"})
-    desk("add-flow", "br0", flow)
-    assert (desk.status, desk.said) == (1, [error])
-    desk("add-flows", "br0", "flows")
-    assert (desk.status, desk.said) == (1, [f"flows:4:{column}: {error}"])
-    assert desk.flows() == []
+def test_invalid_flow_changes_nothing(flow: str, column: int, error: str) -> None:
+    ofctl = OfctlRunner(files={"flows": f"tcp actions=drop\n# a comment\n\n{flow}\nudp actions=drop\n"})
+    ofctl("add-flow", "br0", flow)
+    assert (ofctl.status, ofctl.stderr) == (1, [error])
+    ofctl("add-flows", "br0", "flows")
+    assert (ofctl.status, ofctl.stderr) == (1, [f"flows:4:{column}: {error}"])
+    assert ofctl.flows() == []
 
 
 def test_a_field_without_its_protocol_is_ignored_with_a_warning() -> None:
-    desk = OfctlRunner()
-    desk("add-flow", "br0", "tp_dst=80,actions=drop")
-    assert desk.said[1:] == ["ofp_match|INFO| pre: tp_dst=80", "ofp_match|INFO|post: "]
-    assert desk.flows() == ["actions=drop"]
+    ofctl = OfctlRunner()
+    ofctl("add-flow", "br0", "tp_dst=80,actions=drop")
+    assert ofctl.stderr[1:] == ["ofp_match|INFO| pre: tp_dst=80", "ofp_match|INFO|post: "]
+    assert ofctl.flows() == ["actions=drop"]
 
 
 def test_flows_are_changed_and_deleted() -> None:
-    desk = OfctlRunner(files={"flows": "priority=5,tcp actions=1\nip actions=2\narp actions=1\n"})
-    desk("add-flows", "br0", "flows")
-    desk("mod-flows", "br0", "ip,actions=drop")
-    assert sorted(desk.flows()) == ["arp actions=output:1", "ip actions=drop", "priority=5,tcp actions=drop"]
-    desk("--strict", "del-flows", "br0", "tcp")
-    assert len(desk.flows()) == 3
-    desk("del-flows", "br0", "ip")
-    assert desk.flows() == ["arp actions=output:1"]
-    assert "flow_count=1" in desk("dump-aggregate", "br0")
+    ofctl = OfctlRunner(files={"flows": "priority=5,tcp actions=1\nip actions=2\narp actions=1\n"})
+    ofctl("add-flows", "br0", "flows")
+    ofctl("mod-flows", "br0", "ip,actions=drop")
+    assert sorted(ofctl.flows()) == ["arp actions=output:1", "ip actions=drop", "priority=5,tcp actions=drop"]
+    ofctl("--strict", "del-flows", "br0", "tcp")
+    assert len(ofctl.flows()) == 3
+    ofctl("del-flows", "br0", "ip")
+    assert ofctl.flows() == ["arp actions=output:1"]
+    assert "flow_count=1" in ofctl("dump-aggregate", "br0")
 
 
 def test_replace_flows_installs_the_flows_of_a_file() -> None:
-    desk = OfctlRunner(files={"flows": "priority=5,tcp actions=output:1\nip actions=output:2\n"})
-    desk("add-flow", "br0", "ip,actions=drop")
-    desk("add-flow", "br0", "udp,actions=drop")
+    ofctl = OfctlRunner(files={"flows": "priority=5,tcp actions=output:1\nip actions=output:2\n"})
+    ofctl("add-flow", "br0", "ip,actions=drop")
+    ofctl("add-flow", "br0", "udp,actions=drop")
     differences = ["-ip actions=drop", "+ip actions=output:2", "-udp actions=drop", "+priority=5,tcp actions=output:1"]
-    assert desk("diff-flows", "br0", "flows").splitlines() == differences
-    assert desk.status == 2
-    desk("replace-flows", "br0", "flows")
-    assert desk("diff-flows", "br0", "flows") == ""
-    assert desk.status == 0
+    assert ofctl("diff-flows", "br0", "flows").splitlines() == differences
+    assert ofctl.status == 2
+    ofctl("replace-flows", "br0", "flows")
+    assert ofctl("diff-flows", "br0", "flows") == ""
+    assert ofctl.status == 0
 
 
 def test_file_may_have_the_name_of_the_bridge() -> None:
-    desk = OfctlRunner(files={"br0": "not a flow\n", "flows": "ip actions=output:2\n"})
-    desk("replace-flows", "br0", "flows")
-    assert (desk.status, desk.said) == (0, [])
-    assert desk.flows() == ["ip actions=output:2"]
+    ofctl = OfctlRunner(files={"br0": "not a flow\n", "flows": "ip actions=output:2\n"})
+    ofctl("replace-flows", "br0", "flows")
+    assert (ofctl.status, ofctl.stderr) == (0, [])
+    assert ofctl.flows() == ["ip actions=output:2"]
 
 
 def test_a_bundle_changes_all_flows_or_none() -> None:
-    desk = OfctlRunner(files={"flows": "ip actions=output:1\ntcp actions=group:9\n", "good": "ip actions=output:1\n"})
-    desk("--bundle", "add-flows", "br0", "flows")
-    assert desk.status == 1
-    assert "actions=group:9" in desk.said[0]
-    assert desk.flows() == []
-    desk("--bundle", "add-flows", "br0", "good")
-    assert desk.flows() == ["ip actions=output:1"]
+    ofctl = OfctlRunner(files={"flows": "ip actions=output:1\ntcp actions=group:9\n", "good": "ip actions=output:1\n"})
+    ofctl("--bundle", "add-flows", "br0", "flows")
+    assert ofctl.status == 1
+    assert "actions=group:9" in ofctl.stderr[0]
+    assert ofctl.flows() == []
+    ofctl("--bundle", "add-flows", "br0", "good")
+    assert ofctl.flows() == ["ip actions=output:1"]
 
 
 GROUP = "group_id=1,type=select,selection_method=hash,fields(ip_src,tcp_dst),bucket=bucket_id:0,weight:10,actions=output:1"
 
 
 def test_groups_and_meters_are_added_and_deleted() -> None:
-    desk = OfctlRunner()
-    desk("-O", "OpenFlow15", "add-group", "br0", GROUP)
-    desk("-O", "OpenFlow15", "insert-buckets", "br0", "group_id=1,command_bucket_id=last,bucket=bucket_id:1,weight:5,actions=output:2")
-    assert desk("-O", "OpenFlow15", "dump-groups", "br0").splitlines()[1:] == [f" {GROUP},bucket=bucket_id:1,weight:5,actions=output:2"]
-    desk("-O", "OpenFlow13", "add-meter", "br0", "meter=1,kbps,burst,bands=type=drop,rate=1000,burst_size=100")
-    assert desk("dump-meters", "br0").splitlines()[1:] == ["meter=1 kbps burst bands=", "type=drop rate=1000 burst_size=100"]
-    desk("add-flow", "br0", "actions=meter:1,output:2")
-    assert desk("-OOpenFlow13", "--no-stats", "dump-flows", "br0").split() == ["actions=meter:1,output:2"]
-    desk("del-groups", "br0")
-    desk("del-meters", "br0")
-    assert "group_id" not in desk("-O", "OpenFlow13", "dump-groups", "br0")
-    assert "meter=" not in desk("dump-meters", "br0")
+    ofctl = OfctlRunner()
+    ofctl("-O", "OpenFlow15", "add-group", "br0", GROUP)
+    ofctl("-O", "OpenFlow15", "insert-buckets", "br0", "group_id=1,command_bucket_id=last,bucket=bucket_id:1,weight:5,actions=output:2")
+    assert ofctl("-O", "OpenFlow15", "dump-groups", "br0").splitlines()[1:] == [f" {GROUP},bucket=bucket_id:1,weight:5,actions=output:2"]
+    ofctl("-O", "OpenFlow13", "add-meter", "br0", "meter=1,kbps,burst,bands=type=drop,rate=1000,burst_size=100")
+    assert ofctl("dump-meters", "br0").splitlines()[1:] == ["meter=1 kbps burst bands=", "type=drop rate=1000 burst_size=100"]
+    ofctl("add-flow", "br0", "actions=meter:1,output:2")
+    assert ofctl("-OOpenFlow13", "--no-stats", "dump-flows", "br0").split() == ["actions=meter:1,output:2"]
+    ofctl("del-groups", "br0")
+    ofctl("del-meters", "br0")
+    assert "group_id" not in ofctl("-O", "OpenFlow13", "dump-groups", "br0")
+    assert "meter=" not in ofctl("dump-meters", "br0")
 
 
 def test_ports_are_shown_and_changed() -> None:
-    desk = OfctlRunner()
-    desk("mod-port", "br0", "p1", "no-flood")
-    shown = desk("dump-ports-desc", "br0", "p1").splitlines()
+    ofctl = OfctlRunner()
+    ofctl("mod-port", "br0", "p1", "no-flood")
+    shown = ofctl("dump-ports-desc", "br0", "p1").splitlines()
     assert shown[1].startswith(" 1(p1): addr:")
     assert shown[2] == "     config:     NO_FLOOD"
-    assert " 2 ports" not in desk("dump-ports", "br0", "p2")
-    desk("mod-port", "br0", "p1", "sideways")
-    assert desk.said[0].startswith("unknown mod-port command 'sideways'; there are up, down")
+    assert " 2 ports" not in ofctl("dump-ports", "br0", "p2")
+    ofctl("mod-port", "br0", "p1", "sideways")
+    assert ofctl.stderr[0].startswith("unknown mod-port command 'sideways'; there are up, down")
 
 
 def test_help_shows_every_command() -> None:
@@ -207,48 +209,48 @@ def test_help_shows_every_command() -> None:
 
 @pytest.mark.parametrize("version", VERSION_NAMES.values())
 def test_flows_round_trip_in_every_version(version: str) -> None:
-    desk = OfctlRunner(
+    ofctl = OfctlRunner(
         files={"flows": "table=2,udp actions=mod_tp_dst:53,mod_vlan_vid:5,load:1->reg0[3],2\ndl_vlan=0xffff actions=controller"}
     )
-    desk("-O", version, "add-flows", "br0", "flows")
-    assert (desk.said, len(desk.flows())) == ([], 2)
-    assert (desk("-O", version, "diff-flows", "br0", "flows"), desk.status) == ("", 0)
+    ofctl("-O", version, "add-flows", "br0", "flows")
+    assert (ofctl.stderr, len(ofctl.flows())) == ([], 2)
+    assert (ofctl("-O", version, "diff-flows", "br0", "flows"), ofctl.status) == ("", 0)
 
 
 def test_a_cookie_without_a_mask_deletes_nothing() -> None:
-    desk = OfctlRunner()
-    desk("add-flow", "br0", "cookie=7,actions=drop")
-    desk("del-flows", "br0", "cookie=8")
-    assert desk.said == ["cannot set cookie (to match on a cookie, specify a mask, e.g. cookie=8/-1)"]
-    assert desk("--no-stats", "dump-flows", "br0", "cookie=8/-1") == ""
-    assert desk.flows() == ["cookie=0x7, actions=drop"]
+    ofctl = OfctlRunner()
+    ofctl("add-flow", "br0", "cookie=7,actions=drop")
+    ofctl("del-flows", "br0", "cookie=8")
+    assert ofctl.stderr == ["cannot set cookie (to match on a cookie, specify a mask, e.g. cookie=8/-1)"]
+    assert ofctl("--no-stats", "dump-flows", "br0", "cookie=8/-1") == ""
+    assert ofctl.flows() == ["cookie=0x7, actions=drop"]
 
 
 def test_version_is_negotiated_unless_one_was_chosen() -> None:
-    desk = OfctlRunner(versions=(4, 6))
-    assert desk("dump-flows", "br0") == "OFPST_FLOW reply (OF1.3) ():\n"
-    desk("-OOpenFlow10", "dump-flows", "br0")
-    assert desk.said == ["br0: version negotiation failed (we support OpenFlow10, peer supports OpenFlow13, OpenFlow15)"]
+    ofctl = OfctlRunner(versions=(4, 6))
+    assert ofctl("dump-flows", "br0") == "OFPST_FLOW reply (OF1.3) ():\n"
+    ofctl("-OOpenFlow10", "dump-flows", "br0")
+    assert ofctl.stderr == ["br0: version negotiation failed (we support OpenFlow10, peer supports OpenFlow13, OpenFlow15)"]
 
 
 def test_flows_are_shown_with_names_in_order_and_in_color() -> None:
-    desk = OfctlRunner(files={"flows": "in_port=1 actions=2\nactions=drop\nin_port=2 actions=1"})
-    desk("add-flows", "br0", "flows")
-    shown = desk("--names", "--no-stats", "--rsort=in_port", "dump-flows", "br0")
+    ofctl = OfctlRunner(files={"flows": "in_port=1 actions=2\nactions=drop\nin_port=2 actions=1"})
+    ofctl("add-flows", "br0", "flows")
+    shown = ofctl("--names", "--no-stats", "--rsort=in_port", "dump-flows", "br0")
     assert shown == " in_port=p2 actions=output:p1\n in_port=p1 actions=output:p2\n actions=drop\n"
-    colored = desk("--color=always", "--no-stats", "dump-flows", "br0", "in_port=1").replace("\33[K", "").replace("\33", "")
+    colored = ofctl("--color=always", "--no-stats", "dump-flows", "br0", "in_port=1").replace("\33[K", "").replace("\33", "")
     assert colored == " [36min_port=[m1 [1;31mactions=[m[33moutput:[m2\n"
 
 
 def test_a_bundle_file_has_groups_and_flows() -> None:
-    desk = OfctlRunner(
+    ofctl = OfctlRunner(
         files={"all": "group add group_id=9,type=all,bucket=output:1\nflow add ip actions=group:9", "bad": "flow delete\nmeter 1"}
     )
-    desk("bundle", "br0", "all")
-    desk("bundle", "br0", "bad")
-    assert desk.said == ["bad:2:1: Unsupported bundle message type: meter"]
-    desk("--read-only", "del-flows", "br0")
-    assert desk.flows() == ["ip actions=group:9"]
+    ofctl("bundle", "br0", "all")
+    ofctl("bundle", "br0", "bad")
+    assert ofctl.stderr == ["bad:2:1: Unsupported bundle message type: meter"]
+    ofctl("--read-only", "del-flows", "br0")
+    assert ofctl.flows() == ["ip actions=group:9"]
 
 
 def test_monitor_prints_a_packet_out() -> None:
@@ -265,41 +267,41 @@ def test_monitor_prints_a_packet_out() -> None:
         watcher.print_received()
         return 0 if isinstance(barrier, Later) and barrier.done else 1
 
-    desk = OfctlRunner(serve=serve)
-    desk("monitor", "br0", "65535")
-    (heard,) = [text.splitlines() for text in desk.said if text.startswith("NXT_PACKET_IN2")]
-    assert (desk.status, heard[1]) == (0, " userdata=01.02")
-    assert "nw_src=10.0.0.1" in heard[2] and "tp_dst=53 udp_csum:" in heard[2]
+    ofctl = OfctlRunner(serve=serve)
+    ofctl("monitor", "br0", "65535")
+    (packet_in,) = [text.splitlines() for text in ofctl.stderr if text.startswith("NXT_PACKET_IN2")]
+    assert (ofctl.status, packet_in[1]) == (0, " userdata=01.02")
+    assert "nw_src=10.0.0.1" in packet_in[2] and "tp_dst=53 udp_csum:" in packet_in[2]
 
 
 def test_messages_are_found_in_a_capture() -> None:
-    desk = OfctlRunner()
-    desk.files["one"] = desk("compose-packet", "--pcap", "tcp,nw_dst=10.0.0.2,tcp_src=5,tcp_dst=6653", "0414000800000007 0414")
-    assert desk("ofp-parse-pcap", "one") == "0.0.0.0.5 > 10.0.0.2.6653:\nOFPT_BARRIER_REQUEST (OF1.3) ():\n"
-    assert desk("ofp-parse-pcap", "one", "80") == ""
+    ofctl = OfctlRunner()
+    ofctl.files["one"] = ofctl("compose-packet", "--pcap", "tcp,nw_dst=10.0.0.2,tcp_src=5,tcp_dst=6653", "0414000800000007 0414")
+    assert ofctl("ofp-parse-pcap", "one") == "0.0.0.0.5 > 10.0.0.2.6653:\nOFPT_BARRIER_REQUEST (OF1.3) ():\n"
+    assert ofctl("ofp-parse-pcap", "one", "80") == ""
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_no_arguments_cause_an_exception(name: str) -> None:
+def test_arbitrary_arguments_succeed_or_print_an_error(name: str) -> None:
     words = ("", "1", "-", "{0}", "x=(²", "OpenFlow13", "99999999999")
-    desk = OfctlRunner(files=dict.fromkeys((*words, "br0"), "x(\0\n"))
+    ofctl = OfctlRunner(files=dict.fromkeys((*words, "br0"), "x(\0\n"))
     for arguments in ([*first, *[word] * count] for word in words for count in range(3) for first in ([], ["br0"]) if count or not word):
-        desk(name, *arguments)
-        assert desk.status == 0 or desk.said, arguments
+        ofctl(name, *arguments)
+        assert ofctl.status == 0 or ofctl.stderr, arguments
 
 
 def test_mod_flows_can_add_a_flow_with_a_cookie() -> None:
-    desk = OfctlRunner()
-    sent = desk("-Fnxm", "-mmmmmm", "mod-flows", "br0", "in_port=1,actions=2")
+    ofctl = OfctlRunner()
+    sent = ofctl("-Fnxm", "-mmmmmm", "mod-flows", "br0", "in_port=1,actions=2")
     assert bytes.fromhex(sent.replace("0x", "0"))[16:24] == bytes(8)
-    assert desk.flows() == ["in_port=1 actions=output:2"]
+    assert ofctl.flows() == ["in_port=1 actions=output:2"]
 
 
 def test_hex_dump_shows_the_bytes_of_the_session() -> None:
-    desk = OfctlRunner()
-    sent = desk("-mmmmmm", "add-flow", "br0", "actions=2")
-    assert desk("ofp-print", sent.replace("0x", "0")).startswith("OFPT_FLOW_MOD")
-    assert "\n00000000  01 11 " in desk("-mmmm", "dump-flows", "br0")
+    ofctl = OfctlRunner()
+    sent = ofctl("-mmmmmm", "add-flow", "br0", "actions=2")
+    assert ofctl("ofp-print", sent.replace("0x", "0")).startswith("OFPT_FLOW_MOD")
+    assert "\n00000000  01 11 " in ofctl("-mmmm", "dump-flows", "br0")
 
 
 def test_the_fields_of_a_group_are_printed_in_one_order() -> None:
@@ -317,27 +319,27 @@ def test_the_fields_of_a_group_are_printed_in_one_order() -> None:
     ],
 )
 def test_file_with_unsupported_features_changes_nothing(command: str, flow: str, error: str) -> None:
-    desk = OfctlRunner(files={"flows": f"tun_metadata1=1 actions=meter:1,group:1\n{flow}\n"})
-    desk("add-group", "br0", "group_id=1,type=all")
-    desk("add-meter", "br0", "meter=1,pktps,band=type=drop,rate=5")
-    desk("add-tlv-map", "br0", "{class=1,type=1,len=4}->tun_metadata1")
-    desk("add-flow", "br0", flow)
-    assert error.rpartition("(")[2].rstrip(")") in desk.said[0]
-    desk(command, "br0", "flows")
-    assert (desk.status, desk.said) == (1, [f"flows:2:{error}"])
-    assert desk.flows() == []
+    ofctl = OfctlRunner(files={"flows": f"tun_metadata1=1 actions=meter:1,group:1\n{flow}\n"})
+    ofctl("add-group", "br0", "group_id=1,type=all")
+    ofctl("add-meter", "br0", "meter=1,pktps,band=type=drop,rate=5")
+    ofctl("add-tlv-map", "br0", "{class=1,type=1,len=4}->tun_metadata1")
+    ofctl("add-flow", "br0", flow)
+    assert error.rpartition("(")[2].rstrip(")") in ofctl.stderr[0]
+    ofctl(command, "br0", "flows")
+    assert (ofctl.status, ofctl.stderr) == (1, [f"flows:2:{error}"])
+    assert ofctl.flows() == []
 
 
 def test_error_quotes_the_refused_flow() -> None:
-    desk = OfctlRunner(files={"flows": "table=254,arp actions=1\n" + "ip actions=1\n" * 300})
-    desk("add-flows", "br0", "flows")
-    assert desk.said[0].endswith("ADD table:254 arp actions=output:1")
+    ofctl = OfctlRunner(files={"flows": "table=254,arp actions=1\n" + "ip actions=1\n" * 300})
+    ofctl("add-flows", "br0", "flows")
+    assert ofctl.stderr[0].endswith("ADD table:254 arp actions=output:1")
 
 
 def test_flows_with_header_matches_get_the_ethernet_packet_type() -> None:
-    desk = OfctlRunner()
-    desk.board.add("arp actions=1", "in_port=1 actions=2")
-    assert desk("--no-stats", "dump-flows", "br0", "packet_type=(0,0)") == " arp actions=output:1\n"
+    ofctl = OfctlRunner()
+    ofctl.board.add("arp actions=1", "in_port=1 actions=2")
+    assert ofctl("--no-stats", "dump-flows", "br0", "packet_type=(0,0)") == " arp actions=output:1\n"
 
 
 def test_a_flow_format_alone_chooses_its_version() -> None:
@@ -345,7 +347,7 @@ def test_a_flow_format_alone_chooses_its_version() -> None:
 
 
 @pytest.mark.parametrize(("command", "error"), [("insert", "insert-bucket needs OpenFlow 1.5"), ("remove", "none of the usable flow")])
-def test_most_versions_cannot_change_single_buckets(command: str, error: str) -> None:
-    desk = OfctlRunner()
-    desk("-OOpenFlow13", f"{command}-buckets", "br0", "group_id=1,command_bucket_id=last")
-    assert desk.said[0].startswith(error)
+def test_bucket_commands_are_refused_in_openflow_13(command: str, error: str) -> None:
+    ofctl = OfctlRunner()
+    ofctl("-OOpenFlow13", f"{command}-buckets", "br0", "group_id=1,command_bucket_id=last")
+    assert ofctl.stderr[0].startswith(error)

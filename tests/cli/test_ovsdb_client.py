@@ -1,4 +1,4 @@
-"""`ovsdb-client`: every command against our server, and word for word what the reference's prints (where it is at hand)."""
+"""`ovsdb-client`: every command against pyovn's server, and identical output to upstream's client if that is installed."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Place]:
 
 
 def shown(place: Place, *words: str, text: str | None = None) -> str:
-    """What our client prints, uuids and the server's name left out."""
+    """The output of pyovn's client, with placeholders for uuids and the server's address."""
     done = place.run("ovsdb-client", *words, text=text)
     return plain(place, done.stdout + done.stderr)
 
@@ -123,7 +123,7 @@ def test_tables_and_columns_are_listed(place: Place) -> None:
 
 @contextmanager
 def running(place: Place, *words: str) -> Iterator[IO[str]]:
-    """The output of a client that runs as long as the block."""
+    """Run a client for the duration of the block; yields its standard output."""
     line = [*command("ovsdb-client"), "-t", str(PATIENCE_S), *words]
     with subprocess.Popen(line, env=place.env, stdout=subprocess.PIPE, text=True) as client:
         try:
@@ -156,7 +156,7 @@ def test_a_backup_can_be_served_and_restored(place: Place, tmp_path: Path) -> No
     place.run("ovsdb-client", "transact", DELETE)
     assert shown(place, "restore", text=backup) == ""
     after = place.run("ovsdb-client", "dump").stdout
-    # Rows are new, and refer to each other as before.
+    # The restored rows have new uuids, but the same references to each other.
     assert after != before and plain(place, after) == plain(place, before)
 
 

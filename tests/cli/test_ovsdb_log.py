@@ -1,4 +1,4 @@
-"""What `show-log` prints."""
+"""The output format of `ovsdb-tool show-log`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`ovsdb-server` as a process: files, remotes from a database, management, clients that misbehave, PyPI's `ovs`."""
+"""`ovsdb-server` as a process: files, remotes from a database, management commands, misbehaving clients, and the Python `ovs` IDL."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ NB = "OVN_Northbound"
 
 @pytest.fixture
 def place(tmp_path: Path) -> Iterator[Place]:
-    """A server of a northbound and a host's database."""
+    """An ovsdb-server with a northbound and an Open_vSwitch database."""
     made = Place(tmp_path)
     for name, module in (("nb", nb), ("host", vswitch)):
         (tmp_path / f"{name}.ovsschema").write_text(json.dumps(schema_of(module).to_json()))
@@ -128,7 +128,7 @@ def test_bad_client_does_not_affect_others(place: Place) -> None:
     flood.setblocking(False)
     echo = json.dumps({"id": 1, "method": "echo", "params": ["x" * 100_000]}).encode()
     with pytest.raises(BlockingIOError):
-        # Who does not read answers is not read from: in the end the system takes no more of its requests.
+        # The server stops reading from a client that does not read its replies, so the socket buffer eventually fills.
         while True:
             flood.sendall(echo)
     big = "x" * 1_000_000

@@ -1,4 +1,4 @@
-"""`ovsdb-server` as a relay, as a backup, by a configuration file, and after a crash under its monitor: several processes."""
+"""`ovsdb-server` in several processes: as a relay, as a backup, with a configuration file, and restarted by its monitor after a crash."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ DONE = "[{}]\n"
 
 @pytest.fixture
 def places(tmp_path: Path) -> Iterator[list[Place]]:
-    """Two folders with a database each; in the first a server offers it."""
+    """Two run directories, each with a northbound database file. A server runs in the first."""
     made = []
     for number in (1, 2):
         folder = tmp_path / str(number)
@@ -49,7 +49,7 @@ def transact(place: Place, text: str) -> str:
 
 
 def rows(place: Place) -> list[str]:
-    """The names of the switches in a place's file."""
+    """The names of the logical switches in a run directory's database file."""
     select = json.dumps([NB, {"op": "select", "table": "Logical_Switch", "where": [], "columns": ["_uuid", "name"]}])
     return re.findall(r'"name":"(\w+)"', place.run("ovsdb-tool", "query", "nb.db", select).stdout)
 
@@ -72,7 +72,7 @@ def test_client_skips_a_backup_that_has_no_data(places):
 
 
 def test_backups_of_each_other_wait_until_one_is_promoted(places):
-    """Otherwise the empty one could erase the other's rows."""
+    """If both replicated at once, the empty server could erase the other's rows."""
     full, empty = places
     transact(full, INSERT)
     full.appctl("ovsdb-server/set-active-ovsdb-server", f"unix:{empty.folder}/sock")
@@ -105,7 +105,7 @@ def test_relay_serves_rows_and_forwards_transactions(places: list[Place]) -> Non
     assert transact(source, WAIT) == transact(relay, WAIT) == DONE
     assert relay.appctl("ovsdb-server/list-dbs") == f"{NB}\n_Server\n"
     source.stop()
-    assert transact(relay, WAIT) == DONE, "what is known can be read on"
+    assert transact(relay, WAIT) == DONE, "a relay must keep serving its rows without its source"
 
 
 def test_relay_without_a_source_reports_unavailable(places: list[Place]) -> None:
@@ -131,7 +131,7 @@ def test_a_backup_follows_until_it_takes_over(places: list[Place]) -> None:
     assert (rows(active), rows(backup)) == (["a"], ["a", "a"])
 
 
-def test_a_configuration_file_is_followed(places: list[Place]) -> None:
+def test_configuration_file_is_applied_and_reloaded(places: list[Place]) -> None:
     active, backup = places
     config = backup.folder / "config.json"
 
@@ -148,7 +148,7 @@ def test_a_configuration_file_is_followed(places: list[Place]) -> None:
     assert "uuid" in transact(backup, INSERT)
     config.write_text("nonsense")
     assert "failed to load configuration" in backup.appctl("ovsdb-server/reload")
-    assert "uuid" in transact(backup, INSERT), "a file that says nothing changes nothing"
+    assert "uuid" in transact(backup, INSERT), "an invalid configuration file must change nothing"
     assert '"ovsdb-server/add-db" is not a valid command' in backup.appctl("ovsdb-server/add-db", "x")
 
 

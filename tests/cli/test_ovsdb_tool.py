@@ -1,4 +1,4 @@
-"""`ovsdb-tool` on files in memory: outputs, complaints, statuses."""
+"""`ovsdb-tool` on in-memory files: output, error messages and exit statuses."""
 
 from __future__ import annotations
 
@@ -29,7 +29,9 @@ SELECT = '["ordinals",{"op":"select","table":"ordinals","where":[],"columns":["n
 
 
 def new_invocation() -> tuple[Invocation, MemoryStorage, io.StringIO]:
-    """A world with a schema, a newer schema, an empty database `db`, a clustered one and a file that is none."""
+    """An invocation on in-memory files: a schema, a newer schema, an invalid schema, an empty database `db`, a clustered one, and a text
+    file.
+    """
     storage = MemoryStorage()
     storage.files = {
         "schema": bytearray(json.dumps(ORDINALS).encode()),
@@ -45,7 +47,7 @@ def new_invocation() -> tuple[Invocation, MemoryStorage, io.StringIO]:
 
 
 def check(words: list[str], status: int, output: str) -> None:
-    """Run one command line on the world above; `output` is what stdout or, for a complaint, stderr says."""
+    """Run a command line on the files of `new_invocation`, and check its exit status and its combined stdout and stderr."""
     invocation, _, out = new_invocation()
     err = io.StringIO()
     assert run(words, invocation, err) == status
@@ -129,7 +131,7 @@ def test_invalid_options_get_one_error_line(how: dict[str, str], words: list[str
     assert err.getvalue() == f"ovsdb-tool: {complaint}\n"
 
 
-def test_a_transaction_is_run_in_a_role() -> None:
+def test_transaction_obeys_the_rbac_role() -> None:
     invocation, storage, out = new_invocation()
     schema = {**ORDINALS, "tables": {**ORDINALS["tables"], "RBAC_Role": {"columns": {"name": {"type": "string"}}}}}  # type: ignore[dict-item]
     storage.files["db"] = bytearray(encode(schema))

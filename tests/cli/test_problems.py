@@ -1,4 +1,4 @@
-"""ovn-nbctl problems: rows that ask for what cannot be had."""
+"""`ovn-nbctl problems`, and the warnings about invalid rows and settings in other commands."""
 
 from __future__ import annotations
 
@@ -41,15 +41,14 @@ def test_settings_without_effect_are_warned_of_at_once() -> None:
     misspelt, senseless = sorted(line.rpartition("|")[2] for line in done.err.splitlines())
     assert misspelt == 'Logical_Switch: other_config:mcast_querier "yes" is neither true nor false, and counts as not set'
     assert senseless == "Logical_Switch: other_config:mcast_snop has no effect; did you mean mcast_snoop?"
-    # What was there before, and what is a cloud system's own, is not for this command to say.
+    # No warning for settings that were already there, or for keys that belong to a cloud management system.
     assert bench.run("ovn-nbctl", "set", "logical_switch", "sw0", "other_config:k8s.ovn.org=x", "other_config:mcast_snoop=true").err == ""
 
 
 class Terminal(StringIO):
-    """A stream that a person reads."""
+    """A stream that claims to be a terminal."""
 
     def isatty(self) -> bool:
-        """It is."""
         return True
 
 
@@ -70,7 +69,7 @@ def test_host_problems_need_the_southbound_database() -> None:
     found = made.bench.run("ovn-nbctl", "problems")
     fact = "Logical_Switch_Port vm4: is not bound to a host: no interface has external_ids:iface-id=vm4"
     assert found.out.splitlines() == [fact, "    ovs-vsctl set Interface DEVICE external_ids:iface-id=vm4"]
-    # That of another network says nothing about this one.
+    # A southbound database with another mac_prefix belongs to another network, so it is ignored.
     made.bench.run("ovn-sbctl", "set", "SB_Global", ".", "options:mac_prefix=0a:bc:de")
     assert made.bench.run("ovn-nbctl", "problems").out == ""
 

@@ -1,4 +1,4 @@
-"""The tables by which a command line is split and its module found agree with the commands' signatures."""
+"""Each program's static tables of commands and options, which allow lazy imports, agree with the commands' signatures."""
 
 from __future__ import annotations
 
@@ -51,6 +51,8 @@ def any_number(db: Rows, port: str, *address: str, bfd: str | bool = False) -> N
         (any_number, "PORT [ADDRESS]...", 1, 1 << 30, {"bfd": "str | bool"}),
     ],
 )
-def test_a_signature_is_a_usage_line(function: object, usage: str, minimum: int, maximum: int, options: dict[str, str]) -> None:
+def test_usage_line_is_derived_from_the_signature(
+    function: object, usage: str, minimum: int, maximum: int, options: dict[str, str]
+) -> None:
     command = Command(function)  # type: ignore[arg-type]
     assert (command.usage, command.minimum, command.maximum, command.options) == (usage, minimum, maximum, options)

@@ -1,4 +1,4 @@
-"""Random command lines get from our programs what the reference's say."""
+"""pyovn's ctl programs give the same results as upstream's for random command lines."""
 
 from __future__ import annotations
 

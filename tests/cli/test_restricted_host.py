@@ -1,4 +1,4 @@
-"""An agent that copies only its tenants, over TLS and with the rights of a chassis."""
+"""An ovn-controller that connects over TLS with the RBAC role of a chassis, and receives only its own tenants' rows."""
 
 from __future__ import annotations
 

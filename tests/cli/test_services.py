@@ -1,4 +1,4 @@
-"""What ovn-ctl and ovs-ctl start, from the options that installers and units give them."""
+"""The daemon command lines and systemd units that ovn-ctl and ovs-ctl derive from their options."""
 
 import re
 
@@ -26,7 +26,7 @@ def test_options_are_parsed_as_values_or_flags():
 
 
 SERVERS = [
-    # options, and what they add to the server's command line
+    # ovn-ctl options, and arguments that the server's command line must then contain.
     ((), {"--remote=punix:/run/x/ovnnb_db.sock", "--remote=db:OVN_Northbound,NB_Global,connections", "/var/x/ovnnb_db.db"}),
     ((), {"--detach", "--monitor"}),
     (("--db-nb-create-insecure-remote=yes", "--db-nb-addr=10.0.0.1"), {"--remote=ptcp:6641:10.0.0.1"}),

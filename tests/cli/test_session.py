@@ -1,4 +1,4 @@
-"""A run as a whole: chains are one transaction, races are tried again, what is wrong changes nothing."""
+"""Complete runs of a ctl program: chained commands are one transaction, races are retried, and invalid commands change nothing."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def test_transaction_is_retried_after_a_race() -> None:
     raced: list[str] = []
 
     def late(method: str, params: list[Any], /) -> Any:
-        """Somebody else adds the same switch between our look and our commit."""
+        """Let another client add the same switch between this command's read and its commit."""
         if not raced and any(op.get("op") == "insert" for op in params[1:] if isinstance(op, dict)):
             raced.append("b")
             call("transact", ["OVN_Northbound", {"op": "insert", "table": "Logical_Switch", "row": {"name": "b"}}])
@@ -87,8 +87,8 @@ def test_wait_increments_nb_cfg() -> None:
 def test_print_wait_time_reports_the_delays() -> None:
     bench = Bench()
     bench.run("ovn-nbctl", "set", "nb_global", ".", "sb_cfg=1", "hv_cfg=1")
-    told = bench.run("ovn-nbctl", "--wait=hv", "--print-wait-time", "ls-add", "a")
-    assert re.sub(r"-\d+ms", "ms", told.out).splitlines() == [
+    result = bench.run("ovn-nbctl", "--wait=hv", "--print-wait-time", "ls-add", "a")
+    assert re.sub(r"-\d+ms", "ms", result.out).splitlines() == [
         "Time spent on processing nb_cfg 1:",
         "\tovn-northd delay before processing:\tms",
         "\tovn-northd completion:\t\t\tms",

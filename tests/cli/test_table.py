@@ -1,4 +1,4 @@
-"""Tables in each format."""
+"""Table output in each format of --format and --data."""
 
 from __future__ import annotations
 

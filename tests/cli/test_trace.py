@@ -59,7 +59,7 @@ def test_default_remote_follows_the_run_directory() -> None:
 
 
 def test_a_daemon_traces_and_ends(tmp_path: Path) -> None:
-    """There is no database here, which each trace says; another option than those of a trace is refused."""
+    """No database runs, so a valid request reports the connection failure. A request with other than output options is refused."""
     socket, pidfile = tmp_path / "trace.ctl", tmp_path / "pid"
     daemon = [sys.executable, "-m", "pyovn.programs.ovn_trace", "--detach", f"--unixctl={socket}", f"--pidfile={pidfile}"]
     environment = os.environ | {"OVN_RUNDIR": str(tmp_path), "OVN_LOGDIR": str(tmp_path)}

@@ -23,7 +23,7 @@ class Central:
         return out.getvalue()
 
     def commit(self, line):
-        """Run a command; returns the name of its commit."""
+        """Run an ovn-nbctl command line; returns the id of its commit."""
         assert self.nbctl(f"--wait=sb {line}") == ""
         return self.commits()[-1]["name"]
 

@@ -46,7 +46,7 @@ def test_help_texts_contain_the_expected_words(program: str, option: str, words:
         ("ROUTER ACTION [NEXTHOP,...] [KEY=VALUE]...", "!ROUTER !ACTION ?NEXTHOP *KEY=VALUE"),
     ],
 )
-def test_a_usage_line_for_completion(usage: str, completion: str) -> None:
+def test_usage_line_is_converted_for_completion(usage: str, completion: str) -> None:
     assert " ".join(completion_argument(*argument) for argument in arguments_of(usage)) == completion
 
 

@@ -1,4 +1,4 @@
-"""Which lines of a log the console shows, and how."""
+"""Which log lines a command line prints on the console, and in which format."""
 
 from __future__ import annotations
 

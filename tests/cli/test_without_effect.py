@@ -1,4 +1,4 @@
-"""An option or command works, or it is in the table of those without effect."""
+"""Every accepted option or command either has an effect, or is listed in the table of ignored ones."""
 
 import re
 from functools import cache
@@ -24,7 +24,7 @@ def idle(program):
 
 @cache
 def source():
-    """All code, without the declarations of options."""
+    """The text of all source files, with the declarations of options removed."""
     return re.sub(r'Option\(\s*"[\w-]+"', "", "".join(file.read_text() for file in Path(pyovn.__file__).parent.rglob("*.py")))
 
 
@@ -47,7 +47,7 @@ def ovs_daemons(settings):
 
 
 def modes(*options):
-    """The options that make all of ovn-ctl's servers such servers."""
+    """These ovn-ctl options, repeated with the prefix of each database server."""
     return [f"--db-{name}-{option}" for name in ovn.SCHEMAS for option in options]
 
 
@@ -61,7 +61,7 @@ OVS_OWN = {
     *("system-id", "system-type", "system-version", "external-id", "full-hostname", "record-hostname"),
     *("ovsdb-server", "ovs-vswitchd", "delete-bridges", "delete-transient-ports", "protocol", "sport", "dport"),
 }
-"""Options that say what the script itself does, and not how a daemon is started."""
+"""Options that control the script's own actions, and so do not change any daemon's command line."""
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Wrong command lines of every program: one line in the usual words, a failing status, nothing changed."""
+"""Invalid command lines of every program give one error line, worded like upstream's, exit with a failure, and change nothing."""
 
 from __future__ import annotations
 

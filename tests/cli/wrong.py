@@ -1,6 +1,6 @@
-"""Command lines that are wrong, as a person or a script types them: run each as a process and keep its status and first error line.
+"""Runs invalid command lines as processes, and keeps the exit status and first error line of each.
 
-`PYOVN_REFERENCE=DIR python -m tests.cli.wrong` records anew what the reference answers.
+`PYOVN_REFERENCE=DIR python -m tests.cli.wrong` updates the recordings of upstream's results.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ WORDS = {"LONG": "x" * 10_000, "DEEP": "[" * 10_000 + "]" * 10_000, "EMPTY": ""}
 SCHEMAS = {"nb": nb, "sb": sb, "vs": vswitch}
 STAMP = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+Z\|\d+\|")
 COMPARED = ("editors", "tools")
-"""Lists that both refuse in the same words."""
+"""The lists whose commands pyovn and upstream reject with the same messages."""
 STARTED = ["--detach", "--no-chdir", "--pidfile=server.pid", "--log-file=server.log", "--unixctl=server.ctl", "-vconsole:off"]
 REMOTES = [f"--remote=punix:{name}" for name in ("db.sock", "ovnnb_db.sock", "ovnsb_db.sock")]
 ROWS = ["ls-add sw0 -- lsp-add sw0 p1 -- lsp-add sw0 p2 -- lr-add r0 -- lrp-add r0 rp 00:00:00:00:00:01 10.0.0.1/24 -- ls-add twin",
@@ -44,7 +44,7 @@ def record(text: str) -> bytes:
 
 
 def bad_files(folder: Path) -> None:
-    """Files that are not what they are taken for, each in its own way."""
+    """Write database and schema files, each damaged in a different way, and one valid file of each kind."""
     schema = json.dumps(schema_of(nb).to_json(), separators=(",", ":")) + "\n"
     rows = ({str_uuid(number): {"name": f"sw{number}"}} for number in (1, 2, 3))
     changes = [record(json.dumps({"_date": 1, "Logical_Switch": row}) + "\n") for row in rows]
@@ -82,7 +82,7 @@ def str_uuid(number: int) -> str:
 
 @contextmanager
 def place(argv: Argv) -> Iterator[Path]:
-    """A folder with bad files and a server of three databases, run by the programs that `argv` finds."""
+    """A temporary directory with the damaged files and a server of three databases, set up with the programs that `argv` names."""
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         bad_files(folder)
@@ -101,13 +101,13 @@ def place(argv: Argv) -> Iterator[Path]:
 
 
 def call(folder: Path, argv: list[str]) -> None:
-    """Run what has to succeed."""
+    """Run a set-up command, which must succeed."""
     done = attempt(folder, argv)
     assert done.status == 0, (argv[-3:], done.err)
 
 
 def attempt(folder: Path, argv: list[str]) -> Result:
-    """Run a command line in the folder. The name it is called by is its first word; what is run is behind a null byte in it."""
+    r"""Run a command line in the directory. `argv[0]` may be `NAME\0PATH`, to execute PATH under the name NAME."""
     name, _, program = argv[0].partition("\0")
     here = {f"{project}_{kind}DIR": "." for project in ("OVS", "OVN") for kind in ("RUN", "LOG", "DB", "SYSCONF")}
     env = {**os.environ, **here, "PYTHONPATH": str(Path(__file__).parents[2]), "LC_ALL": "C.UTF-8"}
@@ -119,27 +119,27 @@ def attempt(folder: Path, argv: list[str]) -> Result:
 
 
 def answers(lines: list[str], argv: Argv) -> list[tuple[str, Result]]:
-    """What the programs answer to wrong lines, which must leave the databases as they are. They run one by one, for they lock files."""
+    """Run invalid command lines, check that no file changes, and return their results. They run one at a time, because they lock files."""
     with place(argv) as folder:
         before = contents(folder)
-        made = [(line, shortened(attempt(folder, expand(line, argv)))) for line in lines]
+        results = [(line, shortened(attempt(folder, expand(line, argv)))) for line in lines]
         assert contents(folder) == before
-        return made
+        return results
 
 
 def expand(line: str, argv: Argv) -> list[str]:
-    """The words of a line."""
+    """The argv of a line, with the placeholders $LONG, $DEEP and $EMPTY expanded."""
     program, *words = [WORDS[word[1:]] if word[:1] == "$" and word[1:] in WORDS else word for word in shlex.split(line)]
     return [*argv(program), *words]
 
 
 def contents(folder: Path) -> dict[str, bytes]:
-    """Every file of the folder that is not a log or a lock."""
+    """The contents of the directory's files, except logs and lock files."""
     return {path.name: path.read_bytes() for path in folder.iterdir() if path.is_file() and path.suffix != ".log" and path.name[0] != "."}
 
 
 def shortened(result: Result) -> Result:
-    """A result with one line of its errors, the first that is the program's own, and without times, long words and folders."""
+    """Reduce stderr to the first line that is not a log line, with placeholders for time stamps and very long arguments."""
     lines = [STAMP.sub("TIME|", line) for line in result.err.splitlines()]
     own = [line for line in lines if not line.startswith("TIME|")] or lines
     text = "\n".join(own[:1]).replace(WORDS["LONG"], "$LONG").replace(WORDS["DEEP"], "$DEEP")
@@ -147,12 +147,12 @@ def shortened(result: Result) -> Result:
 
 
 def our_argv(program: str) -> list[str]:
-    """How one of our programs is run."""
+    """The argv prefix that runs one of pyovn's programs."""
     return command(program)
 
 
 def reference_argv(folder: Path) -> Argv:
-    """How one of the reference's programs is run: under its bare name, as a shell would."""
+    """An `Argv` for upstream's programs in `folder`. They run under their bare names, which appear in their error messages."""
     return lambda program: [f"{program}\0{found(folder, program)}"]
 
 

@@ -1,1 +1,1 @@
-"""Other people's software on the Debian package, each in a machine of its own. `make test-clients` runs these tests."""
+"""Tests of third-party software with pyovn's Debian package, each in its own simulated machine. `make test-clients` runs them."""

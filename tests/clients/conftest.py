@@ -1,4 +1,4 @@
-"""The package, which is built once, and machines for it."""
+"""Fixtures: the Debian package, which is built once, and a machine to install it on."""
 
 import os
 import subprocess
@@ -12,7 +12,7 @@ from tests.clients.roots import root
 
 @pytest.fixture(scope="session")
 def package(tmp_path_factory):
-    """The file that `PYOVN_PACKAGE` names, or one of this checkout, without compiled modules."""
+    """The package file in `PYOVN_PACKAGE`, or else a package built from this checkout without compiled modules."""
     folder = tmp_path_factory.mktemp("package")
     if reason := unfit(folder):
         pytest.skip(reason)

@@ -24,20 +24,20 @@ class Workload(NamedTuple):
 
     host: str
     enter: str
-    """The prefix of a command that is to run in it."""
+    """The command prefix that runs a command inside the workload."""
     address: str
     start: str
-    """The commands that start it, also after a boot."""
+    """The commands that start the workload, both initially and after a reboot."""
 
 
 class Deployment:
-    """host1, host2 and so on. Each has eth0 with the address 192.0.2.N, and eth1 without one, on the same Ethernet."""
+    """The machines host1, host2 and so on. Each has eth0 with the address 192.0.2.N and eth1 without an address, all on one Ethernet."""
 
     def __init__(self, lower, folder, package, count):
         self.machines = {f"host{n}": Machine(lower, folder / f"host{n}", package, f"host{n}") for n in range(1, count + 1)}
         self.workloads = {}
         self.token = ""
-        """The last token that `follow` has seen."""
+        """The latest invitation token in the output of `follow`."""
         for name in self.machines:
             (folder / name).mkdir()
         # The namespace of the Ethernet lasts until this pipe is closed.
@@ -58,7 +58,7 @@ class Deployment:
         return subprocess.run(["nsenter", f"--target={self._lan.pid}", "--net", "sh", "-ec", script], capture_output=True, text=True)
 
     def boot(self, name):
-        """Start a machine, and connect it."""
+        """Start a machine, and connect its two NICs to the Ethernet."""
         machine, number = self[name], name.removeprefix("host")
         machine.boot()
         for nic in (0, 1):
@@ -68,7 +68,7 @@ class Deployment:
         machine.sh(f"ip address add 192.0.2.{number}/24 dev eth0; ip link set eth0 up; ip link set eth1 up")
 
     def provide(self, name, package):
-        """Put a package where `make deb` would."""
+        """Copy a package to /root/dist on a machine, where `make deb` would put it."""
         self[name].sh("rm -rf dist; mkdir dist")
         shutil.copy(package, self[name].path("/root/dist"))
 
@@ -87,11 +87,13 @@ class Deployment:
         self.add(f"vm{n}", Workload(f"host{n}", f"ip netns exec vm{n}", f"10.0.0.{n}", VM.format(n)))
 
     def forget(self, host):
-        """The workloads of a host need no longer be reachable."""
+        """Stop checking the traffic of a host's workloads."""
         self.workloads = {name: workload for name, workload in self.workloads.items() if workload.host != host}
 
     def follow(self, page, *headings, on=""):
-        """Type blocks of the manual `on` a machine, or on the one that each names. Returns the output."""
+        """Run the code blocks of a guide's sections on the machine `on`, or on the one that each block's `# on HOST` line names. Returns
+        the output.
+        """
         printed = ""
         for block in blocks(page, *headings):
             block = block.replace("ovn-ctl join TOKEN", "ovn-ctl --enable join TOKEN").replace("TOKEN", self.token)
@@ -100,7 +102,7 @@ class Deployment:
         return printed
 
     def check_traffic(self):
-        """All hosts follow changes, and each workload reaches every other."""
+        """Check that all hosts apply northbound changes, and that each workload can ping every other."""
         if self.workloads:
             self["host1"].until("ovn-nbctl --wait=hv --timeout=10 sync")
         for source, target in permutations(self.workloads.values(), 2):

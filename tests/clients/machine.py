@@ -1,4 +1,4 @@
-"""A Debian 12 machine that runs systemd, in namespaces and a cgroup of its own. Its network has no way out."""
+"""A Debian 12 machine that runs systemd, in its own namespaces and cgroup. Its network is not connected to the outside."""
 
 import os
 import re
@@ -15,9 +15,9 @@ from tests.waiting import PATIENCE_S, eventually
 
 NAMESPACES = ("--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup")
 HARMLESS = ("setpriv", "--bounding-set=-sys_module,-sys_time,-sys_rawio")
-"""Without the capabilities for what no namespace contains."""
+"""A command prefix that drops the capabilities whose effects no namespace confines: kernel modules, the clock and raw I/O."""
 WITH_THIS_PROCESS = ("--pdeathsig=KILL", "unshare", *NAMESPACES, "--kill-child")
-"""What follows `HARMLESS` for namespaces that end if the tests are killed."""
+"""Arguments after `HARMLESS` that create the namespaces, and end them if the test process is killed."""
 INIT = """
 echo $0 >/etc/hostname; echo 127.0.0.1 localhost $0 >/etc/hosts; : >/etc/resolv.conf
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
@@ -33,18 +33,18 @@ for name in $(busybox --list); do [ -e rootfs/bin/$name ] || ln -s busybox rootf
 ln -s ../bin/busybox rootfs/sbin/init
 echo hello >rootfs/www/index.html
 """
-"""Makes the files of a container in `rootfs`."""
+"""A script that creates a container's root file system in `rootfs`."""
 
 
 def own_cgroup():
-    """This process's folder in the hierarchy of cgroup v2; None if that is not mounted."""
+    """The directory of this process's cgroup (v2); None if that hierarchy is not mounted."""
     mount = re.search(r"^\S+ (\S+) cgroup2 rw", Path("/proc/mounts").read_text(), re.M)
     own = re.search(r"^0::/(.*)", Path("/proc/self/cgroup").read_text(), re.M)
     return mount and own and Path(mount[1], own[1])
 
 
 def unfit(folder):
-    """Why there can be no machines here with their files in `folder`, or None."""
+    """The reason why machines cannot run here with their files in `folder`, or None if they can."""
     if reason := missing("unshare", "nsenter", "setpriv", "debootstrap", "dh"):
         return reason
     if "VERSION_CODENAME=bookworm" not in Path("/etc/os-release").read_text():
@@ -58,12 +58,12 @@ def unfit(folder):
 
 
 def blocks(heading, language="sh"):
-    """The code of a section of docs/guides/clients.md."""
+    """The code blocks in a section of docs/guides/clients.md."""
     return pages.blocks("docs/guides/clients.md", heading, language=language)
 
 
 class Machine:
-    """`lower` is its root, as `roots.root` gives it; what it changes there is in `folder`."""
+    """A machine on an overlay file system. `lower` is its root from `roots.root`; its changes are written to `folder`."""
 
     def __init__(self, lower, folder, package, name="host1"):
         self._lower, self._folder, self._package, self.name = lower, folder, package, name
@@ -71,11 +71,11 @@ class Machine:
         self._unshare = self._init = None
 
     def _within(self, cgroup, *command):
-        """A command line that begins in a cgroup."""
+        """Wrap a command so that it runs in `cgroup`, with the `HARMLESS` capabilities."""
         return ["sh", "-ec", 'mkdir -p "$0"; echo $$ >"$0/cgroup.procs"; exec "$@"', cgroup, *HARMLESS, *command]
 
     def boot(self):
-        """Return when systemd has started all units."""
+        """Boot the machine, and wait until systemd has started all units."""
         command = (*WITH_THIS_PROCESS, "sh", ENTER, self._lower, self._folder, "sh", "-ec", INIT, self.name)
         self._unshare = subprocess.Popen(self._within(self._cgroup, *command), env=ENV, stdin=subprocess.DEVNULL, start_new_session=True)
         eventually(lambda: self._unshare.poll() is not None or list(self._cgroup.glob("init.scope")))
@@ -84,7 +84,7 @@ class Machine:
         self.until("systemctl is-system-running | grep -E 'running|degraded'")
 
     def reboot(self):
-        """Shut down in order, and start with an empty network and the same files."""
+        """Shut down cleanly, and boot again with the same files but no network devices."""
         self.run("systemctl --no-block poweroff")
         self._unshare.wait(MAX_S)
         self.cut_power()
@@ -92,7 +92,7 @@ class Machine:
 
     @property
     def pid(self):
-        """Its first process, which names its namespaces."""
+        """The process id of the machine's systemd, which identifies its namespaces."""
         return self._init
 
     def cut_power(self):
@@ -111,19 +111,19 @@ class Machine:
         shutil.rmtree(self._folder)
 
     def run(self, script):
-        """Run lines of bash in /root, up to the first that fails."""
+        """Run a bash script in the machine's /root; it stops at the first failing command."""
         enter = ("nsenter", f"--target={self._init}", *NAMESPACES, "bash", "-ec", f"cd; {script}")
         words = self._within(self._cgroup / "tests", *enter)
         return subprocess.run(words, env=ENV, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=MAX_S)
 
     def sh(self, script):
-        """The output of lines that must succeed."""
+        """Run a script that must succeed; returns its output."""
         done = self.run(script)
         assert done.returncode == 0, f"{script}\n{done.stdout[-3000:]}\n{done.stderr[-3000:]}\n{self._logs()}"
         return done.stdout
 
     def until(self, script):
-        """The output of lines that must come to succeed."""
+        """Repeat a script until it succeeds; returns its output."""
         with suppress(AssertionError):
             return eventually(lambda: (done := self.run(f"{script} || {{ sleep 0.5; false; }}")).returncode == 0 and done).stdout
         return self.sh(script)
@@ -132,24 +132,23 @@ class Machine:
         return self.run("journalctl -n 40 --no-pager | cut -c -300; grep -hE '\\|(WARN|ERR|EMER)' /var/log/o*/*.log | tail -n 20").stdout
 
     def path(self, file):
-        """The name that one of the machine's files has outside it."""
+        """The path through which the test process can access one of the machine's files."""
         return Path(f"/proc/{self._init}/root{file}")
 
     def write(self, file, text):
-        """Make a file."""
         self.path(file).write_text(text)
 
     def copy_package(self):
-        """Put our package's file into /root."""
+        """Copy pyovn's Debian package to /root."""
         shutil.copy(self._package, self.path("/root"))
 
     def install(self):
-        """Install our package as README says."""
+        """Install pyovn's Debian package as the README describes."""
         self.copy_package()
         self.sh(f"{APT} ./pyovn_*.deb")
 
     def follow(self, heading):
-        """Type the commands of a section of docs/guides/clients.md; returns their output."""
+        """Run the commands in a section of docs/guides/clients.md; returns their output."""
         return "".join(self.sh(block) for block in blocks(heading))
 
     def join(self):

@@ -1,4 +1,4 @@
-"""Debian 12 roots as layers of an overlay. They are made once, with this machine's network, and kept in a cache folder."""
+"""Debian 12 root file systems as overlayfs layers. Each is built once, with network access, and kept in a cache directory."""
 
 import hashlib
 import os
@@ -15,13 +15,13 @@ APT = "apt-get install -q -y --no-install-recommends"
 
 
 class Layer(NamedTuple):
-    """What a root has more than the layers below."""
+    """The recipe for the files that a layer adds to those below it."""
 
     name: str
     script: str
-    """It runs in the root."""
+    """A script that runs inside the root file system."""
     download: str = ""
-    """This runs on this machine, in the layer's /opt."""
+    """A script that runs outside the root file system, in the layer's /opt."""
 
 
 SYSTEM = Layer(
@@ -33,11 +33,11 @@ SYSTEM = Layer(
     {APT} --download-only python3-yaml openssl
     """,
 )
-"""What every machine has, and the files of the packages that ours depends on."""
+"""The base layer of every machine, which also has the downloaded dependencies of pyovn's package."""
 
 
 def root(*layers: Layer) -> str:
-    """The folders of a root with these layers, as overlayfs takes them."""
+    """The `lowerdir` option of overlayfs for a root file system with these layers."""
     lower = str(_cached("bookworm", _bootstrap))
     recipe = hashlib.sha256()
     for layer in (SYSTEM, *layers):
@@ -48,7 +48,7 @@ def root(*layers: Layer) -> str:
 
 
 def _cached(name: str, make: Callable[[Path], None]) -> Path:
-    """A folder of the cache, which is there wholly or not at all."""
+    """A cache directory, which `make` builds if it is missing. It appears atomically, so it is never incomplete."""
     if not (CACHE / name).exists():
         folder = CACHE / f"{name}.{os.getpid()}"
         folder.mkdir(parents=True)
@@ -61,12 +61,12 @@ def _cached(name: str, make: Callable[[Path], None]) -> Path:
 
 
 def _bootstrap(folder: Path) -> None:
-    """What debootstrap mounts goes with it, however it ends."""
+    """Run debootstrap in its own mount namespace, so that its mounts disappear however it ends."""
     _run("unshare", "--mount", "debootstrap", "--variant=minbase", "bookworm", folder / "upper")
 
 
 def _make(layer: Layer, lower: str, folder: Path) -> None:
-    """No service starts meanwhile, because there is a way out."""
+    """Build a layer. A policy-rc.d keeps packages from starting services, because the build has access to the real network."""
     for place in ("etc", "opt"):
         (folder / "upper" / place).mkdir(parents=True)
     shutil.copy("/etc/resolv.conf", folder / "upper/etc")

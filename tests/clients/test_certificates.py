@@ -1,4 +1,4 @@
-"""The parts of the guide to TLS that `.ci/run` has no time for, on machines without systemd."""
+"""The parts of the TLS guide that are too slow for `.ci/run`, on machines without systemd."""
 
 import shlex
 
@@ -16,7 +16,7 @@ CONNECTED = "ovn-appctl -t ovn-controller connection-status"
 
 
 def with_own_files(script):
-    """These machines share /etc."""
+    """Redirect /etc/ovn in a script to the machine's own directory, because these machines share /etc."""
     return script.replace("/etc/ovn", "$OVN_SYSCONFDIR/ovn")
 
 

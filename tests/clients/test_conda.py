@@ -29,7 +29,7 @@ def test_locked_tools_fit_the_newest_python(prefix):
 def test_network_runs_on_the_newest_python(prefix, tmp_path):
     need("unshare")
     source = tmp_path / "source"
-    # pip builds in the source directory.
+    # Install from a copy, because pip builds in the source directory.
     shutil.copytree(ROOT, source, ignore=shutil.ignore_patterns(".*", "__pycache__", "*.so", "*.egg-info", "build", "dist", "tests"))
     subprocess.run([prefix / "bin/python", "-m", "pip", "install", "-q", source], check=True)
     run_network(programs=prefix / "bin")

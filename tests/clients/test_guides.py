@@ -1,4 +1,4 @@
-"""The guides about installations work as they are written, under systemd, with the Debian package and with pipx."""
+"""The installation guides work as written, under systemd, with the Debian package and with pipx."""
 
 import re
 import shutil
@@ -27,7 +27,7 @@ SOURCES = ("pyovn", "launchers", "debian", "tools", "setup.py", "pyproject.toml"
 SWITCH = "ovn-nbctl get Logical_Switch sw0 _uuid"
 PROCESSES = "systemctl show --value --property=MainPID ovs-vswitchd ovn-controller ovn-northd ovn-ovsdb-server-nb"
 OLDER = "sed -i '/^Package: pyovn$/,/^$/s/^Version: .*/Version: 26.3.0/' /var/lib/dpkg/status"
-"""Makes apt take the installed package for an earlier release."""
+"""A command that makes apt treat the installed package as an earlier release."""
 
 
 @pytest.fixture
@@ -44,7 +44,7 @@ def checkout(machine, package):
 
 
 def type_in(machine, code):
-    """The fixture `package` has run the build, so apt only resolves its dependencies."""
+    """Run a guide's commands, but skip `make deb` and only simulate `build-dep`, because the `package` fixture has already built it."""
     return machine.sh(re.sub(r"make deb.*\n", "", "".join(code).replace("apt-get build-dep", "apt-get --simulate build-dep")))
 
 

@@ -1,4 +1,4 @@
-"""`make image`, and a central node and two hosts that run from the image, as its guide says."""
+"""`make image` builds the container image, and a central node and two hosts run from it as the guide describes."""
 
 import shutil
 import subprocess
@@ -26,7 +26,7 @@ STORAGE = """
 printf '[storage]\\ndriver="overlay"\\nrunroot="/run/storage"\\ngraphroot="/var/lib/storage"\\n' >/etc/containers/storage.conf
 mkdir /var/lib/storage; mount -t tmpfs storage /var/lib/storage
 """
-"""Without overlayfs, each container would be a copy of the whole image."""
+"""A script that lets podman use overlayfs. Otherwise each container would be a copy of the whole image."""
 IMPORT_BASE = """
 cd /var/lib/storage; rm -rf base/dev/* base/var/cache/apt; cp -r /opt/base .
 tar -C base -c . | podman import --change ENV=PATH=$PATH - base; rm -r base
@@ -48,7 +48,7 @@ def site(package, tmp_path):
 
 
 def build(machine, builder):
-    """The base is the result of debootstrap."""
+    """Build the image on a machine, using the debootstrap root as its base image."""
     machine.sh(f"{test_podman.WITHIN_A_CONTAINER}{STORAGE}{IN_CONTAINERS}")
     subprocess.run(["cp", "-a", root().rpartition(":")[2], machine.path("/var/lib/storage/base")], check=True)
     machine.sh(IMPORT_BASE)
@@ -69,7 +69,7 @@ def start_hosts(site):
 
 
 def replace_containers(site):
-    """The hosts keep their chassis."""
+    """Stop and re-create the containers, and check that the hosts keep their chassis rows."""
     chassis = site["host1"].sh(CHASSIS)
     for host, name, heading in (("host2", "ovn-host", "Start a host"), ("host1", "ovn-central", "Start the central node")):
         assert site[host].sh(f"podman stop {name} >/dev/null; podman wait {name}") == "0\n"

@@ -34,7 +34,7 @@ cni.bin_dir = "/usr/lib/cni"
 END
 systemctl start containerd
 """
-"""The kubelet insists on some of the kernel's settings, which are read-only here: files stand in for them."""
+"""Set-up for running in a container. The kubelet requires some sysctls that are read-only here, so files are mounted over them."""
 IMAGE = f"""
 {BUSYBOX}
 tar -C rootfs -cf layer.tar .; sum=$(sha256sum <layer.tar | cut -c -64)
@@ -78,7 +78,7 @@ FROM_A = "ctr --namespace k8s.io tasks exec --exec-id $RANDOM $(kubectl get pod 
 PORTS = "ovn-nbctl --bare --columns=external_ids find Logical_Switch_Port type!=router; ovs-vsctl list-ports br-int"
 
 
-def test_pods_reach_each_other_also_by_a_load_balancer_and_leave_nothing(machine):
+def test_pods_reach_each_other_directly_and_by_load_balancer_and_are_cleaned_up(machine):
     machine.join()
     follow(machine, "Create a network")
     machine.sh(WITHIN_A_CONTAINER + IMAGE + CLUSTER)

@@ -1,6 +1,7 @@
-"""The life of a three-host deployment under systemd, by the manual. Traffic is checked after each step.
+"""The life cycle of a three-host deployment under systemd, following the guides. Traffic is checked after each step.
 
-To add a step, write a function of the deployment and list it in `STEPS`. A `Workload` that it adds is checked after all later steps.
+To add a step, write a function that takes the deployment, and list it in `STEPS`. A `Workload` that it adds is checked after all later
+steps.
 """
 
 import json
@@ -42,7 +43,7 @@ for nic in eth0 eth1; do tc qdisc show dev $nic root | cut -d ' ' -f 2; tc filte
 
 @pytest.fixture(scope="module")
 def earlier_package(package, tmp_path_factory):
-    """The file that `PYOVN_EARLIER_PACKAGE` names, or one built from the history."""
+    """The package file in `PYOVN_EARLIER_PACKAGE`, or else a package built from the commit `EARLIER_RELEASE`."""
     if file := os.environ.get("PYOVN_EARLIER_PACKAGE"):
         return Path(file)
     folder = tmp_path_factory.mktemp("earlier")
@@ -66,7 +67,7 @@ def site(package, earlier_package, tmp_path):
 
 @contextmanager
 def no_loss(site):
-    """Pings from vm1 to vm2 that must all be answered. Other pings between the two would disturb the count."""
+    """Ping vm2 from vm1 during the block, and check that no ping is lost. Other pings between the two would disturb the count."""
     site["host1"].write("/root/paced_pings.py", (ROOT / "tests/integration/paced_pings.py").read_text())
     site["host1"].sh("rm -f pings; ip netns exec vm1 python3 paced_pings.py 0.01 10.0.0.2 >pings 2>&1 & echo $! >pings.pid")
     site["host1"].until("test -s pings")
@@ -84,7 +85,7 @@ def install_the_earlier_release(site):
 
 
 def invite(site):
-    """The token for host3 is used after an upgrade and a power cut."""
+    """Invite host2, and create a token for host3, which is used only after an upgrade and a power cut."""
     site.follow(TLS, "Invite a host")
     site.add_vm(2)
     site.token = site["host1"].sh("ovn-ctl invite --db-sb-addr=192.0.2.1 --valid-for=86400 host3").strip()
@@ -96,12 +97,12 @@ def upgrade(site):
         site.follow(UPGRADE, "Debian package", on=name)
         assert __version__ in site[name].sh("ovn-appctl -t ovn-controller version")
     site.follow(UPGRADE, "Check the result", on="host1")
-    # The invitation server has been restarted, too.
+    # The upgrade must also have replaced the old invitation server, whose command line was `ovn-ctl invite`.
     assert site["host1"].run("pgrep -f 'ovn-ctl [i]nvite'").stdout == ""
 
 
 def run_containers(site):
-    """A router connects them to the VMs."""
+    """Start a container on each host, on a network that a router connects to the VMs."""
     test_podman.set_up(site["host1"])
     site["host1"].sh("ovn-nbctl lrp-add r0 r0-sw0 02:00:00:00:00:fe 10.0.0.254/24 -- lsp-add-router-port sw0 sw0-r0 r0-sw0")
     site.follow(TLS, "TLS for the northbound database")
@@ -141,12 +142,12 @@ def renew_certificates(site):
     after = {serial for machine in site.machines.values() for serial in machine.sh(SERIALS).split()}
     assert len(before) == len(after) == 5 and not before & after
     assert site["host1"].sh("ovn-ctl list-certificates").count("valid until") == 5
-    # The CNI plugin uses the new certificate.
+    # Re-create a container, to check that the CNI plugin works with the new certificate.
     site.add_container(2)
 
 
 def revoke_a_host(site):
-    """It stays out, also when both ends restart."""
+    """Remove host2, and check that it cannot come back, even when it and the southbound server restart."""
     site.follow(REPLACE, "Remove the host")
     site.forget("host2")
     site["host1"].sh("ovn-ctl restart_sb_ovsdb")
@@ -170,7 +171,7 @@ def restore(site):
 
 
 def uninstall(site):
-    """Each host has a NIC in a bridge, with a queue. The switch of host2 is stopped, and host3 has the Python datapath."""
+    """Uninstall from each host while it has a NIC with QoS in a bridge. host2's switch is stopped, and host3 uses the Python datapath."""
     for name in ("host1", "host2"):
         site[name].sh("podman rm --force --time=0 --all")
     site["host3"].sh("ovs-vsctl set Open_vSwitch . other_config:datapath-provider=python")
@@ -192,7 +193,7 @@ STEPS = (
 )  # fmt: skip
 
 
-def test_the_life_of_a_deployment(site):
+def test_deployment_life_cycle(site):
     for step in STEPS:
         print(step.__name__, flush=True)
         step(site)

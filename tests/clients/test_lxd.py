@@ -8,7 +8,7 @@ LAYER = Layer("lxd", f"{APT} lxd dnsmasq-base nftables")
 WITHIN_A_CONTAINER = """
 mkdir -p /dev/.lxc/proc /dev/.lxc/sys; mount -t proc proc /dev/.lxc/proc; mount -t sysfs sysfs /dev/.lxc/sys
 """
-"""The kernel lets an unprivileged container mount these only where they are mounted with nothing on top."""
+"""An unprivileged container may mount proc and sysfs only if they are already mounted somewhere with nothing mounted on top."""
 IMAGE = f"""
 {BUSYBOX}
 printf '::sysinit:ip link set eth0 up\\n::respawn:udhcpc -f -s /etc/lease\\n::respawn:httpd -f -h /www\\n' >rootfs/etc/inittab
@@ -29,7 +29,7 @@ lxc config device set c1 eth0 security.acls=web
 """
 
 
-def test_containers_get_addresses_names_a_way_out_a_forward_and_an_acl(machine):
+def test_containers_get_dhcp_dns_an_uplink_a_network_forward_and_an_acl(machine):
     machine.join()
     machine.sh(WITHIN_A_CONTAINER + IMAGE)
     machine.follow("LXD")

@@ -42,7 +42,7 @@ net.stop()
 """
 
 
-def test_hosts_of_a_tree_and_a_torus_reach_each_other_and_faucet_switches_routes_and_separates(machine):
+def test_mininet_topologies_and_faucet_vlans_and_routing_work(machine):
     machine.install()
     printed = machine.sh(f"exec 2>&1; {blocks('Mininet and Faucet')[0]}")
     assert "0% dropped (12/12 received)" in printed and "0% dropped (72/72 received)" in printed, printed

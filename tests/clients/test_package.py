@@ -1,4 +1,4 @@
-"""The Debian package's life under systemd: on a fresh machine, and in the place of Debian's packages."""
+"""The Debian package's life cycle under systemd: on a fresh machine, and as a replacement for Debian's packages."""
 
 import re
 from pathlib import Path
@@ -65,7 +65,7 @@ echo ${COMPREPLY[@]}
 
 
 def processes(machine):
-    """The main processes of the units, which must all run."""
+    """The process ids of the daemons' units, which must all be running."""
     pids = machine.sh(f"systemctl show --value --property=MainPID {DAEMONS}").split()
     assert "0" not in pids
     return set(pids)
@@ -213,7 +213,7 @@ ExecStart=/usr/local/bin/{start}
 [Install]
 WantedBy=multi-user.target
 """
-"""As in 26.3.0, whose units ran all daemons of a group."""
+"""A unit as release 26.3.0 wrote it, which ran all daemons of a group."""
 
 
 def test_package_restarts_the_daemons_of_a_pip_installation(machine):

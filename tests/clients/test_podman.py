@@ -10,7 +10,7 @@ WITHIN_A_CONTAINER = """
 printf '[storage]\\ndriver="vfs"\\nrunroot="/run/storage"\\ngraphroot="/var/lib/storage"\\n' >/etc/containers/storage.conf
 printf '[containers]\\ndefault_ulimits=[]\\npids_limit=0\\n[engine]\\ncgroup_manager="cgroupfs"\\n' >/etc/containers/containers.conf
 """
-"""The machine has no controllers of cgroups, and overlayfs cannot write to an overlay."""
+"""podman's configuration for the test machine, which has no cgroup controllers, and whose overlay root cannot hold another overlay."""
 PORTS = "ovn-nbctl --bare --columns=external_ids find Logical_Switch_Port type!=router; ovn-nbctl list DNS; ovs-vsctl list-ports br-int"
 NAME_SERVER = r"""
 import socket
@@ -22,7 +22,7 @@ while True:
     record = bytes.fromhex("c00c 0001 0001 00000000 0004 c6336402") * is_known
     server.sendto(query[:2] + bytes((0x81, 0x80, 0, 1, 0, is_known, 0, 0, 0, 0)) + query[12:] + record, client)
 """
-"""It knows only that far.example has the address 198.51.100.2."""
+"""A DNS server that resolves only far.example, to 198.51.100.2."""
 OUTSIDE = """
 ip netns add outside; ip link add up0 up type veth peer name eth0 netns outside; ip address add 198.51.100.1/24 dev up0
 ip -n outside address add 198.51.100.2/24 dev eth0; ip -n outside link set eth0 up
@@ -30,17 +30,17 @@ echo nameserver 198.51.100.2 >/etc/resolv.conf
 systemd-run ip netns exec outside busybox httpd -f -h /root/rootfs/www
 systemd-run ip netns exec outside python3 /root/name_server.py
 """
-"""A neighbor with a web server and a name server. It has no route to the containers."""
+"""A script that creates a neighbor with a web server and a name server, and without a route to the containers."""
 RUN, GET = "podman run --rm --network net0 busybox", "timeout 10 busybox wget -q -O -"
 
 
 def follow(machine, heading):
-    """Type the commands of a section of the guide; returns their output."""
+    """Run the commands in a section of the containers guide; returns their output."""
     return "".join(machine.sh(block) for block in pages.blocks("docs/guides/containers.md", heading))
 
 
 def set_up(machine):
-    """Give a host that is the central node the network `net0`, and podman the image `busybox`."""
+    """On a host that is also the central node, create the network `net0` and podman's image `busybox`."""
     follow(machine, "Create a network")
     set_up_podman(machine)
 

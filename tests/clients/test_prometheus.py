@@ -37,7 +37,8 @@ CASES = {
     "OvnConntrackZoneNearlyFull": tuple({f"{ZONE}_connections": f"{n}x20", f"{ZONE}_limit": "100x20"} for n in (91, 89)),
     "OvnCertificateExpiring": tuple({"ovn_certificate_expiry_timestamp_seconds": f"{end}x20"} for end in (MONTH_S, MONTH_S + 3600)),
 }  # fmt: skip
-"""For each alert, series with a sample every minute: after 20 minutes, the first ones fire it alone, and the second ones fire nothing."""
+"""For each alert, two sets of series with one sample a minute. After 20 minutes, the first set fires only that alert, and the second none.
+"""
 
 SCRAPE = """
 mount -t tmpfs none /run; ip link set lo up; ip address add 192.0.2.1/32 dev lo; ip address add 192.0.2.11/32 dev lo

@@ -1,4 +1,4 @@
-"""Every tool against live servers that have the schema, rows and logical flows of a release of OVN."""
+"""Every diagnostic tool works against servers that have the schema, rows and logical flows of an upstream release."""
 
 import json
 import os
@@ -21,7 +21,7 @@ SERVER = OVSDB_SERVER if Path(OVSDB_SERVER).exists() else BIN / "ovsdb-server"
 
 @pytest.fixture(scope="module", params=["22.03", "23.03", "24.03", "25.03", "26.03"])
 def sh(request, tmp_path_factory):
-    """Runs lines of shell beside the servers. None of them may write to a database."""
+    """A function that runs shell commands against the servers of one release. Afterwards, checks that no database has changed."""
     folder = tmp_path_factory.mktemp("release")
     files = unpacked(FOLDER / f"{request.param}.tar.xz", folder)
     env = {"PATH": f"{BIN}:{os.environ['PATH']}", "OVN_RUNDIR": str(folder), "OVS_RUNDIR": str(folder)}

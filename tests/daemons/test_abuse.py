@@ -1,4 +1,4 @@
-"""Clients that flood a server, as a process, harm themselves: the others are served, and its memory is bounded."""
+"""Clients that flood an ovsdb-server process harm only themselves: other clients are served, and the server's memory stays bounded."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ INSERT = {"op": "insert", "table": "Logical_Switch", "row": {"name": "x", "exter
 
 
 class Flooded:
-    """A server and a client of it that behaves."""
+    """A server process, and a well-behaved client of it."""
 
     def __init__(self, place: Place) -> None:
         self.place = place
@@ -39,19 +39,19 @@ class Flooded:
         self.client: BlockingClient = connect(f"unix:{place.folder}/db.sock")
 
     def answers(self) -> bool:
-        """Whether the client that behaves is served."""
+        """Whether the server commits a transaction of the well-behaved client."""
         result: Any = self.client.call("transact", ["OVN_Northbound", INSERT])
         return "uuid" in result[0]
 
     def stranger(self) -> socket.socket:
-        """Another connection."""
+        """Open a raw socket to the server, for a misbehaving client."""
         made = socket.socket(socket.AF_UNIX)
         made.connect(str(self.place.folder / "db.sock"))
         made.settimeout(PATIENCE_S)
         return made
 
     def memory(self) -> int:
-        """The most bytes that the server has held so far."""
+        """The server's peak resident memory in bytes."""
         found = re.search(r"VmHWM:\s+(\d+) kB", Path(f"/proc/{self.pid}/status").read_text())
         return int(found[1]) * 1024 if found else 0
 
@@ -93,7 +93,7 @@ def test_client_that_does_not_read_gets_no_more_replies(server: Flooded) -> None
             stranger.sendall(json.dumps(request).encode())
         assert server.answers()
     assert all(server.answers() for _ in range(20))
-    assert server.memory() - before < 20 * READERS * MEGABYTE, "one answer of some megabytes each, not forty"
+    assert server.memory() - before < 20 * READERS * MEGABYTE, "the server must buffer one reply for each client, not all forty"
     for stranger in strangers:
         stranger.close()
 
@@ -110,14 +110,14 @@ def test_idle_connections_cost_the_others_nothing(server: Flooded) -> None:
         stack.callback(resource.setrlimit, resource.RLIMIT_NOFILE, soft)
         alone = cost(server)
         strangers = [stack.enter_context(server.stranger()) for _ in range(IDLE)]
-        # Accepting them has its cost, which is paid when the last one is answered.
+        # Wait for a reply on the last connection, so that the cost of accepting them all is not measured.
         strangers[-1].sendall(b'{"id":1,"method":"echo","params":[]}')
         assert strangers[-1].recv(100)
         assert cost(server) < 2 * alone + 0.1
 
 
 def cost(server: Flooded) -> float:
-    """Seconds of the server's processor for so many transactions."""
+    """The server's CPU seconds for `CALLS` transactions."""
     before = server.cpu_s()
     assert all(server.answers() for _ in range(CALLS))
     return server.cpu_s() - before

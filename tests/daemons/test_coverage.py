@@ -1,4 +1,4 @@
-"""Counters are counted, and remembered over five seconds, a minute and an hour."""
+"""Coverage counters: their totals, and their rates over five seconds, a minute and an hour."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ RATES: list[tuple[list[Rise], float, tuple[str, str, str, int]]] = [
     ([(1.0, 10)], 4.0, ("0.0", "0.000", "0.0000", 10)),
     ([(1.0, 10)], 5.0, ("2.0", "0.167", "0.0000", 10)),
     ([(1.0, 10), (5.0, 5)], 10.0, ("1.0", "0.250", "0.0000", 15)),
-    # Of a long sleep nobody knows when in it something happened.
+    # After a long sleep, the increase is spread evenly over the time slept.
     ([(1.0, 60)], 60.0, ("1.0", "1.000", "0.0167", 60)),
     ([(1.0, 600)], 3600.0 * 3, ("0.1", "0.056", "0.0556", 600)),
 ]

@@ -1,4 +1,4 @@
-"""A database server in this process: endpoints that come, fail and come back; files that are compacted."""
+"""An in-process database server: remotes that are added, fail and recover, compaction, and conversion."""
 
 from __future__ import annotations
 
@@ -101,13 +101,13 @@ NAMES = '["OVN_Northbound", {"op": "select", "table": "Logical_Switch", "where":
 
 
 def insertion(name: str, size: int) -> str:
-    """A transaction that makes a switch of some size, durably."""
+    """A durable transaction that inserts a logical switch with `size` bytes of external ids."""
     insert = {"op": "insert", "table": "Logical_Switch", "row": {"name": name, "external_ids": ["map", [["x", "y" * size]]]}}
     return json.dumps(["OVN_Northbound", insert, {"op": "commit", "durable": True}])
 
 
 def ask(place: Place, transaction: str) -> str:
-    """What the server there answers."""
+    """Run a transaction on the server in `place`; returns the result as text."""
     return place.run("ovsdb-client", "transact", "unix:sock", transaction).stdout
 
 

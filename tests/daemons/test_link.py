@@ -1,4 +1,4 @@
-"""Machines on real streams: a replica that follows our server, and the reference's; sessions that are slow."""
+"""State machines on real streams: replicas of pyovn's and upstream's servers, and slow sessions."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def loop() -> Iterator[Loop]:
 
 @pytest.fixture
 def place(tmp_path: Path) -> Place:
-    """A folder with an empty northbound database."""
+    """A run directory with an empty northbound database file."""
     made = Place(tmp_path)
     (tmp_path / "nb.ovsschema").write_text(json.dumps(schema_of(nb).to_json()))
     made.run("ovsdb-tool", "create", "nb.db", "nb.ovsschema")
@@ -49,12 +49,12 @@ def place(tmp_path: Path) -> Place:
 
 @pytest.fixture(params=["ours", "the reference's"])
 def remote(request: pytest.FixtureRequest, place: Place) -> Iterator[str]:
-    """A server of it, as a process."""
+    """Start pyovn's or upstream's ovsdb-server on that database; yields its remote."""
     words = [f"--remote=punix:{place.folder}/db.sock", "--pidfile", "--detach", "--no-chdir", "-vconsole:off"]
     if request.param == "ours":
         assert place.run("ovsdb-server", *words, "nb.db").returncode == 0
     else:
-        # Its output is not read: a daemon keeps the pipe open.
+        # Do not capture upstream's output, because its daemon would keep the pipe open.
         server = [program("ovsdb-server"), *words, f"--unixctl={place.folder}/ctl", f"--pidfile={place.folder}/ovsdb-server.pid", "nb.db"]
         subprocess.run(server, cwd=place.folder, env=place.env, check=True, timeout=120)
     yield f"unix:{place.folder}/db.sock"
@@ -62,7 +62,7 @@ def remote(request: pytest.FixtureRequest, place: Place) -> Iterator[str]:
 
 
 class Users:
-    """Replicas in one loop."""
+    """Several replicas of one server, run by one loop."""
 
     def __init__(self, loop: Loop, remote: str) -> None:
         self.loop = loop
@@ -70,14 +70,14 @@ class Users:
         self.remote = remote
 
     def add(self, **how: Any) -> Replica:
-        """One more, synced."""
+        """Add a replica, and wait until it is synchronized."""
         replica = Replica(nb, [self.remote], probe_interval_s=PATIENCE_S, **how)
         self.loop.add(Link(self.network, replica))
         assert self.loop.run(until=lambda: replica.synced, timeout_s=120)
         return replica
 
     def until(self, holds: Any) -> None:
-        """Run until it holds."""
+        """Run the loop until `holds()` is true."""
         assert self.loop.run(until=holds, timeout_s=120)
 
 

@@ -1,4 +1,4 @@
-"""A daemon's life, shown on ovsdb-server: options, detaching, pid file, log, control socket, end."""
+"""A daemon's life cycle, using ovsdb-server: options, detaching, pid file, log, control socket and exit."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def test_exit_leaves_only_the_log(place: Place, how: str) -> None:
 
 
 def wait_for_end(pidfd: int) -> None:
-    """A pidfd can be read when its process is over."""
+    """Wait until the process of a pidfd has ended, and close the pidfd."""
     assert select.select([pidfd], [], [], PATIENCE_S)[0]
     os.close(pidfd)
 

@@ -1,4 +1,4 @@
-"""What a process heard is played to it again: entries one by one, and a database server as a whole."""
+"""Recording and replaying a process's input: single entries, and a whole database server."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ NB = "OVN_Northbound"
 
 
 class Told:
-    """A stream that keeps what it is told."""
+    """A fake stream that records the events replayed to it."""
 
     def __init__(self) -> None:
         self.told: list[Any] = []
@@ -40,7 +40,7 @@ class Told:
 
 
 def recorded(folder: Path) -> Recorder:
-    """A tape of one listener, a stream that it got, and one that could not be opened."""
+    """Write a recording with one listener, a failed connection attempt, and an accepted stream."""
     tape = Recorder(str(folder))
     with tape.asking("listen", OSError):
         pass
@@ -99,7 +99,7 @@ def test_truncated_recording_raises_only_tape_errors(tmp_path: Path) -> None:
 
 
 def play(tape: Player) -> None:
-    """Be the program that was recorded."""
+    """Make the same calls as the recorded program, and replay the recording to its end."""
     tape.asked("listen", OSError)
     tape.listening(lambda name: tape.add(Told()))
     with pytest.raises(OSError, match="no"):
@@ -109,7 +109,7 @@ def play(tape: Player) -> None:
 
 
 def rows(file: Path) -> list[dict[str, Any]]:
-    """The records of a database but for their dates."""
+    """The records of a database file without their time stamps."""
     return [{name: said for name, said in record.items() if name != "_date"} for record in decode(file.read_bytes(), "f").records]
 
 
@@ -118,7 +118,7 @@ def insert(name: str) -> dict[str, Any]:
 
 
 def work(place: Place) -> None:
-    """What clients do to a server: transactions, monitors, locks, a wait that fails, nonsense, a hang-up, commands."""
+    """Exercise a server: transactions, monitors, a lock, a failing wait, an invalid request, a disconnect and management commands."""
     one, two, rude = (connect(f"unix:{place.folder}/db.sock") for _ in range(3))
     two.call("monitor_cond", [NB, None, {"Logical_Switch": [{}]}])
     one.call("transact", [NB, insert("a"), insert("b")])

@@ -1,4 +1,4 @@
-"""A daemon says that it is active only while it holds the lock."""
+"""A daemon reports that it is active only while it holds the lock."""
 
 from types import SimpleNamespace
 
@@ -9,7 +9,7 @@ from pyovn.schemas import sb
 
 
 class Daemon:
-    """One whose southbound database is connected."""
+    """A fake daemon whose northbound database is disconnected at first."""
 
     def __init__(self):
         self.paused, self.nb, self.sb = False, SimpleNamespace(connected=False), Replica(sb, [], lock="lock")

@@ -1,4 +1,4 @@
-"""Durations of what is done again and again."""
+"""Stopwatch statistics, and the commands `stopwatch/show` and `stopwatch/reset`."""
 
 from __future__ import annotations
 

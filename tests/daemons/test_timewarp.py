@@ -1,4 +1,4 @@
-"""A stopped clock moves by exactly what it is told."""
+"""`time/warp` advances a stopped clock by exactly the requested time."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from pyovn.runtime.io.loop import Loop
 
 
 def test_time_warp_across_a_power_of_two_has_no_rounding_error() -> None:
-    """There the clock's floats lose a bit: for a quarter of these uptimes, 200 s were 199.99… s."""
+    """At a power of two the clock's floats lose a bit of precision, which could turn 200 s into 199.99… s."""
     loop = Loop()
     for step in range(40):
         loop.clock = lambda uptime=8100 + step / 7: uptime

@@ -1,4 +1,4 @@
-"""The control socket: commands, refusals in the reference's words, clients that misbehave."""
+"""The control socket: running commands, upstream's error messages, and misbehaving clients."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def _fail(words: list[str]) -> str:
 
 @pytest.fixture
 def call(tmp_path: Path) -> Iterator[Callable[..., object]]:
-    """A function that has a command done over a real socket."""
+    """A function that runs a management command over a real socket."""
     loop = Loop()
     service, listener = serve_commands(Network(loop, str(tmp_path)), commands(), str(tmp_path / "ctl"))
     loop.add(service)

@@ -1,4 +1,4 @@
-"""A running daemon's log, managed from outside."""
+"""The `vlog/…` management commands of a running daemon."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The command lines' client against a peer that answers in pieces, unasked, or not at all."""
+"""The blocking JSON-RPC client, against a peer that sends partial replies, notifications, or nothing."""
 
 from __future__ import annotations
 

@@ -63,7 +63,7 @@ PIECES = (b"[" * 2000, b"9" * 5000, b"\xff", b"\0", b'"', b"\\", b"\\u", b",", b
 
 
 def damaged(data, dice):
-    """The bytes with up to three parts replaced, removed or added."""
+    """The bytes with up to three random parts replaced, removed or added."""
     for _ in range(dice.randrange(4)):
         at = dice.randrange(len(data) + 1)
         data = data[:at] + dice.choice((b"", dice.randbytes(dice.randrange(4)), dice.choice(PIECES))) + data[at + dice.randrange(4) :]
@@ -71,7 +71,7 @@ def damaged(data, dice):
 
 
 def variant(message, dice):
-    """A message with other values, or with damaged bytes."""
+    """An encoded message with randomly changed values, or with damaged bytes."""
     values, at = list(message), dice.randrange(len(message))
     values[at : at + dice.choice((0, 1, 1, 1))] = dice.choices(VALUES, k=dice.choice((0, 1, 1, 1)))
     return json.dumps(values).encode() if dice.randrange(2) else damaged(encode(message), dice)
@@ -87,7 +87,7 @@ def test_a_token_is_usable_or_refused():
     assert CASES / 10 < len(accepted) < CASES
     for token in set(accepted):
         assert HOST_NAME.match(token.host) and ip_address(token.address) and 0 < token.port < 65536
-        # The socket module encodes an address like this, and fails with other errors than OSError.
+        # The socket module encodes addresses with IDNA, and would raise other exceptions than OSError for a bad one.
         assert b"\0" not in token.address.encode("idna")
         assert parse_token(format_token(token)) == token
 
@@ -123,7 +123,7 @@ class Endless:
         return b"x" * min(limit, self.size)
 
 
-def test_an_endless_line_is_given_up(monkeypatch):
+def test_endless_line_stops_at_the_size_or_time_limit(monkeypatch):
     assert len(receive(Endless(16384))) == MAX_MESSAGE + 1
     slow = Endless(1)
     monkeypatch.setattr(invitation.time, "monotonic", lambda: slow.now)

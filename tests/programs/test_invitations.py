@@ -1,4 +1,6 @@
-"""`ovn-ctl invite` with a real southbound server on loopback: a token works once, for its name, until it expires, and only there."""
+"""`ovn-ctl invite` with a real southbound server on loopback: a token works once, only for its name and central node, and until
+it expires.
+"""
 
 import json
 import shutil
@@ -134,7 +136,7 @@ def test_each_listener_without_tls_is_reported_with_the_way_to_close_it(central)
 
 
 def test_an_invitation_of_an_earlier_release_is_served_whenever_the_database_starts(tmp_path):
-    """The sample has the files that `invite host1` of 26.3.3 wrote, with a later expiry, and its token. Its keys protect nothing."""
+    """The sample has the files that `invite host1` of 26.3.3 wrote, with a later expiry, and its token. Its keys are only for this test."""
     sample = json.loads(EARLIER.read_text())
     with running_central(tmp_path / "central", is_started=False) as central:
         for name, text in sample["files"].items():

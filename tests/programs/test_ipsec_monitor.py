@@ -1,4 +1,6 @@
-"""ovs-monitor-ipsec without strongSwan: what it writes, and what it refuses. tests/kernels/uplinks.sh has the packets."""
+"""ovs-monitor-ipsec without strongSwan: the configuration that it writes, and the settings that it rejects. tests/kernels/uplinks.sh tests
+packets.
+"""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The manual: nothing that is declared lacks its sentence, and what users wrote or read stays text."""
+"""The generated manual: every entry has a description, references resolve, and markup characters are escaped."""
 
 from __future__ import annotations
 

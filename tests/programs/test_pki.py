@@ -1,4 +1,4 @@
-"""Certificates from ovs-pki: signed by the right authority, with keys for their owner alone."""
+"""ovs-pki: certificates are signed by the right CA, and private keys are readable only by their owner."""
 
 import io
 import shutil
@@ -20,7 +20,7 @@ def test_certificates_come_from_their_authority(tmp_path, monkeypatch, capsys):
     assert run(["-d", "pki", "verify", "host1", "controller"]) == 1
     keys = [*tmp_path.rglob("*-privkey.pem"), *tmp_path.rglob("cakey.pem")]
     assert [key.stat().st_mode & 0o777 for key in keys] == [0o600] * 3
-    # Nothing is overwritten.
+    # Existing keys and CAs are not overwritten.
     before = (tmp_path / "host1-privkey.pem").read_bytes()
     assert run(["-d", "pki", "req+sign", "host1"]) == 1
     assert run(["-d", "pki", "init"]) == 1

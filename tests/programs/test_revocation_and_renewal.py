@@ -29,7 +29,7 @@ def valid_for(days):
 
 @pytest.fixture(scope="module")
 def central(tmp_path_factory):
-    """Its CAs expire in 20 days, and its own certificate in 40."""
+    """A central node whose CAs expire in 20 days, and whose own certificate expires in 40."""
     with running_central(tmp_path_factory.mktemp("central")) as made:
         with valid_for(20):
             pki.make_authorities(made.folder / "ovn/pki", pki.BITS, force=False)
@@ -39,7 +39,7 @@ def central(tmp_path_factory):
 
 
 def signed_without_record(central, folder, name, kind="switch"):
-    """A certificate as releases before 26.3.6 issued it."""
+    """Issue a certificate without recording it in the CA, as releases before 26.3.6 did."""
     authorities = central.folder / "ovn/pki"
     pki.request(f"{folder}/{name}", pki.BITS, force=True, is_unique=True)
     pki.sign(f"{folder}/{name}", authorities, kind, force=True)

@@ -19,7 +19,7 @@ FORKING = ("invite", "renew-central")
 
 
 class Central(Place):
-    """`ports` are those of the southbound database and of the invitation server."""
+    """A central node's run directory. `ports` has the ports of the southbound database and of the invitation server."""
 
     ports = (0, 0)
 
@@ -48,7 +48,7 @@ class Central(Place):
         return done.stdout
 
     def refusal(self, *words):
-        """The one line of a command that must fail."""
+        """Run an ovn-ctl command that must fail with one line on stderr; returns that line."""
         done = self.ctl(*words)
         assert (done.returncode, done.stdout, done.stderr.count("\n")) == (1, "", 1), (words, done.stderr)
         return done.stderr
@@ -85,7 +85,7 @@ class Central(Place):
         return {path: path.read_bytes() for path in (self.folder / "ovn").rglob("*") if path.is_file()}
 
     def forget_hosts(self):
-        """Make every name free again."""
+        """Delete all invitations, issued certificates, revocations and chassis, so that the next test can reuse host names."""
         for pattern in ("invitations/*.json", "invitations/renewal", "switchca/newcerts/*", "switchca/*.revoked"):
             for file in (self.folder / "ovn/pki").glob(pattern):
                 file.unlink(missing_ok=True)
@@ -105,7 +105,8 @@ def is_served(stream):
 def running_central(folder, *, is_started=True):
     folder.mkdir(exist_ok=True)
     made = Central(folder)
-    # A socket that is bound but does not listen keeps its port from others, and yet lets a server with SO_REUSEADDR have it.
+    # Reserve two ports: a bound socket that does not listen keeps other tests off its port, but a server with SO_REUSEADDR can still use
+    # it.
     with socket.socket() as first, socket.socket() as second:
         for holder in (first, second):
             holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -1,4 +1,4 @@
-"""Our programs as processes in a folder of their own, started detached and ended by their control sockets."""
+"""Runs pyovn's programs as processes in their own directory. Daemons are started detached, and stopped through their control sockets."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ MAINS = {
 
 @dataclass
 class Place:
-    """A folder that programs run in: their run, log and database folder."""
+    """A directory that serves as the run, log and database directory of the programs under test."""
 
     folder: Path
     started: list[str] = field(default_factory=list)
@@ -65,29 +65,29 @@ class Place:
         return {**os.environ, **here, "PYTHONPATH": str(Path(__file__).parents[2])}
 
     def run(self, name: str, *words: str, text: str | None = None) -> subprocess.CompletedProcess[str]:
-        """Run one of our programs to its end."""
+        """Run one of pyovn's programs, with `text` as its input, and wait for it."""
         return self.program([*command(name), *words], text)
 
     def program(self, words: list[str], text: str | None = None) -> subprocess.CompletedProcess[str]:
-        """Run any program to its end."""
+        """Run any command line in this directory, and wait for it."""
         return subprocess.run(
             words, env=self.env, cwd=self.folder, input=text, capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False
         )
 
     def start(self, name: str, *words: str) -> subprocess.CompletedProcess[str]:
-        """Start a daemon of ours; it serves when this returns with status 0."""
+        """Start one of pyovn's daemons. It is ready when this returns with status 0."""
         done = self.run(name, *words, "--detach", "--no-chdir", "--pidfile", "--log-file", "-vconsole:off")
         if done.returncode == 0:
             self.started.append(name)
         return done
 
     def appctl(self, *words: str, target: str = "ovsdb-server") -> str:
-        """Have a daemon do a command; what it printed, on either stream."""
+        """Send a management command to a daemon; returns stdout and stderr together."""
         done = self.run("ovs-appctl", "-t", target, *words)
         return done.stdout + done.stderr
 
     def stop(self, target: str = "ovsdb-server") -> None:
-        """Have a daemon exit, and wait until it has: it answers the command while it still has its locks and files."""
+        """Stop a daemon, and wait for its process to end, because it replies to `exit` while it still holds its locks and files."""
         with closing(connect(f"unix:{socket_of('ovs-appctl', target, self.env)}")) as client:
             with socket.fromfd(client.fileno(), socket.AF_UNIX, socket.SOCK_STREAM) as control:
                 pid, _, _ = struct.unpack("3i", control.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
@@ -103,7 +103,7 @@ class Place:
 
 
 def command(name: str) -> list[str]:
-    """How to run one of our programs without its being installed. Like the launchers, it saves the time that `site` takes."""
+    """The argv prefix that runs one of pyovn's programs from the source tree. Like the launchers, it skips `site` to start faster."""
     module, _, main = MAINS[name].partition(":")
     code = f"import sys; sys.path += {FOLDERS}; from {module} import {main}; sys.argv[0] = {name!r}; sys.exit({main}())"
     return [sys.executable, "-S", "-c", code]

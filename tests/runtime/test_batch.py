@@ -1,4 +1,4 @@
-"""Messages come whole and in order, whatever their number, with what the kernel tells beside them."""
+"""`recvmmsg` and `sendmmsg` batches: messages arrive complete and in order, with their control messages."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ IP_RECVTTL, SO_MEMINFO = 12, 55
 
 
 def queued(receiver):
-    """The memory that waiting datagrams take."""
+    """The bytes of memory that a socket's waiting datagrams use."""
     return receiver.getsockopt(socket.SOL_SOCKET, SO_MEMINFO)
 
 
@@ -41,7 +41,7 @@ def test_messages_beyond_the_batch_arrive_in_the_next_call():
         batch = Batch()
         first, second = ([(data, beside) for _, data, beside in batch.receive(receiver.fileno(), 0)] for _ in range(2))
         assert [data for data, _ in (*first, *second)] == [bytes((number,)) for number in range(NUMBER + 1)]
-        assert len(second) == 1 and all(beside for _, beside in first), "the time to live stands beside each"
+        assert len(second) == 1 and all(beside for _, beside in first), "each message must have its TTL control message"
 
 
 def test_messages_are_sent_until_one_is_refused():

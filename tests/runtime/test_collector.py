@@ -1,4 +1,4 @@
-"""The collector's turns."""
+"""The tasks that schedule garbage collection and freeze surviving objects."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pyovn.runtime.process.collector import MAX_SCANNED, MAX_TURNS, YOUNG, Colle
 
 
 class Ring:
-    """Refers to itself."""
+    """An object in a reference cycle, which only the cyclic collector can free."""
 
     def __init__(self) -> None:
         self.ring = self

@@ -1,4 +1,4 @@
-"""Work in a fork: its result, its failures, and what it leaves alone. Each case has a process of its own, without pytest's threads."""
+"""`Forked`: its result, its failures, and its isolation from the daemon. Each case runs in its own process, without pytest's threads."""
 
 import subprocess
 import sys
@@ -39,7 +39,7 @@ CASES = {
     "an exception ends only the fork": """
         assert ended(Forked(loop, "fork", lambda: 1 / 0).later) == ("", "its process has ended with status 1")
     """,
-    "so does a signal": """
+    "a signal ends only the fork": """
         later = Forked(loop, "fork", lambda: os.kill(os.getpid(), signal.SIGTERM) or signal.pause()).later
         assert ended(later) == ("", "its process has ended with status -15")
     """,
@@ -63,7 +63,7 @@ CASES = {
 
 @pytest.mark.parametrize("case", CASES)
 def test_work_in_a_fork_is_isolated(case):
-    # The output ends only when the fork, too, is gone.
+    # `run` returns only when the fork has exited too, because the fork shares the output pipes.
     done = subprocess.run(
         [sys.executable, "-c", START + textwrap.dedent(CASES[case])], capture_output=True, timeout=PATIENCE_S, check=False
     )

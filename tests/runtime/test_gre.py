@@ -1,4 +1,4 @@
-"""GRE packets over loopback, where this process may have them."""
+"""Sending and receiving GRE packets over loopback. Needs root."""
 
 from __future__ import annotations
 

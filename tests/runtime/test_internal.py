@@ -1,4 +1,4 @@
-"""Internal ports as pairs of devices: needs the right to make them."""
+"""Internal ports as veth pairs. Needs permission to create network devices."""
 
 import os
 import subprocess
@@ -32,7 +32,7 @@ def test_veth_pair_persists_until_it_is_removed(ports):
     eventually(lambda: ports.state(NAME).running)
     assert ports.state(NAME) == read_link(NAME)
     ports.make(NAME)
-    assert ports.state(NAME) == read_link(NAME), "one that is there is left as it is"
+    assert ports.state(NAME) == read_link(NAME), "an existing pair must not be changed"
     assert NAME in ports.names()
     ports.remove(NAME)
     assert ports.state(NAME) is read_link(NAME) is read_link(near_end(NAME)) is None

@@ -1,4 +1,4 @@
-"""The loop: turns, due times, descriptors, calls from other threads."""
+"""The event loop: task turns, timers, descriptors, and calls from other threads."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def loop() -> Iterator[Loop]:
 
 
 class Alarm:
-    """A machine that rings some times, a little apart."""
+    """A state machine that emits an effect `times` times, one millisecond apart."""
 
     def __init__(self, start: float, times: int) -> None:
         self.next = start
@@ -28,21 +28,18 @@ class Alarm:
         self.effects: list[int] = []
 
     def receive(self, port: object, data: object, now: float) -> None:
-        """Nothing comes."""
+        """Ignore input."""
 
     def tick(self, now: float) -> None:
-        """Ring."""
         if self.left and now >= self.next:
             self.left -= 1
             self.next = now + 0.001
             self.effects.append(self.left)
 
     def due(self) -> float:
-        """The next ring."""
         return self.next if self.left else NEVER
 
     def take(self) -> list[int]:
-        """The rings."""
         effects, self.effects = self.effects, []
         return effects
 
@@ -57,7 +54,7 @@ def test_a_machine_is_ticked_when_due_and_its_effects_carried_out(loop: Loop) ->
 def test_a_signal_between_readiness_and_the_first_round_is_not_lost(loop: Loop) -> None:
     loop.stop()
     assert loop.run(timeout_s=120)
-    assert not loop.run(timeout_s=0)  # the next one goes on
+    assert not loop.run(timeout_s=0)  # The stop request applies only to one run.
 
 
 def test_a_task_that_was_removed_gets_no_turn(loop: Loop) -> None:
@@ -72,14 +69,14 @@ def test_a_task_that_was_removed_gets_no_turn(loop: Loop) -> None:
 
 def test_descriptor_is_polled_until_it_is_removed(loop: Loop) -> None:
     reading, writing = os.pipe()
-    heard: list[bytes] = []
-    loop.watch_read(reading, lambda: heard.append(os.read(reading, 10)))
+    received: list[bytes] = []
+    loop.watch_read(reading, lambda: received.append(os.read(reading, 10)))
     os.write(writing, b"a")
-    assert loop.run(until=lambda: bool(heard), timeout_s=120)
+    assert loop.run(until=lambda: bool(received), timeout_s=120)
     loop.forget(reading)
     os.write(writing, b"b")
     assert not loop.run(timeout_s=0.01)
-    assert heard == [b"a"]
+    assert received == [b"a"]
     os.close(reading)
     os.close(writing)
 

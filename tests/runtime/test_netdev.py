@@ -1,4 +1,4 @@
-"""Devices of the kernel: needs the right to make them."""
+"""Network devices in the kernel. Needs permission to create them."""
 
 from __future__ import annotations
 
@@ -54,14 +54,14 @@ def test_frames_cross_from_the_kernel_to_us_and_back(tap: Tap) -> None:
     set_up(NAME)
     port = open_packet(NAME)
     loop = Loop()
-    heard: list[bytes] = []
-    loop.watch_read(tap.fileno(), lambda: heard.extend(tap.read()))
+    received: list[bytes] = []
+    loop.watch_read(tap.fileno(), lambda: received.extend(tap.read()))
     assert port.write(FRAME)
-    assert loop.run(until=lambda: FRAME in heard, timeout_s=120)
-    loop.watch_read(port.fileno(), lambda: heard.extend(port.read()))
-    heard.clear()
+    assert loop.run(until=lambda: FRAME in received, timeout_s=120)
+    loop.watch_read(port.fileno(), lambda: received.extend(port.read()))
+    received.clear()
     assert tap.write(FRAME)
-    assert loop.run(until=lambda: FRAME in heard, timeout_s=120)
+    assert loop.run(until=lambda: FRAME in received, timeout_s=120)
     loop.close()
     port.close()
 
@@ -70,16 +70,16 @@ def test_long_frames_are_not_truncated(tap: Tap) -> None:
     set_up(NAME)
     port = open_packet(NAME)
     loop = Loop()
-    heard: list[object] = []
-    loop.watch_read(tap.fileno(), lambda: heard.extend(tap.read()))
-    loop.watch_read(port.fileno(), lambda: heard.extend(port.read()))
+    received: list[object] = []
+    loop.watch_read(tap.fileno(), lambda: received.extend(tap.read()))
+    loop.watch_read(port.fileno(), lambda: received.extend(port.read()))
     for version, protocol in ((4, 6), (6, 6), (4, 17), (6, 17)):
         frame, offload = unfinished(version, protocol, bytes(9000), 1400)
         sent = OffloadedFrame(frame, offload)
         for sender in (port, tap):
             assert sender.write(*sent)
-            assert loop.run(until=lambda sent=sent: sent in heard, timeout_s=120)
-            heard.clear()
+            assert loop.run(until=lambda sent=sent: sent in received, timeout_s=120)
+            received.clear()
     loop.close()
     port.close()
 

@@ -1,4 +1,4 @@
-"""The kernel's routes, asked by netlink: needs the right to make devices."""
+"""Netlink attributes and route look-ups. The route test needs permission to create network devices."""
 
 import errno
 import socket
@@ -44,7 +44,7 @@ def test_a_route_names_device_mtu_and_source_until_it_changes(own_namespace):
         netlink.request(NEW_ADDRESS, address, CREATE | EXCLUSIVE)
         assert routes.find(NEIGHBOR) == routes.find(NEIGHBOR, OWN) == Route(link.ifindex, 1400, OWN)
         assert routes.find(OWN) is None
-        # The kernel tells of a new device's carrier and IPv6 address for a while.
+        # Wait until the notifications about the new device's carrier and IPv6 address have stopped.
         eventually(lambda: not routes.changed())
         set_mtu(NAME, 1300)
         assert routes.changed()

@@ -1,4 +1,4 @@
-"""The machine's file system under databases."""
+"""`Disk`, the real file system that stores databases: files, links, locks and uuids."""
 
 from __future__ import annotations
 

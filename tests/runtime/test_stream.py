@@ -1,4 +1,4 @@
-"""Streams over real sockets: what arrives, what failure is called, backlogs, long names."""
+"""Streams over real sockets: data transfer, error texts, backlogs and long socket paths."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
 
 
 class Ear:
-    """Remembers what happens on a stream."""
+    """A stream user that records the connection's state, received data and reason for closing."""
 
     def __init__(self) -> None:
         self.up = False
@@ -27,20 +27,17 @@ class Ear:
         self.reason: str | None = None
 
     def opened(self, stream: Stream) -> None:
-        """It stands."""
         self.up = True
 
     def arrived(self, stream: Stream, data: bytes) -> None:
-        """Bytes came."""
         self.data += data
 
     def closed(self, stream: Stream, reason: str) -> None:
-        """It is gone."""
         self.reason = reason
 
 
 class Hall:
-    """A listener and what it accepted."""
+    """A listener, with the streams that it has accepted."""
 
     def __init__(self, loop: Loop, remote: str) -> None:
         self.loop = loop
@@ -54,7 +51,7 @@ class Hall:
         self.accepted.append((stream, ear))
 
     def connect(self, remote: str) -> tuple[Stream, Ear, Stream, Ear]:
-        """Both ends of a new connection."""
+        """Connect to the listener; returns the client's stream and user, and then the server's."""
         ear = Ear()
         stream = open_stream(self.loop, parse_remote(remote), remote, ear)
         assert self.loop.run(until=lambda: bool(self.accepted) and ear.up, timeout_s=120)
@@ -143,7 +140,7 @@ def test_unix_socket_replaces_a_stale_file_and_is_removed_on_close(loop: Loop, t
 
 
 def known_by(monkeypatch, *addresses):
-    """Have every name stand for these addresses."""
+    """Make every host name resolve to these addresses."""
     found = [(0, 0, 0, "", (address, 0)) for address in addresses]
     monkeypatch.setattr(socket, "getaddrinfo", lambda *_, **__: found)
 
@@ -161,7 +158,7 @@ def test_unresponsive_address_is_tried_last_next_time(loop, monkeypatch, reserve
         known_by(monkeypatch, "127.0.0.8", "127.0.0.1")
         hall = Hall(loop, f"ptcp:{port}:127.0.0.1")
         with socket.socket() as first:
-            first.connect(("127.0.0.8", port))  # fills the queue: the next one hears nothing
+            first.connect(("127.0.0.8", port))  # Fill the listen queue, so that the next attempt gets no answer.
             ear = Ear()
             given_up = open_stream(loop, Remote("tcp", host="central.example", port=port), "x", ear)
             assert not loop.run(until=lambda: ear.up or ear.reason is not None, timeout_s=0.2)
@@ -182,7 +179,7 @@ def test_listener_recovers_from_too_many_open_files(loop, caplog):
     hall = Hall(loop, "ptcp:0:127.0.0.1")
     before = resource.getrlimit(resource.RLIMIT_NOFILE)
     with ExitStack() as open_files, socket.create_connection(("127.0.0.1", hall.listener.port)):
-        # At this limit it does not matter whether the garbage collector closes a socket of an earlier test.
+        # With a limit of 0, no descriptor can be opened even if the garbage collector closes a socket of an earlier test.
         resource.setrlimit(resource.RLIMIT_NOFILE, (0, before[1]))
         open_files.callback(resource.setrlimit, resource.RLIMIT_NOFILE, before)
         with pytest.raises(RemoteError, match=os.strerror(errno.EMFILE)):

@@ -29,7 +29,7 @@ pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="no open
 
 
 def certify(folder: Path, name: str) -> TlsSettings:
-    """A key and its certificate, which is its own authority."""
+    """Create a key and a self-signed certificate, which is also its own CA."""
     subject = ["-subj", f"/CN={name}", "-days", "2", "-keyout", f"{name}-key.pem", "-out", f"{name}.pem"]
     subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject], cwd=folder, check=True, capture_output=True)
     key, certificate = str(folder / f"{name}-key.pem"), str(folder / f"{name}.pem")
@@ -59,7 +59,7 @@ def loop() -> Iterator[Loop]:
 
 
 def connect(loop: Loop, server: Tls, client: Tls) -> tuple[Ear, Ear, Stream]:
-    """The ears of both ends, and the stream of the one that connects."""
+    """Open a TLS connection; returns the client's and the server's stream users, and the client's stream."""
     near, far = Ear(), Ear()
 
     def accept(stream: Stream) -> None:
@@ -74,7 +74,7 @@ def connect(loop: Loop, server: Tls, client: Tls) -> tuple[Ear, Ear, Stream]:
 
 
 def meets(loop: Loop, server: Tls, client: Tls) -> bool:
-    """Whether both ends come to trust each other."""
+    """Whether the TLS handshake succeeds and the connection stays open at both ends."""
     near, far, _ = connect(loop, server, client)
     loop.run(until=lambda: near.reason is not None or far.reason is not None, timeout_s=0.05)
     return near.up and far.up and near.reason is None and far.reason is None
@@ -135,7 +135,7 @@ def test_files_that_change_are_read_again(loop: Loop, tmp_path: Path, identity: 
     assert not meets(loop, server, Tls(identity))
     (tmp_path / "certificate").write_text("nonsense")
     version = server.version
-    assert meets(loop, server, Tls(stranger)), "what cannot be read leaves what was there"
+    assert meets(loop, server, Tls(stranger)), "an unreadable certificate must leave the old one in use"
     assert server.version == version
     (tmp_path / "certificate").unlink()
     assert meets(loop, server, Tls(stranger)), "a renewal may delete before it writes"
@@ -230,7 +230,7 @@ def test_connection_to_a_closed_port_is_refused(loop, identity, reserved_port):
 
 
 def test_slow_connect_succeeds(loop, identity):
-    """As one to another host does: here the server's queue is full at first."""
+    """The TCP connection is not established at once, as with a remote host. A full listen queue causes the delay here."""
     server = socket.create_server(("127.0.0.1", 0), backlog=0)
     server.setblocking(False)
     with socket.create_connection(server.getsockname()):
@@ -247,7 +247,7 @@ def test_slow_connect_succeeds(loop, identity):
 
 
 def test_client_resets_do_not_affect_the_server(loop, identity):
-    """As port scanners and health checks do, at whatever moment."""
+    """Clients reset their connections before or during the handshake, as port scanners and health checks do."""
     ears = []
 
     def accept(stream):
@@ -269,8 +269,8 @@ def test_client_resets_do_not_affect_the_server(loop, identity):
 
 
 def test_clean_shutdown_sends_close_notify(loop, identity):
-    """Whoever hangs up says so (close_notify), to a peer that insists on it."""
-    accepted, heard = [], []
+    """The peer sets suppress_ragged_eofs=False, so it raises if the connection ends without close_notify."""
+    accepted, received = [], []
 
     def accept(stream):
         accepted.append(stream)
@@ -283,8 +283,8 @@ def test_clean_shutdown_sends_close_notify(loop, identity):
             socket.create_connection(("127.0.0.1", listener.port)) as plain,
             Tls(identity).client().wrap_socket(plain, suppress_ragged_eofs=False) as client,
         ):
-            heard.append(client.recv(100))
-            heard.append(client.recv(100))
+            received.append(client.recv(100))
+            received.append(client.recv(100))
 
     thread = threading.Thread(target=insist)
     thread.start()
@@ -292,7 +292,7 @@ def test_clean_shutdown_sends_close_notify(loop, identity):
     accepted[0].send(b"bye")
     accepted[0].close()
     thread.join(PATIENCE_S)
-    assert heard == [b"bye", b""]
+    assert received == [b"bye", b""]
 
 
 @pytest.mark.parametrize("version", [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3], ids=str)

@@ -1,4 +1,4 @@
-"""UDP ports over loopback: who sent, to which address, and what the IP header said."""
+"""UDP ports over loopback: source and destination addresses, IP header fields, and segmentation."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ def ends(request):
 
 
 def arrived(port):
-    """The next datagrams. Loopback delivers at once only if the kernel has no backlog of other traffic."""
+    """Wait for the next datagrams. Loopback delivery is immediate only if the kernel has no backlog of other traffic."""
     return eventually(port.read)
 
 

@@ -1,8 +1,6 @@
-"""The databases that releases of OVN wrote for one network: `VERSION.tar.xz` has `nb.db` and `sb.db`.
+"""The databases that upstream releases wrote for one network: `VERSION.tar.xz` has `nb.db` and `sb.db`.
 
-    PYOVN_REFERENCE=DIRECTORY python -m tests.clients.releases VERSION
-
-records those of the programs in a directory.
+To record them from the upstream programs in a directory, run `PYOVN_REFERENCE=DIRECTORY python -m tests.clients.releases VERSION`.
 """
 
 from pathlib import Path
@@ -29,7 +27,7 @@ ovn-nbctl acl-add servers to-lport 1001 'outport == @servers && ip' drop
 ovn-nbctl lb-add sql 10.0.9.9:5432 10.0.2.2:5432 -- ls-lb-add web sql
 ovn-nbctl set Logical_Switch web other_config:mcast_snop=true
 """
-"""vm1 has a floating IP, and only it may reach db1. The switch web has a misspelled setting."""
+"""The test network. vm1 has a floating IP, and is the only VM that may reach db1. The switch web has a misspelled setting."""
 
 HOSTS = """
 for n in 1 2; do
@@ -39,4 +37,4 @@ ovn-nbctl --wait=sb sync
 ovn-sbctl lsp-bind vm1 node1 -- lsp-bind vm2 node2 -- lsp-bind db1 node2 -- lsp-bind cr-r1-public node1
 for port in vm1 vm2 db1 cr-r1-public; do ovn-sbctl set Port_Binding $port up=true; done
 """
-"""The rows that two hosts would write."""
+"""A script that adds the southbound rows that ovn-controller would write on two hosts."""
