@@ -1,4 +1,4 @@
-"""What this project's queries make of recorded databases, in the words in which the reference's switch tells its rules."""
+"""Computes OpenFlow flows from recorded databases, in the text form in which upstream's switch dumps its flows."""
 
 from __future__ import annotations
 
@@ -36,18 +36,18 @@ RECORDED = Path(__file__).parent / "recorded"
 
 
 def read(path: Path) -> dict[str, Any]:
-    """A recording."""
+    """Load a recording from a gzipped JSON file."""
     loaded: dict[str, Any] = json.loads(gzip.decompress(path.read_bytes()))
     return loaded
 
 
 def write(path: Path, recording: dict[str, Any]) -> None:
-    """Keep a recording; the same one gives the same bytes."""
+    """Save a recording. The output is deterministic, so an unchanged recording gives the same bytes."""
     path.write_bytes(gzip.compress(json.dumps(recording, sort_keys=True).encode(), mtime=0))
 
 
 def facts(module: ModuleType, dump: dict[str, dict[str, dict[str, Any]]]) -> Iterator[Fact]:
-    """Every row of a dump, as new."""
+    """An insertion for every row of a database dump."""
     for name, table in tables_of(module).items():
         columns = table_schema(table).columns
         for uuid, row in dump.get(name, {}).items():
@@ -59,7 +59,7 @@ def facts(module: ModuleType, dump: dict[str, dict[str, dict[str, Any]]]) -> Ite
 
 
 def engine(recording: dict[str, Any]) -> Engine:
-    """The queries of the recorded host, with the zones that its bridge remembers."""
+    """A query engine with the recorded host's rows, and the conntrack zones that are stored in its bridge."""
     db = Engine()
     db.feed([Fact(Process, PROCESS, None, Process("", "", 0, "")), Fact(Allocators, ALLOCATORS, None, Allocators())])
     db.feed(facts(sb, recording["sb"]))
@@ -68,14 +68,14 @@ def engine(recording: dict[str, Any]) -> Engine:
         bridge = db.get(vswitch.Bridge, ref)
         assert bridge is not None
         db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in ct_zones.restore(bridge.external_ids).items())
-    heard = (Neighbor(Family(family), *rest) for family, *rest in recording.get("neighbors", ()))
-    db.feed(Fact(Neighbor, repr(neighbor), None, neighbor) for neighbor in heard)
+    neighbors = (Neighbor(Family(family), *rest) for family, *rest in recording.get("neighbors", ()))
+    db.feed(Fact(Neighbor, repr(neighbor), None, neighbor) for neighbor in neighbors)
     PortKeys(db).follow()
     return db
 
 
 def our_rules(db: Engine) -> list[str]:
-    """Our rules as text, sorted."""
+    """pyovn's OpenFlow flows as sorted text."""
     desired = Desired()
     update(desired, rules.take_rules(db).gained, ())
     texts = [_text(desired, place) for place in desired.rules]
@@ -85,12 +85,12 @@ def our_rules(db: Engine) -> list[str]:
 
 
 def unwritten(db: Engine) -> list[object]:
-    """What ours would write about ports, tunnels and mirrors, had it to go on from there."""
+    """The changes to ports, tunnels, mirrors and queues that pyovn's ovn-controller would make if it took over this host."""
     return [*db.items(UNBOUND), *db.items(WRONG_ADDITIONAL), *tunnel_operations(db), *mirror_operations(db), *qos_operations(db)]
 
 
 def group_text(group: GroupMod) -> str:
-    """A select group as the reference's `dump-groups` shows it, without its number."""
+    """A select group as upstream's `dump-groups` prints it, without its id."""
     names = [field.name for field, _ in group.selection_fields]
     fields = f",fields({','.join(names)})" if names else ""
     buckets = (
@@ -110,21 +110,21 @@ def _text(desired: Desired, place: RuleKey) -> str:
 LONG_PACKETS = re.compile(r"^cookie=\w+, (?=table=4[23], priority=100,)")
 COPIES = re.compile(r"(?:set_field:[^,]+->tun_dst,output:\d+,){2,}")
 PHYSICAL_NETWORK_ONLY = "table=44, priority=160,reg10=0x8000000/0x8000000,"
-"""The flow for surplus announcements, which the reference lacks."""
+"""The flow for announcements beyond the rate limit, which upstream does not have."""
 TO_GROUP = re.compile(r"table=44, priority=100,.*reg15=0x8\w{3},")
 
 
 def leeway(recording: dict[str, Any], flows: Iterable[str]) -> set[str]:
-    """The rules without what the reference leaves to chance.
+    """The flows, normalized so that harmless differences from upstream disappear.
 
-    Of several tunnels to a chassis a multicast goes through any. Rules about packets too long for a port on several hosts bear the
-    cookie of any port that it may speak to, where ours bear its own.
-    Flows about other VTEPs of an Ethernet VPN have random cookies, and their copies any order.
-    What comes from a port to which others are mirrored it may take for the mirror's: ours is the port's own.
-    After a flow-based tunnel it skips the table of other VTEPs, which has no flows for such a packet.
+    - Upstream sends a multicast through any of several tunnels to a chassis.
+    - Its flows for oversized packets of a multi-chassis port have the cookie of any peer port; pyovn uses the port's own.
+    - Its flows for EVPN VTEPs have random cookies, and list their copies in any order.
+    - It may attribute packets from a mirror's target to the mirror port; pyovn attributes them to the target.
+    - After a flow-based tunnel it skips the table for EVPN VTEPs, which has no flows for such a packet.
     """
     rows = {int(uuid[:8], 16) for table in recording["sb"].values() for uuid in table}
-    ways, found, sinks = _tunnels(recording["ovs"]), set(), _sinks(recording)
+    tunnels, normalized, sinks = _tunnels(recording["ovs"]), set(), _sinks(recording)
     for flow in flows:
         if PHYSICAL_NETWORK_ONLY in flow or any(sink in flow for sink in sinks):
             continue
@@ -133,20 +133,20 @@ def leeway(recording: dict[str, Any], flows: Iterable[str]) -> set[str]:
             text = re.sub(r"cookie=(\w+),", lambda said: said[0] if int(said[1], 16) in rows else "", text)
             text = COPIES.sub(lambda copies: "".join(sorted(re.findall(r"[^,]+,[^,]+,", copies[0]))), text)
         if TO_GROUP.search(flow):
-            text = re.sub(r"output:\d+", lambda way: ways.get(way[0], way[0]), text)
-        found.add(text)
-    return found
+            text = re.sub(r"output:\d+", lambda way: tunnels.get(way[0], way[0]), text)
+        normalized.add(text)
+    return normalized
 
 
 def _tunnels(ovs: dict[str, dict[str, dict[str, Any]]]) -> dict[str, str]:
-    """What to say for an output into a tunnel: where it leads."""
+    """Maps the `output` action of each tunnel port to a form that names only the remote chassis."""
     interfaces = {row["name"]: row["ofport"] for row in ovs["Interface"].values()}
     ids = {row["name"]: dict(row["external_ids"][1]).get("ovn-chassis-id", "") for row in ovs["Port"].values()}
     return {f"output:{interfaces[name]}": f"output:{tunnel.partition('@')[0]}" for name, tunnel in ids.items() if tunnel}
 
 
 def _sinks(recording: dict[str, Any]) -> list[str]:
-    """How the rules begin by which packets enter from ports to which others are mirrored, and by which they may return to them."""
+    """Substrings of the flows by which packets enter from the target ports of mirrors, or return to them."""
     names = {row["mirror_port"] for row in recording["sb"]["Port_Binding"].values() if row["type"] == "mirror"}
     interfaces = [row for row in recording["ovs"]["Interface"].values() if dict(row["external_ids"][1]).get("iface-id") in names]
     keys = [row["tunnel_key"] for row in recording["sb"]["Port_Binding"].values() if row["logical_port"] in names]

@@ -1,4 +1,4 @@
-"""A host for tests: both databases in memory, and a switch's end that carries out nothing but remembers what it is told."""
+"""A test host: in-memory southbound and host databases, and a fake switch that stores flows but forwards nothing."""
 
 from __future__ import annotations
 
@@ -32,19 +32,21 @@ STARTUP_MS = 1_700_000_000_000
 
 
 def uuids(prefix: int) -> Iterator[str]:
-    """Uuids that tests can tell apart."""
+    """An endless sequence of predictable UUIDs that end in `prefix`."""
     return (f"{number:08x}-0000-4000-8000-{prefix:012x}" for number in count(1))
 
 
 def database(module: object, prefix: int) -> Database:
-    """An empty database."""
+    """An empty in-memory database with the schema of `module`."""
     draw = uuids(prefix)
     return Database(schema_of(module), tables_of(module), lambda: next(draw))  # type: ignore[arg-type]
 
 
 @dataclass
 class FakeSwitch:
-    """The switch's end: answers what has to be answered, keeps rules by place, counts bundles."""
+    """The switch's end of the OpenFlow channel. It answers barriers and TLV table requests, stores flows and groups, and counts bundled
+    messages.
+    """
 
     channel: LocalChannel
     rules: dict[tuple[int, int, object], FlowMod] = field(default_factory=dict)
@@ -54,7 +56,7 @@ class FakeSwitch:
     answers: bool = True
 
     def run(self) -> None:
-        """Hear and answer."""
+        """Process the messages that ovn-controller has sent."""
         for xid, message in self.channel.take():
             self.heard.append(message)
             if isinstance(message, TlvTableRequest):
@@ -79,7 +81,7 @@ class FakeSwitch:
 
 
 class Host:
-    """One host with its agent."""
+    """One host with its ovn-controller, in the attribute `agent`."""
 
     def __init__(self, name: str = "hv1", southbound: Database | None = None, ip: str = "192.0.2.1") -> None:
         self.southbound = southbound or database(sb, 1)
@@ -94,16 +96,16 @@ class Host:
         self.start()
 
     def start(self, startup_ms: int = STARTUP_MS) -> None:
-        """A new agent, as after a restart."""
+        """Start a new ovn-controller, as after a restart."""
         process = Process("", "host.example", startup_ms, "0e:00:00:00:00:01")
         self.agent = Controller(Local(self.southbound), Local(self.switchdb), self.channel, process, self.wall_ms)
 
     def wall_ms(self) -> int:
-        """The time of day."""
+        """The simulated time of day, in milliseconds."""
         return STARTUP_MS + int(self.now * 1000)
 
     def run(self, seconds: float = 0.0) -> None:
-        """Let everything happen that happens within `seconds`."""
+        """Run ovn-controller and the switch for `seconds` of simulated time."""
         end = self.now + seconds
         for _ in range(1000):
             for _ in range(6):
@@ -121,13 +123,13 @@ class Host:
         return pending
 
     def network(self, *operations: Operation) -> Pending:
-        """Write to the southbound database, as northd would."""
+        """Write to the southbound database, as ovn-northd would."""
         pending = self.sb.transact(operations)
         assert pending.error is None, pending.error
         return pending
 
     def plug(self, name: str, iface_id: str, ofport: int) -> str:
-        """Add an interface to the integration bridge, as the switch does: it gives the number."""
+        """Add an interface to the integration bridge, with the OpenFlow port number that the switch would assign."""
         bridge = next(iter(self.ovs.find(vswitch.Bridge, "name", "br-int")))
         columns = {"name": name, "external_ids": {"iface-id": iface_id}, "ofport": ofport}
         done = self.configure(
@@ -140,7 +142,7 @@ class Host:
         return uuid
 
     def unplug(self, name: str) -> None:
-        """Take the port of that name off the integration bridge."""
+        """Remove the named port from the integration bridge."""
         bridge = next(iter(self.ovs.find(vswitch.Bridge, "name", "br-int")))
         gone = next(iter(self.ovs.find(vswitch.Port, "name", name)))
         self.configure(Mutate(vswitch.Bridge, by_uuid(bridge.uuid), [Mutation("ports", "delete", (gone.uuid,))]))

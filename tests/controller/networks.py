@@ -1,4 +1,4 @@
-"""Networks on which this project's agent is compared with the reference's: northbound commands, and what is plugged in where."""
+"""The networks on which pyovn's ovn-controller is compared with upstream's: northbound commands, and the ports to plug in on each host."""
 
 from __future__ import annotations
 
@@ -6,23 +6,23 @@ from typing import NamedTuple
 
 
 class Network(NamedTuple):
-    """A network by name."""
+    """A named test network, with the commands that create it."""
 
     name: str
     commands: str
-    """Lines of shell for a central node."""
+    """The shell script that creates the network on the central node."""
     plugged: tuple[tuple[str, ...], ...]
-    """(host, logical port), and external_ids that its interface has besides."""
+    """A (host, logical port) tuple for each interface, followed by any further external_ids of the interface."""
     host_settings: tuple[str, ...] = ()
-    """Words for `ovs-vsctl` on each host, before anything is plugged in; {n} is its number."""
+    """Arguments for `ovs-vsctl` on each host, run before any port is plugged in. `{n}` is replaced by the host's number."""
     devices: str = ""
-    """Lines of shell that make devices for the kernel of a network namespace, in which everything runs."""
+    """A shell script that creates kernel devices. If it is set, all daemons run in a network namespace."""
     neighbors: tuple[str, ...] = ()
-    """Commands of a routing daemon, with time between them."""
+    """Commands that imitate a routing daemon. They are run one at a time, with a pause in between."""
 
 
 PHYSICAL = ("add-br", "br-ex", "--", "set", "Open_vSwitch", ".", "external_ids:ovn-bridge-mappings=phys:br-ex")
-"""A host with a bridge to the network `phys`."""
+"""The `ovs-vsctl` arguments that give a host a bridge to the physical network `phys`."""
 
 ROUTED = Network(
     "routed",

@@ -1,4 +1,4 @@
-"""The reference's hosts beside its central node: what they wrote, and the rules of their bridges, as text that can be kept."""
+"""Runs upstream's central node and hosts, and records their databases and OpenFlow flows as JSON."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ NOT_KEPT = ("Flow_Table", "CT_Zone", "Connection", "RBAC_Role", "RBAC_Permission
 
 
 def vswitch_schema() -> str | None:
-    """The schema of a host's database, beside the programs."""
+    """The path of upstream's vswitch schema, or None if it is not found."""
     found = schema("../openvswitch/vswitch.ovsschema") or schema("vswitch.ovsschema")
     beside = Path(str(schema("ovn-sb.ovsschema"))).parent.parent / "openvswitch" / "vswitch.ovsschema"
     return found or (str(beside) if beside.is_file() else None)
@@ -28,42 +28,42 @@ def vswitch_schema() -> str | None:
 
 @dataclass
 class Deployment:
-    """A central node and hosts, all the reference's."""
+    """A central node and hosts that all run upstream's daemons."""
 
     node: Central
 
     def start_host(self, name: str, number: int) -> None:
-        """A database, a switch without a data plane, and the agent."""
-        folder = self.node.folder / name
-        folder.mkdir()
-        host = Central(folder)
+        """Start a host: its ovsdb-server, an ovs-vswitchd with the dummy datapath, and ovn-controller."""
+        directory = self.node.folder / name
+        directory.mkdir()
+        host = Central(directory)
         host.pids = self.node.pids
-        host.run("ovsdb-tool", "create", f"{folder}/conf.db", str(vswitch_schema()))
-        host.daemon("db", "ovsdb-server", f"--remote=punix:{folder}/db.sock", f"{folder}/conf.db")
+        host.run("ovsdb-tool", "create", f"{directory}/conf.db", str(vswitch_schema()))
+        host.daemon("db", "ovsdb-server", f"--remote=punix:{directory}/db.sock", f"{directory}/conf.db")
         self.vsctl(name, "--no-wait", "init")
-        host.daemon("switch", "ovs-vswitchd", "--enable-dummy=system", "--disable-system", f"unix:{folder}/db.sock")
+        host.daemon("switch", "ovs-vswitchd", "--enable-dummy=system", "--disable-system", f"unix:{directory}/db.sock")
         settings = {
             "system-id": name, "ovn-remote": self.node.remote("sb"), "ovn-encap-type": "geneve", "ovn-encap-ip": f"127.0.1.{number}",
             "hostname": name,
         }  # fmt: skip
         self.vsctl(name, "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in settings.items()))
-        host.daemon("agent", "ovn-controller", f"unix:{folder}/db.sock")
+        host.daemon("agent", "ovn-controller", f"unix:{directory}/db.sock")
 
     def vsctl(self, host: str, *words: str) -> str:
-        """One ovs-vsctl command on a host."""
+        """Run an ovs-vsctl command on a host."""
         return self.node.run("ovs-vsctl", f"--db=unix:{self.node.folder}/{host}/db.sock", *words)
 
     def plug(self, host: str, iface_id: str, *ids: str) -> None:
-        """Plug a logical port in; its interface has these `external_ids` besides."""
-        name, said = f"if-{iface_id}"[:15], [f"external_ids:{id}" for id in (f"iface-id={iface_id}", *ids)]
-        self.vsctl(host, "add-port", "br-int", name, "--", "set", "Interface", name, *said)
+        """Plug in a logical port. `ids` are further `external_ids` for its interface."""
+        name, settings = f"if-{iface_id}"[:15], [f"external_ids:{id}" for id in (f"iface-id={iface_id}", *ids)]
+        self.vsctl(host, "add-port", "br-int", name, "--", "set", "Interface", name, *settings)
 
     def settle(self) -> None:
-        """Wait until every host's switch has what the northbound asks for."""
+        """Wait until every host has applied the northbound configuration."""
         self.node.run("ovn-nbctl", f"--db={self.node.remote('nb')}", "--wait=hv", "--timeout=20", "sync")
 
     def record(self, host: str) -> dict[str, Any]:
-        """Both databases and the rules, as JSON."""
+        """A recording of the host: the southbound and host databases, and the OpenFlow flows."""
         bridge = f"unix:{self.node.folder}/{host}/br-int.mgmt"
         flows = self.node.run("ovs-ofctl", "-O", "OpenFlow15", "--no-stats", "dump-flows", bridge)
         groups = groups_of(self.node.run("ovs-ofctl", "-O", "OpenFlow15", "dump-groups", bridge))
@@ -86,15 +86,16 @@ def _kept(row: dict[str, Any]) -> dict[str, Any]:
 
 
 def groups_of(dump: str) -> dict[str, str]:
-    """What each group is, by its number as text."""
+    """Maps each group id in the output of `dump-groups` to the group's definition."""
     lines = (line.strip().partition(",") for line in dump.splitlines() if "group_id=" in line)
     return {number.removeprefix("group_id="): content for number, _, content in lines}
 
 
 def normal(flow: str, groups: Mapping[str, str]) -> str:
-    """A rule's text without the numbers of conjunctions and meters, which are any that are not another's; and groups by what they are.
+    """Normalize a flow's text: remove the arbitrary ids of conjunctions and meters, and replace group ids by the groups' definitions.
 
-    The reference shows a tunnel's option in as many octets as are asked for, and of their mask nothing if it is whole.
+    Full masks of tunnel options are removed too, because upstream prints only as many bytes of an option as are matched, and omits a
+    full mask.
     """
     text = re.sub(r"(conj_id=|conjunction\(|meter_id=|meter:)\d+", r"\1N", flow)
     text = re.sub(r"(tun_metadata\d+=\w+)/0x(?:ff)+\b", r"\1", text)
@@ -103,7 +104,7 @@ def normal(flow: str, groups: Mapping[str, str]) -> str:
 
 @contextmanager
 def deployment() -> Iterator[Deployment]:
-    """Two hosts and a central node, for as long as the block runs."""
+    """Run upstream's central node and two hosts for the duration of the block."""
     with central() as node:
         made = Deployment(node)
         for number, name in enumerate(HOSTS, 1):

@@ -1,4 +1,4 @@
-"""Rows and engines for tests of queries."""
+"""Helpers that fill a query engine with rows, for tests of queries."""
 
 from __future__ import annotations
 
@@ -14,18 +14,18 @@ BRIDGE = "00000000-0000-4000-8000-00000000b41d"
 
 
 def uuid(number: int) -> str:
-    """A uuid that tests can read."""
+    """A readable UUID that starts with `number` in hexadecimal."""
     return f"{number:08x}-0000-4000-8000-000000000000"
 
 
 def feed(db: Engine, table: type[Table], ref: str, **columns: Any) -> None:
-    """Let a row be, with these columns; what was there before is replaced."""
+    """Insert or replace a row. Columns that are not given get their defaults."""
     row = make(table, ref, {**defaults_of(table), **columns}.values())
     db.feed([Fact(table, ref, db.get(table, ref), row)])
 
 
 def host(**settings: str) -> Engine:
-    """The chassis hv1 with a bridge of no ports but its own, and these settings besides the usual ones."""
+    """An engine for the chassis hv1, with an empty integration bridge. `settings` are further `external_ids`, with `_` for `-`."""
     db = Engine()
     db.feed([Fact(Process, PROCESS, None, Process("", "h", 7, "0e:00:00:00:00:01")), Fact(Allocators, ALLOCATORS, None, Allocators())])
     usual = {"system-id": "hv1", "ovn-encap-type": "geneve", "ovn-encap-ip": "192.0.2.1"}
@@ -37,14 +37,14 @@ def host(**settings: str) -> Engine:
 
 
 def chassis(db: Engine, number: int, name: str, ip: str, *, type: str = "geneve", zones: tuple[str, ...] = ()) -> str:
-    """Another host."""
+    """Add another chassis with one Encap, and return its UUID."""
     feed(db, sb.Encap, uuid(number + 1), type=type, ip=ip, options={"csum": "true"}, chassis_name=name)
     feed(db, sb.Chassis, uuid(number), name=name, encaps=(uuid(number + 1),), transport_zones=zones)
     return uuid(number)
 
 
 def tunnel(db: Engine, number: int, name: str, ip: str, ofport: int, *, state: str = "down") -> None:
-    """The tunnel port to another host, with what BFD says of it."""
+    """Add a tunnel port to another host, whose BFD session is in `state`."""
     options = {"csum": "true", "key": "flow", "local_ip": "192.0.2.1", "remote_ip": ip}
     feed(db, vswitch.Interface, uuid(number + 1), name=f"ovn-{name}-0", type="geneve", ofport=ofport, options=options,
          bfd_status={"state": state})  # fmt: skip

@@ -1,4 +1,4 @@
-"""Flows with address sets select the packets that their match says, and a member costs the same in a set of any size."""
+"""Tests that flows with address sets match the right packets, and that adding a member costs the same in a set of any size."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def give(db, name, members):
 
 
 def selects(flows, packet):
-    """Whether a switch with these flows finds one with actions for a packet."""
+    """Whether a switch with these flows would match the packet, directly or through a complete conjunction."""
     slots = {at: value for at, value, _ in Match.of(packet).terms}
     met = {action for terms, actions in flows if all(slots.get(at, 0) & mask == value for at, value, mask in terms) for action in actions}
     parts = [action for action in met if isinstance(action, Conjunction)]

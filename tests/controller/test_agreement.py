@@ -1,6 +1,6 @@
-"""The same rules as the reference's, to the letter: on recordings, and where the reference is there, live.
+"""Tests that pyovn produces exactly upstream's OpenFlow flows: on recordings, and live if upstream is installed.
 
-With PYOVN_RECORD set besides PYOVN_REFERENCE, what the reference did is kept as the new recording.
+If PYOVN_RECORD is set in addition to PYOVN_REFERENCE, upstream's results are saved as the new recordings.
 """
 
 from __future__ import annotations
@@ -25,11 +25,11 @@ from tests.integration.traffic import inside
 
 
 def check(recording: dict[str, Any]) -> None:
-    """Ours are theirs, and so are the rows that say where ports are, and what the switch has for that."""
+    """Assert that pyovn's flows equal the recorded ones, and that pyovn would change none of the recorded rows."""
     db = engine(recording)
     ours, theirs = (leeway(recording, flows) for flows in (our_rules(db), recording["flows"]))
-    assert sorted(ours - theirs) == [], "only ours"
-    assert sorted(theirs - ours) == [], "only the reference's"
+    assert sorted(ours - theirs) == [], "flows that only pyovn has"
+    assert sorted(theirs - ours) == [], "flows that only upstream has"
     assert unwritten(db) == []
 
 
@@ -40,7 +40,7 @@ def test_flows_match_the_recording(path: Path) -> None:
 
 @contextmanager
 def kernel_of(network: Network) -> Iterator[None]:
-    """Be in a network namespace with the network's devices, if it has any."""
+    """Enter a network namespace with the network's kernel devices, if it has any."""
     if not network.devices:
         yield
         return
@@ -56,7 +56,7 @@ def kernel_of(network: Network) -> Iterator[None]:
 
 
 def neighbors_of(recording: dict[str, Any]) -> list[Neighbor]:
-    """What the host's kernel has learned from a routing daemon."""
+    """The neighbors that the imitated routing daemon has added to the kernel's tables."""
     tables = NeighborTables()
     found = tables.follow(engine(recording).items(TABLES)) or {}
     tables.close()
@@ -64,7 +64,7 @@ def neighbors_of(recording: dict[str, Any]) -> list[Neighbor]:
 
 
 def build(made: Deployment, network: Network) -> None:
-    """Make the network and plug its machines in."""
+    """Create the network and plug in its VMs."""
     made.node.shell(network.commands)
     for number, host in enumerate(HOSTS, 1):
         if network.host_settings:
@@ -72,7 +72,7 @@ def build(made: Deployment, network: Network) -> None:
     for host, port, *ids in network.plugged:
         made.plug(host, port, *ids)
     made.settle()
-    # Patch ports get their numbers after the configuration is acknowledged.
+    # Wait for the patch ports, which get their OpenFlow port numbers after the configuration is acknowledged.
     time.sleep(1 if network.host_settings else 0)
     for command in network.neighbors:
         subprocess.run(command.split(), check=True)

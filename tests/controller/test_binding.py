@@ -1,4 +1,4 @@
-"""Which ports live here, and what their rows should say."""
+"""Tests which ports are bound to this host, and the values that their Port_Binding rows should have."""
 
 from __future__ import annotations
 
@@ -16,14 +16,14 @@ OTHER = uuid(9)
 
 
 def plugged(db: Engine, iface_id: str, **ids: str) -> None:
-    """An interface of the bridge."""
+    """Add an interface with this `iface-id` to the integration bridge."""
     feed(db, vswitch.Interface, TAP, name="tap", ofport=1, external_ids={"iface-id": iface_id, **ids})
     feed(db, vswitch.Port, uuid(6), name="tap", interfaces=(TAP,))
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_type="system", ports=(uuid(6),))
 
 
 def port(db: Engine, **columns: object) -> None:
-    """A port of the switch."""
+    """Insert or replace a Port_Binding on the switch."""
     ref = PARENT if columns.get("logical_port") == "parent" else PORT
     feed(db, sb.PortBinding, ref, **{"logical_port": "p", "datapath": SWITCH, "tunnel_key": 1, **columns})
 
@@ -121,8 +121,8 @@ def test_port_of_another_chassis_is_marked_as_taken() -> None:
     assert [wanted.taken for wanted in db.items(UNBOUND)] == [True]
 
 
-def test_a_virtual_port_that_is_released_has_no_parent_any_more() -> None:
-    """Or it would be claimed again as soon as its parent is, though somebody else may have its address by then."""
+def test_released_virtual_port_loses_its_parent() -> None:
+    """Otherwise the port would be claimed again together with its parent, although another VM may have its address by then."""
     db = host()
     port(db, type="virtual", virtual_parent="parent", chassis=OURS, up=True)
     (binding,) = db.items(UNBOUND)

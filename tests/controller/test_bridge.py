@@ -1,4 +1,4 @@
-"""The integration bridge keeps networks apart, whatever is done to it while the agent runs."""
+"""Tests that the integration bridge keeps networks isolated when it is reconfigured while ovn-controller runs."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ def bridge_of(host):
 
 
 def take_note(host):
-    """The switch says that it is as the database says."""
+    """Set `cur_cfg` to `next_cfg`, as the switch does when it has applied its configuration."""
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     host.configure(Update(vswitch.OpenvSwitch, by_uuid(row.uuid), {"cur_cfg": row.next_cfg}))
 
@@ -33,12 +33,12 @@ def test_standalone_bridge_is_made_secure_and_gets_all_flows_again(mode):
     host.configure(Update(vswitch.Bridge, by_uuid(bridge_of(host).uuid), {"fail_mode": mode}))
     host.run()
     assert bridge_of(host).fail_mode == "secure"
-    told = len(host.switch.heard)
+    message_count = len(host.switch.heard)
     host.run(1.0)
-    assert len(host.switch.heard) == told, "the switch may still be about to add a rule of its own"
+    assert len(host.switch.heard) == message_count, "the switch may still be about to add a flow of its own"
     take_note(host)
     host.run()
-    assert len(host.switch.heard) > told + len(host.switch.rules)
+    assert len(host.switch.heard) > message_count + len(host.switch.rules)
 
 
 def test_existing_bridge_is_made_secure():
@@ -58,8 +58,8 @@ def test_existing_bridge_is_made_secure():
 def test_flow_restore_wait_of_an_older_release_is_cleared():
     host = Host()
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
-    said = {"external_ids": {**row.external_ids, "ovn-managed-flow-restore-wait": "true"}, "other_config": {"flow-restore-wait": "true"}}
-    host.configure(Update(vswitch.OpenvSwitch, by_uuid(row.uuid), said))
+    columns = {"external_ids": {**row.external_ids, "ovn-managed-flow-restore-wait": "true"}, "other_config": {"flow-restore-wait": "true"}}
+    host.configure(Update(vswitch.OpenvSwitch, by_uuid(row.uuid), columns))
     host.run()
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     assert "flow-restore-wait" not in row.other_config
@@ -67,7 +67,7 @@ def test_flow_restore_wait_of_an_older_release_is_cleared():
 
 
 def apart():
-    """Two machines of different networks on one host."""
+    """Two VMs on one host, on different logical switches."""
     net = Network()
     net.node("n1", "192.168.0.1", central=True)
     net.overlay()
@@ -80,12 +80,12 @@ def apart():
 
 
 def hears(net, sender, receiver):
-    """Whether a frame of one machine reaches the other."""
-    node, heard = net.nodes["n1"], []
-    node.taps.append(lambda device, frame: heard.append(device))
+    """Whether a frame from the VM `sender` reaches the VM `receiver`."""
+    node, devices = net.nodes["n1"], []
+    node.taps.append(lambda device, frame: devices.append(device))
     node.inject(sender, bytes.fromhex((B + A).replace(":", "")) + b"\x88\xb5hello")
     net.world.run(0.5)
-    return receiver in heard
+    return receiver in devices
 
 
 @pytest.mark.parametrize("command", ["set-fail-mode br-int standalone", "del-fail-mode br-int"])

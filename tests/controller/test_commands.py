@@ -1,4 +1,4 @@
-"""What the agent tells those who ask."""
+"""Tests the management commands of ovn-controller."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.controller.host import Host
 
 
 def asked(host: Host, stopped: list[bool]) -> Commands:
-    """The commands of a host's agent."""
+    """The management commands of a host's ovn-controller. Stopping it appends True to `stopped`."""
     commands = Commands()
     register(commands, host.agent, lambda: True, lambda: stopped.append(True))
     return commands

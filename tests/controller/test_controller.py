@@ -1,4 +1,4 @@
-"""The agent as a machine: what it writes, when, and what it tells the switch."""
+"""Tests ovn-controller as a state machine: the rows that it writes, their timing, and the messages that it sends to the switch."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ from tests.controller.pinctrl.test_dispatch import OFFER, packet
 
 
 def network(host: Host, ports: int = 1) -> list[str]:
-    """A switch with `ports` ports p1, p2, … as northd would write it; the ports' uuids."""
+    """Create a switch with `ports` ports p1, p2, …, as ovn-northd would. Returns the ports' UUIDs."""
     done = host.network(
         Insert(sb.DatapathBinding, {"tunnel_key": 7, "external_ids": {"name": "ls", "logical-switch": "x"}}, uuid_name="d"),
         *(Insert(sb.PortBinding, {"logical_port": f"p{n}", "datapath": Named("d"), "tunnel_key": n}) for n in range(1, ports + 1)),
@@ -44,17 +44,15 @@ def network(host: Host, ports: int = 1) -> list[str]:
 
 
 def port(host: Host, name: str = "p1") -> sb.PortBinding:
-    """The row of a port."""
     return next(iter(host.sb.find(sb.PortBinding, "logical_port", name)))
 
 
 def private(host: Host) -> sb.ChassisPrivate:
-    """The row in which the host tells how far it is."""
+    """The host's Chassis_Private row, in which it reports its progress."""
     return next(iter(host.sb.rows(sb.ChassisPrivate).values()))
 
 
 def interface(host: Host, uuid: str) -> vswitch.Interface:
-    """An interface's row."""
     return next(row for row in host.ovs.rows(vswitch.Interface).values() if row.uuid == uuid)
 
 
@@ -90,10 +88,10 @@ def test_a_port_plugged_in_is_claimed_installed_and_up() -> None:
     chassis = next(iter(host.sb.rows(sb.Chassis)))
     assert (port(host).chassis, port(host).up) == (chassis, True)
     assert interface(host, plugged).external_ids["ovn-installed"] == "true"
-    assert host.agent.ovs.count == before + 1, "the mark goes with the port's conntrack zone"
+    assert host.agent.ovs.count == before + 1, "ovn-installed is written in the same transaction as the conntrack zone"
 
 
-def test_a_port_is_up_only_when_the_switch_has_its_rules() -> None:
+def test_port_is_up_only_when_the_switch_has_its_flows() -> None:
     host = Host()
     host.run()
     host.switch.answers = False
@@ -252,7 +250,7 @@ def test_change_runs_only_the_affected_queries() -> None:
     assert queries == []
 
 
-def test_a_restart_replaces_the_rules_in_one_bundle() -> None:
+def test_restart_replaces_the_flows_in_one_bundle() -> None:
     host = Host()
     host.run()
     network(host, ports=3)
@@ -291,12 +289,12 @@ def test_zones_survive_a_restart() -> None:
 
 
 def emptied(host):
-    """The zones whose connections the switch was told to forget."""
+    """The conntrack zones for which the switch has received a flush."""
     return sorted(message.zone for message in host.switch.heard if isinstance(message, CtFlushZone))
 
 
 def remembered(host):
-    """The zones that the bridge remembers."""
+    """The conntrack zones that are stored in the bridge's `external_ids`."""
     return restore(next(iter(host.ovs.find(vswitch.Bridge, "name", "br-int"))).external_ids)
 
 
@@ -317,7 +315,7 @@ def test_zone_is_flushed_before_it_is_recorded():
     assert host.agent.zones.of["p2"] == zones["p1"]
     assert emptied(host) == [zones["p1"]]
     assert "p2" not in remembered(host)
-    # The switch died before it had done it: the next one is told again.
+    # The switch restarts before it has confirmed the flush, so the flush is sent again.
     host.switch.answers = True
     host.channel.epoch += 1
     host.run()
@@ -491,14 +489,14 @@ def test_learned_binding_is_written_again_after_a_reconnect(monkeypatch: pytest.
 
 
 def bfd(host: Host, state: str) -> None:
-    """What the switch says of the tunnel to the other host."""
+    """Set the BFD state that the switch reports for the tunnel to hv2."""
     port = next(iter(host.ovs.find(vswitch.Port, "name", "ovn-hv2-0")))
     columns = {"ofport": 9, "bfd_status": {"state": state}}
     host.configure(Update(vswitch.Interface, by_uuid(port.interfaces[0]), columns))
 
 
 def gateway(host: Host) -> sb.PortBinding:
-    """The row of the gateway's port."""
+    """The Port_Binding of the gateway port."""
     return port(host, "cr")
 
 
@@ -538,7 +536,8 @@ def test_backup_gateway_fails_over_and_back() -> None:
     bfd(host, "up")
     host.run(3)
     assert gateway(host).chassis is None
-    # A gateway whose own switch has died hands its port over, though what that said last of the others was good.
+    # A gateway whose own switch has died releases its port, although the last BFD states that the switch reported would let it stay
+    # active.
     bfd(host, "down")
     host.run(3)
     assert gateway(host).chassis == ours

@@ -1,4 +1,4 @@
-"""How many connections a zone may have."""
+"""Tests the connection limits of conntrack zones."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tests.controller.host import Host
 
 
 def running(limit_of_switch):
-    """A host with the port p1 of a switch."""
+    """A host with the port p1 of a switch that has these `external_ids`. Also returns the UUIDs of the switch and the port."""
     host = Host()
     host.run()
     ids = {"name": "ls", "logical-switch": "x", **limit_of_switch}
@@ -22,7 +22,7 @@ def running(limit_of_switch):
 
 
 def limits(host):
-    """Limits by who has the zone, in the data plane of the integration bridge."""
+    """The limits in the integration bridge's Datapath row, keyed by the zone's user, or by its number if it has none."""
     (switch,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     datapath = host.ovs.rows(vswitch.Datapath)[switch.datapaths["system"]]
     zones = {number: name for name, number in host.agent.zones.of.items()}

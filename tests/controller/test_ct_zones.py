@@ -1,4 +1,4 @@
-"""Zones: what is asked for, what was held, else the lowest free one; and who finds his empty."""
+"""Tests the assignment of conntrack zones (requested, else current, else lowest free), and which zones are flushed."""
 
 import pytest
 from hypothesis import given
@@ -17,13 +17,13 @@ from tests.controller.rows import BRIDGE, OURS, feed, host, uuid
         ({"a": 2}, {"a": None, "b": None}, (1, 9), {"a": 2, "b": 1}),
         ({"a": 1, "c": 3}, {"a": None, "b": None, "c": None, "d": None}, (1, 9), {"a": 1, "b": 2, "c": 3, "d": 4}),
         ({"a": 1, "gone": 2}, {"a": None, "b": None}, (1, 9), {"a": 1, "b": 2}),
-        # Who asks gets it, whoever has it; several may ask for one.
+        # A requested zone is taken from its current user. Several users may request the same zone.
         ({"a": 1}, {"a": None, "r": 1}, (1, 9), {"a": 2, "r": 1}),
         ({}, {"a": None, "r": 0, "s": 0}, (1, 9), {"a": 1, "r": 0, "s": 0}),
-        # Who asks no longer may keep what is not particular.
+        # A user that no longer requests its zone keeps it, unless the zone is outside the range.
         ({"r": 7}, {"r": None}, (1, 9), {"r": 7}),
         ({"r": 0}, {"r": None}, (1, 9), {"r": 1}),
-        # Two that the bridge remembers with one number, one outside the range, and more users than numbers.
+        # Two stored users with the same zone, a stored zone outside the range, and more users than zones.
         ({"a": 4, "b": 4}, {"a": None}, (1, 9), {"a": 4}),
         ({"a": 1, "b": 12}, {"a": None, "b": None}, (10, 30), {"a": 10, "b": 12}),
         ({}, {"a": None, "b": None, "c": None}, (5, 6), {"a": 5, "b": 6}),
@@ -40,7 +40,7 @@ def test_zones_are_assigned_within_the_range(held, users, span, zones):
         ({"a": 1}, {"b": 1}, {1}),
         ({"a": 1, "r": 7, "s": 7, "t": 0}, {"r": 7}, {1}),
         ({"a": 1}, {"a": 1}, set()),
-        # The host's own connections, and those of a router that had the zone before another asked for it, stay.
+        # Zone 0 has the host's own connections and is not flushed. Nor is a zone that a router keeps when another one requests it too.
         ({}, {"r": 0}, set()),
         ({"r": 7}, {"r": 7, "s": 7}, set()),
     ],

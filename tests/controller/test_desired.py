@@ -1,4 +1,4 @@
-"""Rules of one place: shared, or one that wins."""
+"""Tests desired flows that have the same table, priority and match: they are either combined, or one of them wins."""
 
 from __future__ import annotations
 
@@ -12,12 +12,12 @@ PLACE = RuleKey(8, 100, MATCH)
 
 
 def rule(*actions: object, cookie: int = 0) -> Rule:
-    """A rule of the place."""
+    """A flow with the key `PLACE`."""
     return Rule(8, 100, MATCH, actions, cookie)  # type: ignore[arg-type]
 
 
 def check(rules: list[Rule], actions: Actions, cookie: int = 0) -> None:
-    """Whatever the order in which they come, this is what stands there."""
+    """Assert that the flows result in these actions and this cookie, in either order of arrival."""
     for order in (rules, rules[::-1]):
         desired = Desired()
         update(desired, order, ())

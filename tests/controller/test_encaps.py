@@ -1,4 +1,4 @@
-"""Tunnels: to whom, with which options."""
+"""Tests which hosts get a tunnel port, and the tunnels' options."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.controller.rows import BRIDGE, chassis, feed, host, tunnel, uuid
 
 
 def names(db: Engine) -> list[str]:
-    """The names of the tunnel ports to be made."""
+    """The names of the tunnel ports that would be created."""
     return [str(each.row["name"]) for each in tunnel_operations(db) if isinstance(each, Insert) and each.table is vswitch.Port]
 
 

@@ -1,4 +1,4 @@
-"""Other VTEPs of an Ethernet VPN: tunnel ports, port keys and copies of broadcasts."""
+"""Tests the tunnel ports, port keys and broadcast copies for remote EVPN VTEPs."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ SWITCH, MAC = uuid(0x50), "02:00:00:00:00:02"
 
 
 def tunnel(db: Engine, number: int, udp_port: int, ofport: int) -> None:
-    """A tunnel port as the agent makes it."""
+    """Add an EVPN tunnel port like the ones that ovn-controller creates."""
     options = {"dst_port": str(udp_port), "key": "flow", "local_ip": "flow", "remote_ip": "flow"}
     feed(db, vswitch.Interface, uuid(number + 1), name=f"ovn-evpn-{udp_port}", type="vxlan", ofport=ofport, options=options)
     mark = {"ovn-evpn-tunnel": "true"}
@@ -44,7 +44,7 @@ def fabric(**settings: str) -> Engine:
 
 
 def receive(db: Engine, *vteps: str, mac: str = FLOOD, port: int = 0) -> None:
-    """What a routing daemon reports."""
+    """Add FDB entries for `mac` behind each VTEP, as a routing daemon would."""
     heard = [Neighbor(Family.FDB, "vxlan-10", mac, ip, port) for ip in vteps]
     db.feed(Fact(Neighbor, repr(neighbor), None, neighbor) for neighbor in heard)
 
@@ -93,7 +93,7 @@ def test_port_keys_are_stable_and_reused() -> None:
 
 
 def test_local_ports_get_one_copy_of_a_broadcast_to_vteps_of_both_ip_versions() -> None:
-    """The reference sends them two."""
+    """Upstream sends them two copies."""
     db = fabric(ovn_evpn_local_ip="192.0.2.1,fd00::1")
     receive(db, "192.0.2.10", "192.0.2.11", "fd00::10")
     PortKeys(db).follow()

@@ -9,7 +9,7 @@ from tests.controller.host import Host
 
 
 def tables(host):
-    """The settings that tables 0 to 254 share."""
+    """The Flow_Table row that tables 0 to 254 share."""
     (bridge,) = host.ovs.find(vswitch.Bridge, "name", "br-int")
     assert sorted(bridge.flow_tables) == list(range(255))
     (ref,) = set(bridge.flow_tables.values())
@@ -19,11 +19,11 @@ def tables(host):
 def test_both_families_are_looked_up_by_prefix():
     host = Host()
     host.run()
-    made = tables(host)
-    assert made.prefixes == ("ip_dst", "ip_src", "ipv6_dst", "ipv6_src")
-    host.configure(Update(vswitch.FlowTable, by_uuid(made.uuid), {"prefixes": ()}))
+    settings = tables(host)
+    assert settings.prefixes == ("ip_dst", "ip_src", "ipv6_dst", "ipv6_src")
+    host.configure(Update(vswitch.FlowTable, by_uuid(settings.uuid), {"prefixes": ()}))
     host.run()
-    assert (tables(host).uuid, tables(host).prefixes) == (made.uuid, made.prefixes)
+    assert (tables(host).uuid, tables(host).prefixes) == (settings.uuid, settings.prefixes)
 
 
 def test_old_schema_allows_three_prefixes():

@@ -1,4 +1,4 @@
-"""Groups and meters as the switch is told of them."""
+"""Tests the OpenFlow messages that define groups and meters."""
 
 from __future__ import annotations
 

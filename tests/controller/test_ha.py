@@ -1,4 +1,4 @@
-"""Who leads, and who keeps BFD sessions with whom."""
+"""Tests which chassis of an HA chassis group is active, and which chassis keep BFD sessions with each other."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ GROUP = uuid(0xF0)
 
 
 def group(db: Engine, ours: int, theirs: int | None, watchers: tuple[str, ...] = ()) -> None:
-    """A group of us and hv2 with these priorities."""
+    """Create a group of this host and hv2 with these priorities. hv2 is left out if `theirs` is None."""
     feed_member(db, 0xF1, OURS, ours)
     members = [uuid(0xF1)]
     if theirs is not None:
@@ -24,7 +24,7 @@ def group(db: Engine, ours: int, theirs: int | None, watchers: tuple[str, ...] =
 
 
 def feed_member(db: Engine, number: int, ref: str, priority: int) -> None:
-    """A member of the group."""
+    """Add an HA_Chassis row."""
     feed(db, sb.HAChassis, uuid(number), chassis=ref, priority=priority)
 
 

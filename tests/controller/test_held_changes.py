@@ -1,4 +1,4 @@
-"""While the network changes in every round trip, each datapath in use has a state that the database once had, and not an old one."""
+"""Tests that each local datapath always has a recent state that the database once had, while the network changes in every round trip."""
 
 import os
 from itertools import count
@@ -37,7 +37,7 @@ def state_of(rows, datapath, key):
 
 
 class Network:
-    """Random changes, as northd makes them: each transaction leaves every named set in place."""
+    """Makes random southbound changes like ovn-northd's: after each transaction, every set that a flow names exists."""
 
     def __init__(self, host, random):
         self.host, self.random, self.numbers = host, random, count(10)
@@ -50,7 +50,7 @@ class Network:
         return self.random.sample(list(self.host.sb.rows(table).values()), min(1, len(self.host.sb.rows(table))))
 
     def place(self, number):
-        """The columns that put a flow on a datapath, an old group or a new one; and the operations for that."""
+        """The columns that put a flow on a datapath, an existing group or a new group, and the operations that create the new group."""
         datapaths, old = self.random.sample(sorted(self.keys), 2), self.any_of(sb.LogicalDPGroup)
         own, group = self.random.choice(
             [(datapaths[0], None), (None, old[0].uuid if old else Named(f"g{number}")), (None, Named(f"g{number}"))]

@@ -1,4 +1,4 @@
-"""What the administrator said, and what follows for this host alone."""
+"""Tests how the host's settings in `Open_vSwitch.external_ids` are read."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""Whatever stands in a column that the agent reads: nothing is left out but what that row says, and the rest is served."""
+"""Fuzzes every column that ovn-controller reads, and its packet-ins. A bad value may affect only its own row; other ports must keep
+working.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +43,9 @@ PLUGGED = ("vm-0", "afar-0", "nf-in-0", "nf-out-0", "side-0")
 
 
 def southbound():
-    """What the compiler makes of a network in which there is something of every kind, under uuids as a server gives them."""
+    """The southbound database that ovn-northd compiles from a network with every kind of row, with the UUIDs rewritten to a server's
+    format.
+    """
     pair = Pair()
     pair.load([*shared(range(2)), *(row for number in range(2) for row in cell(number))])
     rows = [row for table in tables_of(sb).values() for row in pair.southbound(table)]
@@ -53,7 +57,7 @@ def southbound():
 
 
 def renamed(row, uuids):
-    """The columns of a row, whose references are to others now."""
+    """The columns of a row, with its references translated through `uuids`."""
     for name, column in table_schema(type(row)).columns.items():
         value = getattr(row, name)
         if column.type.key.kind == "uuid" and value is not None:
@@ -62,7 +66,7 @@ def renamed(row, uuids):
 
 
 def network():
-    """A host of that network."""
+    """A running host in the network of `southbound`, with ports plugged in and one known-good port."""
     host = Host("hv0", southbound())
     host.run()
     features = dict.fromkeys(FEATURES.values(), "true")
@@ -79,7 +83,7 @@ def network():
 
 
 def add_rows_of_hosts(host):
-    """What no compiler makes: learned rows, a mirror and a queue of the switch, limits, a collector."""
+    """Add the rows that ovn-northd does not create: learned entries, a mirror, a queue, zone limits and a sample collector."""
     (port,) = host.sb.find(sb.PortBinding, "logical_port", "vm-0")
     gateway = next(row for row in host.sb.rows(sb.PortBinding).values() if row.type == "l3gateway" and row.chassis and "/" in str(row.mac))
     router, mac = {"datapath": gateway.datapath}, {"mac": "02:00:00:00:00:09"}
@@ -112,7 +116,7 @@ SOURCE = "".join(path.read_text() for path in Path(controller.__path__[0]).rglob
 
 @cache
 def option_names():
-    """The keys of all settings of the kinds that the agent's source names, and those that the compiler derives from them."""
+    """The keys of all settings classes that ovn-controller's source names, plus the `ipv6_ra_` keys that ovn-northd derives."""
     declared = (settings for module in (nb_settings, sb_settings, vswitch_settings) for settings in settings_of(module).values())
     keys = {str(key) for settings in declared if settings.__name__ in SOURCE for key in settings.every}
     return sorted(keys | {f"ipv6_ra_{key}" for key in (*nb_settings.RouterAdvertisements.every, "prefixes", "prf", "src_addr", "src_eth")})
@@ -122,27 +126,27 @@ PART = re.compile(r'"[^"]*"|[\w.:/-]+')
 
 
 def spoilt(text, random):
-    """A text with a hostile word in the place of one of its parts."""
+    """`text` with one of its tokens replaced by a hostile string."""
     part = random.choice(list(PART.finditer(text)) or [re.match("", text)])
     word = random.choice(WORDS)
     return text[: part.start()] + (f'"{word}"' if part[0].startswith('"') else word) + text[part.end() :]
 
 
 def hostile_atom(base, was, random):
-    """An atom that a type allows, and nobody expects."""
+    """An unexpected value that is valid for the base type, sometimes derived from the old value `was`."""
     if base.kind == "string":
         return spoilt(was, random) if was and random.random() < 0.6 else random.choice(WORDS)
     return random.random() < 0.5 if base.kind == "boolean" else random.choice(NUMBERS)
 
 
 def hostile_value(type_, was, random):
-    """A value for a column: of a map under one key that is there, or under many keys that may be looked for."""
+    """A hostile value for a column. For a map, either one existing key gets a bad value, or many known keys are added with one."""
     if type_.value and was and random.random() < 0.6:
         key = random.choice(list(was))
         return ["map", [*([k, v] for k, v in was.items() if k != key), [key, hostile_atom(type_.value, was[key], random)]]]
     if type_.value:
         word = hostile_atom(type_.value, None, random)
-        # With all keys spoilt, the first that is read would hide the others.
+        # Usually keep the existing values: if all keys were invalid, the first one that is read would hide the others.
         added = dict.fromkeys(option_names(), word)
         return ["map", [list(pair) for pair in (added | was if random.random() < 0.7 else added).items()]]
     if not type_.min and random.random() < 0.1:
@@ -152,7 +156,7 @@ def hostile_value(type_, was, random):
 
 
 def hostility(host, module, table, random):
-    """A hostile value in one column of one row, so many times; when the next is asked for, the row is as it was."""
+    """Put a hostile value into one column of one row, up to `TIMES` times. Yields after each change, and then restores the row."""
     store, base = (host.sb, host.southbound) if module is sb else (host.ovs, host.switchdb)
     columns = [column for column in table_schema(table).columns.values() if column.mutable and column.type.key.kind != "uuid"]
     assert store.rows(table), "the network has no such row"
@@ -161,7 +165,7 @@ def hostility(host, module, table, random):
         if table is sb.LogicalFlow:
             rows = [row for row in rows if "(" in row.actions]
         if table is vswitch.Port:
-            # The agent deletes ports that are marked as its own, and other tests need these.
+            # Leave these ports alone: ovn-controller deletes ports that get marked as its own, and other tests need them.
             rows = [row for row in rows if row.name not in ("sane0", "if1", "eth0")]
         if not rows or not columns:
             return
@@ -190,7 +194,7 @@ TABLES = [
 
 @pytest.mark.parametrize(("module", "table"), TABLES, ids=lambda value: getattr(value, "__table__", ""))
 def test_bad_value_affects_only_its_own_row(module, table, host):
-    """`PYOVN_SEEDS` says how many times as much is tried; the test's `ear` hears of whatever fails."""
+    """`PYOVN_SEEDS` multiplies the number of attempts. The `ear` fixture fails the test if any exception is logged."""
     for _ in hostility(host, module, table, Random(table.__table__)):
         host.run(0.5)
         for message in host.switch.heard:
@@ -198,7 +202,7 @@ def test_bad_value_affects_only_its_own_row(module, table, host):
                 encode(message, OF15, 1)
         host.switch.heard.clear()
         if host.agent.switch.phase is Phase.DOWN:
-            # Another bridge was the integration bridge: the agent has hung up, and comes back.
+            # The integration bridge was changed, so ovn-controller has closed the OpenFlow connection. Reconnect it.
             host.channel.join(host.switch.channel)
     host.run(30.0)
     assert serves(host)
@@ -235,13 +239,13 @@ def spoilt_frame(frame, random):
 
 
 def asked_of_the_desk(host):
-    """By service, what flows of the network say to it."""
-    said = {opcode: {b""} for opcode in Opcode}
+    """For each opcode, the payloads that the installed flows send to ovn-controller."""
+    payloads_by_opcode = {opcode: {b""} for opcode in Opcode}
     for rule in host.switch.rules.values():
         for action in rule.actions:
             if isinstance(action, Controller) and action.userdata:
-                said[Opcode(int.from_bytes(action.userdata[:4], "big"))].add(action.userdata[8:])
-    return {opcode: sorted(payloads) for opcode, payloads in said.items()}
+                payloads_by_opcode[Opcode(int.from_bytes(action.userdata[:4], "big"))].add(action.userdata[8:])
+    return {opcode: sorted(payloads) for opcode, payloads in payloads_by_opcode.items()}
 
 
 @pytest.mark.parametrize("opcode", Opcode, ids=lambda opcode: opcode.name)

@@ -1,4 +1,4 @@
-"""After any change the rules are those that a new start would make of the same rows."""
+"""Tests that incremental flow computation gives the same flows as a fresh start on the same rows."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def settled(db: Engine, desired: Desired) -> dict[RuleKey, Content | None]:
 
 
 def anew(rows: dict[str, Fact], numbers: Allocators) -> dict[RuleKey, Content | None]:
-    """What a new start makes of rows; groups and meters keep their numbers, as after a change."""
+    """The flows that a fresh start computes from `rows`. It shares the allocators, so that group and meter ids are comparable."""
     db = engine(numbers)
     db.feed(rows.values())
     return settled(db, Desired())
@@ -49,7 +49,7 @@ def some_rows(draw: random.Random, rows: dict[str, Fact]) -> Iterator[Fact]:
 
 
 def turned(change: Sequence[Fact]) -> list[Fact]:
-    """The change taken back."""
+    """The changes that undo `change`."""
     return [Fact(fact.table, fact.uuid, fact.new, fact.old) for fact in change]
 
 

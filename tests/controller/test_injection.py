@@ -1,4 +1,4 @@
-"""Packets that somebody describes."""
+"""Tests the `inject-pkt` command."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The switch's session: bundles, refusals, groups and meters."""
+"""Tests the OpenFlow session with the switch: bundles, refused messages, groups and meters."""
 
 from __future__ import annotations
 
@@ -42,28 +42,28 @@ from pyovn.openflow.message import (
 
 
 class Bench:
-    """A session with its other end in hand."""
+    """An OpenFlow session in which the test plays the switch."""
 
     def __init__(self) -> None:
         ours, self.peer = channel_pair()
         self.bands = (Band(5),)
         self.has: dict[type, list[object]] = {}
-        """The replies to requests about what the switch has."""
+        """The replies to send, keyed by the type of request, that describe the switch's existing state."""
         self.switch = Switch(ours, lambda number: GroupMod(GroupCommand.ADD, number), self.meter)
 
     def meter(self, number: int) -> MeterMod:
-        """What a meter should be."""
+        """The desired definition of a meter."""
         return MeterMod(MeterCommand.ADD, number, bands=self.bands)
 
     def step(self, *, known_options: bool = False, refuse: tuple[int, ...] = (), now: float = 0.0) -> list[object]:
-        """A round: what the switch was told; the bundled messages at the places `refuse` are refused."""
+        """Run one round, and return the messages that the switch received. The bundled messages at the indexes in `refuse` get an error."""
         self.switch.listen(now)
         self.switch.flush(now)
-        heard = self.peer.take()
-        added = [xid for xid, message in heard if isinstance(message, BundleAdd)]
-        for place in refuse:
-            self.peer.send(Error(4, 9), added[place])
-        for xid, message in heard:
+        received = self.peer.take()
+        added = [xid for xid, message in received if isinstance(message, BundleAdd)]
+        for position in refuse:
+            self.peer.send(Error(4, 9), added[position])
+        for xid, message in received:
             if isinstance(message, TlvTableRequest):
                 self.peer.send(TlvTableReply((OPTION,) if known_options else ()), xid)
             elif isinstance(message, BarrierRequest):
@@ -71,21 +71,21 @@ class Bench:
             for reply in self.has.get(type(message), ()):
                 self.peer.send(reply, xid)
         self.switch.listen(now)
-        return [message.message if isinstance(message, BundleAdd) else message for _, message in heard]
+        return [message.message if isinstance(message, BundleAdd) else message for _, message in received]
 
 
 def rule(number: int, *actions: object) -> Rule:
-    """A rule, told from others by `number`."""
+    """A flow whose `metadata` match and cookie are `number`."""
     return Rule(8, 100, Match.of({"metadata": number}), actions or (resubmit(9),), number)  # type: ignore[arg-type]
 
 
 def flows(messages: list[object]) -> list[tuple[FlowCommand, int]]:
-    """Commands and cookies of flow messages."""
+    """The (command, cookie) pair of each flow mod in `messages`."""
     return [(message.command, message.cookie) for message in messages if isinstance(message, FlowMod)]
 
 
 def synced(*rules: Rule) -> Bench:
-    """A session in which everything was told once."""
+    """A session that has completed its first update with these flows."""
     bench = Bench()
     bench.switch.want(rules, ())
     bench.step()
@@ -136,8 +136,8 @@ def test_refused_flow_is_skipped_and_the_rest_is_resent() -> None:
 def test_groups_are_added_before_and_deleted_after_their_flows() -> None:
     bench = synced(rule(1))
     bench.switch.want([rule(2, Group(5)), rule(3, Group(5))], ())
-    told = bench.step()
-    assert [type(message) for message in told if isinstance(message, (FlowMod, GroupMod))] == [GroupMod, FlowMod, FlowMod]
+    messages = bench.step()
+    assert [type(message) for message in messages if isinstance(message, (FlowMod, GroupMod))] == [GroupMod, FlowMod, FlowMod]
     bench.switch.want((), [rule(2, Group(5))])
     assert not any(isinstance(message, GroupMod) for message in bench.step())
     bench.switch.want((), [rule(3, Group(5))])
@@ -158,11 +158,11 @@ def test_meters_are_added_before_and_deleted_after_the_bundle(action):
 
 def test_deleted_meter_is_removed_although_flows_refer_to_it():
     bench = synced(rule(1, Controller(meter_id=4)))
-    told = []
+    commands = []
     for bench.bands in ((), (), (Band(7),), (Band(8),)):
         bench.switch.adjust([4])
-        told += [message.command for message in bench.step() if isinstance(message, MeterMod)]
-    assert told == [MeterCommand.DELETE, MeterCommand.ADD, MeterCommand.MODIFY]
+        commands += [message.command for message in bench.step() if isinstance(message, MeterMod)]
+    assert commands == [MeterCommand.DELETE, MeterCommand.ADD, MeterCommand.MODIFY]
 
 
 def test_refused_flow_is_retried_when_it_changes():
@@ -187,7 +187,7 @@ def test_late_error_is_applied_after_the_next_bundle():
     bench.switch.flush(0.0)
     update = bench.switch.mark()
     bench.switch.want([rule(5, Group(5))], ())
-    # Flows 2 and 3 are at fault; flow 5 only lacks the group of their bundle.
+    # Flows 2 and 3 are invalid. Flow 5 fails only because its group was in their bundle.
     bench.step(refuse=(1, 2, 4))
     assert bench.switch.confirmed < update
     assert flows(bench.step()) == [(FlowCommand.DELETE, 0), (FlowCommand.ADD, 1), (FlowCommand.ADD, 4), (FlowCommand.ADD, 5)]
@@ -204,7 +204,7 @@ def test_learned_flows_are_deleted_when_the_learn_action_changes():
 
 
 def restarted(had, wanted, groups=(), meters=(), **odd):
-    """A new session with a switch that has flows, up to its replies about them."""
+    """A new session that wants the flows `wanted`, with a switch that already has the flows `had`. The next step reads them."""
     bench = Bench()
     dumped = [FlowStats(each.match, each.actions, each.table, each.priority, each.cookie, **odd) for each in had]
     bench.has = {
@@ -233,11 +233,11 @@ def test_a_switch_with_other_flows_is_sent_the_differences():
     had = [rule(1), rule(2, Group(6), Meter(8)), rule(3, resubmit(10)), rule(5, Group(5), Meter(7))]
     bench = restarted(had, [rule(1), rule(3), rule(4), had[3]], [GroupDesc(number, 3) for number in (5, 6)], (7, 8))
     bench.step()
-    told = bench.step()
-    assert flows(told) == [(FlowCommand.DELETE_STRICT, 0), (FlowCommand.ADD, 3), (FlowCommand.ADD, 4)]
-    groups = [(each.command, each.group_id) for each in told if isinstance(each, GroupMod)]
+    messages = bench.step()
+    assert flows(messages) == [(FlowCommand.DELETE_STRICT, 0), (FlowCommand.ADD, 3), (FlowCommand.ADD, 4)]
+    groups = [(each.command, each.group_id) for each in messages if isinstance(each, GroupMod)]
     assert groups == [(GroupCommand.ADD_OR_MODIFY, 5), (GroupCommand.DELETE, 6)]
-    meters = [(each.command, each.meter_id) for each in told if isinstance(each, MeterMod)]
+    meters = [(each.command, each.meter_id) for each in messages if isinstance(each, MeterMod)]
     assert meters == [(MeterCommand.MODIFY, 7), (MeterCommand.DELETE, 8)]
 
 
@@ -264,8 +264,8 @@ def test_many_flows_are_one_bundle_over_several_turns():
     while bench.switch.is_busy:
         assert bench.switch.confirmed < update and bench.switch.connected
         turns.append(bench.step())
-    assert [len(flows(told)) for told in turns] == [FLOWS_A_TURN, FLOWS_A_TURN, 2]
-    others = [getattr(each, "kind", each) for told in turns for each in told if isinstance(each, BundleControl | GroupMod)]
+    assert [len(flows(messages)) for messages in turns] == [FLOWS_A_TURN, FLOWS_A_TURN, 2]
+    others = [getattr(each, "kind", each) for messages in turns for each in messages if isinstance(each, BundleControl | GroupMod)]
     assert (others, bench.switch.confirmed) == ([BundleKind.OPEN_REQUEST, BundleKind.CLOSE_REQUEST, BundleKind.COMMIT_REQUEST], update)
 
 
@@ -276,5 +276,5 @@ def test_a_bundle_that_is_refused_while_it_is_sent_is_not_confirmed():
     update = bench.switch.mark()
     bench.step()
     assert bench.switch.confirmed < update
-    told = [*flows(bench.step()), *flows(bench.step())]
-    assert (len(told), (FlowCommand.ADD, 1) in told, bench.switch.confirmed) == (FLOWS_A_TURN + 2, False, update)
+    sent = [*flows(bench.step()), *flows(bench.step())]
+    assert (len(sent), (FlowCommand.ADD, 1) in sent, bench.switch.confirmed) == (FLOWS_A_TURN + 2, False, update)

@@ -1,4 +1,4 @@
-"""Which datapaths matter here."""
+"""Tests which datapaths are local to a host."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ LS1, R, LS2, ALONE = (uuid(0x40 + n) for n in range(4))
 
 
 def network(kind: str = "patch", chassis: str = "hv1") -> Engine:
-    """ls1, with a machine here, and ls2, joined by a router; and a switch of its own."""
+    """The switches ls1 and ls2, joined by a router, and an unconnected switch. ls1 has a VM that `plug` can plug in."""
     db = host()
     for key, ref in enumerate((LS1, R, LS2, ALONE), 1):
         feed(db, sb.DatapathBinding, ref, tunnel_key=key)
@@ -29,7 +29,7 @@ def network(kind: str = "patch", chassis: str = "hv1") -> Engine:
 
 
 def plug(db: Engine, plugged: bool) -> None:
-    """Plug the machine in, or out."""
+    """Plug the VM's interface into the integration bridge, or unplug it."""
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_type="system", ports=(uuid(0x60),) if plugged else ())
 
 
@@ -57,7 +57,9 @@ def test_new_local_datapath_does_not_affect_others() -> None:
 
 
 def test_router_peered_with_a_gateway_router_is_local_with_it() -> None:
-    """Without a switch between them: the gateway's packets need the other one, whose own need a tunnel elsewhere."""
+    """The routers are peered directly. The gateway's host needs the other router, whereas other hosts reach the gateway
+    through a tunnel.
+    """
     db = host()
     for key, ref in ((1, R), (2, LS2)):
         feed(db, sb.DatapathBinding, ref, tunnel_key=key)

@@ -1,4 +1,4 @@
-"""What the words of logical flows mean on a host."""
+"""Tests how the names of ports and port groups in logical flows are resolved on a host."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The agent's memory follows the size of the network, not its age."""
+"""Tests that ovn-controller's memory grows with the size of the network, not with its running time."""
 
 import pytest
 

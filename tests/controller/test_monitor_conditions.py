@@ -1,4 +1,4 @@
-"""What a host asks for: too little for no rule, and nothing of what is elsewhere."""
+"""Tests conditional monitoring: a host fetches all rows that its flows need, and no rows of unrelated datapaths."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ PROCESS_FACT = Process("", "host.example", STARTUP_MS, "0e:00:00:00:00:01")
 
 
 class Remote:
-    """A host whose southbound database is behind a connection."""
+    """A host that reaches its southbound database through a simulated connection."""
 
     def __init__(self, southbound) -> None:
         self.near = Host(ip="192.0.2.77")
@@ -49,7 +49,7 @@ class Remote:
         self.start()
 
     def start(self) -> None:
-        """A new agent, with a new switch."""
+        """Start a new ovn-controller with a new replica and an empty switch."""
         self.replica = Replica(sb, ["tcp:central"])
         self.wire = Wire(self.replica, {"tcp:central": self.server}, port=1000 * (len(self.server.sessions) + 1))
         ours, theirs = channel_pair()
@@ -57,7 +57,7 @@ class Remote:
         self.agent = Controller(self.replica, Local(self.near.switchdb), ours, PROCESS_FACT, lambda: STARTUP_MS)
 
     def turns(self, count: int = 25) -> Iterator[None]:
-        """Round trips, one by one."""
+        """Run `count` round trips, yielding in each one before its messages are delivered."""
         for _ in range(count):
             self.agent.tick(self.wire.now)
             self.switch.run()
@@ -65,13 +65,13 @@ class Remote:
             self.wire.run(0.1)
 
     def run(self, count: int = 25) -> None:
-        """Let everything happen."""
+        """Run `count` round trips, by default enough to settle."""
         for _ in self.turns(count):
             pass
 
 
 class Far(Remote):
-    """The same with two switches, one of which it may have a port on."""
+    """A remote host in a network with two switches, which have the ports vm-a and vm-b."""
 
     def __init__(self) -> None:
         super().__init__(database(sb, 1))
@@ -87,12 +87,12 @@ class Far(Remote):
 
     @property
     def copied(self) -> set[int]:
-        """The priorities of the flows that the host has a copy of."""
+        """The priorities of the logical flows in the host's replica."""
         return {row.priority for row in self.replica.rows(sb.LogicalFlow).values()}
 
     @property
     def acknowledged(self) -> int:
-        """What the host says of the configuration."""
+        """The `nb_cfg` that the host has reported in Chassis_Private."""
         return max((row.nb_cfg for row in self.sb.rows(sb.ChassisPrivate).values()), default=0)
 
 
@@ -119,8 +119,8 @@ def test_ovn_monitor_all_fetches_everything(far: Far) -> None:
     assert far.copied == {1, 2}
 
 
-def test_a_port_is_up_and_a_configuration_acknowledged_only_with_all_rules(far: Far) -> None:
-    """The flows of a switch that begins to matter come with a later answer than the port."""
+def test_port_is_up_and_nb_cfg_acknowledged_only_with_all_flows(far: Far) -> None:
+    """The flows of a newly local switch arrive in a later reply than its port."""
     assert far.acknowledged == 7
     far.near.plug("tap1", "vm-a", 5)
     seen = []
@@ -132,7 +132,7 @@ def test_a_port_is_up_and_a_configuration_acknowledged_only_with_all_rules(far: 
 
 
 def test_condition_change_is_flushed_before_the_loop_sleeps(far: Far) -> None:
-    """Else its process sleeps before the question has left it."""
+    """Otherwise the process would sleep before the request has been sent."""
     far.near.plug("tap1", "vm-b", 5)
     far.run()
     for datapath in far.sb.rows(sb.DatapathBinding).values():
@@ -244,7 +244,7 @@ def new_group(far, number):
 
 
 def new_router(far, number, *, has_gateway=False):
-    """A router on the switch of vm-a, which hosts of that switch need unless it has a gateway elsewhere."""
+    """The operations that add a router to the switch of vm-a. Hosts of that switch need the router, unless it has a gateway elsewhere."""
     own = {"type": "patch", "datapath": Named("r"), "tunnel_key": 1, "logical_port": f"r{number}", "options": {"peer": f"a{number}"}}
     theirs = {"datapath": binding_of(far, "vm-a").datapath, "tunnel_key": number, "logical_port": f"a{number}"}
     operations = [Insert(sb.DatapathBinding, {"tunnel_key": number}, uuid_name="r"), flow(Named("r"), 5)]
@@ -259,7 +259,7 @@ def foreign_router(far, number):
 
 
 def busy_turns(far, change, count):
-    """Round trips, in each of which the network changes in a way that needs further rows."""
+    """Run round trips, and in each one commit a change that makes the host need further rows."""
     for _ in far.turns(count):
         commit(far, *change(far, next(far.numbers)))
         yield
@@ -318,7 +318,7 @@ def test_a_port_is_installed_with_the_flows_of_its_router(far):
 
 
 def stall(far, *operations):
-    """Commit, and let the host get the update but no answer to its request."""
+    """Commit a transaction, and let the host receive the update but not yet the reply to its resulting condition change."""
     commit(far, *operations)
     far.wire.run(0.1)
     far.agent.tick(far.wire.now)
@@ -443,7 +443,7 @@ def test_a_router_keeps_its_flows_while_its_port_gets_a_gateway(both):
 
 
 def unanswered():
-    """A context in which the server sends updates, but gets no change of conditions."""
+    """A context manager in which the server sends updates, but the host sends no condition changes."""
     return mock.patch.object(Subscription, "ask", return_value=False)
 
 
@@ -551,7 +551,7 @@ WORK = (
     routing.TABLES, neighbors.TABLES, mirrors.WANTED, qos.QUEUES, problems.PROBLEMS, garp.ANNOUNCED, advertiser.ADVERTISED,
     bfd.WATCHED, next_hops.ASKED, prefix_delegation.WISHES, service_monitor.TARGETS, mcast_snooping.SNOOPED, mcast_snooping.ASKING,
 )  # fmt: skip
-"""What a host does besides flows."""
+"""The collections for everything that a host computes apart from OpenFlow flows."""
 
 NETWORKS = sorted(path.stem for path in differential.recorded_path("").parent.glob("*.json"))
 SEEDS = int(os.environ.get("PYOVN_SEEDS", "0"))
@@ -560,7 +560,7 @@ CASES = [(name, seed) for name in NETWORKS for seed in range(SEEDS)] or [*((name
 
 
 def omniscient(host):
-    """The queries of the host if it had all rows."""
+    """A query engine for the host that has all southbound rows, as with `ovn-monitor-all`."""
     db, agent = Engine(), host.agent
     db.feed([Fact(Process, PROCESS, None, PROCESS_FACT), Fact(Allocators, ALLOCATORS, None, agent.allocators)])
     db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in agent.zones.of.items())

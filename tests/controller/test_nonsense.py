@@ -1,4 +1,4 @@
-"""Southbound rows that keep to the schema and to nothing else: nothing raises, and what is sane is still installed."""
+"""Tests random southbound rows that satisfy only the schema: no exception is raised, and valid rows are still installed."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ WANTED = parse_match(f"metadata={KEY:#x},dl_type=0x1234")
 
 
 def sane_network(host: Host) -> None:
-    """A port of this host on a datapath of its own, with one flow."""
+    """Add a valid port on this host, on its own datapath with one logical flow."""
     host.plug("sane0", "sane", 99)
     flow = {"pipeline": "ingress", "priority": 7, "match": "eth.type == 0x1234", "actions": "next;", "logical_datapath": Named("d")}
     host.network(
@@ -36,7 +36,7 @@ def sane_network(host: Host) -> None:
 
 
 def serves(host: Host) -> bool:
-    """Whether the port is claimed and the flow is a rule."""
+    """Whether the valid port is claimed and its logical flow is installed."""
     (binding,) = host.sb.find(sb.PortBinding, "logical_port", "sane")
     return binding.chassis is not None and WANTED in {rule.match for rule in host.switch.rules.values()}
 

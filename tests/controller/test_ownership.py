@@ -1,4 +1,4 @@
-"""Of two machines with one chassis name, the first keeps it. A chassis whose machine does not answer is taken over."""
+"""Tests that the first of two machines with one chassis name keeps it, and that a chassis whose machine does not answer is taken over."""
 
 import pytest
 

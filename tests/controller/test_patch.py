@@ -1,4 +1,4 @@
-"""Patches to physical networks."""
+"""Tests the patch ports between the integration bridge and the bridges of physical networks."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ LOCALNET, DATAPATH, OUTER = uuid(0x41), uuid(0x40), uuid(0x50)
 
 
 def network(**settings: str) -> Engine:
-    """A switch with a localnet port, and a machine of it here."""
+    """A switch with a localnet port and a VM, which `plug` plugs in."""
     db = host(**settings)
     feed(db, vswitch.Bridge, OUTER, name="br-ex")
     feed(db, sb.DatapathBinding, DATAPATH, tunnel_key=1)
@@ -25,7 +25,7 @@ def network(**settings: str) -> Engine:
 
 
 def plug(db: Engine) -> None:
-    """The machine's interface."""
+    """Add the VM's interface to the integration bridge."""
     feed(db, vswitch.Interface, uuid(0x61), name="tap", ofport=4, external_ids={"iface-id": "vm"})
     feed(db, vswitch.Port, uuid(0x60), name="tap", interfaces=(uuid(0x61),))
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_type="system", ports=(uuid(0x60),))
@@ -86,7 +86,7 @@ def test_existing_patch_port_is_reused() -> None:
     assert marked == {uuid(0x70): {"ovn-localnet-port": "ln"}, uuid(0x71): {"ovn-localnet-port": "ln"}}
 
 
-def test_a_patch_is_deleted_as_a_whole_though_only_one_end_is_marked() -> None:
+def test_both_ends_of_a_patch_are_deleted_if_only_one_is_marked() -> None:
     db = network()
     for number, name, peer, ids in ((0x70, "in", "out", {"ovn-localnet-port": "gone"}), (0x80, "out", "in", {})):
         feed(db, vswitch.Interface, uuid(number + 1), name=name, type="patch", options={"peer": peer})

@@ -1,4 +1,4 @@
-"""What a host was told and cannot do."""
+"""Tests the problems that ovn-controller reports about settings and ports that it cannot implement."""
 
 import pytest
 
@@ -68,7 +68,7 @@ def rows(host, table):
 
 
 def set_ips(host, ips):
-    """Say where the host is to be reached."""
+    """Set the host's `ovn-encap-ip`, and let ovn-controller react."""
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     old = {"ovn-encap-ip": row.external_ids["ovn-encap-ip"]}
     changes = [Mutation("external_ids", "delete", old), Mutation("external_ids", "insert", {"ovn-encap-ip": ips})]
@@ -77,25 +77,25 @@ def set_ips(host, ips):
 
 
 def test_duplicate_encap_ip_is_skipped_and_reported(caplog):
-    one = Host()
-    one.run()
-    one.network(
+    hv = Host()
+    hv.run()
+    hv.network(
         Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.2", "chassis_name": "hv2"}, uuid_name="e"),
         Insert(sb.Chassis, {"name": "hv2", "encaps": (Named("e"),)}),
     )
-    one.run()
-    set_ips(one, "192.0.2.1,192.0.2.2,192.0.2.3")
-    assert {row.ip for row in rows(one, sb.Encap) if row.chassis_name == "hv1"} == {"192.0.2.1", "192.0.2.3"}
-    told = "'hv2' already has encap ip '192.0.2.2' and type 'geneve', cannot duplicate on 'hv1'"
-    assert caplog.messages.count(told) == 1
+    hv.run()
+    set_ips(hv, "192.0.2.1,192.0.2.2,192.0.2.3")
+    assert {row.ip for row in rows(hv, sb.Encap) if row.chassis_name == "hv1"} == {"192.0.2.1", "192.0.2.3"}
+    message = "'hv2' already has encap ip '192.0.2.2' and type 'geneve', cannot duplicate on 'hv1'"
+    assert caplog.messages.count(message) == 1
     remedy = "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS"
-    assert [row.external_ids for row in rows(one, sb.ChassisPrivate)] == [{KEY: told, "ovn-remedies": remedy}]
-    # With no address of its own the host is not there.
-    set_ips(one, "192.0.2.2")
-    assert [row.name for row in rows(one, sb.Chassis)] == ["hv2"]
-    assert rows(one, sb.ChassisPrivate) == []
-    set_ips(one, "192.0.2.1")
-    assert [row.external_ids for row in rows(one, sb.ChassisPrivate)] == [{}]
+    assert [row.external_ids for row in rows(hv, sb.ChassisPrivate)] == [{KEY: message, "ovn-remedies": remedy}]
+    # Without a tunnel address of its own, the host removes its Chassis rows.
+    set_ips(hv, "192.0.2.2")
+    assert [row.name for row in rows(hv, sb.Chassis)] == ["hv2"]
+    assert rows(hv, sb.ChassisPrivate) == []
+    set_ips(hv, "192.0.2.1")
+    assert [row.external_ids for row in rows(hv, sb.ChassisPrivate)] == [{}]
 
 
 def test_host_problems_appear_in_ovn_nbctl_problems_while_they_last():
@@ -113,53 +113,53 @@ def test_host_problems_appear_in_ovn_nbctl_problems_while_they_last():
 
 
 def test_unencrypted_ipsec_traffic_is_reported():
-    made = Host()
-    made.network(Insert(sb.SBGlobal, {"ipsec": True}))
-    made.run()
-    (private,) = rows(made, sb.ChassisPrivate)
+    hv = Host()
+    hv.network(Insert(sb.SBGlobal, {"ipsec": True}))
+    hv.run()
+    (private,) = rows(hv, sb.ChassisPrivate)
     clear = "traffic to other hosts goes in clear, though NB_Global has ipsec=true"
     assert private.external_ids[KEY] == (
         "tunnels cannot be encrypted, though NB_Global has ipsec=true: Open_vSwitch.other_config has no certificate, private_key, ca_cert"
     )
-    (row,) = made.ovs.rows(vswitch.OpenvSwitch).values()
+    (row,) = hv.ovs.rows(vswitch.OpenvSwitch).values()
     identity = dict.fromkeys(("certificate", "private_key", "ca_cert"), "/etc/keys/x.pem")
-    made.configure(Mutate(vswitch.OpenvSwitch, by_uuid(row.uuid), [Mutation("other_config", "insert", identity)]))
-    made.agent.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(False))
-    made.run()
-    (private,) = rows(made, sb.ChassisPrivate)
+    hv.configure(Mutate(vswitch.OpenvSwitch, by_uuid(row.uuid), [Mutation("other_config", "insert", identity)]))
+    hv.agent.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(False))
+    hv.run()
+    (private,) = rows(hv, sb.ChassisPrivate)
     assert private.external_ids[KEY] == f"{clear}: ovs-monitor-ipsec does not run on this host"
-    made.agent.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(True))
-    made.run()
-    (private,) = rows(made, sb.ChassisPrivate)
+    hv.agent.know(IpsecMonitor, IPSEC_MONITOR, IpsecMonitor(True))
+    hv.run()
+    (private,) = rows(hv, sb.ChassisPrivate)
     assert KEY not in private.external_ids
 
 
 @pytest.mark.parametrize(("wanted", "lines"), [("hv1", []), ("hv2", ["Not claiming lport p, chassis hv1 requested-chassis hv2"])])
 def test_a_host_that_has_no_chassis_row_yet_does_not_refuse_its_own_ports(wanted, lines, caplog):
     caplog.set_level("INFO", "binding")
-    one = Host()
-    one.run()
-    one.agent.leave()
-    one.run()
+    hv = Host()
+    hv.run()
+    hv.agent.leave()
+    hv.run()
     port = {"logical_port": "p", "datapath": Named("d"), "tunnel_key": 1, "options": {"requested-chassis": wanted}}
-    one.network(Insert(sb.DatapathBinding, {"tunnel_key": 1}, "d"), Insert(sb.PortBinding, port))
-    one.plug("tap", "p", 1)
-    one.start()
-    one.run()
+    hv.network(Insert(sb.DatapathBinding, {"tunnel_key": 1}, "d"), Insert(sb.PortBinding, port))
+    hv.plug("tap", "p", 1)
+    hv.start()
+    hv.run()
     assert [line for line in caplog.messages if line.startswith("Not claiming")] == lines
 
 
 def test_iface_id_ver_is_checked_only_after_the_switch_has_opened_the_interface():
-    one = Host()
-    one.run()
+    hv = Host()
+    hv.run()
     port = {"logical_port": "p", "datapath": Named("d"), "tunnel_key": 1, "options": {"iface-id-ver": "2"}}
-    one.network(Insert(sb.DatapathBinding, {"tunnel_key": 1}, "d"), Insert(sb.PortBinding, port))
-    # The host has the rows of the switch because of another port.
-    one.plug("other", "q", 1)
-    one.network(Insert(sb.PortBinding, {"logical_port": "q", "datapath": next(iter(one.sb.rows(sb.DatapathBinding))), "tunnel_key": 2}))
-    interface = one.plug("tap", "p", -1)
-    one.run()
-    assert "Mismatch" not in str(list(one.agent.db.items(PROBLEMS)))
-    one.configure(Update(vswitch.Interface, by_uuid(interface), {"ofport": 2}))
-    one.run()
-    assert "Mismatch iface-id-ver for lport p" in str(list(one.agent.db.items(PROBLEMS)))
+    hv.network(Insert(sb.DatapathBinding, {"tunnel_key": 1}, "d"), Insert(sb.PortBinding, port))
+    # Another port makes the switch local, so that the host has its rows.
+    hv.plug("other", "q", 1)
+    hv.network(Insert(sb.PortBinding, {"logical_port": "q", "datapath": next(iter(hv.sb.rows(sb.DatapathBinding))), "tunnel_key": 2}))
+    interface = hv.plug("tap", "p", -1)
+    hv.run()
+    assert "Mismatch" not in str(list(hv.agent.db.items(PROBLEMS)))
+    hv.configure(Update(vswitch.Interface, by_uuid(interface), {"ofport": 2}))
+    hv.run()
+    assert "Mismatch iface-id-ver for lport p" in str(list(hv.agent.db.items(PROBLEMS)))

@@ -1,4 +1,4 @@
-"""What the agent waits for before it acknowledges `nb_cfg`."""
+"""Tests the conditions that ovn-controller waits for before it acknowledges `nb_cfg`."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from tests.controller.host import Host
 
 
 @pytest.mark.parametrize("ofport", [9, -1], ids=["added", "refused"])
-def test_a_configuration_is_acknowledged_when_the_switch_has_seen_the_tunnel_to_a_new_host(ofport):
+def test_nb_cfg_is_acknowledged_only_after_the_switch_has_processed_a_new_tunnel(ofport):
     host = Host()
     host.run()
     Host("hv2", host.southbound, "192.0.2.2").run()

@@ -1,4 +1,4 @@
-"""Queues of logical ports: made, changed and removed at the device by which their network leaves."""
+"""Tests that the queues of logical ports are created, changed and removed on their physical network's egress interface."""
 
 from __future__ import annotations
 
@@ -11,9 +11,11 @@ FAST = {"max-rate": "34359738360"}
 
 
 def host(*interfaces: dict[str, object]) -> tuple[Host, list[str]]:
-    """A host whose bridge to `phys` has these interfaces, and the shaped port `p` and plain one `q` of a switch."""
-    made = Host()
-    made.run()
+    """A host whose bridge to `phys` has these interfaces, with a rate-limited port `p` and a plain port `q`. Also returns
+    the ports' UUIDs.
+    """
+    hv = Host()
+    hv.run()
     operations: list[object] = []
     for number, columns in enumerate(interfaces):
         name = f"eth{number}"
@@ -21,22 +23,22 @@ def host(*interfaces: dict[str, object]) -> tuple[Host, list[str]]:
         operations.append(Insert(vswitch.Port, {"name": name, "interfaces": (Named(f"i{number}"),)}, uuid_name=f"p{number}"))
     ports = tuple(Named(f"p{number}") for number in range(len(interfaces)))
     operations.append(Insert(vswitch.Bridge, {"name": "br-ex", "ports": ports}, uuid_name="b"))
-    top = next(iter(made.ovs.rows(vswitch.OpenvSwitch).values()))
+    top = next(iter(hv.ovs.rows(vswitch.OpenvSwitch).values()))
     mapped = Mutation("external_ids", "insert", {"ovn-bridge-mappings": "phys:br-ex"})
-    made.configure(*operations, Mutate(vswitch.OpenvSwitch, by_uuid(top.uuid), [Mutation("bridges", "insert", (Named("b"),)), mapped]))  # type: ignore[arg-type]
-    done = made.network(
+    hv.configure(*operations, Mutate(vswitch.OpenvSwitch, by_uuid(top.uuid), [Mutation("bridges", "insert", (Named("b"),)), mapped]))  # type: ignore[arg-type]
+    done = hv.network(
         Insert(sb.DatapathBinding, {"tunnel_key": 1}, uuid_name="d"),
         *(Insert(sb.PortBinding, {"logical_port": name, "datapath": Named("d"), "tunnel_key": key, "options": options})
           for key, (name, options) in enumerate({"p": SHAPED, "q": {}}.items(), 1)),
     )  # fmt: skip
-    made.plug("tap1", "p", 1)
-    made.plug("tap2", "q", 2)
-    made.run()
-    return made, [str(result.uuid) for result in done.results[1:]]
+    hv.plug("tap1", "p", 1)
+    hv.plug("tap2", "q", 2)
+    hv.run()
+    return hv, [str(result.uuid) for result in done.results[1:]]
 
 
 def shown(made: Host) -> dict[str, tuple[dict[str, str], dict[int, dict[str, str]]]]:
-    """By port: the configuration of its QoS, and of each queue."""
+    """For each Port with QoS: the `other_config` of its QoS row, and that of each queue by number."""
     policies, queues = made.ovs.rows(vswitch.QoS), made.ovs.rows(vswitch.Queue)
     ports = {row.name: policies[row.qos] for row in made.ovs.rows(vswitch.Port).values() if row.qos}
     assert len(ports) == len(policies) and sum(len(row.queues) for row in policies.values()) == len(queues)
@@ -51,31 +53,31 @@ def test_port_gets_a_queue_on_the_egress_interface() -> None:
         ([{"type": "internal", "external_ids": {"ovn-egress-iface": "true"}}], "eth0", FAST),
         ([{"external_ids": {"iface-id": "machine"}}], "", FAST),
     ):  # fmt: skip
-        made, _ = host(*interfaces)  # type: ignore[arg-type]
+        hv, _ = host(*interfaces)  # type: ignore[arg-type]
         wanted = {device: (speed, {2: {"burst": "0", "max-rate": "300000", "min-rate": "200000"}})} if device else {}
-        assert shown(made) == wanted
+        assert shown(hv) == wanted
 
 
 def test_queues_follow_their_ports() -> None:
-    made, (p, q) = host({})
+    hv, (p, q) = host({})
     both = SHAPED | {"qdisc_queue_id": "5", "qos_min_rate": "7"}
-    made.network(Update(sb.PortBinding, by_uuid(q), {"options": both}))
-    made.run()
-    assert {number: queue["min-rate"] for number, queue in shown(made)["eth0"][1].items()} == {2: "200000", 5: "7"}
-    made.network(Update(sb.PortBinding, by_uuid(p), {"options": SHAPED | {"qos_min_rate": "9"}}), Delete(sb.PortBinding, by_uuid(q)))
-    made.run()
-    assert {number: queue["min-rate"] for number, queue in shown(made)["eth0"][1].items()} == {2: "9"}
-    made.network(Update(sb.PortBinding, by_uuid(p), {"options": {}}))
-    made.run()
-    assert shown(made) == {} and not made.ovs.rows(vswitch.Queue)
+    hv.network(Update(sb.PortBinding, by_uuid(q), {"options": both}))
+    hv.run()
+    assert {number: queue["min-rate"] for number, queue in shown(hv)["eth0"][1].items()} == {2: "200000", 5: "7"}
+    hv.network(Update(sb.PortBinding, by_uuid(p), {"options": SHAPED | {"qos_min_rate": "9"}}), Delete(sb.PortBinding, by_uuid(q)))
+    hv.run()
+    assert {number: queue["min-rate"] for number, queue in shown(hv)["eth0"][1].items()} == {2: "9"}
+    hv.network(Update(sb.PortBinding, by_uuid(p), {"options": {}}))
+    hv.run()
+    assert shown(hv) == {} and not hv.ovs.rows(vswitch.Queue)
 
 
 def test_foreign_qos_is_kept() -> None:
-    made, _ = host()
-    made.configure(
+    hv, _ = host()
+    hv.configure(
         Insert(vswitch.QoS, {"type": "linux-noop"}, uuid_name="o"), Insert(vswitch.Interface, {"name": "eth0"}, uuid_name="i"),
         Insert(vswitch.Port, {"name": "eth0", "interfaces": (Named("i"),), "qos": Named("o")}, uuid_name="e"),
         Mutate(vswitch.Bridge, [Condition("name", "==", "br-ex")], [Mutation("ports", "insert", (Named("e"),))]),
     )  # fmt: skip
-    made.run()
-    assert shown(made) == {"eth0": ({}, {})}
+    hv.run()
+    assert shown(hv) == {"eth0": ({}, {})}

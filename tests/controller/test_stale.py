@@ -1,4 +1,4 @@
-"""The agent decides nothing on a copy that is behind, and undoes no other client's write."""
+"""Tests that ovn-controller does not act on an outdated replica, and does not undo another client's write."""
 
 from pyovn.lab import load
 from pyovn.ovsdb.operation import Update, by_uuid
@@ -75,7 +75,7 @@ def test_a_gateway_that_was_cut_off_does_not_announce_an_address_that_has_moved(
     net.must("node1", "ovn-nbctl lr-nat-del ra dnat_and_snat -- lr-nat-add rb dnat_and_snat 172.16.0.100 10.0.2.2")
     net.wait(30)
     new = next_hop()
-    # Its tunnels to the other gateway come back before its database.
+    # Restore node2's tunnel to the other gateway before its connection to the database.
     net.underlay.cut.add(frozenset(net.nodes[host].address for host in ("node1", "node2")))
     net.cable("node2", "up")
     net.wait(12)

@@ -1,4 +1,4 @@
-"""A moment without the Chassis row, or without the rows of a datapath, does nothing irreversible."""
+"""Tests that a temporarily missing Chassis row or datapath has no irreversible effect, such as a conntrack flush."""
 
 import pytest
 
@@ -76,7 +76,7 @@ def test_a_gateway_keeps_its_connections_until_it_is_in_its_group_again(gateway,
     ids=["member", "empty"],
 )
 @pytest.mark.parametrize("restarts", [False, True])
-def test_a_gateway_keeps_its_connections_while_ovn_northd_is_away(gateway, evidence, restarts):
+def test_gateway_keeps_its_connections_while_ovn_northd_is_down(gateway, evidence, restarts):
     gateway.network(evidence)
     lose_chassis(gateway, restarts=False)
     if restarts:
@@ -95,7 +95,7 @@ def test_former_gateway_eventually_flushes_its_connections(gateway):
 
 
 def switch(key):
-    """The operations that create a switch, with a load balancer whose connections end with it."""
+    """The operations that create a switch with a load balancer that has `ct_flush`."""
     balancer = {"vips": {"10.0.0.1:80": "10.0.0.2:80"}, "options": {"ct_flush": "true"}, "datapaths": (Named("d"),)}
     return Insert(sb.DatapathBinding, {"tunnel_key": key, "external_ids": {"name": "s"}}, uuid_name="d"), Insert(sb.LoadBalancer, balancer)
 
@@ -129,7 +129,7 @@ def test_connections_survive_the_replacement_of_their_datapath(far):
 
 @pytest.mark.parametrize("returns", [False, True])
 def test_rows_that_are_gone_after_a_reconnection_may_return(far, returns):
-    """The server has a backup of the southbound database, which ovn-northd has yet to correct."""
+    """This imitates a server that has been restored from a backup, which ovn-northd has yet to correct."""
     far.wire.cut()
     commit(far, *removal(far))
     far.run(50)

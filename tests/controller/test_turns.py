@@ -1,4 +1,4 @@
-"""Much work is spread over ticks."""
+"""Tests that ovn-controller spreads large amounts of work over several ticks."""
 
 from __future__ import annotations
 

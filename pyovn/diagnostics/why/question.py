@@ -41,7 +41,7 @@ class PacketKind(Value, frozen=True):
         return ports | ({"tcp.flags": 2} if self.protocol == "tcp" else {}) if self.number in NAMES else {"ip.proto": self.number}
 
     def box(self, *, ipv6: bool) -> Box:
-        """The set of just this packet."""
+        """The packet set that contains only this packet."""
         return as_echo(ipv6=ipv6) if self.number == ICMP else with_ports(self.number, 1 << self.port, 1 << self.source_port)
 
 
@@ -59,7 +59,7 @@ class Question(Value, frozen=True):
     goal: End
     traffic: PacketKind
     on_hosts: bool = True
-    """Whether the state of hosts is considered, in addition to the logical network."""
+    """Whether the state of hosts, such as bindings and tunnels, is considered in addition to the logical network."""
     interfaces: Sequence[Row] = ()
     """The `Interface` rows of the local switch, if there is one. A tunnel's `mtu` is that of its egress device."""
     entry: LogicalPort | None = None
@@ -105,12 +105,14 @@ class Question(Value, frozen=True):
         return found[0] if len(found) == 1 else None
 
     def record(self, datapath: Datapath) -> str:
-        """How a command must name a switch or router: by name, or by UUID if the name is not unique."""
+        """The argument by which a command refers to a switch or router: its name, or its UUID if the name is not unique."""
         rows = self.northbound.where("Logical_Router" if datapath.is_router else "Logical_Switch", "name", datapath.name, columns="")
         return datapath.name if datapath.name and len(rows) == 1 else datapath.northbound
 
     def of_router(self, table: TraceStep, kind: str, column: str) -> Row | None:
-        """The row behind a router's flow. Equal flows of several routers share one row, whose hint can name another router's row."""
+        """The northbound row of table `kind` that caused a router's flow. Identical flows of several routers share one Logical_Flow row, so
+        the stage hint can name another router's row.
+        """
         row, router = self.northbound.hinted(kind, table.hint), self.northbound.row("Logical_Router", table.datapath.northbound)
         if row is None and router is not None and table.hint:
             # Upstream ovn-northd keeps the old stage hint when a row is recreated unchanged. Search the router's rows for one that matches

@@ -16,9 +16,9 @@ class Hop(Value, frozen=True):
     inport: str = ""
     """The port by which the packet enters. Empty for a hop of kind `port`."""
     outport: str = ""
-    """The port by which it leaves. Empty where the path ends."""
+    """The port by which the packet leaves. Empty where the path ends."""
     uuid: str = ""
-    """The northbound row of a switch or router."""
+    """The UUID of the northbound row, for a switch or router."""
 
 
 class Row(Value, frozen=True):
@@ -26,7 +26,7 @@ class Row(Value, frozen=True):
 
     table: str
     name: str
-    """Its name, or another recognizable description."""
+    """The row's name, or another recognizable description."""
     column: str
     uuid: str = ""
 
@@ -40,14 +40,14 @@ class Answer(Value, frozen=True):
     reached: bool
     sentence: str
     way: tuple[Hop, ...] = ()
-    """The path of the request. For a no, it ends where the packet is lost."""
+    """The path of the request. If the answer is *no*, it ends where the packet is lost."""
     back: tuple[Hop, ...] = ()
     """The path of the reply."""
     row: Row | None = None
     remedy: tuple[str, ...] = ()
-    """For a no: the commands that would let the traffic pass."""
+    """If the answer is *no*, the commands that would let the traffic pass."""
     depends: tuple[str, ...] = ()
-    """The conditions of a yes, or of a remedy that was tried."""
+    """The conditions on which a *yes* depends, or a remedy that was tried."""
     notes: tuple[str, ...] = ()
     """Further findings on the path."""
     passes: str = ""
@@ -62,7 +62,7 @@ class Answer(Value, frozen=True):
     """The effect of the remedy on a copy of the databases. Empty if it was not tried."""
     opens: tuple[str, ...] = ()
     closes: tuple[str, ...] = ()
-    """The other traffic that the remedy allows, and that it blocks."""
+    """The other traffic that the remedy allows (`opens`) and blocks (`closes`)."""
 
 
 class Cause(Value, frozen=True):

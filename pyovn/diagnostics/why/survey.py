@@ -34,13 +34,13 @@ class SurveyTerms(NamedTuple):
 
     traffic: tuple[Box, ...]
     on_hosts: bool = True
-    """See `WalkContext`."""
+    """Whether packets are lost at unbound ports, and where tunnels or bridges are missing."""
     by_aliases: bool = False
     """Whether the targets' VIPs and NAT addresses are targets too."""
     families: tuple[bool, ...] = (False, True)
     """The address families: False for IPv4, True for IPv6."""
     absent: frozenset[int] = frozenset()
-    """See `WalkContext`."""
+    """The hosts that are assumed to be down."""
 
 
 class Landing(NamedTuple):
@@ -75,7 +75,7 @@ class Reachability:
 
     @cached_property
     def missing(self) -> list[Box]:
-        """The requested packets that are not reliable."""
+        """The requested packets that do not always arrive and get a reply."""
         return _real(subtract(self.asked, self.reliable))
 
     @cached_property

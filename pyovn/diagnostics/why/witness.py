@@ -38,7 +38,7 @@ class Witness(NamedTuple):
 
     arrival: Arrival
     point: tuple[int, ...]
-    """The packet's element in each dimension."""
+    """The packet's value in each dimension of the packet space."""
     fields: list[int]
     """The packet's header fields as sent."""
 
@@ -155,7 +155,7 @@ def witness_of(arrival: Arrival, box: Box) -> Witness:
 
 
 def _nearest(values: int | RangeSet, usual: int) -> int:
-    """The usual value if it is in a set, else the next above it, else one below."""
+    """`usual` if it is in the set; otherwise the next higher element, or the highest element if there is none."""
     if isinstance(values, RangeSet):
         return values.nearest(usual)
     return usual + lowest(values >> usual) if values >> usual else values.bit_length() - 1

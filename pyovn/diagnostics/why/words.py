@@ -24,7 +24,7 @@ def nbctl(*words: object) -> str:
 
 
 def is_complete(remedy: Sequence[str]) -> bool:
-    """Whether a remedy is one northbound command without a placeholder in capitals."""
+    """Whether a remedy is a single `ovn-nbctl` command without an upper-case placeholder, so that it can be tried as it is."""
     return len(remedy) == 1 and remedy[0].startswith("ovn-nbctl ") and "--wait" not in remedy[0] and not _BLANK.search(remedy[0])
 
 

@@ -1,4 +1,4 @@
-"""Addresses of an Ethernet VPN in the tables of a real kernel, in a network namespace of their own."""
+"""Tests the exchange of EVPN addresses through a real kernel's neighbor tables, in a separate network namespace."""
 
 import os
 import subprocess
@@ -42,7 +42,7 @@ VXLAN, BRIDGE4, BRIDGE6 = (Table(*place, ()) for place in ((Family.FDB, "vxlan-1
 
 
 def heard(tables, *wanted):
-    """What is new, and what has gone."""
+    """Update the tables, and return the new neighbors and the keys of the removed ones."""
     found = tables.follow(wanted) or {}
     return {neighbor for neighbor in found.values() if neighbor}, {name for name, neighbor in found.items() if neighbor is None}
 
@@ -56,7 +56,7 @@ def test_entries_of_a_routing_daemon_are_reported_once(kernel):
     run("bridge", "fdb", "add", REMOTE, "dev", "vxlan-10", "dst", "192.0.2.10", "static", "extern_learn")
     run("ip", "neigh", "add", "dev", "br-10", "10.0.0.2", "lladdr", REMOTE, "nud", "noarp", "extern_learn")
     run("ip", "neigh", "add", "dev", "br-10", "fd00::2", "lladdr", REMOTE, "nud", "noarp", "extern_learn")
-    # Neighbors of the host itself are none of the VPN's.
+    # A permanent neighbor belongs to the host, not to the EVPN, and must not be reported.
     run("ip", "neigh", "add", "dev", "br-10", "10.0.0.3", "lladdr", REMOTE, "nud", "permanent")
     flood, other = (Neighbor(Family.FDB, "vxlan-10", FLOOD, f"192.0.2.{n}", port) for n, port in ((10, 0), (11, 4790)))
     fdb = Neighbor(Family.FDB, "vxlan-10", REMOTE, "192.0.2.10")
@@ -84,7 +84,7 @@ def test_addresses_of_local_ports_are_installed_and_removed(kernel):
     tables.follow((macs, ips, more))
     all_of_them = [f"{LOCAL} master br-10 static", f"10.0.0.1 lladdr {LOCAL} NOARP", f"fd00::1 lladdr {LOCAL} NOARP"]
     assert advertised() == all_of_them
-    # Whoever takes one of them away gets it back.
+    # An entry that another program deletes is restored.
     run("ip", "neigh", "del", "10.0.0.1", "dev", "br-10")
     tables.follow((macs, ips, more))
     assert advertised() == all_of_them

@@ -1,4 +1,4 @@
-"""An agent's routes in the tables of a real kernel, in a network namespace of their own."""
+"""Tests ovn-controller's routes in a real kernel's routing tables, in a separate network namespace."""
 
 import os
 import subprocess
@@ -22,7 +22,7 @@ def ip(*words, check=True):
 
 
 def shown(table=1337):
-    """The routes of a table; one in which there never was any does not exist."""
+    """The lines of `ip route show` for a table. Errors are ignored, because a table that never had a route does not exist."""
     lines = (ip(f"-{version}", "route", "show", "table", str(table), check=False).splitlines() for version in "46")
     return [line.strip() for each in lines for line in each]
 
@@ -55,14 +55,14 @@ def test_own_routes_are_installed_and_foreign_ones_reported(kernel):
     ip("route", "add", "10.9.0.0/24", "via", "192.0.2.5", "proto", "bgp", "table", "1337")
     ip("route", "add", "10.9.1.1", "proto", "zebra", "table", "1337", "nexthop", "via", "192.0.2.5", "nexthop", "via", "192.0.2.6")
     ip("route", "add", "10.9.2.0/24", "via", "inet6", "fe80::1", "dev", "eth0", "proto", "bgp", "table", "1337")
-    heard = (
+    foreign = (
         KernelRoute("10.9.0.0/24", "192.0.2.5", "eth0"), KernelRoute("10.9.1.1", "192.0.2.5", "eth0"),
         KernelRoute("10.9.1.1", "192.0.2.6", "eth0"),
         KernelRoute("10.9.2.0/24", "fe80::1", "eth0"),
     )  # fmt: skip
-    assert tables.follow([Table(1337, "", routes)]) == {1337: KernelTable(heard)}
+    assert tables.follow([Table(1337, "", routes)]) == {1337: KernelTable(foreign)}
     assert tables.follow([Table(1337, "", routes)]) is None
-    # Whoever takes a route of ours away gets it back.
+    # A route that another program deletes is restored.
     ip("route", "del", "blackhole", "10.0.0.0/24", "table", "1337")
     tables.follow([Table(1337, "", routes[:1])])
     assert [line for line in shown() if "proto 84" in line] == ours[:1]
@@ -76,7 +76,7 @@ def test_refused_route_is_logged_and_others_are_installed(kernel, caplog):
     tables.follow([Table(1337, "", (Route("10.0.0.0/24", 1000, "198.51.100.1"), Route("10.1.0.0/24", 1000)))])
     assert caplog.messages[0] == "Add route table_id=1337 dst=10.0.0.0/24 nexthop=198.51.100.1 failed: Network is unreachable"
     assert shown()[0] == "blackhole 10.1.0.0/24 proto 84 metric 1000"
-    # It is tried again when there is a way.
+    # The route is retried once its next hop is reachable.
     ip("addr", "add", "198.51.100.9/24", "dev", "eth0")
     tables.follow([Table(1337, "", (Route("10.0.0.0/24", 1000, "198.51.100.1"), Route("10.1.0.0/24", 1000)))])
     assert shown()[0] == "10.0.0.0/24 via 198.51.100.1 dev eth0 proto 84 metric 1000"

@@ -1,4 +1,4 @@
-"""What keeps the port of a machine that moves here silent, and which packets end that."""
+"""Tests the flows that block a migrating VM's port on its new host, and the packets that activate the port."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ GARP = f"arp,in_port=4,dl_src={MAC},arp_spa=10.0.0.1,arp_tpa=10.0.0.1,arp_sha={M
 
 
 def moving(**columns: object) -> Engine:
-    """A port that is on another host, and here too."""
+    """A host that is the additional chassis of the port `p`, unless `columns` says otherwise."""
     db = host()
     feed(db, vswitch.Interface, TAP, name="tap", ofport=4, external_ids={"iface-id": "p"})
     feed(db, vswitch.Port, uuid(6), name="tap", interfaces=(TAP,))
@@ -32,7 +32,7 @@ def moving(**columns: object) -> Engine:
 
 
 def signs(db: Engine) -> list[str]:
-    """What ends the silence, if the port is silent at all."""
+    """The matches of the packets that activate the port; empty if the port is not blocked."""
     rules = list(activation_rules(db, PORT))
     silent = [(rule.table, format_match(rule.match)) for rule in rules if not rule.actions]
     assert silent in ([], [(OFTable.PHYSICAL_TO_LOGICAL, "in_port=4"), (OFTable.LOGICAL_TO_PHYSICAL, "reg15=0x1,metadata=0x7")])
@@ -40,7 +40,7 @@ def signs(db: Engine) -> list[str]:
 
 
 def options(strategy: str, chassis: str = "hv2,hv1", **more: str) -> dict[str, str]:
-    """Of a port on several hosts."""
+    """The options of a port that is requested on several chassis."""
     return {"requested-chassis": chassis, "activation-strategy": strategy, **more}
 
 

@@ -1,4 +1,4 @@
-"""The router MAC address that replaces another host's MAC address when several routers share a provider network."""
+"""Tests which router's MAC address replaces another host's chassis MAC address when several routers share a provider network."""
 
 import re
 
@@ -30,7 +30,7 @@ def provider_network(routers):
 
 
 def restored(net, packet, source=CHASSIS_MAC):
-    """The first source address that is written into a frame from the physical network."""
+    """The first source MAC address that the flows write into a frame from the physical network, or None."""
     trace = net.sh("node1", f"ovs-appctl ofproto/trace br-int in_port=patch-br-int-to-ln,dl_src={source},{packet}")
     assert not trace.status, trace.err
     found = re.search(r"set_field:(\S+)->eth_src", trace.out)

@@ -1,4 +1,4 @@
-"""Load balancers' hairpins; that the rules are the reference's is the agreement test's business."""
+"""Tests the hairpin flows of load balancers. The comparison with upstream's flows is in the agreement test."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def test_addresses_are_parsed(text: str, address: Address | None) -> None:
 
 
 def network(**columns: object) -> Engine:
-    """A balancer on two switches, of which one has a machine here."""
+    """A load balancer on two switches, only one of which has a VM on this host."""
     db = host()
     for ref, key in ((SWITCH, 7), (FAR, 8)):
         feed(db, sb.DatapathBinding, ref, tunnel_key=key)
@@ -44,7 +44,7 @@ def network(**columns: object) -> Engine:
 
 
 def check(db: Engine, expected: list[tuple[int, int]]) -> None:
-    """Rules in these tables, of these priorities."""
+    """Assert that the hairpin flows have exactly these (table, priority) pairs."""
     assert sorted((int(rule.table), rule.priority) for rule in hairpin_rules(db, BALANCER)) == expected
 
 

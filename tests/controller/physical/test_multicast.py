@@ -1,4 +1,4 @@
-"""What a port contributes to the multicast groups that it is in."""
+"""Tests the actions that a port contributes to its multicast groups."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def test_router_on_a_transit_switch_gets_a_copy_on_its_chassis(shared: bool, exp
     assert member_of(db, PORT) == expected
 
 
-def test_a_port_of_another_zone_gets_a_copy_through_the_tunnel_to_its_gateway() -> None:
+def test_port_of_another_availability_zone_gets_a_copy_through_its_gateway_tunnel() -> None:
     db = host()
     other = chassis(db, ELSEWHERE, "hv2", "192.0.2.2")
     tunnel(db, 0x30, "hv2", "192.0.2.2", 9)

@@ -1,4 +1,4 @@
-"""Frames for tests of services."""
+"""Builds frames for the tests of the packet-in services."""
 
 from __future__ import annotations
 

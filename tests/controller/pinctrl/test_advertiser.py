@@ -1,4 +1,4 @@
-"""Advertisements that nobody asked for: who says them, what they say, and when."""
+"""Tests periodic router advertisements: which ports send them, their options, and their timing."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ SAID = {
 
 
 def network(**changes: str | None) -> Engine:
-    """A gateway router of this chassis whose port advertises, with some options otherwise."""
+    """A gateway router on this chassis whose port sends periodic advertisements. `changes` overrides port options; None removes one."""
     db = host()
     feed(db, sb.DatapathBinding, ROUTER, tunnel_key=1)
     feed(db, sb.DatapathBinding, SWITCH, tunnel_key=2)

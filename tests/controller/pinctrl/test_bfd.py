@@ -1,4 +1,4 @@
-"""BFD sessions of router ports: which this chassis runs, what it sends, and what it tells."""
+"""Tests the BFD sessions of router ports: which ones this chassis runs, the packets it sends, and the status it writes."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ MAC = "02:00:00:00:00:01 10.0.0.1/24 fd00::1/64"
 
 
 def gateway(chassis: str = "hv1", status: str = "down", dst_ip: str = "10.0.0.2", mac: str = MAC) -> Engine:
-    """A gateway router on `chassis` whose port has a session."""
+    """A gateway router on `chassis` whose port has a BFD session."""
     db = host()
     feed(db, sb.DatapathBinding, ROUTER, tunnel_key=1)
     feed(db, sb.DatapathBinding, SWITCH, tunnel_key=2)
@@ -54,14 +54,14 @@ def test_chassis_runs_only_its_own_sessions(db: Engine, run: list[tuple[int, int
 
 
 def heard(packet: Bfd, *, datapath: int = 1, src: int = PEER_IP, ttl: int = 255) -> Request:
-    """A packet-in with a control packet of the peer."""
+    """A packet-in with a BFD control packet from the peer."""
     datagram = udp.build(udp.Udp(50000, bfd.PORT, bfd.build(packet)), src, 0x0A000001)
     frame = ethernet(bytes(6), bytes(6), 0x0800, ipv4(src, 0x0A000001, 17, datagram, ttl=ttl))
     return Request(Opcode.BFD_MSG, frame, b"", PacketIn(frame, metadata=Match.of({"metadata": datapath, "reg14": 3})))
 
 
 def sent(messages: list[PacketOut]) -> list[Bfd]:
-    """The control packets in what is said to the switch."""
+    """The BFD control packets in these packet-outs."""
     packets = []
     for message in messages:
         ip = parse_ip(message.data)
@@ -72,7 +72,7 @@ def sent(messages: list[PacketOut]) -> list[Bfd]:
 
 def test_each_state_change_is_written_to_the_southbound_database() -> None:
     db = gateway()
-    sessions, told = Sessions(db), []
+    sessions, statuses = Sessions(db), []
     (first,) = sent(list(sessions.tick(0.0)))
     assert first == Bfd(DOWN, 3, 77, 0, 1_000_000, 400_000)
     for now, state in ((0.1, DOWN), (0.2, INIT), (0.3, UP)):
@@ -80,9 +80,9 @@ def test_each_state_change_is_written_to_the_southbound_database() -> None:
         list(sessions.tick(now))
         for operation in sessions.operations():
             assert isinstance(operation, Update)
-            told.append(operation.row["status"])
+            statuses.append(operation.row["status"])
             feed(db, sb.BFD, ROW, **{**row_columns(db), "status": operation.row["status"]})
-    assert told == ["init", "up"]
+    assert statuses == ["init", "up"]
     while sessions.due() < 3.0:
         list(sessions.tick(sessions.due()))
     list(sessions.tick(sessions.due()))
@@ -90,7 +90,7 @@ def test_each_state_change_is_written_to_the_southbound_database() -> None:
 
 
 def row_columns(db: Engine) -> dict[str, object]:
-    """The row as it is."""
+    """The current columns of the BFD row, for feeding it again with a change."""
     row = db.get(sb.BFD, ROW)
     assert row is not None
     columns = ("logical_port", "dst_ip", "status", "min_tx", "min_rx", "detect_mult", "disc", "src_port")

@@ -1,4 +1,4 @@
-"""DHCPv4: which reply, to the byte."""
+"""Tests the DHCPv4 server's replies byte for byte."""
 
 from __future__ import annotations
 
@@ -33,19 +33,19 @@ ADDRESS = bytes((10, 0, 0, 11))
 )
 def test_replies_have_the_expected_bytes(frame: bytes, kind: int, address: bytes, options: bytes) -> None:
     assert OFFER is not None
-    made = reply(frame, OFFER)
-    assert made is not None
-    assert made[282:] == bytes((53, 1, kind)) + options + TAIL
-    assert (made[42], made[58:62]) == (2, address)
-    assert made[30:34] == ADDRESS
-    assert checksum(made[14:34]) == 0
-    assert int.from_bytes(made[16:18], "big") == len(made) - 14
-    assert made[15] == 0x10
-    assert made[22] == 128
+    response = reply(frame, OFFER)
+    assert response is not None
+    assert response[282:] == bytes((53, 1, kind)) + options + TAIL
+    assert (response[42], response[58:62]) == (2, address)
+    assert response[30:34] == ADDRESS
+    assert checksum(response[14:34]) == 0
+    assert int.from_bytes(response[16:18], "big") == len(response) - 14
+    assert response[15] == 0x10
+    assert response[22] == 128
 
 
 FILES = [
-    # offered, whether iPXE asks (option 175), the file it boots: what firmware gets loads iPXE
+    # The offered options, whether the client is iPXE (option 175), and the expected boot file. Firmware gets the file that loads iPXE.
     ("43026161fe026262", False, b"bb"),
     ("43026161fe026262", True, b"aa"),
     ("43026161", False, b"aa"),

@@ -1,4 +1,4 @@
-"""DHCPv6 messages, and the replies that the reference gives to them."""
+"""Tests that DHCPv6 messages get the same replies as from upstream."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ REST = "00170010fd0100000000000000000000000000530018000501610162000002000a000300
 
 
 def message(kind: int, options: bytes) -> bytes:
-    """A client's message."""
+    """A frame with a client's DHCPv6 message of type `kind`."""
     body = bytes((kind,)) + b"\x11\x22\x33" + options
     udp = b"\x02\x22\x02\x23" + (8 + len(body)).to_bytes(2, "big") + b"\0\0" + body
     udp = with_checksum(udp, 6, pseudo_header(A6, SERVERS, UDP, len(udp)))
@@ -58,7 +58,7 @@ def test_replies_match_upstream(kind: int, options: bytes, answered: str | None)
 
 USER_CLASS = "000f00060004" + b"iPXE".hex()
 FILES = [
-    # offered, of the client, the file it boots: what firmware gets loads iPXE
+    # The offered options, the client's options, and the expected boot file. Firmware gets the file that loads iPXE.
     (((59, "aa"), (254, "bb")), "", "bb"),
     (((59, "aa"), (254, "bb")), USER_CLASS, "aa"),
     (((59, "aa"),), "", "aa"),

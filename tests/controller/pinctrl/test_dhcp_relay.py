@@ -1,4 +1,4 @@
-"""DHCP messages that a router relays."""
+"""Tests how a router relays DHCP messages between clients and a server."""
 
 from __future__ import annotations
 
@@ -17,17 +17,17 @@ FIXED = 42
 
 
 def changed(frame, at, value):
-    """The frame with other bytes in the fixed part of its message."""
+    """The frame with `value` written at offset `at` of its DHCP message."""
     return frame[: FIXED + at] + value + frame[FIXED + at + len(value) :]
 
 
 def replied(kind=2, given=bytes((10, 0, 0, 9)), relay=RELAY, server=SERVER, mask=b"\xff\xff\xff\0", **more):
-    """A server's reply."""
+    """A frame with a DHCP server's reply, by default a valid offer for this relay."""
     options = b"\x36\4" + server + b"\1\4" + mask
     return changed(changed(changed(dhcp(kind, options, **more), 0, b"\2"), 16, given), 24, relay)
 
 
-def test_a_message_goes_to_the_server_with_the_relay_s_address():
+def test_request_is_forwarded_with_the_relay_address():
     frame = dhcp(1)
     assert to_server(frame, PLACES) == changed(changed(frame, 3, b"\1"), 24, RELAY)
 
@@ -57,7 +57,7 @@ def test_invalid_requests_are_not_relayed(frame):
         (replied(5, given=bytes(4), current=bytes((10, 0, 0, 7))), bytes((10, 0, 0, 7))),
         (replied(given=bytes((10, 0, 1, 9)), mask=b"\xff\xff\0\0"), bytes((10, 0, 1, 9))),
     ],
-    ids=["offer", "who hears only broadcast", "refusal", "who has an address", "a wide network"],
+    ids=["offer", "broadcast flag", "nak", "client with an address", "a wide network"],
 )
 def test_a_reply_goes_to_its_client(frame, to):
     made = to_client(frame, PLACES)

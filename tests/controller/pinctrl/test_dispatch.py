@@ -1,4 +1,4 @@
-"""The desk: each opcode's effects, and what bad packets do: nothing."""
+"""Tests the dispatcher of packet-ins: the effect of each opcode, and that invalid packets are dropped."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ GATEWAY_PORT = "e" * 8 + "-0000-4000-8000-000000000002"
 
 
 def network() -> Engine:
-    """A datapath with one port, which has a gateway."""
+    """A datapath with one router port and its chassisredirect port."""
     db = host()
     redirect = {"logical_port": "cr-r-ls", "type": "chassisredirect", "options": {"distributed-port": "r-ls"}}
     for table, ref, columns in (
@@ -41,79 +41,79 @@ def network() -> Engine:
 
 
 def packet(opcode: int, frame: bytes, payload: bytes = b"", continuation: bytes = b"", metadata: Match = METADATA) -> PacketIn:
-    """A packet-in."""
+    """A packet-in whose userdata has this opcode and payload."""
     return PacketIn(frame, metadata=metadata, userdata=opcode.to_bytes(4, "big") + bytes(4) + payload, continuation=continuation)
 
 
 def test_learned_neighbor_is_written_as_a_mac_binding() -> None:
-    desk = Dispatcher(network())
-    desk.take(packet(Opcode.PUT_ARP, udp4()), 0.0)
-    (operation,) = desk.operations(5)
+    dispatcher = Dispatcher(network())
+    dispatcher.take(packet(Opcode.PUT_ARP, udp4()), 0.0)
+    (operation,) = dispatcher.operations(5)
     assert isinstance(operation, Insert)
     assert operation.row == {
         "logical_port": "r-ls", "ip": "10.0.0.1", "mac": "c0:ff:ee:00:00:11", "datapath": DATAPATH, "timestamp": 5,
     }  # fmt: skip
-    assert desk.operations(6) == []
+    assert dispatcher.operations(6) == []
 
 
 @pytest.mark.parametrize("outport", [1, 2])
 def test_packet_is_buffered_until_its_next_hop_is_resolved(outport: int) -> None:
     db = network()
-    desk = Dispatcher(db)
+    dispatcher = Dispatcher(db)
     metadata = Match.of({"metadata": 3, "reg14": 1, "reg15": outport, "reg0": 0x0A000001})
-    desk.take(packet(Opcode.ARP, udp4(), continuation=b"later", metadata=metadata), 0.0)
-    (request,) = desk.messages()
+    dispatcher.take(packet(Opcode.ARP, udp4(), continuation=b"later", metadata=metadata), 0.0)
+    (request,) = dispatcher.messages()
     assert isinstance(request, PacketOut)
     assert request.data[12:14] == b"\x08\x06"
-    desk.tick(1.0)
-    assert desk.messages() == []
+    dispatcher.tick(1.0)
+    assert dispatcher.messages() == []
     columns = {"logical_port": "r-ls", "ip": "10.0.0.1", "mac": "0a:0b:0c:0d:0e:0f", "datapath": DATAPATH}
     uuid = "f" * 8 + "-0000-4000-8000-000000000001"
     db.feed([Fact(sb.MACBinding, uuid, None, make(sb.MACBinding, uuid, {**defaults_of(sb.MACBinding), **columns}.values()))])
-    desk.tick(2.0)
-    (resumed,) = desk.messages()
+    dispatcher.tick(2.0)
+    (resumed,) = dispatcher.messages()
     assert isinstance(resumed, Resume)
     assert resumed.packet.data[:6].hex() == "0a0b0c0d0e0f"
     assert resumed.packet.continuation == b"later"
 
 
 def test_buffered_packets_expire() -> None:
-    desk = Dispatcher(network())
-    desk.take(packet(Opcode.ARP, udp4(), continuation=b"later"), 0.0)
-    assert desk.due() == 10.0
-    desk.tick(10.0)
-    assert desk.due() == float("inf")
+    dispatcher = Dispatcher(network())
+    dispatcher.take(packet(Opcode.ARP, udp4(), continuation=b"later"), 0.0)
+    assert dispatcher.due() == 10.0
+    dispatcher.tick(10.0)
+    assert dispatcher.due() == float("inf")
 
 
 def test_dhcp_resumes_the_packet_with_the_result_bit() -> None:
-    desk = Dispatcher(network())
+    dispatcher = Dispatcher(network())
     for frame, bit in ((dhcp(1), 1), (dhcp(7), 0), (udp4(), 0)):
-        desk.take(packet(Opcode.PUT_DHCP_OPTS, frame, OFFER, b"later"), 0.0)
-        (resumed,) = desk.messages()
+        dispatcher.take(packet(Opcode.PUT_DHCP_OPTS, frame, OFFER, b"later"), 0.0)
+        (resumed,) = dispatcher.messages()
         assert isinstance(resumed, Resume)
         assert resumed.packet.metadata.get(FIELDS["xxreg0"])[0] >> 0x63 & 1 == bit
         assert (resumed.packet.data == frame) is not bit
 
 
 def test_an_unknown_service_is_counted_and_dropped() -> None:
-    desk = Dispatcher(network())
-    desk.take(packet(99, udp4()), 0.0)
-    desk.take(PacketIn(udp4()), 0.0)
-    assert desk.counters.dropped["UNKNOWN"] == 2
-    assert desk.messages() == []
+    dispatcher = Dispatcher(network())
+    dispatcher.take(packet(99, udp4()), 0.0)
+    dispatcher.take(PacketIn(udp4()), 0.0)
+    assert dispatcher.counters.dropped["UNKNOWN"] == 2
+    assert dispatcher.messages() == []
 
 
 @given(st.integers(0, 40), st.binary(max_size=90), st.binary(max_size=60))
 def test_arbitrary_packets_raise_no_exception(opcode: int, frame: bytes, payload: bytes) -> None:
-    desk = Dispatcher(network())
-    desk.take(packet(opcode, frame, payload), 0.0)
-    desk.take(packet(opcode, solicit6()[: len(frame)], payload), 0.0)
-    desk.tick(1.0)
-    desk.operations(0)
+    dispatcher = Dispatcher(network())
+    dispatcher.take(packet(opcode, frame, payload), 0.0)
+    dispatcher.take(packet(opcode, solicit6()[: len(frame)], payload), 0.0)
+    dispatcher.tick(1.0)
+    dispatcher.operations(0)
 
 
 def test_packet_ins_are_logged_at_debug_level(caplog: pytest.LogCaptureFixture) -> None:
-    """The line is OVN 26.03's."""
+    """The expected line is the one that OVN 26.03 logs."""
     caplog.set_level("DEBUG", "pinctrl")
     Dispatcher(network()).take(packet(Opcode.BIND_VPORT, udp4()), 0.0)
     (line,) = caplog.messages
@@ -122,13 +122,15 @@ def test_packet_ins_are_logged_at_debug_level(caplog: pytest.LogCaptureFixture) 
 
 
 def test_dhcp_is_served_and_other_packets_are_queued_until_rows_are_loaded() -> None:
-    desk = Dispatcher(network())
-    desk.take_all([*[packet(Opcode.PUT_ARP, udp4())] * 1001, packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"later")], 0.0, has_rows=False)
-    assert desk.counters.served == {"PUT_DHCP_OPTS": 1}
-    desk.take_all([], 1.0, has_rows=True)
-    while desk.is_behind:
-        desk.take_all([], 1.0, has_rows=True)
-    assert desk.counters.served == {"PUT_DHCP_OPTS": 1, "PUT_ARP": 1000}
+    dispatcher = Dispatcher(network())
+    dispatcher.take_all(
+        [*[packet(Opcode.PUT_ARP, udp4())] * 1001, packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"later")], 0.0, has_rows=False
+    )
+    assert dispatcher.counters.served == {"PUT_DHCP_OPTS": 1}
+    dispatcher.take_all([], 1.0, has_rows=True)
+    while dispatcher.is_behind:
+        dispatcher.take_all([], 1.0, has_rows=True)
+    assert dispatcher.counters.served == {"PUT_DHCP_OPTS": 1, "PUT_ARP": 1000}
 
 
 @pytest.mark.parametrize(("old", "new", "moves"), [("", "localnet", False), ("localnet", "", True), ("", "", True)])
@@ -137,18 +139,18 @@ def test_the_physical_network_does_not_take_a_mac_address_from_a_vm(old: str, ne
     for key, kind in ((5, old), (6, new)):
         feed(db, sb.PortBinding, uuid(0x50 + key), logical_port=f"p{key}", type=kind, datapath=DATAPATH, tunnel_key=key)
     feed(db, sb.FDB, uuid(0x60), mac="c0:ff:ee:00:00:11", dp_key=3, port_key=5)
-    desk = Dispatcher(db)
-    desk.take(packet(Opcode.PUT_FDB, udp4(), metadata=Match.of({"metadata": 3, "reg14": 6})), 0.0)
-    assert [operation.row for operation in desk.operations(7)] == [{"port_key": 6, "timestamp": 7}] * moves
+    dispatcher = Dispatcher(db)
+    dispatcher.take(packet(Opcode.PUT_FDB, udp4(), metadata=Match.of({"metadata": 3, "reg14": 6})), 0.0)
+    assert [operation.row for operation in dispatcher.operations(7)] == [{"port_key": 6, "timestamp": 7}] * moves
 
 
 def test_a_flood_of_packet_ins_neither_delays_nor_displaces_other_guests(caplog) -> None:
-    desk = Dispatcher(network())
+    dispatcher = Dispatcher(network())
     flood = [packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"flood")] * 3000
     quiet = packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"quiet", Match.of({"metadata": 3, "reg14": 7}))
-    desk.take_all([*flood, quiet, *flood, packet(Opcode.BFD_MSG, udp4())], 0.0, has_rows=True)
-    assert [message.packet.continuation for message in desk.messages()][:3] == [b"flood", b"quiet", b"flood"]
-    assert desk.counters.dropped["BFD_MSG"] == 1
-    assert desk.is_behind
+    dispatcher.take_all([*flood, quiet, *flood, packet(Opcode.BFD_MSG, udp4())], 0.0, has_rows=True)
+    assert [message.packet.continuation for message in dispatcher.messages()][:3] == [b"flood", b"quiet", b"flood"]
+    assert dispatcher.counters.dropped["BFD_MSG"] == 1
+    assert dispatcher.is_behind
     (warning,) = caplog.messages
     assert warning.endswith("from logical port r-ls")

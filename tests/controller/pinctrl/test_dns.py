@@ -1,4 +1,4 @@
-"""DNS questions, and the answers that the reference gives to them."""
+"""Tests that DNS queries get the same answers as from upstream."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.controller.rows import feed, host, uuid
 
 VM1 = "03766d31036f766e036f726700"
 OPTION = "0000291000000000000000"
-"""What a resolver appends to say how long an answer it takes (RFC 6891)."""
+"""The EDNS OPT record, with which a resolver announces the largest answer that it accepts (RFC 6891)."""
 
 
 def network() -> Engine:
@@ -30,7 +30,7 @@ def network() -> Engine:
 
 
 def question(text: str, *, flags: str = "0100", counts: str = "0001000000000000", extra: str = "") -> bytes:
-    """A frame with a question."""
+    """A frame with a DNS query. `text` is the name and type in hexadecimal."""
     body = bytes.fromhex("1234" + flags + counts + text + "0001" + extra)
     udp = b"\x0f\xa0\0\x35" + (8 + len(body)).to_bytes(2, "big") + b"\0\0" + body
     return ethernet(SERVER, CLIENT, IPV4, ipv4(A, B, UDP, udp, ttl=64))
@@ -87,7 +87,7 @@ def test_ptr_query_is_answered() -> None:
         ("04736576656e036f726700", "001c", True, None),
     ],
 )
-def test_ovn_owned_name_gets_an_empty_answer_for_other_families(
+def test_ovn_owned_name_is_refused_for_a_missing_address_family(
     name: str, kind: str, owned: bool, answered: tuple[int, int] | None
 ) -> None:
     db = host()

@@ -1,4 +1,4 @@
-"""What is announced, by whom and when."""
+"""Tests gratuitous ARP and RARP: which addresses this host announces, and when."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ MAC, IP = 0x000020201213, 0xAC180401
 
 
 def physical(**settings: str) -> Engine:
-    """A switch with a wire, a router's port whose gateway we are, and a machine that is not plugged in yet."""
+    """A switch with a localnet port, and a router port whose gateway is this host."""
     db = host(**settings)
     feed(db, sb.DatapathBinding, SWITCH, tunnel_key=1)
     feed(db, sb.PortBinding, WIRE, logical_port="ln", type="localnet", datapath=SWITCH, tunnel_key=9)
@@ -30,7 +30,7 @@ def physical(**settings: str) -> Engine:
 
 
 def plug(db: Engine, number: int, name: str, ofport: int, *, type: str = "", port: dict[str, str] | None = None, iface: str = "") -> None:
-    """A port of the bridge."""
+    """Add a port and its interface to the integration bridge."""
     ids = {"iface-id": iface} if iface else {}
     feed(db, vswitch.Interface, uuid(number), name=name, type=type, ofport=ofport, external_ids=ids)
     feed(db, vswitch.Port, uuid(number + 1), name=name, interfaces=(uuid(number),), external_ids=port or {})
@@ -41,17 +41,17 @@ def plug(db: Engine, number: int, name: str, ofport: int, *, type: str = "", por
 
 
 def machine(db: Engine, *mac: str, **options: str) -> None:
-    """A machine on the switch, plugged in here."""
+    """Add a VM to the switch, and plug it in on this host."""
     feed(db, sb.PortBinding, MACHINE, logical_port="vm", datapath=SWITCH, tunnel_key=4, mac=mac, options=options)
     plug(db, 0x80, "tap", 8, iface="vm")
 
 
 def check(db: Engine, expected: set[tuple[int, int, int | None]]) -> None:
-    """These (port, MAC, IP) are announced."""
+    """Assert that exactly these (port key, MAC, IP) tuples are announced."""
     assert {tuple(of[1:4]) for of in db.items(ANNOUNCED)} == expected
 
 
-def test_a_gateway_announces_its_router_s_addresses() -> None:
+def test_gateway_announces_the_router_addresses() -> None:
     check(physical(), {(2, MAC, IP)})
 
 
@@ -92,7 +92,7 @@ def test_nothing_is_announced_without_a_localnet_port() -> None:
         (("unknown",), {}, set()),
         (("00:00:00:00:00:0a 10.0.0.1",), {"disable_garp_rarp": "true"}, set()),
     ],
-    ids=["its first address", "an address without IP", "nobody", "told not to"],
+    ids=["its first address", "an address without IP", "no address", "disabled"],
 )
 def test_vm_addresses_are_announced(mac: tuple[str, ...], options: dict[str, str], announced: set[tuple[int, int, int | None]]) -> None:
     db = physical()
@@ -101,7 +101,7 @@ def test_vm_addresses_are_announced(mac: tuple[str, ...], options: dict[str, str
 
 
 def moments(db: Engine, until: float) -> list[float]:
-    """When something is announced."""
+    """The times of all announcements up to `until`."""
     announcer, now, found = GarpSender(db), 0.0, []
     while now <= until:
         found += [now for _ in announcer.tick(now)]
@@ -147,7 +147,7 @@ def test_gateway_announces_again_when_it_claims_its_port_back() -> None:
 
 
 def test_gateway_announces_again_when_bfd_to_its_backup_recovers() -> None:
-    """This needs no southbound database."""
+    """The recovery is detected from the local BFD status, without any southbound change."""
     db = physical()
     backup, compute = chassis(db, 0x10, "hv2", "192.0.2.2"), chassis(db, 0x20, "hv3", "192.0.2.3")
     tunnel(db, 0x110, "hv2", "192.0.2.2", 20, state="down")
@@ -175,7 +175,7 @@ def test_addresses_are_parsed(text: str, parsed: tuple[int, tuple[int, ...]] | N
 
 
 def test_routers_on_the_same_host_learn_announced_addresses() -> None:
-    """They do not get the packet."""
+    """The routers do not receive the announcement itself, so their MAC bindings are written directly."""
     db = physical()
     for number, name, options in ((0x91, "r2", {}), (0x94, "r3", {"always_learn_from_arp_request": "false"})):
         feed(db, sb.DatapathBinding, uuid(number), tunnel_key=number, external_ids={"logical-router": uuid(1), **options})

@@ -1,4 +1,4 @@
-"""ICMP errors."""
+"""Tests the ICMP errors that ovn-controller builds."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whose stamp is renewed, and who is asked."""
+"""Tests which MAC bindings and FDB entries get a new time stamp, and which neighbors are probed."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ AGE_S = 160
 
 
 def network(**ids):
-    """A gateway router of this chassis that knows a neighbor, and a switch that knows a station."""
+    """A gateway router on this chassis with one MAC binding, and a switch with one FDB entry."""
     db = host()
     feed(db, sb.DatapathBinding, ROUTER, tunnel_key=1, external_ids=ids or {"mac_binding_age_threshold": str(AGE_S)})
     feed(db, sb.DatapathBinding, SWITCH, tunnel_key=2, external_ids={"fdb_age_threshold": "1000"})
@@ -33,7 +33,7 @@ def network(**ids):
 
 
 def seen(table, row, idle_s=1, packets=5):
-    """What the switch says of a rule."""
+    """The switch's statistics for the flow of `row` in `table`."""
     return FlowStats(ANY, (), table, cookie=cookie_of(row), idle_s=idle_s, packets=packets)
 
 
@@ -65,7 +65,7 @@ LATER = 1000 + int(1000 * SHARE * AGE_S)
         (seen(STATIONS, STATION), 10 * LATER, STATION),
         (seen(SENT_TO, NEIGHBOR), LATER, None),
     ],
-    ids=["in use", "stamped lately", "silent for too long", "never heard", "another table", "a station", "only sent to"],
+    ids=["in use", "recently refreshed", "idle too long", "no packets", "another table", "FDB entry", "only sent to"],
 )
 def test_used_binding_gets_a_new_timestamp(flow, wall_ms, row):
     refresher = Refresher(network())

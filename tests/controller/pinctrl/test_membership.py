@@ -1,4 +1,4 @@
-"""What packets say of groups, and the queries as they are on the wire."""
+"""Tests the parsing of IGMP and MLD packets, and the encoding of queries."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def frame4(message: igmp.Igmp) -> bytes:
 
 
 def frame6(kind: int, rest: bytes, *, number: int = 0, src: int = SRC6, alert: bool = True) -> bytes:
-    """An MLD message in a frame, with a router alert before it or without."""
+    """An MLD message in a frame. With `alert`, a hop-by-hop header with a router alert precedes it."""
     message = with_checksum(bytes((kind, 0, 0, 0, 0, 0)) + number.to_bytes(2, "big") + rest, 2)
     message = with_checksum(message, 2, pseudo_header(src, G6, ICMPV6, len(message)))
     inner = (0, bytes((ICMPV6, 0, 5, 2, 0, 0, 1, 0)) + message) if alert else (ICMPV6, message)
@@ -47,7 +47,7 @@ SAID = [
     (report3(3), (Member(G4, 4, "IGMPv3", False),)),
     (report3(3, 5), (Member(G4, 4, "IGMPv3"),)),
     (report3(9), ()),
-    (frame4(igmp.Igmp(igmp.REPORT_V2, 0, 0xE0000005)), ()),  # a group of one link's routers
+    (frame4(igmp.Igmp(igmp.REPORT_V2, 0, 0xE0000005)), ()),  # link-local group
     (frame4(igmp.Igmp(igmp.REPORT_V2, 0, 0x0A000001)), ()),  # not a group
     (frame4(igmp.Igmp(0x99, 0, G4)), None),
     (frame6(mld.REPORT_V1, G6.to_bytes(16, "big")), (Member(G6, 6, "MLDv1"),)),

@@ -1,4 +1,4 @@
-"""ARP requests, solicitations, advertisements."""
+"""Tests the building of ARP requests, neighbor solicitations and neighbor advertisements."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Who asks for next hops, and how often."""
+"""Tests which chassis sends ARP and ND requests for ECMP next hops, and how often."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def test_next_hop_is_resolved_again_at_the_configured_interval(settings, times):
     assert [now for now in range(48) if list(asker.tick(float(now)))][:7] == times
 
 
-def test_connections_by_a_next_hop_are_flushed_when_it_is_gone():
+def test_connections_through_a_removed_next_hop_are_flushed():
     db = gateway()
     db.feed([Fact(CtZone, f"{ROUTER}_dnat", None, CtZone(f"{ROUTER}_dnat", 9))])
     feed(db, sb.ECMPNexthop, HOP, nexthop="172.16.0.9", port=PORT, datapath=ROUTER, mac="f0:00:00:01:02:04")

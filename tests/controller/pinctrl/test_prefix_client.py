@@ -1,4 +1,4 @@
-"""How a client gets a prefix, keeps it and loses it."""
+"""Tests how the DHCPv6 client obtains, renews and loses a delegated prefix."""
 
 from __future__ import annotations
 
@@ -17,32 +17,32 @@ GIVEN = Prefix(0xFD11 << 112, 64)
 
 
 def granted(*, number=NUMBER, renew=100, rebind=160, preferred=200, valid=300, prefix=GIVEN, status=0):
-    """What a server says of a prefix."""
+    """The body of a server's IA_PD option that grants a prefix."""
     times = b"".join(value.to_bytes(4, "big") for value in (number, renew, rebind))
     said = preferred.to_bytes(4, "big") + valid.to_bytes(4, "big") + bytes((prefix.length,)) + prefix.address.to_bytes(16, "big")
     return times + format_option(26, said) + (format_option(13, status.to_bytes(2, "big")) if status else b"")
 
 
 class Talk:
-    """A client and what it says."""
+    """A prefix delegation client with a simulated clock."""
 
     def __init__(self):
         self.client, self.now = PrefixClient(0x020000000001, NUMBER), 0.0
 
     def next(self):
-        """The kind of the next message, and its options."""
+        """Advance to the client's next message, and return its type and options."""
         self.now = max(self.now, self.client.due)
         message = self.client.next_message(self.now)
         return (message[0], dict(parse_options(message[4:]))) if message else None
 
     def answer(self, kind, option, transaction=None):
-        """What a server says."""
+        """Deliver a server's message to the client; returns whether the client accepts it as a reply."""
         options = {1: b"", 2: SERVER, 25: option}
         return self.client.receive(Message(None, kind, transaction or self.client.transaction, options), self.now)
 
 
 def having():
-    """A client that has its prefix."""
+    """A client that has completed the exchange and holds a lease."""
     talk = Talk()
     assert talk.next()[0] == SOLICIT
     assert talk.answer(ADVERTISE, granted())
@@ -65,13 +65,13 @@ def test_a_prefix_is_renewed_in_time():
 
 def test_silent_server_leads_to_rebind_and_then_solicit():
     talk = having()
-    heard = {}
+    first_sent = {}
     while talk.now < 400:
         kind, options = talk.next()
-        heard.setdefault(kind, (talk.now, 2 in options))
-    assert [*heard] == [RENEW, REBIND, SOLICIT]
-    assert heard[RENEW] == (100.0, True) and 160 <= heard[REBIND][0] <= 190 and 300 <= heard[SOLICIT][0] <= 330
-    assert not heard[REBIND][1] and not heard[SOLICIT][1]
+        first_sent.setdefault(kind, (talk.now, 2 in options))
+    assert [*first_sent] == [RENEW, REBIND, SOLICIT]
+    assert first_sent[RENEW] == (100.0, True) and 160 <= first_sent[REBIND][0] <= 190 and 300 <= first_sent[SOLICIT][0] <= 330
+    assert not first_sent[REBIND][1] and not first_sent[SOLICIT][1]
 
 
 def test_solicitations_back_off():

@@ -1,4 +1,4 @@
-"""TCP resets and refusals."""
+"""Tests the replies to rejected packets: TCP resets, SCTP aborts and ICMP errors."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ def sctp4(kind: int, tag: int, rest: bytes = b"") -> bytes:
 
 
 ABORTED = [
-    # the packet, the tag and the flags of the abort
+    # The packet, and the expected verification tag and flags of its abort.
     (sctp4(INIT, 0, bytes.fromhex("0000002a") + bytes(12)), (42, 0)),
     (sctp4(10, 77), (77, REFLECTED)),
     (sctp4(ABORT, 77), None),
@@ -72,7 +72,7 @@ NO_ERROR = bytes.fromhex(
 
 
 def test_unusual_packets_are_rejected_like_upstream() -> None:
-    """The answers are those of OVN 26.03."""
+    """The expected replies are the ones that OVN 26.03 sends."""
     aborted, unreachable = refusal(CUT), refusal(NO_ERROR)
     assert aborted is not None and unreachable is not None
     assert aborted.hex() == ("000000000011000000000021080045000024000040003f84b7e5c0a80115c0a8010b30398b400000000110fe95b606000004")
@@ -91,7 +91,7 @@ def test_reject_packet_matches_the_protocol() -> None:
 
 
 def changed(frame: bytes, at: int, text: str) -> bytes:
-    """The frame with other bytes at a place."""
+    """The frame with the bytes `text`, given in hexadecimal, written at offset `at`."""
     return frame[:at] + bytes.fromhex(text) + frame[at + len(text) // 2 :]
 
 
@@ -99,7 +99,7 @@ def changed(frame: bytes, at: int, text: str) -> bytes:
 @pytest.mark.parametrize(
     ("at", "text"),
     [(0, "ffffffffffff"), (30, "e00000fb"), (30, "ffffffff"), (26, "00000000"), (26, "e0000001"), (20, "0010")],
-    ids=["broadcast frame", "to a group", "to everybody", "from nobody", "from a group", "a later fragment"],
+    ids=["broadcast frame", "to multicast", "to broadcast", "from 0.0.0.0", "from multicast", "a later fragment"],
 )
 def test_forbidden_ipv4_packets_get_no_reject(frame: bytes, at: int, text: str) -> None:
     assert refusal(frame) is not None

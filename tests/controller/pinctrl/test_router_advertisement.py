@@ -1,4 +1,4 @@
-"""Solicitations answered with the flow's advertisement."""
+"""Tests that router solicitations are answered with the advertisement that the flow provides."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Service monitors: whom this chassis asks, how, and what the answers make of them."""
+"""Tests service monitors: which targets this chassis probes, the probe packets, and the status that results from each reply."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ VM = ("02:00:00:00:00:02 10.0.0.2 fd00::2",)
 
 
 def network(protocol: str = "tcp", ip: str = "10.0.0.2", src_ip: str = "10.0.0.100", mac: tuple[str, ...] = VM, **columns: Any) -> Engine:
-    """A machine of this chassis that is watched."""
+    """A VM on this chassis with a Service_Monitor row."""
     db = host()
     feed(db, sb.DatapathBinding, SWITCH, tunnel_key=1)
     port = {"chassis": columns.pop("chassis", OURS), "up": columns.pop("up", True)}
@@ -38,7 +38,7 @@ def network(protocol: str = "tcp", ip: str = "10.0.0.2", src_ip: str = "10.0.0.1
 
 
 def function(**columns: Any) -> Engine:
-    """A network function that is entered by port 4 and left by port 3."""
+    """A monitored network function whose input port has the key 4, and whose output port has the key 3."""
     db = network("icmp", "169.254.0.2", "169.254.0.1", type="network-function", logical_input_port="in", of_function="02:00:00:00:00:ee")
     entry = {"logical_port": "in", "datapath": SWITCH, "tunnel_key": 4, "chassis": OURS}
     feed(db, sb.PortBinding, uuid(0x53), **{**entry, **columns})
@@ -81,7 +81,7 @@ def question(prober: Prober, now: float) -> bytes:
 
 
 def back(frame: bytes, protocol: int, payload: bytes, *, port: int = 3) -> Request:
-    """A packet from the one that was asked in `frame`."""
+    """A packet-in with a reply from the target of the probe `frame`."""
     asked = parse_ip(frame)
     assert asked is not None
     build = ipv4 if asked.version == 4 else ipv6
@@ -90,7 +90,7 @@ def back(frame: bytes, protocol: int, payload: bytes, *, port: int = 3) -> Reque
 
 
 def segment(frame: bytes, flags: int, *, off: int = 0) -> Request:
-    """What a TCP answers."""
+    """The target's TCP reply to the SYN in `frame`. `off` makes the acknowledgment number wrong by that much."""
     ip = parse_ip(frame)
     assert ip is not None
     syn = tcp.parse(frame[ip.data : ip.end])
@@ -99,7 +99,7 @@ def segment(frame: bytes, flags: int, *, off: int = 0) -> Request:
 
 
 def unreachable(frame: bytes, *, code: int = 3) -> Request:
-    """That nobody is at the port."""
+    """An ICMP destination unreachable error for the probe `frame`, by default port unreachable."""
     return back(frame, ICMP, with_checksum(bytes((3, code)) + bytes(6) + frame[14:42], 2))
 
 
@@ -114,13 +114,13 @@ def echo(frame: bytes, *, off: int = 0) -> Request:
 
 
 def again(frame: bytes, *, port: int = 3) -> Request:
-    """The question itself, as it comes out of what it was sent through."""
+    """A packet-in with the probe itself, as a network function forwards it."""
     return back(frame, 0, b"", port=port)._replace(frame=frame)
 
 
 PING: dict[str, Any] = {"type": "logical-switch-port"}
 ANSWERS = [
-    # the monitor, the answer, what is told then, and what after the time is over without another one
+    # The monitor, a function that builds the reply, and the status that is then written.
     (network(), lambda frame: segment(frame, tcp.SYN | tcp.ACK), "online"),
     (network(), lambda frame: segment(frame, tcp.RST | tcp.ACK), "offline"),
     (network(), lambda frame: segment(frame, tcp.SYN | tcp.ACK, off=1), None),
@@ -146,7 +146,7 @@ def test_reply_sets_the_status(db: Engine, answer: Any, told: str | None) -> Non
 
 
 def statuses(prober: Prober) -> list[object]:
-    """What the southbound is told."""
+    """The statuses that the prober writes to the southbound database."""
     return [operation.row["status"] for operation in prober.operations() if isinstance(operation, Update)]
 
 

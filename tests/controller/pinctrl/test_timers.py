@@ -1,4 +1,4 @@
-"""Whose turn it is, and when."""
+"""Tests the order and the counts with which `Timers` expire."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ NAMED = {A: "a", B: "b"}
 
 
 def turns(*refs: str) -> tuple[Engine, Timers[str]]:
-    """The turns of chassis with their names."""
+    """An engine with these chassis, and a timer for each of their names."""
     db = Engine()
     for ref in refs:
         feed(db, sb.Chassis, ref, name=NAMED[ref])

@@ -1,6 +1,6 @@
-"""Causes typical outages on two real hosts, and asks `pyovn doctor`. It needs namespaces of its own; see `test_outages.py`.
+"""Causes typical outages on two real hosts, and checks that `pyovn doctor` reports them. `test_outages.py` runs it in its own namespaces.
 
-With PYOVN_DAEMONS=path, the daemons are those on PATH. Arguments choose outages by name.
+With PYOVN_DAEMONS=path, it uses the daemons on PATH instead of pyovn's. The arguments select outages by name.
 """
 
 from __future__ import annotations
@@ -27,7 +27,9 @@ FIREWALL = (
 
 
 class Outage(NamedTuple):
-    """Commands on `host` that cause it and end it, and a part of the fault that is reported on `asked`. `FIX` is the suggested command."""
+    """An outage. `cause` and `undo` are commands to run on `host`; `FIX` in `undo` stands for the doctor's suggested command. `fault` is
+    part of the expected report on `asked`, by default `host`.
+    """
 
     host: str
     cause: str
@@ -83,7 +85,7 @@ OUTAGES = {
 
 
 def faults(net, host, option, wanted):
-    """Ask until the faults are as wanted, or for some time. Returns the last report."""
+    """Run the doctor until `wanted(faults, exit_status)` holds, and return these faults. Fails after `PATIENCE_S`."""
     end = time.monotonic() + PATIENCE_S
     while True:
         outcome = net.sh(host, f"{DOCTOR} {option}")
@@ -105,7 +107,7 @@ def set_mtu(net):
 
 
 def cause(net, outage):
-    """The fault is reported, and is gone after the fix."""
+    """Cause an outage, and assert that the doctor reports it and that the host is healthy again after the undo."""
     run = net._wiring if outage.host == WIRES else partial(net.must, outage.host)
     run(outage.cause.replace("SET_MTU", set_mtu(net)))
     host = outage.asked or outage.host

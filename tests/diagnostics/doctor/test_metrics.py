@@ -1,4 +1,4 @@
-"""`pyovn metrics`: its values on the second host of a lab, its server, and its command line."""
+"""Tests `pyovn metrics`: its values on the second host of a lab, its HTTP server, and its command line."""
 
 import pytest
 
@@ -40,7 +40,7 @@ def test_healthy_host_exports_no_chassis_metrics(system):
     assert not any(name.startswith("ovn_chassis") for name in found)
 
 
-def test_values_are_those_of_the_daemons(system):
+def test_metrics_match_the_replies_of_the_daemons(system):
     system.arguments = ["ovn-controller", "--certificate=/host.pem"]
     system.replies |= {
         "openssl x509 -noout -enddate -in /host.pem": "notAfter=Jan  2 00:00:00 2027 GMT\n",
@@ -88,22 +88,22 @@ def test_values_that_cannot_be_read_are_left_out(system):
 
 
 def test_waiting_requests_share_one_collection():
-    begun = []
-    exporter = Exporter(lambda: begun.append(Later()) or begun[-1])
+    collections = []
+    exporter = Exporter(lambda: collections.append(Later()) or collections[-1])
     clients = [Browser(exporter, number) for number in (1, 2, 3)]
-    assert [client.send(REQUEST) for client in clients] == [[], [], []] and len(begun) == 1
+    assert [client.send(REQUEST) for client in clients] == [[], [], []] and len(collections) == 1
     exporter.receive(2, Closed(""), 0.0)
-    begun[0].text, begun[0].done = "a 1\n", True
+    collections[0].text, collections[0].done = "a 1\n", True
     exporter.tick(exporter.due())
     assert [(number, data.endswith(b"\r\n\r\na 1\n")) for number, data in exporter.take()] == [(1, True), (3, True)]
     clients[0].send(REQUEST)
-    begun[1].finish("no memory")
+    collections[1].finish("no memory")
     exporter.tick(exporter.due())
     assert exporter.take()[0][1].startswith(b"HTTP/1.1 503")
 
 
 def test_other_requests_begin_no_collection():
-    client = Browser(Exporter(lambda: pytest.fail("it has begun")))
+    client = Browser(Exporter(lambda: pytest.fail("a collection was started")))
     assert (client.get("/")[0], client.get("/metrics", Host="other.example")[0]) == (404, 403)
 
 

@@ -14,11 +14,13 @@ from tests.diagnostics.why.small_network import in_lab
 
 DEVICES = [{"ifname": "ens3", "mtu": 9000, "flags": ["UP"], "addr_info": [{"local": "192.168.0.2", "scope": "global"}]}]
 NEW_YEAR = 1798761600
-"""The beginning of 2027."""
+"""The Unix time of 1 January 2027."""
 
 
 class LabSystem:
-    """The second host of a lab. `replies` has the output of commands; a list is used up, and an exception is raised."""
+    """A `System` for the second host of a lab. `replies` overrides the output of commands: a list gives successive outputs, and an
+    exception is raised.
+    """
 
     def __init__(self, lab):
         self.lab, self.arguments = lab, []

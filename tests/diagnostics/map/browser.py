@@ -17,7 +17,7 @@ PROGRAM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "
 
 
 class Page:
-    """A page of a browser of its own."""
+    """A page in its own browser process."""
 
     def __init__(self, folder: Path, width: int = 1400, height: int = 900, *, dark: bool = False) -> None:
         commands, self._write = os.pipe()
@@ -32,7 +32,7 @@ class Page:
         os.close(answers)
         self._buffer, self._count, self._session = b"", 0, ""
         self.messages: list[str] = []
-        """What the page printed on its console, and errors."""
+        """The page's console output and errors."""
         target = self._call("Target.createTarget", url="about:blank")
         self._session = self._call("Target.attachToTarget", targetId=target["targetId"], flatten=True)["sessionId"]
         for domain in ("Page", "Runtime", "Log"):
@@ -59,24 +59,22 @@ class Page:
                 return answer["result"]
 
     def open(self, address: str) -> None:
-        """Go to a page."""
         self._call("Page.navigate", url=address)
 
     def run(self, script: str) -> Any:
-        """The value of an expression in the page."""
+        """Evaluate a JavaScript expression in the page, and return its value."""
         found = self._call("Runtime.evaluate", expression=script, returnByValue=True, awaitPromise=True)
         assert "exceptionDetails" not in found, found["exceptionDetails"]
         return found["result"].get("value")
 
     def wait(self, script: str) -> None:
-        """Wait until an expression holds."""
+        """Wait until a JavaScript expression is true in the page."""
         end = time.monotonic() + PATIENCE_S
         while not self.run(f"!!({script})"):
-            assert time.monotonic() < end, f"{script} never held; the page said {self.messages}"
+            assert time.monotonic() < end, f"{script} did not become true; console output: {self.messages}"
             time.sleep(0.03)
 
     def press(self, key: str) -> None:
-        """Press a key."""
         text = {"Enter": "\r"}.get(key, "")
         self._call("Input.dispatchKeyEvent", type="keyDown", key=key, code=key, text=text, windowsVirtualKeyCode=13 if text else 0)
         self._call("Input.dispatchKeyEvent", type="keyUp", key=key, code=key)
@@ -89,11 +87,10 @@ class Page:
             self._call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
 
     def shot(self, file: str | Path) -> None:
-        """Write a picture of the page."""
+        """Save a screenshot of the page."""
         Path(file).write_bytes(b64decode(self._call("Page.captureScreenshot")["data"]))
 
     def close(self) -> None:
-        """End the browser."""
         os.close(self._write)
         os.close(self._read)
         self._process.terminate()

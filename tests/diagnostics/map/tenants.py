@@ -1,4 +1,4 @@
-"""A cloud of many tenants as Neutron writes it, and a visit to its map in a browser."""
+"""Builds a multi-tenant network as Neutron would, and walks through its map in a browser."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.diagnostics.map.browser import Page
 from tests.diagnostics.picture.networks import Databases
 
 VMS = 5
-"""On each of a tenant's two switches."""
+"""The number of VMs on each of a tenant's two switches."""
 
 
 def uuid_of(name: str) -> str:
@@ -21,7 +21,7 @@ def uuid_of(name: str) -> str:
 
 
 def _insert(table: str, key: str, **row: Any) -> dict[str, Any]:
-    """Dictionaries are maps, and lists are the keys of other rows."""
+    """An OVSDB insert operation. In `row`, a dict becomes a map, and a list becomes a set of references to the rows with those keys."""
     forms = {
         dict: lambda value: ["map", list(map(list, value.items()))],
         list: lambda value: ["set", [["uuid", uuid_of(each)] for each in value]],
@@ -85,7 +85,9 @@ def _tenant(number: int) -> Iterator[dict[str, Any]]:
 
 
 def northbound(tenants: int) -> list[dict[str, Any]]:
-    """Each tenant has a router on the shared switch `public`, and the switches web and db with a security group each."""
+    """The northbound operations. Each tenant has a router on the shared switch `public`, and the switches web and db with a security group
+    each.
+    """
     vms = [f"t{number}-{tier}{each}" for number in range(tenants) for tier in ("web", "db") for each in range(1, VMS + 1)]
     return [
         *(operation for number in range(tenants) for operation in _tenant(number)),
@@ -96,7 +98,7 @@ def northbound(tenants: int) -> list[dict[str, Any]]:
 
 
 def southbound(tenants: int, hosts: int) -> Iterator[dict[str, Any]]:
-    """The rows that the hosts would write."""
+    """The southbound operations that the hosts would perform: registering and binding ports."""
     for host in (f"host{number}" for number in range(hosts)):
         yield _insert("Encap", f"{host}-encap", type="geneve", ip=f"192.0.2.{int(host[4:]) + 1}", chassis_name=host)
         yield _insert(

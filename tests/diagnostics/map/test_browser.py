@@ -1,4 +1,4 @@
-"""The map in a real browser, as a person uses it."""
+"""Tests the map in a real browser, with clicks and key presses."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.skipif(not PROGRAM, reason="C
 
 @contextmanager
 def serving(view, answer_to):
-    """The loop of a map's server, and its address."""
+    """Run a map's server in a thread, and yield its event loop and URL."""
     loop = Loop()
 
     def ask(source, destination, traffic, then):
@@ -89,7 +89,7 @@ def test_user_can_pick_two_vms_in_the_browser(served, page):
     assert page.run("[...document.querySelectorAll('.place.way .title')].map(each => each.textContent).sort()") == ["db", "r1", "web"]
     assert page.run("document.querySelectorAll('.wire.way').length") == 2
 
-    # The same by keys: from vm3 to the next port that can be chosen.
+    # Do the same with the keyboard: go from vm3 to the next selectable port.
     page.run("focusOn(document.querySelector('[data-port=vm3]'))")
     for key in ("Enter", "ArrowRight", "ArrowDown", "Enter"):
         page.press(key)

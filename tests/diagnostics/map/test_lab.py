@@ -1,4 +1,4 @@
-"""The map of a lab, opened at its prompt."""
+"""Tests the map that the `map` command opens at the lab's prompt."""
 
 from __future__ import annotations
 

@@ -27,5 +27,5 @@ def test_network_is_compiled_again_only_after_a_change(monkeypatch):
 
     assert (reaches(), reaches(), compile_network.call_count) == (True, True, 1)
     transact_json(store.database, [{"op": "update", "table": "Logical_Switch_Port", "where": [], "row": {"enabled": False}}])
-    # The first answer tests its fix, which must not affect the second one.
+    # The first answer tries out its remedy, which must not affect the second answer.
     assert (reaches(), reaches()) == (False, False)

@@ -1,4 +1,4 @@
-"""The map's server: what it answers, and to whom."""
+"""Tests the map's HTTP server: its responses, and the requests that it refuses."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ from tests.diagnostics.picture.networks import ROUTED, Databases
 
 
 class Browser:
-    """A connection to a site."""
+    """A simulated client connection to a site."""
 
     def __init__(self, site: Site, number: int = 1) -> None:
         self.site, self.number = site, number
         site.receive(number, Opened("browser"), 0.0)
 
     def send(self, text: str) -> list[bytes | Close]:
-        """Send bytes; returns what comes back."""
+        """Send raw text, and return the data and `Close` effects that the server produces."""
         self.site.receive(self.number, text.encode(), 0.0)
         return [effect for number, effect in self.site.take() if number == self.number]
 
@@ -127,8 +127,8 @@ def test_foreign_hosts_and_origins_get_no_data(site, fields, status):
     ],
 )
 def test_bad_requests_end_the_connection(site, text, status):
-    said, end = Browser(site).send(text)
-    assert said.split()[1] == status
+    response, end = Browser(site).send(text)
+    assert response.split()[1] == status
     assert isinstance(end, Close)
 
 
@@ -143,15 +143,15 @@ def test_bad_requests_end_the_connection(site, text, status):
     ],
 )
 def test_absolute_request_target_and_leading_empty_lines_are_accepted(site, start, statuses):
-    assert [said.split()[1] for said in Browser(site).send(f"{start} HTTP/1.1\r\nHost: localhost\r\n\r\n")] == statuses
+    assert [response.split()[1] for response in Browser(site).send(f"{start} HTTP/1.1\r\nHost: localhost\r\n\r\n")] == statuses
 
 
 def test_head_works_and_oversized_requests_close_the_connection(site):
     (head,) = Browser(site).send("HEAD /page.js HTTP/1.1\r\nHost: localhost\r\n\r\n")
     assert head.endswith(b"\r\n\r\n") and b"Content-Length: " in head
     for text in ("GET / HTTP/1.0\r\nHost: localhost\r\n\r\n", "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"):
-        said, end = Browser(site, 2).send(text)
-        assert said.split()[1] == b"200" and isinstance(end, Close)
+        response, end = Browser(site, 2).send(text)
+        assert response.split()[1] == b"200" and isinstance(end, Close)
     watcher = Browser(site, 3)
     watcher.send("GET /events HTTP/1.1\r\nHost: localhost\r\n\r\n")
     assert isinstance(watcher.send("x" * 70_000)[-1], Close)

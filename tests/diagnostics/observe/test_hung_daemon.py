@@ -1,4 +1,4 @@
-"""`pyovn observe` beside a daemon that hangs."""
+"""Tests `pyovn observe` while a daemon hangs."""
 
 from unittest.mock import Mock
 

@@ -1,4 +1,4 @@
-"""`pyovn observe` on simulated hosts: each kind of drop is named with its row, and watching changes no packet's fate."""
+"""Tests `pyovn observe` on simulated hosts: each kind of drop is reported with its cause, and observing does not affect forwarding."""
 
 import json
 import re
@@ -33,7 +33,7 @@ def net():
 
 
 def seen(net, act, words="", host="node1"):
-    """The lines that appear while `act` is done, without their times."""
+    """The lines, without timestamps, that `pyovn observe WORDS` prints while `act` runs. `act` is a function, or a command for vm1."""
     net.sync()
     net.must(host, f"pyovn observe {words} &")
     act() if callable(act) else net.sh("vm1", act)
@@ -127,12 +127,12 @@ def test_each_host_reports_a_connection_once_with_its_backend(net):
         assert vm1.ping(vm2, count=3).received == 3
 
     lines = seen(net, act, "--json")
-    told = [
+    events = [
         (each["from"]["port"], each["to"]["port"], each["traffic"], each["verdict"])
         for each in map(json.loads, lines)
         for _ in range(each["count"])
     ]
-    assert told == [("vm1", "db1", "tcp/80", "new")] * 2 + [("vm1", "vm2", "icmp", "new")]
+    assert events == [("vm1", "db1", "tcp/80", "new")] * 2 + [("vm1", "vm2", "icmp", "new")]
     assert seen(net, act, host="node2") == ["vm1 → vm2  icmp  new  out by vm2"]
 
 
@@ -165,9 +165,9 @@ def test_suppressed_events_are_counted_and_hide_no_other_port(net):
         net.sh("vm1", "ping -c 1000 -i 0.001 8.8.8.8")
         net.vms["db1"].send("ip4.dst == 8.8.8.8 && udp.dst == 9")
 
-    told = [json.loads(line) for line in seen(net, flood, "--json")]
-    counts = {port: sum(each["count"] for each in told if each.get("from", {}).get("port") == port) for port in ("vm1", "db1")}
-    assert counts["vm1"] + sum(each.get("left_out", 0) for each in told) == 1000
+    events = [json.loads(line) for line in seen(net, flood, "--json")]
+    counts = {port: sum(each["count"] for each in events if each.get("from", {}).get("port") == port) for port in ("vm1", "db1")}
+    assert counts["vm1"] + sum(each.get("left_out", 0) for each in events) == 1000
     assert (counts["vm1"] <= 3 * PORT_RATE, counts["db1"]) == (True, 1)
 
 

@@ -1,4 +1,4 @@
-"""Databases with networks, made by command lines."""
+"""Builds test databases from `ovn-nbctl` and `ovn-sbctl` command lines."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ ovn-sbctl lsp-bind cr-r1-public hv1
 
 
 class Databases:
-    """A northbound and a southbound database, with a compiler between them."""
+    """A northbound and a southbound database, with ovn-northd between them."""
 
     def __init__(self, commands: str = "") -> None:
         self.bench = Bench()
@@ -40,7 +40,7 @@ class Databases:
         self.run(commands)
 
     def run(self, commands: str) -> None:
-        """Run command lines, and compile after each."""
+        """Run command lines, and let ovn-northd process each one."""
         for line in commands.strip().splitlines():
             program, *words = split(line)
             result = self.bench.run(program, *words)

@@ -1,4 +1,4 @@
-"""ACL rows show the part in which they differ."""
+"""Tests that shortened ACL matches show the part in which they differ."""
 
 import pytest
 from hypothesis import given

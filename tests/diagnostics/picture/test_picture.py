@@ -1,4 +1,4 @@
-"""Pictures of networks: what is in them, how they are laid out, and that names are only text."""
+"""Tests pictures of networks: their contents, their layout, and the escaping of names."""
 
 from __future__ import annotations
 
@@ -36,19 +36,19 @@ host node2  geneve 192.0.2.2
 
 
 def test_network_is_drawn_as_text():
-    made = Databases(ROUTED)
-    (web,) = made.nb.find(LogicalSwitch, "name", "web")
-    whole = picture(made.nb, made.sb, [Problem("Logical_Switch", "web", "other_config:mcast_snop has no effect", uuid=web.uuid)])
+    databases = Databases(ROUTED)
+    (web,) = databases.nb.find(LogicalSwitch, "name", "web")
+    whole = picture(databases.nb, databases.sb, [Problem("Logical_Switch", "web", "other_config:mcast_snop has no effect", uuid=web.uuid)])
     assert text(whole) == SHOWN
     assert text(part(whole, hosts=True)) == "host hv1  geneve 192.0.2.1\n  vm1  10.0.1.10  web\nhost node2  geneve 192.0.2.2\n"
-    assert "vm1  10.0.1.10\n" in text(picture(made.nb, None))
+    assert "vm1  10.0.1.10\n" in text(picture(databases.nb, None))
 
 
 def test_picture_shows_acls_load_balancers_and_full_names():
     name = "kube-system_coredns-5d78c9869d-7x2kq-of-a-deployment-with-a-long-name"
-    made = Databases(f"""{ROUTED}ovn-nbctl lsp-add web {name} -- lb-add shop 10.9.9.9:80 10.0.1.10:8080 -- lr-lb-add r1 shop
+    databases = Databases(f"""{ROUTED}ovn-nbctl lsp-add web {name} -- lb-add shop 10.9.9.9:80 10.0.1.10:8080 -- lr-lb-add r1 shop
 ovn-nbctl pg-add g vm3 -- acl-add g to-lport 7 'outport == @g' drop -- acl-add web from-lport 3 udp allow""")
-    whole = picture(made.nb, made.sb)
+    whole = picture(databases.nb, databases.sb)
     assert "│ load balancer shop  10.9.9.9:80 → 10.0.1.10:8080\n" in text(whole)
     assert "disabled\n    │   ACL to-lport 7 drop  outport == @g\n" in text(whole)
     assert {name, "shop", "from-lport 3 allow"} < {each.text for each in ElementTree.fromstring(svg(draw(whole))).iter()}

@@ -44,7 +44,7 @@ NAMES = {
 
 
 def add_options(cloud):
-    """Call this after the cloud's own rows are planned."""
+    """Add random options and features to a cloud. Call this after the cloud's own commands have been planned."""
     for kind, settings in OPTIONS.items():
         for setting in settings.split():
             if cloud.chance(CHANCE / 4 if setting.startswith(BLOCK_MOST_TRAFFIC) else CHANCE):
@@ -57,18 +57,18 @@ def add_options(cloud):
 
 
 def _planned(cloud, pattern):
-    """The groups of a regular expression in the commands so far."""
+    """All matches of `pattern` in the commands that have been planned so far."""
     return [found for command in cloud.commands for found in re.findall(pattern, command)]
 
 
 def _tenant_machine(cloud):
-    """A machine behind a router, with the names of that router and of its port."""
+    """A random VM behind a router, with the names of that router and of its port."""
     machine = cloud.random.choice([each for each in cloud.machines if each.switch != PROVIDER])
     return machine, *_planned(cloud, rf"^lrp-add (\S+) (\S+-s{machine.switch}) ")[0]
 
 
 def _uplink(cloud):
-    """A router on the physical network, and its port there."""
+    """A random router on the physical network, and the name of its port there."""
     return cloud.random.choice(_planned(cloud, rf"^lrp-add (\S+) (\S+-s{PROVIDER}) "))
 
 
@@ -85,7 +85,7 @@ def _address_set(cloud, name):
 
 
 def switch_acls(cloud):
-    """With an address set, a label and a rate-limited log."""
+    """Add a switch ACL with an address set, a label and a rate-limited log."""
     _address_set(cloud, "listed")
     switch, verdict = f"s{_tenant_machine(cloud)[0].switch}", cloud.random.choice(("drop", "reject", "allow-related"))
     label = "--label=7" * (verdict == "allow-related")
@@ -131,7 +131,7 @@ def ecmp_routes(cloud):
 
 
 def route_options(cloud):
-    """BFD never comes up, because the physical router does not speak it."""
+    """Add a route with BFD or selection fields. BFD never comes up, because the physical router does not run it."""
     router, port = _uplink(cloud)
     option = cloud.random.choice(("bfd=@bfd", "selection_fields=ip_src"))
     cloud.run(*[f"--id=@bfd create BFD logical_port={port} dst_ip={ROUTER[0]}"] * ("@bfd" in option))
@@ -140,7 +140,7 @@ def route_options(cloud):
 
 
 def other_routes(cloud):
-    """One discards packets, and one is in a table that only some ports use."""
+    """Add a route that discards the packets for one VM, sometimes in a route table that only some ports use."""
     router, other = _tenant_machine(cloud)[1], cloud.random.choice(cloud.machines)
     table = "--route-table=blue" * cloud.chance()
     cloud.run(f"--may-exist {table} lr-route-add {router} {ip_address(other.v4)}/32 discard")
@@ -165,7 +165,7 @@ def snat_for_some_destinations(cloud):
 
 def nat_options(cloud):
     machine, router, _ = _tenant_machine(cloud)
-    # Of two rules for one address, either may win.
+    # Skip a VM that already has a NAT rule, because either of two rules for one address may win.
     if _planned(cloud, rf"lr-nat-add .* ({ip_address(machine.v4)})\b"):
         return
     router, port = next(iter(_planned(cloud, rf"^lrp-add ({router}|gr{machine.switch}) (\S+-s{PROVIDER}) ")))
@@ -192,7 +192,7 @@ def load_balancer_group(cloud):
 
 
 def health_check(cloud):
-    """The machines answer no probes, so the backend is offline."""
+    """Add a load balancer with a health check. The VMs answer no probes, so the backend is offline."""
     machine = _tenant_machine(cloud)[0]
     cloud.addresses.append("10.97.0.2")
     cloud.run(f"lb-add checked 10.97.0.2:80 {ip_address(machine.v4)}:8080 tcp", f"ls-lb-add s{machine.switch} checked")
@@ -203,7 +203,7 @@ def health_check(cloud):
 
 
 def unknown_addresses(cloud):
-    """As Neutron writes a port without port security."""
+    """Give a VM `unknown` addresses, as Neutron does for a port without port security."""
     machine = cloud.random.choice(cloud.machines)
     cloud.run(f"add Logical_Switch_Port {machine.name} addresses unknown", f"lsp-set-port-security {machine.name}")
 
@@ -232,7 +232,7 @@ def dynamic_addresses(cloud):
 
 
 def trunk(cloud):
-    """A machine that sends by the device of another one, with a VLAN tag."""
+    """Add a nested VM that sends through another VM's device, with a VLAN tag."""
     parent = cloud.random.choice(cloud.machines)
     child = cloud.add_machine(_tenant_machine(cloud)[0].switch, 40, parent.node)
     cloud.run(f"set Logical_Switch_Port {child.name} parent_name={parent.name} tag_request=40")
@@ -240,7 +240,7 @@ def trunk(cloud):
 
 
 def virtual_port(cloud):
-    """A machine that uses only its virtual address, and claims it by ARP."""
+    """Add a VM that uses only its virtual address, and claims it by ARP."""
     switch = _tenant_machine(cloud)[0].switch
     machine, address = cloud.add_machine(switch, 41), f"10.0.{switch}.141"
     cloud.machines[-1] = replace(machine, v4=int(ip_address(address)))

@@ -44,7 +44,7 @@ def _tag(vlan):
 
 
 class CloudWires(Wires):
-    """Also the physical router, which answers for the internet. It has no routes to private addresses."""
+    """`Wires` plus the physical router, which answers for the internet. It has no routes to private addresses."""
 
     def __init__(self, lab, cloud):
         super().__init__(lab, cloud)
@@ -109,7 +109,7 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True):
     if any("external_port_range" in command for command in cloud.commands):
         # Such SNAT changes the id of a ping, which the replies of `Wires` do not copy.
         questions = [each for each in questions if each[3].number != ICMP]
-    # Half of the questions are about traffic that is said to pass, because most traffic between tenants does not.
+    # Choose half of the questions from traffic that is predicted to pass, because most traffic between tenants does not.
     random.shuffle(questions)
     passing = [each for each in questions if holds(each[0].answered, _point(*each[1:]))][: count // 2]
     for part, start, goal, kind in dict.fromkeys([*passing, *questions][:count]):
@@ -122,8 +122,11 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True):
 
 
 def _forget_macs(lab):
-    """Every host answers ARP for a VIP with the router's MAC address, and the bridges then misdirect the router's traffic until the entry
-    ages out. The answers assume a physical network that delivers correctly (docs/reference/why.md, Assumptions)."""
+    """Flush the MAC tables of the provider bridges.
+
+    Every host answers ARP for a VIP with the router's MAC address, so the bridges misdirect the router's traffic until the entry ages
+    out. The answers assume a physical network that delivers correctly (docs/reference/why.md, Assumptions).
+    """
     for node in lab.nodes:
         lab.sh(node, "ovs-appctl fdb/flush")
 

@@ -25,7 +25,7 @@ SERVICES = ("tcp.dst == 80", "tcp.dst == {80, 8080}", "udp.dst == 53", "udp", "t
 
 @dataclass(slots=True)
 class Cloud(Plan):
-    """A plan with the settings of its hosts."""
+    """A network plan, extended with the settings of its hosts."""
 
     settings: dict[str, list[str]] = field(default_factory=lambda: {host: [] for host in HOSTS})
     addresses: list[str] = field(default_factory=list)
@@ -34,7 +34,7 @@ class Cloud(Plan):
     """The VLAN of the physical router."""
     has_ipv6: bool = False
     trunks: dict[str, tuple[str, int]] = field(default_factory=dict)
-    """For a machine without a device of its own: the machine whose device it uses, and its VLAN."""
+    """Maps each nested VM to the VM whose device it uses, and to its VLAN tag."""
     announcing: list[Machine] = field(default_factory=list)
     """The machines that send a gratuitous ARP at the start."""
 
@@ -114,7 +114,7 @@ def _names(machines):
     return " ".join(each.name for each in machines)
 
 
-# Neutron
+# Networks as Neutron builds them
 
 
 def neutron(cloud):
@@ -166,7 +166,7 @@ def _neutron_tenant(cloud, tenant, is_distributed):
 
 
 def _neutron_balancers(cloud, router, switches, machines):
-    """Port forwarding, and Octavia's load balancers."""
+    """Randomly add port forwarding and an Octavia load balancer."""
     for kind in ("forward", "octavia") if machines else ():
         if cloud.chance():
             vip, name = cloud.public_address() if kind == "forward" else f"10.0.{switches[0]}.200", f"{kind}-{router}"
@@ -190,7 +190,7 @@ def _security_groups(cloud):
         )
 
 
-# ovn-kubernetes
+# Networks as ovn-kubernetes builds them
 
 
 def kubernetes(cloud):
@@ -246,7 +246,7 @@ def _services(cloud):
 
 
 def _network_policies(cloud):
-    """Administrators' policies are in tier 1, and may pass a packet on to those of namespaces in tier 2."""
+    """Add ACLs in two tiers: administrators' policies in tier 1, which may pass a packet on to the namespaces' policies in tier 2."""
     groups = ("ns1", "ns2")
     cloud.run(*(f"pg-add {group} {_names(cloud.some(cloud.machines))}" for group in groups))
     directions = (("to-lport", "outport", "src", ""), ("from-lport", "inport", "dst", "--apply-after-lb"))
@@ -260,7 +260,7 @@ def _network_policies(cloud):
             cloud.run(f"--may-exist --tier={tier} {option} acl-add {group} {direction} {priority} '{match}' {verdict}")
 
 
-# Incus
+# Networks as Incus builds them
 
 
 def incus(cloud):
@@ -313,7 +313,7 @@ SYSTEMS = (neutron, kubernetes, neutron, incus)
 
 
 def plan_cloud(seed):
-    """The network of a seed."""
+    """Plan the random network for a seed."""
     cloud = Cloud(Random(seed))
     cloud.vlan, cloud.has_ipv6 = cloud.random.choice((0, 0, 100)), cloud.chance()
     SYSTEMS[seed % len(SYSTEMS)](cloud)
@@ -326,7 +326,7 @@ def plan_cloud(seed):
 
 
 def bring_up(cloud):
-    """The planned network in the lab. Its machines are silent, and tests send frames in their name."""
+    """Build the planned network in a lab. Its VMs are silent; tests send frames on their behalf."""
     lab = Network()
     for number, host in enumerate(HOSTS, 1):
         lab.node(host, f"192.168.0.{number}", central=number == 1)

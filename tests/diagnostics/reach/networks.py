@@ -1,4 +1,4 @@
-"""Random networks with a way to the outside, address translation and load balancers."""
+"""Random networks with an external connection, NAT and load balancers."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pyovn.packet.address import format_mac
 from tests.lab.networks import NODES, Machine, Plan, plan_network
 
 OUTSIDE = 9
-"""The number of the switch to the outside."""
+"""The number of the external switch."""
 
 
 def servers(lab: Network) -> list[ServedDatabase]:
@@ -22,12 +22,12 @@ def servers(lab: Network) -> list[ServedDatabase]:
 
 
 def read(lab: Network) -> ReadNetwork:
-    """The network as it is now."""
+    """A `ReadNetwork` for the lab's current databases."""
     return ReadNetwork(*(server.fetch for server in servers(lab)))
 
 
 def plan_routed(random: Random) -> Plan:
-    """Switches and routers with options of all sorts. Every machine is on one host, and its port has its MAC address."""
+    """Random switches and routers with many options. Every VM is on one host, and its port lists its MAC address."""
     plan = plan_network(random)
     while len(plan.machines) < 3:
         plan = plan_network(random)
@@ -37,7 +37,7 @@ def plan_routed(random: Random) -> Plan:
 
 
 def with_security_groups(plan: Plan) -> Plan:
-    """The plan with two port groups, and ACLs that know connections."""
+    """Add two port groups and random ACLs, some of them stateful, to the plan."""
     plan.commands += [f"pg-add {group} {some_machines(plan)}" for group in ("ga", "gb")]
     plan.commands += [random_acl(plan) for _ in range(plan.random.choice((0, 3, 6)))]
     return plan
@@ -52,17 +52,26 @@ def random_acl(plan: Plan) -> str:
     random, machine, group = plan.random, plan.random.choice(plan.machines), plan.random.choice(("ga", "gb"))
     direction, port, side = random.choice((("from-lport", "inport", "dst"), ("to-lport", "outport", "src")))
     on_switch = f"s{machine.switch}", random.choice(("ip", f'{port} == "{machine.name}"'))
-    holder, who = random.choice(((group, f"{port} == @{group}"), on_switch))
-    whom = random.choice(("ip", "ip", "ip4", f"ip4.{side} == $ga_ip4", f"ip4.{side} != $gb_ip4", f"ip4.{side} == 10.0.1.0/24"))
-    what = ("ip", "ip", "tcp.dst == {80, 8080}", "udp.dst >= 1000", "tcp.dst != 80", "icmp4", "tcp.src < 32768", "(udp || tcp.dst[9] == 1)")
+    holder, ports = random.choice(((group, f"{port} == @{group}"), on_switch))
+    peers = random.choice(("ip", "ip", "ip4", f"ip4.{side} == $ga_ip4", f"ip4.{side} != $gb_ip4", f"ip4.{side} == 10.0.1.0/24"))
+    services = (
+        "ip",
+        "ip",
+        "tcp.dst == {80, 8080}",
+        "udp.dst >= 1000",
+        "tcp.dst != 80",
+        "icmp4",
+        "tcp.src < 32768",
+        "(udp || tcp.dst[9] == 1)",
+    )
     verdict = random.choice(("allow-related", "allow-related", "drop", "drop", "allow", "reject", "pass", "allow-stateless"))
     options = random.choice(("", "", "--tier=1", "--apply-after-lb" if port == "inport" else ""))
-    match = f"{who} && {whom} && {random.choice(what)}"
+    match = f"{ports} && {peers} && {random.choice(services)}"
     return f"--may-exist {options} acl-add {holder} {direction} {random.randint(1, 30000)} '{match}' {verdict}"
 
 
 def plan_gateways(random: Random) -> tuple[Plan, list[int]]:
-    """Two switches behind a router, and one before it; and the addresses that are worth a question."""
+    """Plan two internal switches and an external one around a router. Also returns the router, NAT and VIP addresses to ask about."""
     plan = Plan(random, switches=2, routers=1)
     for switch in (1, 2, OUTSIDE):
         plan.commands.append(f"ls-add s{switch}")

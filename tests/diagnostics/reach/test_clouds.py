@@ -1,4 +1,4 @@
-"""Answers agree with packets in clouds as Neutron, ovn-kubernetes and Incus build them."""
+"""Tests that the answers agree with real packets in networks like those of Neutron, ovn-kubernetes and Incus."""
 
 import pytest
 

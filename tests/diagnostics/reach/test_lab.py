@@ -1,4 +1,4 @@
-"""What is said to pass is really carried by the hosts' switches, and nothing else is."""
+"""Tests that the hosts' switches carry the traffic that is predicted to pass, and no other traffic."""
 
 from __future__ import annotations
 
@@ -28,28 +28,30 @@ from tests.lab.networks import NODES, Plan, bring_up
 NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "4"))
 TRAFFIC = parse_traffic(["icmp", "tcp", "udp", "ip/47"])
 HARD_SEEDS = (11, 21, 31)
-"""A reply from another address; a stateless ACL after a commit on the same host; NAT back to the sender."""
+"""Seeds with difficult cases: a reply from another address, a stateless ACL after a commit on the same host, and NAT back to the sender."""
 MAX_REMEDIES = 10
 BOXES = 3
-"""Of so many boxes of each verdict a packet is sent, for each switch and family."""
+"""The number of boxes per verdict from which a packet is sent, for each switch and address family."""
 
 
 def drawn(random: Random, box: Box) -> tuple[int, ...]:
-    """A packet of a set, more often one at an edge."""
+    """A random packet of a box, with a preference for the ends of its ranges."""
     spans = [random.choice(list(ranges_of(values))) for values in box[PROTOCOL:]]
     ends = [random.choice(list(members(values))) for values in box[:PROTOCOL]]
     return (*ends, *(random.choice([*span, random.randint(*span)]) for span in spans))
 
 
 def packets_of(random: Random, part: Reachability) -> Iterator[tuple[int, ...]]:
-    """Packets that are said to be answered, to arrive only, and not to arrive."""
+    """Sample packets that are predicted to be answered, to arrive without a reply, and not to arrive."""
     for boxes in (part.answered, part.one_way, subtract(part.asked, part.arrives)):
         chosen = [drawn(random, box) for box in random.sample(boxes, min(BOXES, len(boxes)))]
         yield from (each for each in chosen if each[0] != each[1] and (each[3] != each[4] or not each[3]))
 
 
 def try_packet(wires: Wires, part: Reachability, point: tuple[int, ...]) -> tuple[bool, bool]:
-    """Send a packet. For a yes, that is the one which the answer gives."""
+    """Send a packet, and return whether it arrives and whether it is answered. If it is predicted to arrive, use the
+    witness's first hop.
+    """
     start, goal = part.senders[point[0]], part.targets[point[1]]
     packet = Packet(int(ip_address(start.addresses[0])), int(ip_address(goal.addresses[0])), *point[PROTOCOL:])
     witness = part.witness(*point[:PROTOCOL], PacketKind(*point[PROTOCOL:]))
@@ -64,7 +66,7 @@ def apply_fixes(wires: Wires, start: End, goal: End, kind: PacketKind) -> None:
     while True:
         network = read(lab)
         found = explain(Question(network, *(end._replace(port=network.port(end.key)) for end in (start, goal)), kind))
-        # A new router needs a route in the machines, too.
+        # Stop at remedies with placeholders, and at new routers, which would also need a route in the VMs.
         if not found.remedy or re.search("NEXTHOP|IP:PORT|MAC|lrp-add| networks ", found.remedy[0]):
             break
         assert found.remedy[0] not in typed and len(typed) < MAX_REMEDIES, (found.sentence, typed)
@@ -76,7 +78,7 @@ def apply_fixes(wires: Wires, start: End, goal: End, kind: PacketKind) -> None:
 
 
 def compare(plan: Plan, addresses: list[str], families: tuple[str, ...]) -> None:
-    """Follow everything between all machines at once; then single packets fare as that has foretold."""
+    """Predict the traffic between all VMs at once, and assert that single real packets behave as predicted."""
     lab, tried = bring_up(replace(plan, commands=[" -- ".join(plan.commands)])), 0
     wires, network, remedied = Wires(lab, plan), read(lab), {}
     for family in families:
@@ -84,12 +86,16 @@ def compare(plan: Plan, addresses: list[str], families: tuple[str, ...]) -> None
         targets = [*ends, *(End(each, each, None, (each,)) for each in addresses)]
         parts = survey(network, grouped(ends), grouped(targets), SurveyTerms(TRAFFIC))
         for part, point in [(some, each) for some in parts for each in packets_of(plan.random, some)]:
-            start, goal, said = part.senders[point[0]], part.targets[point[1]], (holds(part.arrives, point), holds(part.answered, point))
+            start, goal, predicted = (
+                part.senders[point[0]],
+                part.targets[point[1]],
+                (holds(part.arrives, point), holds(part.answered, point)),
+            )
             alone = explain(Question(network, start, goal, PacketKind(*point[PROTOCOL:])))
-            story = "\n".join([f"{start.key} → {goal.addresses[0]} {point[PROTOCOL:]}: {said}, {alone.sentence}", *plan.commands])
+            story = "\n".join([f"{start.key} → {goal.addresses[0]} {point[PROTOCOL:]}: {predicted}, {alone.sentence}", *plan.commands])
             real = try_packet(wires, part, point)
-            assert real <= said if holds(part.at_risk, point) else real == said, story
-            assert alone.reached == said[1], story
+            assert real <= predicted if holds(part.at_risk, point) else real == predicted, story
+            assert alone.reached == predicted[1], story
             tried += 1
             remedied |= {alone.row: (start, goal, PacketKind(*point[PROTOCOL:]))} if alone.remedy else {}
     assert tried

@@ -1,4 +1,4 @@
-"""Conditions and the index of flows agree with the plain evaluation of matches, and traffic with its words."""
+"""Tests that predicates and the flow index agree with the plain evaluation of matches, and that traffic descriptions round-trip."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ ATOMS = (
 
 
 def random_match(random: Random, depth: int = 2) -> str:
-    """Some are invalid: they mix `&&` and `||`, or negate what cannot be."""
+    """A random match. Some are invalid, because they mix `&&` and `||` or negate a term that cannot be negated."""
     if not depth or random.random() < 0.3:
         return random.choice(ATOMS)
     joined = random.choice((" && ", " && ", "&&", " || ")).join(random_match(random, depth - 1) for _ in range(2))

@@ -1,4 +1,6 @@
-"""Machines that know nothing of logical flows: they send real frames through the lab's switches, answer ARP, and say what they hear."""
+"""Simulated VMs that are independent of the logical flows: they send real frames through the lab's switches, answer ARP, and record the
+frames that they receive.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +58,7 @@ def packet_in(flow: Flow, *, is_reply: bool) -> Packet | None:
 
 
 class Wires:
-    """The machines of a plan in its lab."""
+    """Sends and receives frames for the VMs of a plan, in its lab."""
 
     def __init__(self, network: Network, plan: Plan) -> None:
         self.network, self.plan = network, plan
@@ -80,7 +82,9 @@ class Wires:
         return True
 
     def _send(self, sender: Machine, frame: bytes) -> list[tuple[Machine, Flow]]:
-        """What each machine hears for its MAC address after a frame; those that are asked for their address answer."""
+        """Send a frame, and return the frames that VMs then receive at their own MAC addresses. VMs answer ARP and ND
+        requests meanwhile.
+        """
         frames, found = [(sender, frame)], []
         while frames:
             for machine, each in frames:
@@ -111,7 +115,7 @@ class Wires:
         return filter(None, (self._mac_of(sender, address) for address in ([target] if is_near else configured)))
 
     def carry(self, sender: Machine, packet: Packet, receiver: Machine | None, hop: int = 0) -> tuple[Machine, Packet] | None:
-        """Who gets a packet, and what it is then: the receiver, or without one anybody."""
+        """Send a packet, and return the VM that receives it, with the packet as received. If `receiver` is given, only that VM counts."""
         for mac in [hop] if hop else self._hops(sender, packet.target):
             for machine, flow in self._send(sender, packet.frame(mac, sender.mac)):
                 arrived = packet_in(flow, is_reply=packet.is_reply)

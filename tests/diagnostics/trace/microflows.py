@@ -1,4 +1,4 @@
-"""Random packets for a network, described as `ovn-trace` takes them: addresses and ports are those that its rows speak of, and others."""
+"""Generates random `ovn-trace` command lines for a network, mostly with the addresses and ports that occur in its rows."""
 
 from __future__ import annotations
 
@@ -17,21 +17,21 @@ CT_STATES = ("trk,new", "trk,est", "trk,est,rpl", "trk,inv", "trk,rel", "new", "
 
 @dataclass(slots=True)
 class Words:
-    """What a network's rows speak of."""
+    """The ports, addresses and L4 ports that occur in a network's rows."""
 
     ports: list[tuple[str, str]] = field(default_factory=list)
-    """(datapath, port)."""
+    """The (datapath name, port name) pairs at which packets can enter."""
     macs: list[str] = field(default_factory=list)
     ipv4: list[str] = field(default_factory=list)
     ipv6: list[str] = field(default_factory=list)
     numbers: list[str] = field(default_factory=list)
-    """Transport ports."""
+    """The TCP and UDP ports that flows match on."""
     own: dict[str, list[str]] = field(default_factory=dict)
     """The addresses of each port."""
 
 
 def words_of(select: Select) -> Words:
-    """The words of a southbound database."""
+    """Collect the ports and addresses of a southbound database."""
     words = Words()
     names = {row["_uuid"]: row["external_ids"]["name"] for row in select("Datapath_Binding", [], ("_uuid", "external_ids"))}
     text = ""

@@ -1,4 +1,4 @@
-"""A southbound database as recorded from OVN 26.03.2, and what that release's ovn-trace told of packets in it."""
+"""A southbound database recorded from OVN 26.03.2, with that release's ovn-trace output for packets in it."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class Recorded:
         """The tables read, in order."""
 
     def call(self, method: str, params: list[Any], /) -> Any:
-        """`transact` with selects."""
+        """Handle a `transact` request that has only `select` operations."""
         assert method == "transact"
         return [self._select(operation) for operation in params[1:]]
 
@@ -61,11 +61,11 @@ class Recorded:
         return {"rows": [{column: row.get(column, ["set", []]) for column in operation["columns"]} for row in found]}
 
     def wait(self, seconds: float | None, /) -> None:
-        """Nothing ever happens here."""
+        """Do nothing, because the recorded database never changes."""
 
     def close(self) -> None:
-        """Nor ends."""
+        """Do nothing, because there is no connection."""
 
     def connect(self, target: Target) -> Client:
-        """Whatever was asked for, this is it."""
+        """Return this database as the client for any target."""
         return self

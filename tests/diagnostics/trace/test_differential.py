@@ -1,4 +1,4 @@
-"""The same traces as the reference's, to the letter, of random packets in all sorts of networks."""
+"""Tests that traces of random packets in many networks equal upstream's exactly."""
 
 from __future__ import annotations
 
@@ -27,18 +27,18 @@ PACKETS = int(os.environ.get("PYOVN_TRACED_PACKETS", "20"))
 NETWORKS = {**OF_THE_COMPILER, **{f"{network.name} of hosts": network.commands for network in of_hosts.NETWORKS}}
 FORMS = ("--all", "--detailed", "--summary", "--minimal")
 TRIES = 6
-"""Where the reference draws a backend by lot, it is asked again until it draws ours."""
+"""Upstream chooses a backend at random, so it is run up to this many times until it chooses the same one as pyovn."""
 
 
 def ours(argv: list[str]) -> str:
-    """What our program prints."""
+    """The output of pyovn's ovn-trace."""
     out = io.StringIO()
     run(argv, {}, out=out, err=io.StringIO(), connect=connect)
     return out.getvalue()
 
 
 def theirs(node: Central, argv: list[str]) -> str | None:
-    """What the reference's prints; None if it breaks down."""
+    """The output of upstream's ovn-trace; None if it crashes."""
     path = program("ovn-trace")
     assert path
     done = subprocess.run([path, *argv], env=node.environment, capture_output=True, text=True, timeout=60, check=False)
@@ -46,11 +46,12 @@ def theirs(node: Central, argv: list[str]) -> str | None:
 
 
 def is_settled(node: Central, argv: list[str]) -> bool:
-    """Whether the first difference of two answers is one that we mean.
+    """Whether the first difference between the two traces is a known and intended one.
 
-    Of flows that match with the same priority each takes another. The reference's trace leaves things through that its own agent's
-    port security drops, and heeds entries that its agent does not; and its packets keep registers on their way from one datapath to
-    the next, so that one of them goes back where its switches drop it.
+    - The two may choose different flows among matching flows of the same priority.
+    - Upstream's trace lets packets through that its ovn-controller's port security drops, and obeys entries that its ovn-controller
+      ignores.
+    - Its traced packets keep their registers between datapaths, so a packet can return through a port where a real switch drops it.
     """
     detailed = [word for word in argv if word not in FORMS]
     for _ in range(TRIES):
@@ -70,7 +71,7 @@ def _place(line: str) -> str:
 
 
 def differences(node: Central, seed: int, packets: int) -> list[str]:
-    """Command lines whose answers differ, with both."""
+    """A report for each random command line whose outputs differ, with both outputs."""
     client = connect(Target(node.remote("sb"), "OVN_Southbound"))
     random, words = Random(seed), words_of(select_through(client))
     client.close()
@@ -107,9 +108,9 @@ def test_trace_shows_the_openflow_flows(form: str) -> None:
         bridge = f"--ovs=unix:{made.node.folder}/hv1/br-int.mgmt"
         packet = 'inport == "a" && eth.src == 00:00:00:00:00:0a && eth.dst == 00:00:00:00:00:0b && ip4.src == 10.0.0.10 && ip.ttl == 64'
         argv = [f"--db={made.node.remote('sb')}", form, bridge, "sw", packet]
-        told = [re.sub(r"(duration|idle_age)=[\d.]+", r"\1=N", text) for text in (ours(argv), theirs(made.node, argv) or "")]
-    assert told[0] == told[1]
-    assert "cookie=" in told[0] or form == "--minimal"
+        outputs = [re.sub(r"(duration|idle_age)=[\d.]+", r"\1=N", text) for text in (ours(argv), theirs(made.node, argv) or "")]
+    assert outputs[0] == outputs[1]
+    assert "cookie=" in outputs[0] or form == "--minimal"
 
 
 def test_unreachable_switch_is_reported_and_the_trace_continues(tmp_path: Path) -> None:

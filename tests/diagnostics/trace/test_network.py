@@ -1,4 +1,4 @@
-"""What is read of the southbound database, and when."""
+"""Tests which southbound rows a trace reads, and that it reads them only once."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Whole traces, to the letter."""
+"""Tests the complete output of `ovn-trace` against recordings."""
 
 from __future__ import annotations
 

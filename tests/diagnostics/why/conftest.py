@@ -1,4 +1,4 @@
-"""The small network, which the tests share."""
+"""Fixtures for the small network that the tests of this package share."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ def shared():
 
 @pytest.fixture
 def net(shared):
-    """What a test changes in the northbound database is taken back."""
+    """The shared lab. A test's changes to the northbound database are undone afterwards."""
     yield shared[0]
     restore(*shared)
 

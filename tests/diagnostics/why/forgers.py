@@ -1,4 +1,4 @@
-"""Random networks with ACLs over all fields, and senders that put any frame on their wires. Nothing here knows of logical flows."""
+"""Random networks with ACLs over all fields, and senders that can send any frame. This module is independent of the logical flows."""
 
 from __future__ import annotations
 
@@ -84,7 +84,7 @@ class Site:
         return f"acl-add {random.choice('abg')} {direction} {priority} '{match}' {verdict}"
 
     def random_packet(self, sender: str) -> dict[str, int]:
-        """An ordinary packet to somebody, with up to three fields forged."""
+        """An ordinary packet to a random target, with up to three fields forged."""
         random, target = self.random, self.random.choice(sorted(self.addresses.keys() - {sender}))
         six = OUTSIDE not in (sender, target) and random.random() < 0.3
         ip, transport = "ip6" if six else "ip4", random.choice(("tcp", "tcp", "udp", "icmp6" if six else "icmp4", ""))
@@ -122,7 +122,7 @@ class Site:
         return packet["eth.src"] == number(self.macs[sender]) and source in map(number, self.addresses[sender])
 
     def receivers(self, sender: str, packet: dict[str, int]) -> set[str]:
-        """Send a packet as the first of its connection; returns on whose wires it comes out, apart from the answers to it."""
+        """Send a packet as the first of its connection, and return the names of the VMs that receive it. Replies to it do not count."""
         for node in self.lab.hosts():
             self.lab.must(node, "ovs-appctl dpctl/flush-conntrack && ovs-appctl fdb/flush")
         captures = {name: CapturedFrames(guest, "ip") for name, guest in self.guests.items() if name != sender}
@@ -140,7 +140,7 @@ def protocol_of(packet: dict[str, int]) -> int:
 
 
 def _is_like(frame: bytes, packet: dict[str, int]) -> bool:
-    """Whether a frame is the packet, and no answer or error that quotes it."""
+    """Whether a frame is the packet itself, rather than a reply or an error that quotes it."""
     flow, kind = parse_flow(frame), packet.get("icmp4.type", packet.get("icmp6.type"))
     source, destination = (packet.get(f"ip4.{side}", packet.get(f"ip6.{side}")) for side in ("src", "dst"))
     if MARK[:16] not in frame or flow[slot.NW_DST] | flow[slot.IPV6_DST] == source != destination:
@@ -182,6 +182,6 @@ def _transport(packet: dict[str, int], source: int, destination: int) -> bytes:
 
 
 def packet_in(microflow: str) -> dict[str, int]:
-    """The packet that an answer shows."""
+    """Parse the microflow of an answer into field values."""
     words = dict(each.split(" == ") for each in microflow.split(" && ")[1:])
     return {field: int(text) if text.isdigit() else number(text) for field, text in words.items()}

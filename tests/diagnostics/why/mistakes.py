@@ -1,4 +1,4 @@
-"""Mistakes that people make with OVN, after their questions on mailing lists and in issue trackers."""
+"""Common OVN configuration mistakes, modelled on questions from mailing lists and issue trackers."""
 
 from __future__ import annotations
 
@@ -17,18 +17,18 @@ class Mistake(NamedTuple):
 
     name: str
     commands: str
-    """What somebody typed: commands of ovn-nbctl, or of any program after `HOST# `."""
+    """The commands that make the mistake: ovn-nbctl arguments, or any command after `HOST# `."""
     sentence: str
-    """What the answer says,"""
+    """The expected sentence of the answer."""
     remedy: str = ""
-    """and the command that it gives; uuids are UUID."""
+    """The expected remedy, with each UUID replaced by `UUID`."""
     question: str = "vm1 vm2"
     works: str = PING
-    """What does not work with the mistake, and works once the remedies have been typed; empty if a person must fill one in."""
+    """A command that fails with the mistake and succeeds after the remedy; empty if the remedy has a placeholder."""
     undo: str = ""
-    """What takes back the commands on hosts, if the remedy does not."""
+    """The commands that undo the changes on hosts, if the remedy does not."""
     is_in_flows: bool = True
-    """False if the packets would pass, but a machine does not send them or is not the only one that gets them."""
+    """False if the flows would pass the packets, but a VM does not send them or is not their only receiver."""
 
 
 FAR = (
@@ -44,7 +44,7 @@ MOVE = (
 MOVE_BACK = MOVE.replace("10.0.5.", "10.0.1.")
 
 MISTAKES = (
-    # Machines and their ports
+    # Mistakes in VMs and their ports
     Mistake(
         "misspelt iface-id",
         "node1# ovs-vsctl set Interface vm1 external_ids:iface-id=vm-1",
@@ -148,7 +148,7 @@ MISTAKES = (
         "ovn-nbctl lsp-set-addresses vm2 '02:00:00:00:02:02 fd00::2 IPV4'",
         works="",
     ),
-    # Switches and routers
+    # Mistakes in switches and routers
     Mistake(
         "switch without a router",
         "lsp-del web-r1 -- lrp-del r1-web",
@@ -279,7 +279,7 @@ MISTAKES = (
         question="vm1 10.0.1.1 tcp/22",
         works="",
     ),
-    # Outside
+    # Mistakes in NAT and external connectivity
     Mistake(
         "no snat",
         "lr-nat-del r1",
@@ -361,7 +361,7 @@ MISTAKES = (
         question="vm1 internet",
         works=PING_OUT,
     ),
-    # ACLs
+    # Mistakes in ACLs
     Mistake(
         "default deny",
         "acl-add db to-lport 1000 'outport == \"vm2\" && ip4' drop",
@@ -430,7 +430,7 @@ MISTAKES = (
         "ACL to-lport 7 of switch db drops it: ip4",
         "ovn-nbctl acl-add db to-lport 8 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow",
     ),
-    # Load balancers
+    # Mistakes in load balancers
     Mistake(
         "load balancer on no switch",
         "lb-add lb1 10.0.9.9:80 10.0.2.2:80",
@@ -530,7 +530,7 @@ MISTAKES = (
         question="vm1 10.0.9.9 tcp/80",
         works=GET,
     ),
-    # Hosts
+    # Mistakes in the settings of hosts
     Mistake(
         "hosts with other tunnels",
         "node2# ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-type=vxlan",

@@ -1,4 +1,4 @@
-"""Mistakes that look like one of `mistakes.py` and are another, or for which its remedy would not work."""
+"""Mistakes that resemble one in `mistakes.py` but have a different cause, or need a different remedy."""
 
 from __future__ import annotations
 
@@ -9,12 +9,12 @@ PEERS = (
     "lrp-del r1-db -- lr-add r2 -- lrp-add r2 r1-db 02:00:00:00:02:01 10.0.2.1/24 -- lr-route-add r2 0.0.0.0/0 10.7.0.1 -- "
     "lrp-add r1 r1-r2 02:00:00:00:07:01 10.7.0.1/30 peer=r2-r1 -- lrp-add r2 r2-r1 02:00:00:00:07:02 10.7.0.2/30"
 )
-"""The switch db moves behind another router, whose port to r1 is made last."""
+"""Commands that move the switch db behind another router. That router's port to r1 comes last, so that a caller can append options."""
 OUT = {"question": "vm1 internet", "works": PING_OUT}
 BALANCED = {"question": "vm1 10.0.9.9 tcp/80", "works": GET}
 
 RARE_MISTAKES = (
-    # Machines and their ports
+    # Mistakes in VMs and their ports
     Mistake(
         "dynamic address without a subnet",
         "lsp-set-addresses vm2 '02:00:00:00:02:02 dynamic'",
@@ -62,7 +62,7 @@ RARE_MISTAKES = (
         question="vm1 vm3",
         works="node1# ip netns exec vm1 ping -c 2 -W 1 10.0.1.3",
     ),
-    # Links
+    # Mistakes in links between switches, routers and physical networks
     Mistake(
         "port for a router without a type",
         "lsp-set-type web-r1 ''",
@@ -101,7 +101,7 @@ RARE_MISTAKES = (
         "ovn-nbctl lsp-set-type outside-physical localnet",
         **OUT,
     ),
-    # Routes and NAT
+    # Mistakes in routes and NAT
     Mistake(
         "only a default route",
         f"{PEERS} peer=r1-r2",
@@ -150,7 +150,7 @@ RARE_MISTAKES = (
         question="internet vm3",
         works=PING_IN,
     ),
-    # ACLs
+    # Mistakes in ACLs
     Mistake(
         "port group called like a switch",
         "pg-add db vm2 -- --type=port-group acl-add db to-lport 5 'outport == @db && ip' drop",
@@ -163,7 +163,7 @@ RARE_MISTAKES = (
         "ACL from-lport 5 of switch web drops it on the return path: ip4.src == 10.0.2.2",
         "ovn-nbctl acl-add UUID from-lport 6 'inport == \"web-r1\" && ip4.src == 10.0.2.2 && ip4.dst == 10.0.1.2 && icmp4.type == 0' allow",
     ),
-    # Load balancers
+    # Mistakes in load balancers
     Mistake(
         "only the VIP allowed",
         f"{BALANCER} -- acl-add web from-lport 5 'tcp.dst == 80' drop -- acl-add web from-lport 7 'ip4.dst == 10.0.9.9' allow-related",

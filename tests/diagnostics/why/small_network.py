@@ -42,7 +42,7 @@ Snapshot = dict[tuple[str, str], dict[str, Any]]
 
 
 def in_lab() -> Network:
-    """The network without a mistake; every VM serves files on port 80."""
+    """Build the network in a lab, without any mistake. Every VM serves files on port 80."""
     net = Network()
     net.node("node1", "192.168.0.1", central=True)
     net.node("node2", "192.168.0.2")
@@ -54,7 +54,7 @@ def in_lab() -> Network:
 
 
 def build(net: Cloud) -> None:
-    """Make the network on two hosts, simulated or real."""
+    """Build the network on two hosts, simulated or real."""
     net.connect_outside("172.16.0.254/24")
     net.must("outside", "ip addr add 1.1.1.1/32 dev eth0")
     for node in net.hosts():
@@ -70,13 +70,13 @@ def build(net: Cloud) -> None:
 
 
 def settle(net: Cloud) -> None:
-    """Wait for the hosts, and let the router learn who is outside."""
+    """Wait for the hosts to apply all changes, and let the router learn the external neighbor's MAC address."""
     type_in(net, "")
     assert any(net.sh("outside", "ping -c 1 -W 1 172.16.0.1").status == 0 for _ in range(30))
 
 
 def type_in(net: Cloud, lines: str) -> None:
-    """Type commands: of ovn-nbctl on the central node, or of any program after `HOST# `. Then machines ask anew for MAC addresses."""
+    """Run commands, one per line: ovn-nbctl arguments, or any command after `HOST# `. Then flush all neighbor caches."""
     for line in filter(None, lines.splitlines()):
         host, is_any, command = line.partition("# ")
         net.must(*(host, command) if is_any else ("node1", f"ovn-nbctl {line}"))
@@ -94,7 +94,7 @@ def _transact(net: Cloud, operations: list[dict[str, Any]]) -> list[Any]:
 
 
 def rows_of(net: Cloud) -> Snapshot:
-    """The northbound database as it is, without what daemons count and report."""
+    """A snapshot of the northbound database, without the counters and status columns that daemons write."""
     results = _transact(net, [{"op": "select", "table": table, "where": []} for table in tables_of(nb)])
     return {
         (table, row["_uuid"][1]): {key: value for key, value in row.items() if "_cfg" not in key and key not in ("_uuid", "_version", "up")}
@@ -104,7 +104,7 @@ def rows_of(net: Cloud) -> Snapshot:
 
 
 def restore(net: Cloud, before: Snapshot) -> None:
-    """Make the northbound database what it was, and forget the addresses that were learned since."""
+    """Restore the northbound database to a snapshot, and delete learned MAC addresses."""
     _transact(net, list(_differences(rows_of(net), before)))
     net.must("node1", "ovn-sbctl --all destroy FDB -- --all destroy MAC_Binding")
     settle(net)

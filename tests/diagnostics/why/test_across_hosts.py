@@ -1,4 +1,4 @@
-"""Answers that depend on the way between hosts, on template variables, and on names that tenants choose."""
+"""Tests for answers that depend on the path between hosts, on template variables, and on names that tenants choose."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def change(lab, commands):
 
 
 def verdicts(lab, source, address, port=80):
-    """Whether a connection works, whether `pyovn why` says so, and whether a `must` line holds."""
+    """Whether a connection works, whether `pyovn why` answers yes, and whether a `must` line holds."""
     lines = (f"pyovn why {source} {address} tcp/{port}", f"echo must {source} {address} tcp/{port} | pyovn check -")
     connects = any(lab.sh(source, f"nc -z -w 3 {address} {port}").status == 0 for _ in range(2))
     return connects, *({0: True, 1: False}[lab.sh("node1", line).status] for line in lines)
@@ -137,8 +137,8 @@ def test_requested_chassis_is_not_blamed_for_a_wrong_interface(lab, ids):
     change(lab, "lsp-set-options c requested-chassis=node2 iface-id-ver=1")
     lab.must("node2", f"ovs-vsctl set Interface c external_ids:{ids}")
     change(lab, "sync")
-    said = lab.sh("node1", "pyovn why a c tcp/80").out
-    assert "external_ids:iface-id=c external_ids:iface-id-ver=1  # on node2" in said and "remove" not in said
+    output = lab.sh("node1", "pyovn why a c tcp/80").out
+    assert "external_ids:iface-id=c external_ids:iface-id-ver=1  # on node2" in output and "remove" not in output
 
 
 def test_fix_that_needs_a_host_is_not_called_verified(lab):
@@ -176,8 +176,8 @@ def test_uncompiled_rule_is_not_suggested_again(lab):
     change(lab, "acl-add red to-lport 1000 tcp drop")
     lab.stop("node1", "ovn-northd")
     lab.must("node1", "ovn-nbctl acl-add red to-lport 1001 tcp allow-related")
-    said = lab.sh("node1", "pyovn why a c tcp/80").out
-    assert "lacks the latest changes" in said.splitlines()[0] and "acl-add" not in said
+    output = lab.sh("node1", "pyovn why a c tcp/80").out
+    assert "lacks the latest changes" in output.splitlines()[0] and "acl-add" not in output
 
 
 def provider_switch(lab):
@@ -189,8 +189,8 @@ def test_vm_without_port_security_is_not_taken_for_the_physical_network(lab, is_
     change(lab, f"lsp-add {provider_switch(lab)} open -- lsp-set-addresses open '02:00:00:00:09:09 172.16.0.99' unknown")
     lab.guest("node1", "open", "02:00:00:00:09:09", "172.16.0.99/24", port="open")
     assert not is_learned or lab.sh("a", "ping -c 3 172.16.0.1").status == 0
-    said = lab.must("node1", "pyovn why a internet")
-    assert "→ network " in said and "open" not in said
+    output = lab.must("node1", "pyovn why a internet")
+    assert "→ network " in output and "open" not in output
     localnet = lab.must("node1", "ovn-nbctl --bare --columns=name find Logical_Switch_Port type=localnet").strip()
     change(lab, f"lsp-set-enabled {localnet} disabled")
     assert lab.sh("a", "ping -c 2 172.16.0.1").status != 0
@@ -199,14 +199,14 @@ def test_vm_without_port_security_is_not_taken_for_the_physical_network(lab, is_
 
 def test_forwarded_port_is_named_instead_of_a_missing_nat_rule(lab):
     change(lab, "lb-add forward 172.16.0.23:8080 10.0.2.2:80 -- lr-lb-add r2 forward")
-    said = lab.sh("node1", "pyovn why internet b tcp/80").out
-    assert "172.16.0.23:8080" in said.splitlines()[0] and "lb-add" not in said
+    output = lab.sh("node1", "pyovn why internet b tcp/80").out
+    assert "172.16.0.23:8080" in output.splitlines()[0] and "lb-add" not in output
 
 
 def test_fix_that_publishes_a_port_also_adds_the_needed_acl(lab):
     change(lab, """acl-add blue to-lport 1000 'outport == "b" && ip' drop""")
-    said = lab.sh("node1", "pyovn why internet b tcp/80").out
-    assert (said.count(" lb-add "), said.count(" acl-add ")) == (1, 1) and "the traffic passes in a test copy" in said
+    output = lab.sh("node1", "pyovn why internet b tcp/80").out
+    assert (output.count(" lb-add "), output.count(" acl-add ")) == (1, 1) and "the traffic passes in a test copy" in output
 
 
 def test_gateway_router_behind_a_chassis_mac_is_unknown(lab):

@@ -1,4 +1,4 @@
-"""`pyovn why` on networks of the lab."""
+"""Tests for `pyovn why` on lab networks."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pyovn.schemas import nb, sb
 
 @pytest.fixture(scope="module")
 def net():
-    """vm1 on the switch web and vm2 on db, on a host each, with a router between them."""
+    """vm1 on switch web and vm2 on switch db, on separate hosts, with a router between them."""
     made = Network()
     made.node("node1", "192.168.0.1", central=True)
     made.node("node2", "192.168.0.2")
@@ -39,8 +39,8 @@ def test_yes_answer_names_the_path(net):
 
 
 def test_answer_is_available_as_json(net):
-    told = json.loads(net.must("node1", "pyovn why --json vm1 10.0.2.2"))
-    assert told["reached"] and [hop["name"] for hop in told["way"]] == ["vm1", "web", "r1", "db", "vm2"]
+    result = json.loads(net.must("node1", "pyovn why --json vm1 10.0.2.2"))
+    assert result["reached"] and [hop["name"] for hop in result["way"]] == ["vm1", "web", "r1", "db", "vm2"]
 
 
 def test_databases_in_this_process_are_read_without_a_server(net):

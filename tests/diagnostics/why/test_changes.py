@@ -1,4 +1,4 @@
-"""Random changes of random networks: a watched network knows what a new one finds, and a preview has told what then happens."""
+"""Tests that after random changes, a watched network equals a freshly read one, and the preview matches the result."""
 
 from __future__ import annotations
 
@@ -56,11 +56,11 @@ def test_watch_reports_the_changes_that_the_preview_predicted(seed: int, ordinar
     before = answered(watched)
     for number in range(CHANGES):
         change = random_change(plan, number)
-        foretold = re.search(r"Reachability: lost for (\d+)", lab.must("central", f"ovn-nbctl --preview {change}"))
+        predicted = re.search(r"Reachability: lost for (\d+)", lab.must("central", f"ovn-nbctl --preview {change}"))
         lab.must("central", f"ovn-nbctl --wait=sb {change}")
         watched.follow(0)
         known, now = answered(watched), answered(read(lab))
         assert {pair: describe(boxes) for pair, boxes in known.items()} == {pair: describe(boxes) for pair, boxes in now.items()}, change
         lost = [pair for pair, boxes in before.items() if subtract(boxes, now.get(pair, ()))]
-        assert len(lost) == int(foretold[1] if foretold else 0), change
+        assert len(lost) == int(predicted[1] if predicted else 0), change
         before = now

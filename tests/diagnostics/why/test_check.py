@@ -1,4 +1,4 @@
-"""`pyovn check`."""
+"""Tests for `pyovn check`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""No frame arrives where `never` holds, and every packet that `never` shows does arrive."""
+"""Tests that no frame arrives where `never` holds, and that every counterexample packet does arrive."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ from tests.diagnostics.why.forgers import NETWORK, OUTSIDE, Site, packet_in, pro
 FIRST, _, END = os.environ.get("PYOVN_FORGED_SEEDS", "0:1").partition(":")
 SEEDS = range(int(FIRST), int(END))
 PAIRS, FRAMES = 8, 25
-"""For each network; and for each sender."""
+"""The number of VM pairs per network, and of frames per sender."""
 
 
 def is_foreseen(arrival, packet) -> bool:
-    """Whether a packet is one of an arrival's."""
+    """Whether a packet is among those that `arrival` predicts."""
     six, protocol = "ip6.src" in packet, protocol_of(packet)
     get = lambda *fields: next((packet[field] for field in fields if field in packet), 0)  # noqa: E731
     values = [
@@ -47,26 +47,26 @@ def is_foreseen(arrival, packet) -> bool:
 @pytest.mark.parametrize("seed", SEEDS)
 def test_never_is_sound_and_shows_real_packets(seed, record_property):
     site, counts = Site(seed), dict.fromkeys(("frames", "arrivals", "ok", "failed", "unclear", "shown"), 0)
-    story = f"seed {seed}: {site.commands}"
+    context = f"seed {seed}: {site.commands}"
     pairs = site.random.sample(list(permutations(sorted(site.guests), 2)), PAIRS)
     for sender in sorted({sender for sender, _ in pairs}):
-        heard = [(packet, site.receivers(sender, packet)) for packet in (site.random_packet(sender) for _ in range(FRAMES))]
+        deliveries = [(packet, site.receivers(sender, packet)) for packet in (site.random_packet(sender) for _ in range(FRAMES))]
         counts["frames"] += FRAMES
-        # Only MAC_Binding may know of b1's second address, and only since these frames.
+        # b1's second address can only be in MAC_Binding, and only after these frames were sent.
         network = read(site.lab)
-        for target in sorted({name for _, names in heard for name in names}):
+        for target in sorted({name for _, names in deliveries for name in names}):
             ends = (ends_in(find_group(network, name, True)) for name in (sender, target))
             found = list(arrivals(network, *ends, ExposureTerms(ALL)))
-            for packet in (packet for packet, names in heard if target in names):
-                assert any(is_foreseen(each, packet) for each in found), (sender, target, packet, story)
+            for packet in (packet for packet, names in deliveries if target in names):
+                assert any(is_foreseen(each, packet) for each in found), (sender, target, packet, context)
                 counts["arrivals"] += 1
         for target in (target for start, target in pairs if start == sender):
             traffic = site.random.choice(("all", "tcp", "udp", "icmp", "tcp/22"))
             result = check(network, parse_expectations("", f"never {sender} {target} {traffic}")[0], True)
             counts[result.result] += 1
-            asked = [packet for packet, names in heard if target in names and is_of(packet, traffic)]
-            assert result.result != "ok" or not asked, (sender, target, traffic, asked, story)
-            counts["shown"] += is_shown(site, sender, target, result, story)
+            asked = [packet for packet, names in deliveries if target in names and is_of(packet, traffic)]
+            assert result.result != "ok" or not asked, (sender, target, traffic, asked, context)
+            counts["shown"] += is_shown(site, sender, target, result, context)
     record_property("counts", counts)
     assert counts["frames"]
 
@@ -76,14 +76,16 @@ def is_of(packet, traffic: str) -> bool:
     return name == "all" or (any(field.startswith(name) for field in packet) and (not port or packet[f"{name}.dst"] == int(port)))
 
 
-def is_shown(site, sender, target, result, story) -> bool:
-    """Send the packet of a failure, unless it rests on a machine that the lab does not have, or goes to a VLAN that it does not hear."""
+def is_shown(site, sender, target, result, context) -> bool:
+    """Send the counterexample of a failed line, and assert that it arrives. Returns False if the lab lacks the sender or the VLAN that it
+    needs.
+    """
     example = result.example
     if result.result != "failed" or not example.packet or any("behind" in line for line in example.depends):
         return False
     if OUTSIDE in (sender, target) and "b-wire" in example.packet + str(example.way):
         return False
-    assert target in site.receivers(sender, packet_in(example.packet)), (sender, target, example, story)
+    assert target in site.receivers(sender, packet_in(example.packet)), (sender, target, example, context)
     return True
 
 

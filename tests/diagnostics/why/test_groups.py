@@ -1,4 +1,4 @@
-"""`pyovn why` about groups, and about all traffic."""
+"""Tests for `pyovn why` with groups of endpoints, and for all traffic."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ ONLY_VM1 = (
 
 
 def table(net, words, kind="passes"):
-    told = json.loads(net.sh("node1", f"pyovn why --json {words}").out)
-    return [(" ".join(line["senders"]), " ".join(line["targets"]), line["traffic"]) for line in told[kind]]
+    result = json.loads(net.sh("node1", f"pyovn why --json {words}").out)
+    return [(" ".join(line["senders"]), " ".join(line["targets"]), line["traffic"]) for line in result[kind]]
 
 
 def test_reachable_pairs_are_listed_and_a_blocked_one_is_explained(net):

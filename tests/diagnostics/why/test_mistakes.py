@@ -16,7 +16,7 @@ from tests.diagnostics.why.trial import ALL_MISTAKES, apply_fixes, diagnose
 from tests.integration import needs
 
 SAMPLE = ("misspelt iface-id", "no snat", "port group that denies", "reply past the load balancer", "hosts with other tunnels")
-"""What real daemons answer in every run; with PYOVN_MISTAKES=all, they answer all."""
+"""The mistakes that every run tests with real daemons. Set PYOVN_MISTAKES=all to test all of them."""
 
 
 def works(net: Network, line: str) -> bool:
@@ -26,7 +26,7 @@ def works(net: Network, line: str) -> bool:
 
 
 def holds(net: Network, mistake: Mistake) -> bool:
-    """What `pyovn check` says to the same question."""
+    """Whether the mistake's question holds as a `must` line of `pyovn check`."""
     outcome = net.sh("node1", f"echo must {mistake.question} | pyovn check -")
     assert not outcome.err and outcome.status in (0, 1), outcome
     return not outcome.status

@@ -1,4 +1,4 @@
-"""What an answer says besides its verdict."""
+"""Tests for the notes that accompany a verdict."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from tests.diagnostics.why.small_network import type_in
 
 
 def with_tunnel(net, **columns):
-    """The answer on node1, whose switch says this of its tunnel."""
+    """The answer on node1, with `columns` set in the Interface row of its tunnel."""
     plain = {"external_ids": {}, "error": [], "mtu": 1500, "options": {}, "status": {"tunnel_egress_iface": "ens3"}, "bfd_status": {}}
     interfaces = [plain | {"external_ids": {"iface-id": "vm1"}}, plain | {"options": {"remote_ip": "192.168.0.2"}} | columns]
     network = read(net)
@@ -42,9 +42,9 @@ def test_gateway_mtu_gets_a_note(net):
 def test_unresponsive_host_gets_a_note(net):
     net.stop("node2", "ovn-controller")
     net.sh("node1", "ovn-nbctl --wait=hv --timeout=2 sync")
-    said = net.sh("node1", "pyovn why vm1 vm2").out
+    output = net.sh("node1", "pyovn why vm1 vm2").out
     net.start("node2", "ovn-controller")
-    assert "node2 has not applied the latest changes; is ovn-controller running there?" in said
+    assert "node2 has not applied the latest changes; is ovn-controller running there?" in output
 
 
 def test_port_without_an_ip_address_gets_a_note(net):

@@ -1,4 +1,4 @@
-"""The examples of docs/reference/why.md print what the page says."""
+"""Tests that the examples in docs/reference/why.md match the real output."""
 
 from __future__ import annotations
 
@@ -19,5 +19,5 @@ def test_examples_match_the_real_output(net):
     for command, _, shown in (each.partition("\n") for each in examples):
         if command.startswith("cat "):
             net.must("node1", f"printf %s {shlex.quote(shown)} > {command[4:]}")
-        said = net.sh("node1", command).out
-        assert re.fullmatch(".*".join(map(re.escape, shown.split("…\n"))), said, re.DOTALL), said
+        output = net.sh("node1", command).out
+        assert re.fullmatch(".*".join(map(re.escape, shown.split("…\n"))), output, re.DOTALL), output

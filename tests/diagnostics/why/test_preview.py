@@ -1,4 +1,4 @@
-"""`ovn-nbctl --preview`."""
+"""Tests for `ovn-nbctl --preview`."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.diagnostics.why.small_network import rows_of, type_in
 
 FIRST, _, END = os.environ.get("PYOVN_PREVIEW_SEEDS", "0:1").partition(":")
 FRAMES, CHANGES = 15, 2
-"""For each sender; and for each network."""
+"""The number of frames per sender, and of changes per network."""
 PUBLIC = "lb-add l 172.16.0.30:80 10.0.1.3:80 -- lr-lb-add r1 l"
 
 
@@ -110,7 +110,7 @@ def test_preview_reports_changes_that_act_outside_logical_flows(net, monkeypatch
 
 
 def is_listed(found, sender, target):
-    """Whether a preview says that something changes between two machines."""
+    """Whether a preview lists a change between two VMs."""
     senders, targets = ({name, "internet"} if name == OUTSIDE else {name} for name in (sender, target))
     changes = [each for each in (*found["reachability"], *found["behind"]) if senders & {*each["line"]["senders"]}]
     return any(targets & {*each["line"]["targets"], each["receiver"].partition(" ")[0]} for each in changes)
@@ -118,7 +118,7 @@ def is_listed(found, sender, target):
 
 @pytest.mark.parametrize("seed", range(int(FIRST), int(END)))
 def test_frames_change_only_where_the_preview_predicts(seed, record_property):
-    """So after "no change found", no frame arrives that did not, and none with its sender's own addresses is lost."""
+    """After "no change found", no new frame arrives, and no frame with its sender's own addresses is lost."""
     site, counts = Site(seed), Counter()
     random, frames = site.random, [(sender, site.random_packet(sender)) for sender in sorted(site.guests) for _ in range(FRAMES)]
     after = [site.receivers(*each) for each in frames]
@@ -144,14 +144,14 @@ def test_changed_rows_and_flows_are_listed(net, ordinary_only):
         "Rows: 1",
         "  ~ Logical_Switch_Port vm2  enabled=false (was [])",
     ]
-    said = net.must("node1", "ovn-nbctl --preview lr-policy-add r1 7 udp drop")
-    assert "Logical flows: 1 gained, 0 lost\n  + router r1: lr_in_policy 7  udp  ⇒ drop;\n" in said
+    output = net.must("node1", "ovn-nbctl --preview lr-policy-add r1 7 udp drop")
+    assert "Logical flows: 1 gained, 0 lost\n  + router r1: lr_in_policy 7  udp  ⇒ drop;\n" in output
 
 
 def test_an_address_set_changes_no_flow(net, ordinary_only):
     type_in(net, "create Address_Set name=banned -- acl-add db to-lport 3 'ip4.src == $banned && udp.dst == 53' drop")
-    said = net.must("node1", "ovn-nbctl --preview add Address_Set banned addresses 10.0.1.3")
-    assert "0 gained, 0 lost" in said and reachability(said)[1:] == ["lost vm3 → vm2 udp/53"]
+    output = net.must("node1", "ovn-nbctl --preview add Address_Set banned addresses 10.0.1.3")
+    assert "0 gained, 0 lost" in output and reachability(output)[1:] == ["lost vm3 → vm2 udp/53"]
 
 
 def test_preview_shows_errors(net, ordinary_only):

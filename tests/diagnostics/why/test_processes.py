@@ -1,4 +1,4 @@
-"""The commands as processes: beside a running compiler, on files, on a server of another release, and watching."""
+"""Tests for the commands as real processes: with a running ovn-northd, on files, on a server of another release, and with --watch."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ BIN = Path(sys.executable).parent
 
 
 class Central:
-    """ovn-central in a folder, with the small network and no hosts."""
+    """An ovn-central process in a directory, with the small network and no hosts."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -119,10 +119,10 @@ def test_missing_table_reads_as_empty(central):
     client.close()
 
 
-def previewed(central, words, by_compiler):
-    """Status and output of ovn-nbctl, and whether it has compiled the network itself."""
+def previewed(central, words, by_northd):
+    """Run ovn-nbctl. Returns its status and output, and whether it computed the logical flows itself."""
     remotes = f"OVN_NB_DB=unix:{central.folder}/ovnnb_db.sock OVN_SB_DB=unix:{central.folder}/ovnsb_db.sock"
-    hidden = "" if by_compiler else f"OVN_RUNDIR=/nonexistent {remotes}"
+    hidden = "" if by_northd else f"OVN_RUNDIR=/nonexistent {remotes}"
     done = central.sh(f"{hidden} {sys.executable} -X importtime -m pyovn.programs.ovn_nbctl {words}")
     errors = [line.rpartition("|")[2] for line in done.stderr.splitlines() if not line.startswith("import time:")]
     # New rows are numbered in the copy, and the number depends on what was committed there before.
@@ -150,7 +150,7 @@ def test_northd_and_the_command_give_the_same_preview(central, words, status, sa
 
 
 def test_northd_previews_against_the_rows_that_the_command_has_read(central):
-    # This server's rows differ from the compiler's, as they do if the compiler is behind.
+    # This server's rows differ from ovn-northd's, as they do when ovn-northd lags behind.
     central.sh("ovn-nbctl --wait=sb acl-add db to-lport 9 udp drop && cp ovnnb_db.db earlier.db")
     central.sh("ovn-nbctl --wait=sb acl-del db -- acl-add db to-lport 9 tcp drop")
     socket = central.folder / "earlier.sock"

@@ -1,4 +1,4 @@
-"""Databases as other releases write them, and as support gets them."""
+"""Tests with databases written by other releases, including compressed and damaged files."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def unpacked(archive, folder):
 
 @pytest.fixture(scope="module")
 def oldest(tmp_path_factory):
-    """What ovn-northd 22.03.0 made of a small network, in clustered files."""
+    """The clustered database files that ovn-northd 22.03.0 produced for a small network."""
     paths = unpacked(DATA / "22.03.tar.xz", tmp_path_factory.mktemp("oldest"))
     return [fetch_in(read_database(module, str(path)), tables_of(module)) for module, path in zip((nb, sb), paths)]
 

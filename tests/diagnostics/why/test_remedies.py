@@ -1,4 +1,4 @@
-"""A remedy works, opens little, says what else it opens, and names the object of a cloud management system."""
+"""Tests that a remedy works, allows little other traffic, lists that traffic, and names the cloud management system's object."""
 
 from __future__ import annotations
 
@@ -50,8 +50,8 @@ def test_one_port_is_published_without_the_others(net):
 
 
 def test_broad_fix_lists_all_traffic_that_it_allows(net):
-    said = net.sh("node1", "pyovn why internet vm2 icmp").out
-    assert "dnat_and_snat" in said and "→ 172.16.0.2  all" in said.partition("  opens:")[2]
+    output = net.sh("node1", "pyovn why internet vm2 icmp").out
+    assert "dnat_and_snat" in output and "→ 172.16.0.2  all" in output.partition("  opens:")[2]
 
 
 def test_fix_is_verified_only_on_request_in_a_large_network(net, ordinary_only, monkeypatch):

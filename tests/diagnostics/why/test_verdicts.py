@@ -1,4 +1,4 @@
-"""Networks that look wrong and work, and questions that the databases cannot decide."""
+"""Tests for networks that look wrong but work, and for questions that the databases cannot decide."""
 
 from __future__ import annotations
 

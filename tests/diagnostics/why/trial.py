@@ -18,13 +18,13 @@ from tests.diagnostics.why.small_network import build, restore, rows_of, type_in
 ALL_MISTAKES = MISTAKES + RARE_MISTAKES
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f-]{27}")
 MAX_REMEDIES = 9
-"""How many remedies a mistake with several parts needs at most."""
+"""The maximum number of remedies that a mistake with several parts needs."""
 PATIENCE_S = 40
-"""How long health checks, BFD and busy machines may take to notice something."""
+"""How long health checks, BFD and busy hosts may take to detect a change."""
 
 
 def ask(net: Cloud, mistake: Mistake, is_final: Callable[[dict], bool]) -> dict:
-    """The answer for programs, once the daemons have followed."""
+    """Poll `pyovn why --json` until `is_final` accepts the answer or time runs out, and return the last answer."""
     for _ in range(PATIENCE_S):
         outcome = net.sh("node1", f"pyovn why --json --no-preview {mistake.question}")
         assert not outcome.err, outcome.err
@@ -41,7 +41,7 @@ def gist(found: dict) -> tuple[str, str]:
 
 
 def diagnose(net: Cloud, mistake: Mistake) -> dict:
-    """The answer, which must be the expected no."""
+    """Assert that the answer is no, with the expected sentence and remedy, and return it."""
     expected = mistake.sentence, mistake.remedy
     found = ask(net, mistake, lambda found: gist(found) == expected)
     assert not found["reached"] and gist(found) == expected, gist(found)
@@ -60,7 +60,7 @@ def apply_fixes(net: Cloud, mistake: Mistake, found: dict) -> None:
 
 
 def main(names: list[str]) -> int:
-    """Prints a line for each mistake. With PYOVN_DAEMONS=path the daemons are those on PATH."""
+    """Test the named mistakes and print a line for each. With PYOVN_DAEMONS=path, use the daemons on PATH."""
     net, failures = RealNetwork(uses_own=os.environ.get("PYOVN_DAEMONS") != "path"), 0
     topology_file.build(topology_file.read("hosts = 2"), net)
     build(net)
