@@ -1,4 +1,4 @@
-"""Adds what symbols imply: replaces predicates by their expressions and subfields by bits of their base field, and adds prerequisites."""
+"""Expands symbols: replaces predicates by their expressions and subfields by bits of their base field, and adds prerequisites."""
 
 from __future__ import annotations
 
@@ -34,14 +34,14 @@ def _inner(text: str, scope: Scope, nested: tuple[str, ...]) -> Expression:
 
 
 def _nest(symbol: Symbol, nested: tuple[str, ...]) -> tuple[str, ...]:
-    """The symbols being expanded; none may contain itself."""
+    """Add `symbol` to the stack of symbols being expanded. Raises LogicalError if the expansion is recursive."""
     if symbol.name in nested:
         raise LogicalError(f"Recursive expansion of symbol `{symbol.name}'.")
     return (*nested, symbol.name)
 
 
 def _to_base(expression: Expression) -> Expression:
-    """The comparisons of one symbol as comparisons of its base."""
+    """Rewrite comparisons of a subfield as comparisons of the same bits of its base field."""
     if isinstance(expression, Compare):
         symbol, operator, value, mask = expression
         if symbol.parent is None or isinstance(value, str):
@@ -65,7 +65,7 @@ def _expand(symbol: Symbol, expression: Expression, scope: Scope, nested: tuple[
 
 
 def _only_symbol(expression: Expression) -> Symbol | None:
-    """The symbol of every comparison, if it is only one and not a predicate."""
+    """The symbol that all comparisons test; None if they test several symbols, or if several comparisons test a predicate."""
     if type(expression) is Compare:
         return expression.symbol
     if not isinstance(expression, JOINTS):
@@ -97,7 +97,7 @@ def _annotate(expression: Expression, scope: Scope, nested: tuple[str, ...]) -> 
 
 
 def annotate(expression: Expression, scope: Scope = NO_SCOPE) -> Expression:
-    """The expression with fields only and all prerequisites. Several comparisons of one symbol get its prerequisites once."""
+    """Expand all predicates and subfields, and add prerequisites. Several comparisons of one symbol get its prerequisites once."""
     return _annotate(expression, scope, ())
 
 

@@ -34,8 +34,11 @@ class Part(NamedTuple):
 
 
 class Rule(NamedTuple):
-    """A match that selects packets of a logical flow, or a part of a conjunctive match. With `parts`, its actions must be `conjunction(…)`.
-    With a nonzero `conjunction`, it also matches that `conj_id`."""
+    """One OpenFlow match of a logical flow.
+
+    If `parts` is set, the OpenFlow flow's actions must be `conjunction(…)`. If `conjunction` is nonzero, the flow also matches that
+    `conj_id`.
+    """
 
     match: Match
     conjunction: int = 0
@@ -49,7 +52,7 @@ class Compiled(NamedTuple):
 
 
 class Lookups(Value, frozen=True):
-    """The look-ups that compiling a match needs."""
+    """The information about the datapath and the chassis that compiling a match needs."""
 
     port_key: Callable[[str], int | None] = lambda name: None
     """The tunnel key of a port or multicast group of the flow's datapath, by name."""
@@ -92,14 +95,14 @@ def combine_terms(*groups: tuple[Term, ...]) -> Match | None:
 
 
 def _with(base: Match, slots: set[int], terms: tuple[Term, ...]) -> Match | None:
-    """A match with further terms, or None if they contradict each other."""
+    """`base`, which constrains `slots`, with `terms` added; None if they contradict it."""
     if slots.isdisjoint([at for at, _, _ in terms]):
         return Match(tuple(sorted(base.terms + terms)))
     return combine_terms(base.terms, terms)
 
 
 def _resolve(symbol: Symbol, values: Values, port_key: Callable[[str], int | None]) -> list[tuple[Term, ...]]:
-    """The slot values of each value; unknown ports match nothing."""
+    """The match terms for each of a symbol's values. Unknown port names are left out, since they match nothing."""
     if symbol.bits:
         return [terms_of(symbol, cube) for cube in values if not isinstance(cube, str)]
     keys = [port_key(name) for name in values if isinstance(name, str)]
@@ -107,7 +110,7 @@ def _resolve(symbol: Symbol, values: Values, port_key: Callable[[str], int | Non
 
 
 def _plain(factors: list[list[tuple[Term, ...]]]) -> Iterator[Rule]:
-    """One flow for each value of the only symbol with several."""
+    """The matches of a clause in which at most one symbol has several values: one match for each value."""
     base = combine_terms(*(factor[0] for factor in factors if len(factor) == 1))
     if base is None:
         return
@@ -138,7 +141,7 @@ def _conjunctive(factors: list[list[tuple[Term, ...]]], number: int) -> Iterator
 
 
 def _add(rules: dict[tuple[Match, int], Rule], rule: Rule) -> None:
-    """Add a match. One that already selects its packets stays as it is; two parts of conjunctions with the same match are joined."""
+    """Add a match to `rules`. An ordinary match takes precedence over an equal conjunction part, and equal parts are merged."""
     key = (rule.match, rule.conjunction)
     known = rules.get(key)
     if known is None or not rule.parts:
@@ -148,7 +151,7 @@ def _add(rules: dict[tuple[Match, int], Rule], rule: Rule) -> None:
 
 
 _BY_NAME = attrgetter("name")
-"""Sorted by name, so that a flow's matches always come in the same order."""
+"""Symbols are sorted by name, so that a flow's matches always come in the same order."""
 
 
 def compile_clauses(clauses: list[Clause], port_key: Callable[[str], int | None]) -> Compiled:
@@ -176,7 +179,7 @@ def parse_match(text: str, scope: Scope) -> Expression:
 
 
 _DEPENDENT = re.compile(r"[$@]|is_chassis_resident")
-"""Finds the parts that make a match depend on its datapath or host."""
+"""Finds address sets, port groups and `is_chassis_resident`, which make a match depend on its datapath or chassis."""
 
 
 @clearable_cache(1 << 14)

@@ -11,7 +11,7 @@ from pyovn.packet.address import format_ipv4, format_ipv6, format_mac, parse_ipv
 
 
 class Format(Enum):
-    """The format of a number; its value is the width that the format implies in bits, 0 if the number decides."""
+    """The notation of a number. For addresses, the member's value is their width in bits."""
 
     DECIMAL = 0
     HEX = 1
@@ -36,7 +36,7 @@ class Constant(NamedTuple):
 
 
 class BadConstant(ValueError):
-    """Text that looks like a number but is not valid; worded as OVN words it."""
+    """Text that looks like a number but is invalid. The message is the same as upstream's."""
 
 
 INVALID = "Invalid numeric constant."
@@ -44,7 +44,7 @@ INCOMPATIBLE = "Value and mask have incompatible formats."
 
 
 def _parse_value(text: str) -> tuple[int, Format]:
-    """A number without its mask."""
+    """Parse a number that has no mask, and return it with its notation."""
     if text[:2] in ("0x", "0X"):
         digits = text[2:]
         if not digits:
@@ -92,7 +92,7 @@ def is_prefix(mask: int, bits: int) -> bool:
 
 
 def format_number(value: int, form: Format) -> str:
-    """A number in its format; zero never has a `0x`."""
+    """Format a number in the given notation. Zero is written without `0x`."""
     if form is Format.IPV4:
         return format_ipv4(value)
     if form is Format.IPV6:
@@ -103,7 +103,7 @@ def format_number(value: int, form: Format) -> str:
 
 
 def format_constant(constant: Constant) -> str:
-    """The text that `parse_constant` parses; masks of addresses as prefix lengths if possible."""
+    """Format a constant so that `parse_constant` reads it back. An IP address's mask is written as a prefix length if possible."""
     value, mask, form = constant
     text = format_number(value, form)
     if mask is None:

@@ -1,4 +1,7 @@
-"""Whether some matches together take every packet that another one does. A match is a list of boxes: the values of its fields."""
+"""Tests whether a set of matches covers another match, that is, selects every packet that it selects.
+
+A match is represented as a list of boxes. A box gives the allowed ranges of values for each field.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ from pyovn.logical.sets import Range, common, complement, contains, merge, top_o
 from pyovn.logical.simplify import simplify
 
 Box: TypeAlias = dict[tuple[str, int], tuple[Range, ...]]
-"""Merged ranges by the name and the width of a field. A field that is missing may have any value."""
+"""The merged ranges of allowed values, keyed by (field name, width in bits). A missing field may have any value."""
 
 MAX_BOXES = 2000
 NAME_BITS = 128
@@ -22,9 +25,9 @@ class TooComplex(Exception):
 
 
 def boxes_of(expression: Expression) -> list[Box]:
-    """The packets of an annotated expression. Raises `TooComplex`.
+    """The boxes of the packets that match an annotated expression. Raises `TooComplex`.
 
-    A test of scattered bits counts as a field of its own, so that a cover which is found is a real one.
+    A comparison whose mask is not a prefix is treated as a separate one-bit field. This may miss a cover, but never reports a false one.
     """
     if isinstance(expression, Truth):
         return [{}] if expression.value else []
@@ -35,10 +38,10 @@ def boxes_of(expression: Expression) -> list[Box]:
     parts = map(boxes_of, expression.parts)
     if not isinstance(expression, And):
         return _joined(box for part in parts for box in part)
-    found: list[Box] = [{}]
+    boxes: list[Box] = [{}]
     for part in parts:
-        found = _limited([both for one in found for other in part if (both := _both(one, other)) is not None])
-    return found
+        boxes = _limited([both for one in boxes for other in part if (both := _both(one, other)) is not None])
+    return boxes
 
 
 def _compared(compare: Compare) -> list[Box]:
@@ -60,7 +63,7 @@ def _box(name: str, bits: int, values: Range, *, is_negated: bool) -> Box:
 
 
 def _joined(boxes: Iterable[Box]) -> list[Box]:
-    """The same packets, with one box for all that test the same single field."""
+    """The union of `boxes`, in which all boxes that test only the same single field are merged."""
     single: dict[tuple[str, int], list[Range]] = {}
     others = []
     for box in boxes:
@@ -79,7 +82,7 @@ def _limited(boxes: list[Box]) -> list[Box]:
 
 
 def _both(one: Box, other: Box) -> Box | None:
-    """The packets that are in two boxes; None if there are none."""
+    """The intersection of two boxes; None if it is empty."""
     both = one | other
     for field in one.keys() & other.keys():
         both[field] = common(one[field], other[field])
@@ -100,7 +103,7 @@ def _has_highest(other: Box, box: Box) -> bool:
 
 
 def uncovered(boxes: list[Box], others: Iterable[Box]) -> list[Box]:
-    """The packets of some boxes that are in none of the others; the list itself if the two have none in common. Raises `TooComplex`."""
+    """Subtract `others` from `boxes`. Returns the same list object if they do not overlap. Raises `TooComplex`."""
     for other in others:
         if any(_both(box, other) is not None for box in boxes):
             boxes = _limited([rest for box in boxes for rest in _outside(box, other)])

@@ -11,8 +11,10 @@ from pyovn.logical.symbols import Symbol
 
 
 class Compare(NamedTuple):
-    """A comparison of a symbol, or some of its bits, with a constant. `mask` selects the bits that count; `<` and the like need adjacent
-    ones. A string has mask 0."""
+    """A comparison of a symbol, or some of its bits, with a constant.
+
+    `mask` selects the bits that are compared. They must be contiguous for ordering operators such as `<`. A string has mask 0.
+    """
 
     symbol: Symbol
     operator: str
@@ -48,16 +50,16 @@ class Resident(Value, frozen=True):
 Expression: TypeAlias = Compare | And | Or | Truth | Resident
 
 JOINTS = (And, Or)
-"""The expressions with parts."""
+"""The expression classes that have subexpressions, for `isinstance`."""
 
 TRUE = Truth(True)
 FALSE = Truth(False)
 
 OPPOSITE = {"==": "!=", "!=": "==", "<": ">=", ">=": "<", ">": "<=", "<=": ">"}
-"""The negated operators."""
+"""The negation of each relational operator."""
 
 MIRRORED = {"==": "==", "!=": "!=", "<": ">", ">": "<", "<=": ">=", ">=": "<="}
-"""The operators after swapping sides."""
+"""The equivalent of each relational operator when its operands are swapped."""
 
 
 def conjoin(parts: Iterable[Expression]) -> Expression:
@@ -83,7 +85,7 @@ def disjoin(parts: Iterable[Expression]) -> Expression:
 
 
 def negate(expression: Expression) -> Expression:
-    """The negation of the expression."""
+    """Negate an expression by De Morgan's laws, so that only its comparisons are negated."""
     if isinstance(expression, Compare):
         return expression._replace(operator=OPPOSITE[expression.operator])
     if isinstance(expression, And):

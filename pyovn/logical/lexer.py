@@ -17,9 +17,9 @@ class LogicalError(Exception):
 class Token(NamedTuple):
     """One lexical element.
 
-    `kind` is the text itself for punctuation, else one of `id`, `string`, `int`, `$` (address set), `@` (port group), `^` (template),
-    `error`, or the empty string at the end of the input. `name` is what the token stands for: the identifier, the contents of the
-    string, the name of the set, the sentence of the error.
+    `kind` is the text itself for punctuation. Otherwise it is `id`, `string`, `int`, `$` (address set), `@` (port group), `^`
+    (template), `error`, or "" at the end of the input. `name` is the token's value: the identifier, the contents of the string, the name
+    of the set, or the error message.
     """
 
     kind: str
@@ -37,7 +37,7 @@ _DIGITS = r"(?:[0-9a-zA-Z:]|\.(?!\.))*"
 _NUMBER = rf"(?:[0-9]|::|[0-9a-fA-F]+:){_DIGITS}"
 _QUAD = r"\d+\.\d+\.\d+\.\d+(?![\w.]|[0-9a-zA-Z:]*::)"
 _PATTERN = re.compile(
-    r"(?:\s+|//[^\n]*|/\*(?:[^*]|\*(?!/))*\*/)*+"  # skipped text belongs to the next token, or to the end
+    r"(?:\s+|//[^\n]*|/\*(?:[^*]|\*(?!/))*\*/)*+"  # white space and comments before a token, or before the end
     r'("(?:[^"\\\n]|\\.)*"?'
     rf"|(?:{_QUAD}|{_NUMBER})(?:/(?![/*]){_DIGITS})?"
     r"|[$@^]?[A-Za-z_][\w.]*"
@@ -90,7 +90,7 @@ def _other(text: str) -> Token:
 
 @clearable_cache(1 << 15)
 def classify(text: str) -> Token:
-    """The meaning of one token; cached, because flows repeat themselves."""
+    """Convert the text of one token to a `Token`. Cached, because the same tokens occur in many flows."""
     if text in _PUNCTUATION:
         return Token(text, text)
     first = text[0]
@@ -162,7 +162,7 @@ class Cursor:
             raise self.error(f"expecting `{kind}'")
 
     def error(self, wanted: str = "") -> LogicalError:
-        """The error for an unexpected token: `wanted` ends the sentence."""
+        """A syntax error at the current token. `wanted`, such as "expecting string", is appended to the message."""
         token = self.tokens[self.at]
         if token.kind == "error":
             return LogicalError(token.name)
@@ -172,7 +172,7 @@ class Cursor:
 
 
 def quote(text: str) -> str:
-    """A string in quotes, with escapes."""
+    """Write a string as a quoted literal, with JSON escapes where needed."""
     return f'"{text}"' if text.isprintable() and '"' not in text and "\\" not in text else json.dumps(text, ensure_ascii=False)
 
 

@@ -1,7 +1,8 @@
-"""Compiles matches that differ only in addresses, numbers and port names once, and then fills these in.
+"""Compiles matches that differ only in addresses, numbers and port names once, and then fills in these constants.
 
-A network has hundreds of thousands of matches of about a hundred kinds. Most contain `FIELD == CONSTANT` for fields that occur nowhere
-else in the match. All other matches are compiled one by one (see `compile`), with the same result.
+A network has hundreds of thousands of matches, but only about a hundred *kinds*: the forms that remain when the constants are removed.
+Most matches contain `FIELD == CONSTANT` for fields that occur nowhere else in the match. All other matches are compiled one by one (see
+`compile`), with the same result.
 """
 
 from __future__ import annotations
@@ -54,7 +55,7 @@ class _Kind(NamedTuple):
     rules: tuple[tuple[tuple[Term, ...], int, tuple[Part, ...]], ...]
     conjunctions: int
     overlaps: bool
-    """Whether the extra conditions match on fields that are filled in later."""
+    """Whether the common part, through prerequisites for example, also matches on fields that are filled in later."""
 
 
 NOTHING = Compiled((), 0)
@@ -72,7 +73,7 @@ def constant(address: str | None, mac: str | None, number: str | None) -> tuple[
 
 
 def _prefix(length: str | None, symbol: Symbol, bits: int) -> int:
-    """The mask of an address's prefix; all bits without one; 0 for other masks."""
+    """The mask for a prefix `length`: all bits if there is no length, and 0 if the length does not suit the field."""
     if length is None:
         return symbol.full
     return symbol.full & ~(symbol.full >> int(length)) if symbol.bits == bits and int(length) <= bits else 0
@@ -80,7 +81,7 @@ def _prefix(length: str | None, symbol: Symbol, bits: int) -> int:
 
 @cache
 def _layout(symbol: Symbol) -> tuple[tuple[int, int, int, int], ...]:
-    """Where a whole symbol's value is stored: (slot, right shift, left shift, mask); empty if its value has further implications."""
+    """Where a symbol's value is stored, as (slot, right shift, left shift, mask) tuples; empty if it cannot simply be filled in."""
     source = symbol.source
     if source is None or symbol.crossed or symbol.base.crossed or source.slot == slot.VLAN_TCI:
         return ()
@@ -100,7 +101,7 @@ def _fill_field(symbol: Symbol, value: int, mask: int) -> tuple[Term, ...]:
 
 @lru_cache(maxsize=1 << 12)
 def read_part(text: str) -> FilledPart | None:
-    """Parse a part of a match, if it is a simple one."""
+    """Parse `FIELD == CONSTANT` or `[!]is_chassis_resident("PORT")`; None for any other part of a match."""
     match = _SIMPLE.fullmatch(text[:-1].replace(" == {", " == ", 1) if text.endswith("}") and " == {" in text else text)
     if match is None:
         return None
@@ -121,8 +122,10 @@ def read_part(text: str) -> FilledPart | None:
 
 
 def parts_of(text: str) -> list[str]:
-    """The parts of a match that are joined by `&&` outside parentheses. A port name with parentheses can make a part too long; then it is
-    not simple."""
+    """Split a match at each `&&` outside parentheses.
+
+    Unbalanced parentheses in a port name can join several parts. That is harmless, because `read_part` rejects the result.
+    """
     parts = text.split(" && ")
     if "(" not in text:
         return parts
@@ -149,7 +152,7 @@ def _is_filled_in(part: Expression, filled: Sequence[FilledPart]) -> bool:
 
 
 def _kind_of(match: str, filled: Sequence[FilledPart], needs: Expression | None) -> _Kind | None:
-    """The common part of all matches like this one; None if they must be compiled one by one."""
+    """Compile the part that all matches of this form share; None if they must be compiled one by one."""
     expression = parse(match)
     parts = expression.parts if isinstance(expression, And) else (expression,)
     rest = [part for part in parts if not _is_filled_in(part, filled)]
@@ -173,8 +176,11 @@ _kinds: dict[tuple[object, ...], tuple[_Kind | None, Expression | None]] = {}
 
 
 def compile_alike(match: str, needs: Expression | None, lookups: Lookups, besides: tuple[Term, ...] = ()) -> Compiled | None:
-    """The OpenFlow matches of a logical flow whose actions have prerequisites `needs` (not yet annotated) and the conditions `besides`.
-    None if the match is unusual or names address sets or port groups. Raises LogicalError for a syntax error."""
+    """Compile a match through the cache, adding the actions' prerequisites `needs` (not yet annotated) and the terms `besides`.
+
+    Returns None if the match cannot use the cache, as when it names an address set or port group. Raises LogicalError for a syntax
+    error.
+    """
     filled: list[FilledPart] = []
     key: list[object] = [id(needs)]
     if "||" in match and "is_chassis_resident" in match:

@@ -26,13 +26,13 @@ class _Known:
         self.port_key = port_key
 
     def settle(self, compare: Compare) -> bool | None:
-        """Whether the comparison matches the known bits; None if that is open."""
+        """Whether the comparison matches the known bits; None if they do not decide it yet."""
         symbol, operator, value, mask = compare
         source = symbol.source
         assert source is not None, f"{symbol.name} is no field"
         if isinstance(value, str):
             value, mask = self.port_key(value) or 0, source.full
-        mask &= source.full  # the switch keeps eight bits of an ARP operation
+        mask &= source.full  # Open vSwitch keeps only the low 8 bits of an ARP opcode.
         if operator not in ("==", "!="):
             return None
         settled = read(self.mask, source) & mask
@@ -41,13 +41,13 @@ class _Known:
         return operator == "==" if settled == mask else None
 
     def assume(self, compare: Compare) -> bool:
-        """Make an open comparison true, if it determines the bits."""
+        """Set the bits that make an undecided comparison true. Returns False if the comparison does not determine them."""
         symbol, operator, value, mask = compare
         source = symbol.source
         assert source is not None
         if isinstance(value, str):
             value, mask = self.port_key(value) or 0, source.full
-        mask &= source.full  # the switch keeps eight bits of an ARP operation
+        mask &= source.full  # Open vSwitch keeps only the low 8 bits of an ARP opcode.
         if operator == "!=" and mask & mask - 1 == 0:
             value ^= mask
         elif operator != "==":
@@ -61,7 +61,7 @@ class _Known:
 
 
 def _status(expression: Expression, known: _Known) -> bool | None:
-    """Whether the expression matches the known bits; None if that is open."""
+    """Whether the expression matches the known bits; None if they do not decide it yet."""
     if isinstance(expression, Compare):
         return known.settle(expression)
     if isinstance(expression, And | Or):

@@ -1,5 +1,7 @@
-"""The normal form of a match: a disjunction of clauses, each with a set of allowed values per symbol. This is what OpenFlow's conjunctive
-matches can express."""
+"""The normal form of a match: a disjunction of clauses, each with a set of allowed values per symbol.
+
+OpenFlow's conjunctive matches can express each such clause.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +17,7 @@ Clause: TypeAlias = Mapping[Symbol, Values]
 
 
 def _both(left: Values, right: Values) -> Values:
-    """The values in both sets: names or cubes."""
+    """The intersection of two sets of port names, or of two sets of cubes."""
     if isinstance(left[0], str):
         return tuple(name for name in left if isinstance(name, str) and name in right)
     return intersect(left, right)  # type: ignore[arg-type]
@@ -39,7 +41,7 @@ def _merge(left: Clause, right: Clause) -> Clause | None:
 
 
 def _one_symbol(expression: Or) -> Symbol | None:
-    """The symbol of all parts, if they are comparisons of only one."""
+    """The symbol that every part of the disjunction compares; None if there is no such symbol."""
     first = expression.parts[0]
     if not isinstance(first, Compare):
         return None
@@ -63,7 +65,7 @@ def _factor(expression: Expression) -> tuple[Symbol, Values] | None:
 
 
 def _of_and(expression: And) -> list[Clause]:
-    """Parts about a single symbol come first: they make one clause, and narrow what the other parts multiply."""
+    """The clauses of a conjunction. Parts that test a single symbol are combined first, which keeps the product with the others small."""
     single: dict[Symbol, Values] = {}
     rest: list[Expression] = []
     for part in expression.parts:

@@ -1,4 +1,4 @@
-"""Parses matches to expressions and checks types. `annotate` adds what symbols imply."""
+"""Parses matches into expressions and checks their types. `annotate` then expands predicates and adds prerequisites."""
 
 from __future__ import annotations
 
@@ -34,9 +34,9 @@ class Scope(Value, frozen=True):
     """The named sets that an expression may refer to."""
 
     address_sets: Mapping[str, Sequence[str]] = MappingProxyType({})
-    """`$name`: constants as text."""
+    """The members of each address set (`$name`), as text."""
     port_groups: Mapping[str, Sequence[str]] = MappingProxyType({})
-    """`@name`: port names."""
+    """The port names in each port group (`@name`)."""
     symbols: Mapping[str, Symbol] = MappingProxyType(SYMBOLS)
 
 
@@ -63,12 +63,12 @@ class ConstantSet(NamedTuple):
 
 
 def bit_range(offset: int, bits: int) -> str:
-    """`[first..last]`."""
+    """Format a range of bits as `[first..last]`."""
     return f"[{offset}..{offset + bits - 1}]"
 
 
 def parse_int(cursor: Cursor) -> int:
-    """Parse a small decimal number, such as a bit's."""
+    """Parse a decimal number below 2**31, such as a bit index."""
     token = cursor.token
     if token.kind != "int" or whole_number(token.text, 0x80000000) > 0x7FFFFFFF:
         raise cursor.error("expecting small integer")
@@ -77,7 +77,7 @@ def parse_int(cursor: Cursor) -> int:
 
 
 def parse_field(cursor: Cursor, scope: Scope) -> FieldRef:
-    """`NAME`, `NAME[bit]` or `NAME[first..last]`."""
+    """Parse `NAME`, `NAME[bit]` or `NAME[first..last]`."""
     token = cursor.token
     symbol = scope.symbols.get(token.name) if token.kind == "id" else None
     if symbol is None:
@@ -102,7 +102,7 @@ def parse_field(cursor: Cursor, scope: Scope) -> FieldRef:
 
 
 def _set_members(cursor: Cursor, scope: Scope) -> ConstantSet:
-    """`$name` or `@name`."""
+    """The members of the address set (`$name`) or port group (`@name`) at the cursor."""
     token = cursor.token
     if token.kind == "@":
         ports = scope.port_groups.get(token.name)
@@ -160,7 +160,7 @@ def parse_constants(cursor: Cursor, scope: Scope) -> ConstantSet:
 
 
 def check_type(symbol: Symbol, constants: ConstantSet) -> None:
-    """Raise unless both sides are strings, or numbers of which the constant fits."""
+    """Raise LogicalError unless the symbol and the constants are both strings, or are numbers and each constant fits the symbol."""
     if constants.is_string:
         if symbol.bits:
             raise LogicalError(f"Integer field {symbol.name} is not compatible with string constant.")
@@ -191,7 +191,7 @@ def _check_operator(symbol: Symbol, operator: str, constants: ConstantSet) -> No
 
 
 def _check_nominal(symbol: Symbol, operator: str, value: int | str) -> None:
-    """Raise if a nominal symbol is excluded: the complement of its value is not a useful set."""
+    """Raise LogicalError if a nominal symbol is tested for inequality, which the language does not allow."""
     if symbol.predicate:
         if (value != 0) != (operator == "=="):
             name = symbol.name
@@ -244,7 +244,7 @@ def _common(name: str, operator: str, text: str) -> Compare | None:
 
 
 def _parse_bare_field(cursor: Cursor, ref: FieldRef, negated: bool) -> Expression:
-    """A field without an operator: `!= 0`."""
+    """Parse a field without an operator, which means `FIELD != 0`."""
     if not ref.bits or cursor.kind == "=":
         raise cursor.error("expecting relational operator")
     if ref.bits > 1 and not negated:
@@ -279,7 +279,7 @@ def _parse_from_constant(cursor: Cursor, scope: Scope, negated: bool) -> tuple[E
     token = cursor.token
     left = parse_constants(cursor, scope)
     if token.text in ("0", "1") and cursor.kind not in _RELATIONS:
-        # At the end of the input, "1" is a complete match, and "2" an incomplete comparison.
+        # Without a relational operator after them, "0" and "1" are the constants false and true.
         return (TRUE if (token.text == "1") != negated else FALSE), True
     first = _parse_relation(cursor)
     ref = parse_field(cursor, scope)

@@ -1,7 +1,8 @@
-"""Compiles a match without the members of its address sets, so that a member costs one OpenFlow match and no compilation.
+"""Compiles a match without the members of its address sets, so that adding a member costs one OpenFlow match and no compilation.
 
-Two made-up addresses stand in for the members of a set: two, so that conjunctions come out as for many. A compiled match with the first
-one is a pattern, into which each member is filled. This is right if the match only asks whether a field is in the set.
+Two placeholder addresses replace the members of each set. With two, the compiler produces the same conjunctions as with many. A compiled
+match that contains the first placeholder is a pattern, into which each member is filled. This is correct only if the match does no more
+than test whether a field is in the set.
 """
 
 from __future__ import annotations
@@ -19,7 +20,7 @@ from pyovn.logical.symbols import Symbol
 from pyovn.openflow.match import Match
 
 _FIRST = {Format.IPV4: 0xF5A5_0000, Format.IPV6: 0x0100 << 112 | 0xF5A5_0000, Format.ETHERNET: 0xFEA5_F5A5_0000}
-"""Where the made-up addresses begin. Members and matches may have the same ones."""
+"""The first placeholder address of each format. Real members and matches may use the same addresses."""
 
 
 class StandIn(NamedTuple):
@@ -31,12 +32,12 @@ class StandIn(NamedTuple):
 
     @property
     def texts(self) -> tuple[str, str]:
-        """Both addresses as members of a set."""
+        """The two placeholder addresses as text, in the form of address set members."""
         return format_number(self.value, self.format), format_number(self.value + 1, self.format)
 
 
 class Gap(NamedTuple):
-    """The field that is compared with the set `name`, and the terms that its two made-up addresses compile to."""
+    """A field that is compared with the address set `name`, and the match terms of the set's two placeholder addresses."""
 
     name: str
     symbol: Symbol
@@ -45,13 +46,13 @@ class Gap(NamedTuple):
 
 
 def stand_in(name: str, form: Format, number: int) -> StandIn:
-    """The addresses for a set; each set of a match has another `number`."""
+    """The placeholder addresses for an address set. Each set in a match must have a different `number`."""
     return StandIn(name, form, _FIRST[form] + 2 * number)
 
 
 @clearable_cache(1 << 16)
 def _width(text: str) -> int:
-    """The bits of an address or network; 0 for other members, and for the network of all addresses."""
+    """The width in bits of a member that is an address or network; 0 for any other member, and for a /0 network."""
     member = parse_member(text)
     return member.format.value if member and member.format in _FIRST and member.mask != 0 else 0
 
@@ -79,7 +80,10 @@ def _is_narrowed(expression: Expression, symbol: Symbol) -> bool:
 
 
 def gaps_of(expression: Expression, given: StandIn, uses: int) -> list[Gap] | None:
-    """Where an annotated expression, which names a set `uses` times, has its made-up addresses; None if it needs the real members."""
+    """Find the fields that an annotated expression compares with a set's placeholders. The match names the set `uses` times.
+
+    Returns None if the match must be compiled with the real members.
+    """
     values = (given.value, given.value + 1)
     comparisons = list(_comparisons(expression))
     symbols = Counter(compare.symbol for compare in comparisons if compare.value in values)
@@ -100,12 +104,12 @@ def gaps_of(expression: Expression, given: StandIn, uses: int) -> list[Gap] | No
 
 
 def are_apart(compiled: Compiled, gaps: Collection[Gap]) -> bool:
-    """Whether no match has two gaps, which would need every pair of members."""
+    """Whether no OpenFlow match contains two placeholders. Such a match would need a copy for every pair of members."""
     made_up = {gap.first for gap in gaps}
     return len(gaps) < 2 or all(len(made_up.intersection(rule.match.terms)) < 2 for rule in compiled.rules)
 
 
 def fill(pattern: Match, gap: Gap, member: Constant) -> Match:
-    """A pattern with a member in place of the first made-up address."""
+    """The pattern with `member` substituted for the first placeholder address."""
     (term,) = terms_of(gap.symbol, (member.value, gap.symbol.full if member.mask is None else member.mask))
     return Match(tuple([term if each == gap.first else each for each in pattern.terms]))

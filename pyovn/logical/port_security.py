@@ -32,23 +32,23 @@ MLD = (131, 143)
 
 
 class Table(Enum):
-    """The table of a condition."""
+    """The three checks of port security, each an OpenFlow table."""
 
-    SEND = "what the port sends"
-    CLAIM = "what the port says of addresses, by ARP and neighbor discovery"
-    RECEIVE = "what the port is sent"
+    SEND = "packets that the port sends"
+    CLAIM = "addresses that the port claims in ARP and neighbor discovery"
+    RECEIVE = "packets sent to the port"
 
 
 class Outcome(Enum):
     """The decision on a matching packet."""
 
-    PASS = "it may go"
-    FAIL = "it may not"
-    NEXT = "what it claims decides"
+    PASS = "allow the packet"
+    FAIL = "drop the packet"
+    NEXT = "continue in the CLAIM table"
 
 
 class Condition(NamedTuple):
-    """One condition. The matching condition with the highest priority in a table decides; if none matches, the packet is dropped."""
+    """A match and its outcome. The matching condition with the highest priority in a table decides; if none matches, the packet passes."""
 
     table: Table
     priority: int
@@ -57,7 +57,7 @@ class Condition(NamedTuple):
 
 
 class Entry(Value, frozen=True):
-    """One element of port_security: a MAC address and the networks it may use; if both families are empty, any."""
+    """One entry of `port_security`: a MAC address and the IP addresses that it may use. Without any, all IP addresses are allowed."""
 
     mac: int
     ip4: tuple[IPv4Interface, ...] = ()
@@ -68,7 +68,6 @@ class Entry(Value, frozen=True):
 
     @property
     def ips(self) -> tuple[Interface, ...]:
-        """The addresses of both families."""
         return (*self.ip4, *self.ip6)
 
     @property
@@ -100,7 +99,7 @@ def parse_entry(text: str) -> Entry | None:
 
 
 def entries_in_effect(security: Iterable[str]) -> list[Entry]:
-    """The valid entries. As in OVN, one bad word makes its whole entry invalid, and a port without valid entries is not restricted."""
+    """Parse the valid entries. As upstream, one bad address invalidates its entry, and a port without valid entries is unrestricted."""
     return [entry for entry in map(parse_entry, security) if entry]
 
 
@@ -137,14 +136,14 @@ def _link_locals(mac: Span) -> Span:
 
 
 def _span(address: Interface) -> Asked:
-    """The addresses for `ADDRESS/PREFIX`: the host if it has host bits, else the network."""
+    """The addresses that `ADDRESS/PREFIX` allows: the single host if any host bits are set, otherwise the whole network."""
     if address.ip != address.network.network_address or address.network.prefixlen == address.max_prefixlen:
         return int(address.ip)
     return int(address.ip), int(address.network.netmask)
 
 
 def _broadcasts(address: IPv4Interface) -> tuple[Asked, ...]:
-    """The broadcast address of a host's network; a network's own range contains it."""
+    """The subnet's broadcast address, if `address` is a host with a prefix length. A network entry includes it already."""
     return (int(address.network.broadcast_address),) if isinstance(_span(address), int) and address.network.prefixlen < 32 else ()
 
 
@@ -174,7 +173,7 @@ _DHCP: dict[str, Asked] = {"nw_proto": UDP, "ip_src": 0, "ip_dst": 0xFFFFFFFF, "
 
 
 def _macs_of(entry: Entry, routers: tuple[Span, ...]) -> tuple[Span, ...]:
-    """The MAC addresses that may use a family: the virtual routers', or the port's own."""
+    """The MAC addresses allowed for one IP family: `routers` for a VRRP entry, otherwise the entry's own address."""
     return routers if entry.is_virtual else entry.macs
 
 
@@ -206,7 +205,7 @@ def _claimed(entry: Entry) -> Iterator[Condition]:
         for sender in _macs_of(entry, entry.routers4):
             for source in sources:
                 yield Condition(Table.CLAIM, 90, {**base, "eth_type": ETH_ARP, "arp_sha": sender, **source}, Outcome.PASS)
-    # Without IPv6 addresses there are none to spoof; whether IPv6 may be sent at all was decided before.
+    # An entry without IPv6 addresses allows any ND target. The SEND table has already decided whether it may send IPv6 at all.
     given = (link_local(entry.mac), *map(_span, entry.ip6)) if entry.ip6 else ()
     targets: list[dict[str, Asked]] = [{"nd_target": target} for target in given] or [{}]
     message = {**base, **_ICMP6, "nw_ttl": 255, "icmpv6_code": 0}

@@ -13,7 +13,7 @@ Cube: TypeAlias = tuple[int, int]
 Range: TypeAlias = tuple[int, int]
 
 MANY = 64
-"""From this many pairs on, intersecting ranges is faster than intersecting each cube with each."""
+"""The number of cube pairs above which converting to ranges is faster than intersecting every pair."""
 
 
 def top_of(mask: int) -> int:
@@ -91,7 +91,7 @@ def to_ranges(cubes: Iterable[Cube], bits: int) -> tuple[Range, ...]:
 
 
 def _within(cubes: Iterable[Cube], bits: int) -> set[Cube]:
-    """The cubes with prefix masks that are contained in another; two such cubes are either disjoint or nested."""
+    """The cubes that are contained in another cube. All masks must be prefixes, so that two cubes are either disjoint or nested."""
     ones = (1 << bits) - 1
     nested: set[Cube] = set()
     last = -1
@@ -119,18 +119,18 @@ def absorb(cubes: Iterable[Cube]) -> tuple[Cube, ...]:
 
 
 def _cross(left: Sequence[Cube], right: Sequence[Cube]) -> tuple[Cube, ...]:
-    """Each cube intersected with each."""
+    """Intersect two sets by intersecting every pair of cubes."""
     return absorb((v1 | v2, m1 | m2) for v1, m1 in left for v2, m2 in right if not (v1 ^ v2) & m1 & m2)
 
 
 def _shared_top(left: Sequence[Cube], right: Sequence[Cube]) -> int:
-    """The common top of the masks, if it is the same and all are prefixes; else -1."""
+    """The `top_of` value that all masks share; -1 if they differ or a mask is not contiguous."""
     tops = {top_of(mask) for _, mask in (*left, *right)}
     return tops.pop() if len(tops) == 1 else -1
 
 
 def intersect(left: Sequence[Cube], right: Sequence[Cube]) -> tuple[Cube, ...]:
-    """The numbers in both sets."""
+    """The intersection of two sets of cubes."""
     if len(left) == 1 and len(right) == 1:
         (v1, m1), (v2, m2) = left[0], right[0]
         return () if (v1 ^ v2) & m1 & m2 else ((v1 | v2, m1 | m2),)
@@ -142,7 +142,7 @@ def intersect(left: Sequence[Cube], right: Sequence[Cube]) -> tuple[Cube, ...]:
 
 
 def except_cube(value: int, mask: int) -> tuple[Cube, ...]:
-    """The numbers outside one cube with any mask: disjoint cubes, each differing from it at one more bit."""
+    """The complement of a cube with an arbitrary mask, as one disjoint cube for each bit of the mask."""
     cubes: list[Cube] = []
     above = mask
     while above:

@@ -10,7 +10,7 @@ from pyovn.logical.symbols import Symbol
 
 
 def _equalities(symbol: Symbol, cubes: tuple[Cube, ...]) -> Expression:
-    """The symbol is in one of the cubes."""
+    """An expression that is true if the symbol's value is in one of the cubes."""
     if any(not mask for _, mask in cubes):
         return TRUE
     return disjoin([Compare(symbol, "==", value, mask) for value, mask in cubes])
@@ -75,8 +75,10 @@ def _gather(expression: And | Or) -> tuple[list[Expression], dict[tuple[Symbol, 
 
 
 def simplify(expression: Expression, is_resident: Callable[[str], bool]) -> Expression:
-    """An expression with `==` only, and without constants unless it is one. `is_resident` tells whether a port is bound to this chassis.
-    The expression must be annotated, so that every symbol is a field."""
+    """Rewrite an expression to use only `==`. `TRUE` and `FALSE` are folded away unless they are the whole result.
+
+    `is_resident` returns whether a port is bound to this chassis. The expression must be annotated, so that every symbol is a field.
+    """
     if isinstance(expression, Compare):
         return expression if expression.operator == "==" and expression.mask else _one(expression)
     if isinstance(expression, Resident):

@@ -29,11 +29,11 @@ class Symbol(Value, frozen=True, eq=False):
     source: Field | None = None
     """The OpenFlow field of `base`; None for predicates and for fields that OpenFlow lacks."""
     parent: Symbol | None = None
-    """The symbol of which this one is a part."""
+    """The enclosing symbol, if this symbol is a subfield."""
     offset: int = 0
     """The lowest bit of `base` that belongs to this symbol."""
     predicate: str = ""
-    """The expression that a predicate stands for."""
+    """For a predicate, the expression that it expands to."""
     needs: str = ""
     """Prerequisites: an expression added to each match that uses the field."""
     crossed: bool = False
@@ -71,7 +71,7 @@ def _string(name: str, source: str) -> Symbol:
 
 
 def _bits(name: str, parent: Symbol, first: int, last: int | None = None, needs: str = "") -> Symbol:
-    """A part of another symbol."""
+    """A subfield: bits `first` to `last` of `parent`."""
     bits = (first if last is None else last) - first + 1
     return Symbol(
         name, bits, Level.ORDINAL, parent.source, parent, parent.offset + first, needs=needs or parent.needs,
@@ -85,7 +85,7 @@ def _predicate(name: str, text: str, *, nominal: bool = False) -> Symbol:
 
 
 def _views(parent: Symbol, name: str, numbers: range) -> Iterator[Symbol]:
-    """The registers of a wide one, most significant first."""
+    """The narrower registers that overlay a wide register, most significant first."""
     bits = parent.bits // len(numbers)
     for place, number in enumerate(numbers):
         low = parent.bits - (place + 1) * bits
@@ -119,7 +119,7 @@ CT_LABEL_BITS = {
 
 
 def _metadata() -> Iterator[Symbol]:
-    """Metadata of the packet."""
+    """The symbols for packet metadata: logical ports, flags, connection tracking state and the packet mark."""
     yield _string("inport", "reg14")
     yield _string("outport", "reg15")
     yield _string("remote_outport", "reg1")
@@ -215,11 +215,10 @@ def _index(*groups: Iterator[Symbol]) -> dict[str, Symbol]:
 
 
 SYMBOLS: dict[str, Symbol] = _index(_registers(), _metadata(), _ethernet(), _ip(), _icmp(), _transport())
-"""Every symbol by name."""
 
 
 def _tracked() -> Iterator[Symbol]:
-    """Protocol and ports as connection tracking knows them, which also works for fragments without a transport header."""
+    """The protocol and ports taken from connection tracking, which also knows them for fragments without a transport header."""
     yield _field("ct_proto", "ct_nw_proto", "ct.trk")
     for protocol, number in (("tcp", 6), ("udp", 17), ("sctp", 132)):
         yield _predicate(protocol, f"ct.trk && !ct.inv && ct_proto == {number}")

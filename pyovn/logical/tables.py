@@ -45,7 +45,7 @@ class Table(IntEnum):
 
 
 INGRESS_LENGTH = 34
-"""The number of OpenFlow tables between the ingress pipeline's first and the tables of output."""
+"""The number of OpenFlow tables reserved for the logical ingress pipeline."""
 
 EGRESS_LENGTH = 16
 

@@ -26,9 +26,9 @@ class Network(NamedTuple):
 
     address: str
     prefix: int
-    """The prefix length."""
+    """The prefix length, in bits."""
     network: str
-    """The network's own address."""
+    """The network address: `address` with its host bits cleared."""
     mask: str
     broadcast: str
     """IPv4: the directed broadcast address; empty for IPv6."""
@@ -44,7 +44,7 @@ class Network(NamedTuple):
 
     @property
     def cidr(self) -> str:
-        """`network/prefix`."""
+        """The network as `ADDRESS/LENGTH`."""
         return f"{self.network}/{self.prefix}"
 
     @property
@@ -65,8 +65,10 @@ class Addresses(NamedTuple):
 
 
 def parse_mac(text: str) -> str | None:
-    """A MAC address in lower case with two digits an octet; None if the text is no MAC address. As in OVN, only the last two digits of a
-    longer octet count."""
+    """Normalize a MAC address to lower case with two digits per octet; None if the text is not a MAC address.
+
+    As upstream, only the last two digits of a longer octet count.
+    """
     if _PLAIN_MAC.fullmatch(text):
         return text
     number = numbers.parse_mac(text, long_groups=True)
@@ -75,7 +77,7 @@ def parse_mac(text: str) -> str | None:
 
 @lru_cache(maxsize=65536)
 def parse_network(text: str) -> Network | None:
-    """`IP` or `IP/LEN` as a network; None for anything else."""
+    """Parse `IP` or `IP/LEN`; None for any other text."""
     if _IPV4.fullmatch(text):
         # A shortcut for the commonest case, the address of a VM.
         return Network(text, 32, text, "255.255.255.255", text)
@@ -114,7 +116,7 @@ def _by_family(networks: list[Network]) -> tuple[tuple[Network, ...], tuple[Netw
 
 @lru_cache(maxsize=4096)
 def parse_addresses(text: str) -> Addresses | None:
-    """`MAC [IP…]` up to the first bad IP address, as texts; None unless it begins with a MAC address."""
+    """Parse `MAC [IP…]` up to the first invalid IP address; None unless the text begins with a MAC address."""
     parsed = parse_address_list(text)
     if parsed is None:
         return None

@@ -1,7 +1,7 @@
-"""Ageing of MAC_Binding and FDB rows: thresholds as the northbound database has them, by prefix.
+"""Parses the ageing thresholds of MAC_Binding and FDB rows.
 
-A router's `mac_binding_age_threshold` is a list of entries separated by `;`, each `SECONDS` or `CIDR:SECONDS`; of several prefixes that
-contain an address the longest counts.
+A router's `mac_binding_age_threshold` is a list of entries separated by `;`, each `SECONDS` or `CIDR:SECONDS`. If several prefixes
+contain an address, the longest one applies.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ class Thresholds(NamedTuple):
 
     others: int
     networks: tuple[tuple[Network, int], ...]
-    """The longest prefix first."""
+    """The (prefix, seconds) pairs, longest prefix first. Addresses outside them use `others`."""
 
 
 NEVER = Thresholds(0, ())
@@ -27,7 +27,7 @@ NEVER = Thresholds(0, ())
 
 @lru_cache(maxsize=1024)
 def parse_thresholds(text: str) -> Thresholds:
-    """The thresholds in a text; none at all if an entry cannot be parsed."""
+    """Parse a list of thresholds. If any entry is invalid, ageing is disabled altogether."""
     others, networks = 0, []
     for entry in filter(None, text.split(";")):
         cidr, _, seconds = entry.rpartition(":")

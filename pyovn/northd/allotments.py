@@ -47,7 +47,7 @@ class Kind(NamedTuple):
 
 
 class Stored:
-    """The number that the southbound database has for the owner of a request, or None."""
+    """Looks up the numbers that the southbound database already uses. Each method returns the number of a request's owner, or None."""
 
     def __init__(self, db: Engine, reconciler: Reconciler, flows: Iterable[sb.LogicalFlow]) -> None:
         self._db = db
@@ -131,7 +131,7 @@ class Allotments:
 
     @property
     def problems(self) -> list[Problem]:
-        """Requests that were not granted."""
+        """A problem for each request that could not be granted."""
         return [*(problem for kind in self._kinds for problem in kind.keys.problems.values()), *self._addresses.problems.values()]
 
     def allot(self) -> None:

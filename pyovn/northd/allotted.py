@@ -21,7 +21,7 @@ class DatapathKey(Numbered):
 
 
 class RetiredKeys(Numbered):
-    """The highest tunnel key of a datapath that was deleted while there were hosts; there is at most one such row."""
+    """The highest tunnel key of a datapath that was deleted while chassis existed. There is at most one such row."""
 
     __slots__ = ()
 
@@ -39,7 +39,7 @@ class ContainerTag(Numbered):
 
 
 class Queue(Numbered):
-    """The egress queue of a port with a bandwidth limit, by the port's name."""
+    """The egress queue number of a port with a bandwidth limit, keyed by port name."""
 
     __slots__ = ()
 
@@ -69,15 +69,17 @@ class RouteTable(Numbered):
 
 
 class RoutingNumber(Numbered):
-    """The number of an ECMP policy or route in registers, keyed by uuid; or of a route group or policy chain, by the router's uuid and the
-    destination or the chain's name."""
+    """The register value that identifies an ECMP policy or route, a route group, or a policy chain.
+
+    Policies and routes are keyed by UUID. Groups and chains are keyed by the router's UUID and the destination or the chain's name.
+    """
 
     __slots__ = ()
 
 
 @dataclass(frozen=True, slots=True)
 class LeftOut:
-    """Marks a switch or router without a tunnel key, as all are taken; it is treated as if it did not exist."""
+    """Marks a switch or router for which no tunnel key was left. It is treated as if it did not exist."""
 
     uuid: str
 

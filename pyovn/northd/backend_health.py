@@ -23,7 +23,7 @@ ONLINE = "online"
 
 
 class Probe(NamedTuple):
-    """How a backend is probed."""
+    """A health check of one backend: its logical port, the probes' source address, and its availability zone if that is another one."""
 
     backend: Endpoint
     logical_port: str
@@ -41,12 +41,11 @@ def health_check(db: Engine, balancer: str, vip: str) -> nb.LoadBalancerHealthCh
 
 
 def check_of(db: Engine, balancer_: Balancer, vip: Vip) -> nb.LoadBalancerHealthCheck | None:
-    """The health check of a VIP."""
     return health_check(db, balancer_.uuid, vip.key)
 
 
 def mapping_of(db: Engine, found: Balancer, vip: Vip, backend: Endpoint) -> Mapping | None:
-    """The port of a backend (`ip_port_mappings`); None if the row has no entry for it, `ValueError` if it cannot be parsed."""
+    """A backend's entry in `ip_port_mappings`, or None if it has none. Raises `ValueError` if the entry is invalid."""
     row = db.get(nb.LoadBalancer, found.uuid)
     address = f"[{backend.address}]" if backend.is_ipv6 else backend.address
     text = row.ip_port_mappings.get(address) if row else None
@@ -64,7 +63,7 @@ def probe_of(db: Engine, found: Balancer, vip: Vip, backend: Endpoint) -> Probe 
 
 
 def port_of(db: Engine, probe: Probe) -> SwitchPort | None:
-    """The switch port of a backend."""
+    """The switch port that the probe's `logical_port` names; None if it does not exist."""
     found = db.find(nb.LogicalSwitchPort, "name", probe.logical_port)
     return switch_port(db, found[0]) if found else None
 
@@ -118,7 +117,7 @@ class Probed(NamedTuple):
 
 
 def probed_backend(found: Balancer, probe: Probe) -> Probed:
-    """The probe of a backend."""
+    """The key that identifies a backend's Service_Monitor row."""
     return Probed(probe.logical_port, probe.backend.address, int(probe.backend.port), found.protocol)
 
 

@@ -32,7 +32,7 @@ def state(db: Engine, session: Session) -> str:
 
 
 def answers(db: Engine, session: Session) -> bool:
-    """Whether the session's state allows its next hop to be used."""
+    """Whether the BFD session's state allows its next hop to be used."""
     return state(db, session) not in SILENT
 
 

@@ -24,14 +24,14 @@ def owner(db: Engine, datapath: str) -> str:
 
 
 def port_key(db: Engine, switch_or_router: str, name: str) -> int | None:
-    """A port's tunnel key; None if all are taken, or a port of another datapath has the name."""
+    """A port's tunnel key; None if no key was left, or if a port of another datapath has the same name."""
     allotted = db.get(PortKey, name)
     return allotted.key if allotted is not None and allotted.scope == switch_or_router else None
 
 
 @projection
 def port_name(db: Engine, binding: str) -> str:
-    """The name of a binding's port; empty if there is none."""
+    """The logical port name of the Port_Binding with UUID `binding`; "" if there is no such row."""
     row = db.get(sb.PortBinding, binding)
     return row.logical_port if row else ""
 

@@ -52,7 +52,7 @@ FEATURES = {
     "ct_label_flush": FLUSH_LABELS,
     "ct_state_save": STATE_SAVED,
 }
-"""Every feature of OVN 26.03, keyed by name in `debug/chassis-features-list`."""
+"""The `other_config` key of each feature of OVN 26.03, by the name that `debug/chassis-features-list` prints."""
 
 
 def _announced(db: Engine, ref: str) -> Iterator[tuple[tuple[str, bool], bool]]:
@@ -80,5 +80,5 @@ def announced_by_all(db: Engine, feature: str) -> bool:
 
 
 def shown(db: Engine) -> str:
-    """Every feature, and whether flows use it."""
+    """The output of `debug/chassis-features-list`: each feature, and whether it is in use."""
     return "".join(f"{name}: {str(everywhere(db, feature)).lower()}\n" for name, feature in FEATURES.items())

@@ -41,7 +41,7 @@ class Compilation:
         return True
 
     def compile(self) -> None:
-        """Update the wanted southbound rows from the changes that the engine was fed."""
+        """Update the desired southbound rows from the changes that were fed to the engine."""
         db = self._db
         with stopwatches.ROWS:
             self.allotments.allot()

@@ -1,8 +1,8 @@
 """Lists the flow generators for each kind of northbound row.
 
-A generator is a function of the engine and the facts about one row; it yields flows for the row's datapath. Each generator for a switch or
-router is recomputed separately. A port's generators are recomputed together, because there are many ports with few flows each. A generator
-that takes *traits* runs once for all switches or routers with the same traits.
+A generator is a function of the engine and one parsed row (see `topology.py`); it yields flows for the row's datapath. Each generator
+for a switch or router is recomputed separately. A port's generators are recomputed together, because there are many ports with few flows
+each. A generator that takes *traits* runs once for all switches or routers with the same traits.
 """
 
 from __future__ import annotations
@@ -202,7 +202,7 @@ ADDRESSING: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
     router_balancing.not_replies,
     path_mtu.refusal_by_translation,
 )
-"""ARP and ND for external addresses of NAT."""
+"""Generators of the flows for a NAT rule's external address, such as ARP and ND replies."""
 
 TRANSLATION: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
     nat_flows.unsnat_flows,
@@ -216,7 +216,7 @@ TRANSLATION: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
     bridged.to_external_address,
     shared_backends.replies,
 )
-"""Flows of each NAT rule, on the chassis that translates."""
+"""Generators of the flows that translate addresses. They run only for NAT rules with `is_placed`."""
 
 
 I = TypeVar("I")  # noqa: E741 - item
@@ -273,7 +273,7 @@ def router_port_flows(db: Engine, ref: str) -> Iterator[Placed]:
 
 
 def neighbor_flows(db: Engine, ref: str) -> Iterator[Placed]:
-    """Flows on neighboring routers for a switch port's VMs."""
+    """The flows that resolve a switch port's IP addresses to MAC addresses, on each router attached to its switch."""
     port = topology.switch_port(db, ref)
     if port is not None:
         yield from (Placed(router, flow) for router, flow in resolve.vm_resolution(db, port) if _enabled(db, router))
@@ -296,7 +296,7 @@ def daemon_flows(db: Engine, ref: str) -> Iterator[Placed]:
 
 
 def destination_flows(db: Engine, destination: Destination) -> Iterator[Placed]:
-    """Flows for one destination prefix."""
+    """The routing flows of one router for one destination prefix, including those of its ECMP group."""
     if _enabled(db, destination.router):
         yield from routes.destination_flows(db, destination)
         for flow in ecmp.group_flows(db, destination):
@@ -304,7 +304,6 @@ def destination_flows(db: Engine, destination: Destination) -> Iterator[Placed]:
 
 
 def policy_flows(db: Engine, ref: str) -> Iterator[Placed]:
-    """Flows of a routing policy."""
     router = policies.router_of_policy(db, ref)
     if router is not None and _enabled(db, router):
         for flow in policies.policy_flows(db, ref):
@@ -335,18 +334,15 @@ def next_hop_flows(db: Engine, hop: static_routes.NextHop) -> Iterator[Placed]:
 
 
 def acl_flows(db: Engine, applied: Applied) -> Iterator[Placed]:
-    """Flows of an ACL."""
     for flow in acl.acl_flows(db, applied):
         yield Placed(applied.where, flow)
 
 
 def qos_flows(db: Engine, ref: str) -> Iterator[Placed]:
-    """Flows of a QoS rule."""
     yield from (Placed(switch, flow) for switch, flow in qos.rule(db, ref))
 
 
 def group_flows(db: Engine, ref: str) -> Iterator[Placed]:
-    """Flows of a forwarding group."""
     yield from (Placed(switch, flow) for switch, flow in forwarding_groups.group(db, ref))
 
 
@@ -426,7 +422,7 @@ _UNITS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Placed]]], ...] = (
 )
 
 FLOWS = bag(*((source, _sampled(unit)) for source, unit in _UNITS))
-"""All logical flows, except `COMMON_FLOWS` and the many flows for pairs of ports."""
+"""All logical flows, except `COMMON_FLOWS` and the flows for pairs of router ports, which `COLLECTIONS` lists separately."""
 
 _SHARING = ((LogicalSwitch, switching, SWITCHING), (LogicalSwitch, filtering, FILTERING), (LogicalRouter, routing, ROUTING))
 _SCOPES = [(index((table, _by_traits(traits_of))), generators) for table, traits_of, generators in _SHARING]
@@ -435,7 +431,7 @@ COMMON_FLOWS = bag(*((scopes, _sampled(_of_traits(generator))) for scopes, gener
 """The flows that depend only on the traits of a switch or router."""
 
 COLLECTIONS = (FLOWS, COMMON_FLOWS, resolve.ROUTER_PAIRS, path_mtu.REFUSALS)
-"""All collections of flows."""
+"""Every collection of logical flows; together they are the desired contents of the Logical_Flow table."""
 
 MEMBERS = each(
     (LogicalSwitch, load_balancers.members_of_switch),

@@ -15,7 +15,7 @@ PROTOCOLS = (
 
 @query
 def meters(db: Engine, datapath: str) -> dict[str, str]:
-    """The meters of a switch or router that exist, by kind of packet."""
+    """The meter names in a switch's or router's Copp row, by kind of packet. Meters that do not exist are left out."""
     holder = topology.switch(db, datapath) or topology.router(db, datapath)
     row = db.get(Copp, holder.copp) if holder and holder.copp else None
     return {protocol: name for protocol, name in row.meters.items() if db.find(Meter, "name", name)} if row else {}

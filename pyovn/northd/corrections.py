@@ -30,7 +30,7 @@ SHARED_COLUMNS = STATUS_COLUMNS | {
 """The columns of both databases that ovn-northd writes and others may write too; BFD has its `status` in both."""
 
 LARGE = 32
-"""A set with fewer elements is sent whole."""
+"""A set with fewer elements than this is rewritten in full instead of mutated."""
 FEW = 4
 """A set is also sent whole if more than 1/FEW of its elements change."""
 
@@ -58,7 +58,7 @@ def _keys(name: str, before: dict[str, str], wanted: dict[str, str]) -> list[Mut
 
 
 def _parts(name: str, before: Any, wanted: Any) -> list[Mutation]:
-    """Elements to insert and delete; nothing if the set is better sent whole."""
+    """The mutations that turn the set `before` into `wanted`; empty if the set should be rewritten in full."""
     if type(before) is not tuple or type(wanted) is not tuple or len(wanted) < LARGE:
         return []
     gone, come = set(before).difference(wanted), set(wanted).difference(before)

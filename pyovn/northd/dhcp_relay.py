@@ -29,7 +29,7 @@ def server(db: Engine, ref: str) -> str | None:
 
 @query
 def relaying_port(db: Engine, switch_ref: str) -> str | None:
-    """The name of the port to the relaying router; may be empty."""
+    """The switch's `dhcp_relay_port`: the name of its port to the relaying router. None if unset; the name may be ""."""
     facts = switch(db, switch_ref)
     return facts.other_config.get(SwitchConfig.dhcp_relay_port) if facts else None
 

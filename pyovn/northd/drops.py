@@ -24,7 +24,7 @@ def sampling(db: Engine) -> str:
 
 
 def domain_of(db: Engine) -> int:
-    """The observation domain: that of the Sampling_App for drops, or the one in NB_Global."""
+    """The observation domain ID for drop samples: the ID of the `drop` Sampling_App, or else `debug_drop_domain_id`."""
     for ref in db.find(SamplingApp, "type", "drop"):
         row = db.get(SamplingApp, ref)
         if row is not None:
@@ -38,5 +38,5 @@ def drop_actions(db: Engine) -> str:
 
 
 def sampled(db: Engine, flow: Flow) -> Flow:
-    """A flow, with a sample action if all it does is drop."""
+    """Add the sample action to a flow whose only action is `drop`, if drops are sampled."""
     return flow._replace(actions=drop_actions(db)) if flow.actions == DROP and sampling(db) else flow

@@ -19,7 +19,7 @@ from pyovn.schemas import sb
 Write = Insert | Update | Mutate | Delete
 
 RETRY_S = 1.0
-"""The minimum delay before a refused row is retried."""
+"""The minimum delay, in seconds, before a refused row is retried."""
 
 MAX_REPEATED = 20_000
 """Limit on operations resent to find a table's bad rows, since the server reports one error per transaction. Beyond it, all changes of that
@@ -29,7 +29,7 @@ MIN_FAULTS = 8
 """The number of bad rows that must be found before a whole table is left out."""
 
 MAX_QUOTED = 200
-"""Longer names and messages are shortened in the middle."""
+"""Names and error details longer than this many characters are shortened in the middle."""
 
 NAMES = ("name", "logical_port", "match")
 """The columns that identify a row in messages."""
@@ -42,7 +42,7 @@ class Subject(NamedTuple):
 
     table: type[Table]
     uuid: str
-    """Empty for a table's only row."""
+    """The row's UUID; "" if the operation has no condition because the table has only one row."""
     kind: type[Write]
     columns: tuple[str, ...]
 
@@ -68,7 +68,6 @@ def values_in(operation: Write) -> Mapping[str, Any]:
 
 
 def subject_of(operation: Write) -> Subject:
-    """The row, and the columns that are changed."""
     if isinstance(operation, Insert):
         return Subject(operation.table, operation.uuid or "", Insert, ())
     columns = [each.column for each in operation.mutations] if isinstance(operation, Mutate) else values_in(operation)
@@ -88,7 +87,7 @@ class Fault:
     error: OvsdbError
     lines: list[str]
     is_total: bool = False
-    """No row was found to be at fault, so nothing is sent."""
+    """Whether the error could not be traced to a row, so that the whole transaction is left out."""
     since: float = 0.0
     has_news: bool = False
     """The database has changed in a way that may remove the error."""
@@ -97,7 +96,7 @@ class Fault:
 
     @property
     def retry_at(self) -> float:
-        """When the rows are tried again."""
+        """When to retry the operations; `NEVER` until the database or the operations change."""
         return self.since + RETRY_S if self.has_news or self.is_outdated else NEVER
 
     def applies_to(self, offered: Operations) -> bool:
@@ -123,7 +122,7 @@ def _referred(table: type[Table], row: Table | None) -> set[str]:
 
 
 def _references(table: type[Table], values: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    """The uuids in reference columns, each with its column."""
+    """Yields (column, UUID) for each reference among `values`."""
     columns = table_schema(table).columns
     for name, value in values.items():
         type_ = columns[name].type
@@ -133,7 +132,7 @@ def _references(table: type[Table], values: Mapping[str, Any]) -> Iterator[tuple
 
 
 def blame(sent: Sequence[Operation], pending: Pending, offered: Operations, known: Sequence[Fault], store: Store) -> Fault:
-    """The fault in a refused transaction, which was made from `offered` without the `known` faults."""
+    """Find the operations that caused the transaction `sent` to be refused. `sent` is `offered` minus the `known` faults."""
     assert pending.error is not None
     subjects = [subject_of(operation) for operation in singly(sent)]
     # A database in this process has one result for all rows of an `InsertRows`.
@@ -156,8 +155,10 @@ def blame(sent: Sequence[Operation], pending: Pending, offered: Operations, know
 
 
 def _named(subjects: Sequence[Subject], message: str) -> list[Subject]:
-    """The operations on the row that a commit error names, preferring inserts. If it names no row, an insert into the table that it
-    names."""
+    """The operations on the row that a commit error names, preferring a new row.
+
+    If the error names no row, returns the last insert into a table that it names.
+    """
     named = [subject for uuid in _UUID.findall(message) for subject in subjects if subject.uuid == uuid]
     if not named:
         return [subject for subject in subjects if subject.kind is Insert and f'"{subject.table.__table__}"' in message][-1:]
@@ -182,7 +183,7 @@ def _short(text: str) -> str:
 
 
 def split(offered: Operations, at_fault: Container[Subject], store: Store) -> tuple[list[Operation], list[Write]]:
-    """Split operations into those to send and those to leave out: the faulty operations, and any that need a row that is not inserted."""
+    """Split operations into those to send and those to leave out: the faulty ones, and any that require a row that is left out."""
     left_out = {subject: operation for subject, operation in offered.items() if subject in at_fault}
     while True:
         absent = {subject.uuid for subject in left_out if subject.kind is Insert}
@@ -190,10 +191,10 @@ def split(offered: Operations, at_fault: Container[Subject], store: Store) -> tu
         if not needy:
             break
         left_out |= needy
-    kept = [found for subject, each in offered.items() if subject not in left_out and (found := _without(each, absent, store))]
+    kept = [reduced for subject, each in offered.items() if subject not in left_out and (reduced := _without(each, absent, store))]
     # The server garbage-collects a new row of a non-root table if nothing refers to it, so do not send one.
-    held = {uuid for each in kept for _, uuid in _references(each.table, values_in(each))}
-    lasting = (each for each in kept if not isinstance(each, Insert) or table_schema(each.table).is_root or each.uuid in held)
+    referenced = {uuid for each in kept for _, uuid in _references(each.table, values_in(each))}
+    lasting = (each for each in kept if not isinstance(each, Insert) or table_schema(each.table).is_root or each.uuid in referenced)
     return list(lasting), list(left_out.values())
 
 
@@ -205,7 +206,7 @@ def _needs(operation: Write, absent: Collection[str]) -> bool:
 
 
 def _without(operation: Write, absent: Collection[str], store: Store) -> Write | None:
-    """The operation without weak references to these rows; None if it changes nothing then."""
+    """Remove weak references to the `absent` rows from an operation; None if the operation then changes nothing."""
     values = values_in(operation)
     names = {name for name, uuid in _references(operation.table, values) if uuid in absent}
     if not names or isinstance(operation, Delete):

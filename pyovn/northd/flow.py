@@ -60,9 +60,9 @@ class Problem(NamedTuple):
     row: str
     """The row's name, or its uuid if it has none."""
     fact: str
-    """The mistake and its effect."""
+    """A description of the mistake and its effect."""
     remedy: str = ""
-    """The command that would fix the problem. Words in capitals are placeholders."""
+    """The command that would fix the problem. Upper-case arguments are placeholders."""
 
     uuid: str = ""
     """The row's uuid, if the problem concerns a single row."""
@@ -81,7 +81,7 @@ def nbctl(*words: str) -> str:
 
 
 def quoted(name: str) -> str:
-    """A string in the syntax of matches and actions."""
+    """Quote a string for use in a match or action."""
     is_plain = name.isprintable() and '"' not in name and "\\" not in name
     return f'"{name if is_plain else name.translate(_ESCAPES)}"'
 

@@ -27,7 +27,7 @@ class ProbeAddresses(NamedTuple):
 
 @query
 def probe_addresses(db: Engine) -> ProbeAddresses | None:
-    """`svc_monitor_ip` and `svc_monitor_ip_dst`; None if one is missing or bad, and then nothing is probed."""
+    """The `svc_monitor_ip` and `svc_monitor_ip_dst` options; None if either is missing or invalid, which disables probing."""
     found = ProbeAddresses(global_option(db, GlobalOptions.svc_monitor_ip), global_option(db, GlobalOptions.svc_monitor_ip_dst))
     return found if all(map(_is_address, found)) else None
 
@@ -40,13 +40,13 @@ def _is_address(text: str) -> bool:
 
 
 def port_name(db: Engine, ref: str) -> str:
-    """The name of a network function's port."""
+    """The name of the Logical_Switch_Port with UUID `ref`; "" if it does not exist."""
     row = db.get(LogicalSwitchPort, ref)
     return row.name if row else ""
 
 
 def probed_function(db: Engine, row: NetworkFunction) -> Probed | None:
-    """The probe of a network function."""
+    """The key of a network function's Service_Monitor row; None if probing is disabled."""
     addresses = probe_addresses(db)
     return Probed(port_name(db, row.outport), addresses.destination, 0, "icmp") if addresses else None
 

@@ -15,5 +15,5 @@ def global_option(db: Engine, name: str) -> str:
 
 
 def is_on(db: Engine, option: Flag) -> bool:
-    """Whether a flag is on."""
+    """The value of a boolean option of NB_Global."""
     return option({option: global_option(db, option)})

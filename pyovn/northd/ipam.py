@@ -27,7 +27,7 @@ MAC_SPACE = 1 << 24
 
 
 class Pool(NamedTuple):
-    """The addresses that a switch can assign."""
+    """A switch's address pool, from `subnet`, `exclude_ips` and `ipv6_prefix` in its `other_config`."""
 
     subnet: str
     excluded: str
@@ -54,7 +54,7 @@ class Request(NamedTuple):
 
 @query
 def pool(db: Engine, ref: str) -> Pool | None:
-    """The addresses that a switch can assign; None if it assigns none."""
+    """A switch's address pool; None if the switch assigns no dynamic addresses."""
     switch = topology.switch(db, ref)
     config = switch.other_config if switch else {}
     found = Pool(good_subnet(SwitchConfig.subnet(config)), SwitchConfig.exclude_ips(config), good_prefix(SwitchConfig.ipv6_prefix(config)))
@@ -62,7 +62,7 @@ def pool(db: Engine, ref: str) -> Pool | None:
 
 
 def good_subnet(text: str) -> str:
-    """A subnet as it was written, or empty if it is bad or has a single address."""
+    """`text` if it is an IPv4 subnet with more than one address, otherwise ""."""
     network = parse_network(text)
     return text if network and not network.is_ipv6 and not network.is_host else ""
 
@@ -108,7 +108,7 @@ REQUESTS = each((some(LogicalSwitchPort, is_dynamic), _request))
 
 
 def _static(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    """A switch port's static MAC and IPv4 addresses and those of its router peer, each with the switch."""
+    """Yields (switch, address) for the static MAC and IPv4 addresses of a switch port and of its peer router port."""
     switch = topology.switch_of(db, ref)
     row = db.get(LogicalSwitchPort, ref) if switch and pool(db, switch) else None
     if row is None or switch is None:
@@ -138,7 +138,7 @@ def _router_mac(db: Engine, ref: str) -> Iterator[str]:
 
 
 STATIC_MACS = each((LogicalSwitchPort, _static_mac), (LogicalRouterPort, _router_mac))
-"""Static MAC addresses of all switches, which are avoided for new ports."""
+"""The static MAC addresses of all switch and router ports. Generated MAC addresses avoid them."""
 
 
 @dataclass(slots=True)
@@ -175,15 +175,15 @@ class Allotter:
     """The address allocator. Existing assignments take precedence, then requested addresses; the remaining ports get free addresses."""
 
     leases: dict[str, Lease] = field(default_factory=dict)
-    """Keyed by port."""
+    """The current leases, by port UUID."""
     addresses: dict[tuple[str, str], Lease] = field(default_factory=dict)
-    """Keyed by switch and IPv4 address."""
+    """The leases that hold an IPv4 address, by (switch UUID, address)."""
     macs: dict[str, Lease] = field(default_factory=dict)
     waiting: dict[str, Lease] = field(default_factory=dict)
-    """Ports that have no address, or not their requested address."""
+    """The leases, by port UUID, that got no address or not the requested one. They are retried when addresses are freed."""
     problems: dict[str, Problem] = field(default_factory=dict)
     static: Collection[tuple[str, str]] | None = None
-    """The pairs of `STATIC`; None until a port asks for an address, as most networks have no such port."""
+    """The (switch, address) pairs of `STATIC`. None until a port asks for a dynamic address, since most networks have no such port."""
 
     def allot(self, db: Engine) -> dict[str, str | None]:
         """Apply changes of requests and static addresses. Returns the new `dynamic_addresses`, or None, for each affected port."""
@@ -247,7 +247,7 @@ class Allotter:
                 self._wait(lease, f"addresses: another port has {lease.wish}; {lease.ipv4} is used instead", remedy)
 
     def _keep_or_move(self, leases: list[Lease]) -> None:
-        """Give each port its requested address unless another port keeps that address, so two ports can swap. Other ports are unchanged."""
+        """Keep current IPv4 addresses, and move a port to its requested address unless another port keeps it. Two ports can swap."""
         moving: dict[tuple[str, str], Lease] = {}
         for lease in leases:
             if lease.wish not in ("", lease.held[1]):
@@ -287,7 +287,7 @@ def _macs(prefix: str, start: int) -> Iterator[str]:
 
 
 def _excluded(text: str) -> Iterator[tuple[int, int]]:
-    """The first and the last address of the ranges in `exclude_ips`, up to a word that cannot be parsed. Blanks or commas separate them."""
+    """The (first, last) address of each range in `exclude_ips`, stopping at the first invalid one. Spaces or commas separate them."""
     for word in re.sub(r"\s*\.\.\s*", "..", text).replace(",", " ").split():
         first, _, last = word.partition("..")
         low, high = parse_network(first), parse_network(last or first)
@@ -298,7 +298,7 @@ def _excluded(text: str) -> Iterator[tuple[int, int]]:
 
 @lru_cache(maxsize=1024)
 def _offered(pool: Pool) -> tuple[range, ...]:
-    """The addresses that can be assigned, ascending. The first address of the subnet is its router's."""
+    """The ranges of assignable addresses, in ascending order. The subnet's first address is reserved for its router."""
     network = parse_network(pool.subnet)
     if network is None:
         return ()

@@ -9,7 +9,7 @@ from pyovn.northd.flow import Problem, nbctl
 from pyovn.northd.southbound.datapaths import ROUTER, KeyRequest
 
 MAX_DATAPATH_KEY = (1 << 24) - 1
-"""The highest key that tunnels carry."""
+"""The highest datapath key that fits in a tunnel header."""
 
 
 class Scope:
@@ -22,7 +22,7 @@ class Scope:
         self.last = 0
         """A cache of the highest key in use; 0 if it is not known."""
         self.gapless = 0
-        """A key up to which all keys are taken."""
+        """All keys from 1 to this one are taken, so a search for the lowest free key can start above it."""
 
 
 class Keys:
@@ -42,7 +42,7 @@ class Keys:
         self._lowest = lowest
         """Whether to assign the lowest free key, rather than the next key above the highest in use."""
         self._patient = patient
-        """Even with `lowest`, a key is not reused in the round in which it was freed."""
+        """Whether a key is withheld for the rest of the round in which it was freed, even with `lowest`."""
         self._known = known
         """The key that an owner already has in the database, or None."""
         self._requests: dict[str, KeyRequest] = {}
@@ -60,11 +60,14 @@ class Keys:
         self._freed: dict[str, dict[str, int]] = {}
         """Keys freed in a scope since the last assignment there, by owner."""
         self.retires = False
-        """Whether keys that are freed raise `retired`."""
+        """Whether freeing a key raises its scope's `retired` mark."""
         self.retired: dict[str, int] = {}
-        """By scope: keys up to this one are given out again only when no higher one is free. A host that is behind may still use them."""
+        """The highest retired key of each scope.
+
+        Keys up to it are reused only when no higher key is free, because a lagging chassis may still use them.
+        """
         self.highest = 0
-        """The limit at the last assignment."""
+        """The highest key that was allowed in the last call of `allot`."""
         self.problems: dict[tuple[str, str], Problem] = {}
 
     def release(self, requests: tuple[KeyRequest, ...]) -> Iterator[KeyRequest]:
@@ -137,7 +140,7 @@ class Keys:
         return found
 
     def _claim(self, request: KeyRequest, known: int) -> int:
-        """The requested key unless its holder requested it too, else the known key if it is free, else 0."""
+        """The key to give without a search: the requested key unless its holder also requested it, else `known` if it is free, else 0."""
         taken, key = self._scope(request).taken, request.requested
         # Transit switches use a range of keys of their own.
         is_within = key <= self.highest or key == known or (not request.scope and key <= MAX_DATAPATH_KEY)
@@ -169,7 +172,7 @@ class Keys:
         self.problems[request.scope, request.owner] = Problem(request.table, request.owner, fact, remedy)
 
     def _reset(self, request: KeyRequest) -> None:
-        """Clear the outcome of a request."""
+        """Free the key of a request, and forget any problem with it."""
         self.problems.pop((request.scope, request.owner), None)
         self._refused.pop(request.owner, None)
         self._short.pop(request.owner, None)

@@ -31,12 +31,12 @@ class Balancer:
     vips: tuple[Vip, ...]
     options: dict[str, str]
     hash_fields: str
-    """Packet fields that choose the backend; empty: the switch's default."""
+    """The packet fields that are hashed to choose a backend; "" for Open vSwitch's default."""
     affinity_s: int
     """The affinity timeout in seconds. With 0, each connection chooses its own backend."""
 
     def has(self, option: Flag) -> bool:
-        """Whether a flag among the options is on."""
+        """The value of one of the load balancer's boolean options."""
         return option(self.options)
 
 
@@ -47,7 +47,7 @@ def is_template(row: nb.LoadBalancer) -> bool:
 
 @query
 def balancer(db: Engine, ref: str) -> Balancer | None:
-    """A load balancer, parsed."""
+    """Parse a Load_Balancer row, skipping invalid VIPs; None if the row does not exist."""
     row = db.get(nb.LoadBalancer, ref)
     if row is None:
         return None
@@ -106,7 +106,7 @@ class Held(NamedTuple):
 
 @projection
 def held(db: Engine, holder: str) -> Held:
-    """The load balancers of a switch or router, and their groups, by uuid."""
+    """The UUIDs of the load balancers and load balancer groups of a switch or router."""
     row = db.get(nb.LogicalSwitch, holder) or db.get(nb.LogicalRouter, holder)
     return Held(row.load_balancer, row.load_balancer_group) if row else Held((), ())
 
@@ -140,7 +140,7 @@ def holders_by(db: Engine, ways: tuple[str, ...], table: Holder) -> tuple[str, .
 
 
 def _lenders(db: Engine, switch: str) -> Iterator[str]:
-    """Routers whose load balancers a switch applies, too (`install_ls_lb_from_router`)."""
+    """The attached routers whose load balancers the switch also applies, if `install_ls_lb_from_router` is set."""
     for ref in sides_towards_routers(db, switch) if global_options.is_on(db, GlobalOptions.install_ls_lb_from_router) else ():
         side = switch_port(db, ref)
         port = router_port(db, side.peer) if side and side.peer else None
@@ -153,7 +153,7 @@ def _by_lender(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 _BORROWERS = index((nb.LogicalSwitch, _by_lender))
-"""Switches that apply a router's load balancers."""
+"""The switches that apply a router's load balancers, by router UUID."""
 
 
 def switches_by(db: Engine, ways: tuple[str, ...]) -> tuple[str, ...]:
@@ -293,7 +293,7 @@ def _by_address(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 BY_ADDRESS = index((nb.LoadBalancer, _by_address))
-"""The load balancers that have a VIP with an address."""
+"""The UUIDs of load balancers, by VIP address."""
 
 
 @query

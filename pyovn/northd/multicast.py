@@ -47,7 +47,7 @@ class SnoopedGroup(NamedTuple):
     datapath: str
     """The uuid of the switch or router."""
     name: str
-    """The address, as chassis wrote it."""
+    """The group's IP address, as written in IGMP_Group."""
 
     @property
     def owner(self) -> str:
@@ -78,22 +78,22 @@ def relays(db: Engine, ref: str) -> bool:
 
 
 def receives(port: SwitchPort) -> bool:
-    """Whether a port gets multicast at all."""
+    """Whether a port receives multicast: it is enabled and `receive_multicast` is not off."""
     return port.enabled and SwitchPortOptions.receive_multicast(port.options)
 
 
 def gets_all(port: SwitchPort | RouterPort) -> bool:
-    """Whether a port gets all multicast, joined or not."""
+    """Whether a port has `mcast_flood`, so that it receives all multicast without joining groups."""
     return SwitchPortOptions.mcast_flood(port.options)
 
 
 def gets_reports(port: SwitchPort) -> bool:
-    """Whether a port gets reports, because a multicast router is behind it."""
+    """Whether a port has `mcast_flood_reports`, so that IGMP and MLD reports are forwarded to it."""
     return SwitchPortOptions.mcast_flood_reports(port.options)
 
 
 def leads_to_relay(db: Engine, port: SwitchPort) -> bool:
-    """Whether a switch port leads to a router that relays."""
+    """Whether a switch port connects to a router with `mcast_relay`."""
     peer = router_port(db, port.peer) if port.peer else None
     return peer is not None and relays(db, peer.router)
 
@@ -137,7 +137,7 @@ def reporting_switch(db: Engine, row: sb.IGMPGroup) -> str | None:
 
 
 def _asked(db: Engine, row: sb.IGMPGroup) -> Iterator[str]:
-    """The names of ports with reports for a group; ports that get all multicast need none."""
+    """The names of the ports that have joined a group, except those that receive its traffic anyway."""
     for ref in row.ports:
         binding = db.get(sb.PortBinding, ref)
         for found in db.find(nb.LogicalSwitchPort, "name", binding.logical_port) if binding else ():

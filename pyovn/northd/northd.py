@@ -1,7 +1,7 @@
-"""`ovn-northd` as a state machine without I/O, on any two stores.
+"""`ovn-northd` as a state machine without I/O, working on a northbound and a southbound `Store`.
 
 It writes only while it is active and synchronized with both databases. Whenever it becomes active, it recomputes everything from their
-rows. So an instance that takes over from another finds the rows that it wants, and writes nothing.
+rows. An instance that takes over from another therefore finds the desired rows in place, and writes nothing.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ from pyovn.query import Engine
 from pyovn.schemas import nb, sb
 
 LOCK = "ovn_northd"
-"""The lock in the southbound database: its holder is the active northd."""
+"""The name of the southbound database lock. The ovn-northd that holds it is the active instance."""
 
 READ_BY_QUERIES = {
     sb.Chassis, sb.ChassisPrivate, sb.Encap, sb.SBGlobal, sb.PortBinding, sb.MACBinding, sb.FDB, sb.DatapathBinding, sb.ServiceMonitor,
@@ -41,7 +41,8 @@ MAX_ROUNDS = 8
 """The maximum number of rounds in one tick. A tick repeats when its own writes change rows, usually two or three times."""
 
 UNITS_A_TURN = 50
-"""The number of units computed ahead in one loop iteration. It is small, because each iteration also sends a part of a long transaction."""
+"""How many query units `work_ahead` computes per loop iteration. It is small, because each iteration also sends part of a long transaction.
+"""
 
 MAX_BACKLOG = 10_000
 """A standby instance empties its engine's queues after this many changed rows."""
@@ -65,7 +66,7 @@ class Term:
 
 
 class Northd:
-    """Compiles `nb` into `sb`; `epoch_s` is the wall clock's time at `now` 0, for the time stamps in NB_Global."""
+    """Compiles `nb` into `sb`. `epoch_s` is the Unix time at which `now` is 0; it is needed for time stamps."""
 
     def __init__(self, nb_store: Store, sb_store: Store, epoch_s: float = 0.0) -> None:
         self.nb = nb_store
@@ -89,7 +90,7 @@ class Northd:
         self._unfinished_at = NEVER
         """The time of the last tick, if that tick left work for the next tick or for the stores."""
         self.on_round: Callable[[bool], None] | None = None
-        """Called after every round, with whether it was a recompute: for statistics."""
+        """A statistics hook, called after every round with True if the round was a full recompute."""
 
     # The `Machine` interface
 
@@ -233,7 +234,7 @@ class Northd:
         # Without NB_Global, SB_Global would be deleted, although it also holds the server's remotes.
         missing = compilation.operations(wall_ms) if self.nb.rows(nb.NBGlobal) else []
         sent = term.sb.write(missing, now, partial(fail_closed, self.sb))
-        # Skip the line about a refused report, because the report itself cannot contain it.
+        # Skip the line that says the report itself was refused, because adding it would change the report again.
         lines = tuple(line for line in self.left_out if not re.search("external_ids.* in NB_Global", line))
         if lines != self._report.left_out:
             self._set_report(replace(self._report, left_out=lines))

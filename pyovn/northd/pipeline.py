@@ -104,7 +104,7 @@ class Stage(Enum):
     LR_OUT_DELIVERY = "Sends the packet out of its port."
 
     __hash__ = object.__hash__
-    """Members are unique: identity is cheaper than hashing the name for every flow."""
+    """Hash by identity, which is faster than `Enum`'s hashing of the name. Every flow hashes its stage."""
 
     @property
     def stage_name(self) -> str:

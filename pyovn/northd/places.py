@@ -37,5 +37,5 @@ class Placed(NamedTuple):
 
 
 def all_placed(where: FlowTarget, flows: Iterable[Flow]) -> Iterator[Placed]:
-    """Flows for one datapath or scope; twice as fast as calling `Placed` for each."""
+    """Pair each flow with `where`. This is twice as fast as calling `Placed` for each flow."""
     return map(tuple.__new__, repeat(Placed), zip(repeat(where), flows))

@@ -16,7 +16,7 @@ def _group_members(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]
 
 
 GROUPS_ON_SWITCHES = index((nb.LogicalSwitchPort, _group_members))
-"""The names of a port group's members on each switch."""
+"""The names of a port group's members on a switch, by (port group UUID, switch UUID)."""
 
 
 @projection

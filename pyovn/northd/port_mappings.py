@@ -11,7 +11,7 @@ class Mapping(NamedTuple):
 
     logical_port: str
     source: str
-    """The source address of probes; empty if none was needed and none given."""
+    """The source address of probes; "" if it is optional and was omitted."""
     az: str
     """The backend's availability zone, if it is remote."""
 

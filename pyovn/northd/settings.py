@@ -11,22 +11,22 @@ _INTEGER = re.compile(r"[+-]?\d+", re.ASCII)
 
 
 def integer(settings: Mapping[str, str], name: str, default: int) -> int:
-    """A signed number of 32 bits."""
+    """The option `name` as a signed 32-bit number, or `default`."""
     return _within(settings, name, default, -(1 << 31), (1 << 31) - 1)
 
 
 def unsigned(settings: Mapping[str, str], name: str, default: int = 0) -> int:
-    """An unsigned number of 32 bits."""
+    """The option `name` as an unsigned 32-bit number, or `default`."""
     return _within(settings, name, default, 0, (1 << 32) - 1)
 
 
 def number64(settings: Mapping[str, str], name: str, default: int) -> int:
-    """A signed number of 64 bits."""
+    """The option `name` as a signed 64-bit number, or `default`."""
     return _within(settings, name, default, -(1 << 63), (1 << 63) - 1)
 
 
 def wrapped(settings: Mapping[str, str], name: str, default: int) -> int:
-    """An unsigned number of 32 bits; negative and longer numbers wrap around."""
+    """The option `name` as an unsigned 32-bit number, or `default`. Negative and larger numbers wrap around."""
     return _within(settings, name, default, -(1 << 63), (1 << 64) - 1) & 0xFFFFFFFF
 
 
@@ -41,5 +41,5 @@ def clamped(value: int, low: int, high: int) -> int:
 
 
 def flag(settings: Mapping[str, str], name: str, default: bool = False) -> bool:
-    """A boolean, case-insensitive; a value other than `true` or `false` counts as not set."""
+    """The option `name` as a case-insensitive boolean; `default` unless it is `true` or `false`."""
     return settings.get(name, "").lower() != "false" if default else settings.get(name, "").lower() == "true"

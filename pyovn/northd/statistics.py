@@ -1,7 +1,7 @@
 """Counters of ovn-northd's work, for `inc-engine/show-stats`.
 
-Nodes have the names of OVN's incremental engine. `recompute` counts rounds that compared everything, `compute` rounds in which something
-that the node depends on had changed.
+The nodes have the names of upstream's incremental engine nodes. `recompute` counts the rounds that were full recomputes. `compute`
+counts the rounds in which one of the node's inputs had changed.
 """
 
 from __future__ import annotations
@@ -49,8 +49,7 @@ NODES: dict[str, tuple[str, ...]] = {
     "sync_to_sb_lb": ("southbound.balancers.",),
     "sync_to_sb_pb": ("southbound.ports.",),
 }
-"""Names of OVN's engine nodes, with the queries (by the beginning of their names) that do their work here. Generators also belong to
-`lflow`."""
+"""Upstream's engine nodes, each with the name prefixes of the queries that do its work here. Flow generators also count for `lflow`."""
 
 Function = Callable[..., Any]
 
@@ -88,7 +87,7 @@ class Statistics:
         self._lost: set[Function] = set()
         """The queries that lost units in this round."""
         self.runs: Counter[str] = Counter()
-        """By query: how often it ran."""
+        """How often each query has run, by query name."""
         self.computed: Counter[str] = Counter()
         self.recomputed: Counter[str] = Counter()
         db.on_run = self._count
@@ -107,7 +106,7 @@ class Statistics:
         self._lost.clear()
 
     def show(self, words: Sequence[str]) -> str:
-        """All counters, those of one node or query, or one counter; `ValueError` if there is none."""
+        """The output of `inc-engine/show-stats [NODE [COUNTER]]`. Raises `ValueError` for an unknown counter."""
         if len(words) == 2:
             if words[1] not in COUNTERS:
                 raise ValueError(f"Invalid stat type : {words[1]}")
@@ -125,7 +124,6 @@ class Statistics:
         return f"Node: {name}\n- recompute: {recompute:12}\n- compute:   {compute:12}\n- cancel:    {cancel:12}\n"
 
     def clear(self) -> str:
-        """Resets the counters."""
         for counter in (self.runs, self.computed, self.recomputed):
             counter.clear()
         return ""

@@ -1,7 +1,7 @@
-"""Facts about switches, routers, their ports and their connections: the input of the generators.
+"""Parses switches, routers, their ports and their connections into the values that the flow generators take.
 
-A fact is the parsed part of a row that flows depend on. Other columns (a switch's list of ports, `up`, counters) are left out, so that
-their changes recompute nothing.
+Each value, also called the *facts* about a row, holds only the columns that flows depend on. Other columns (a switch's list of ports,
+`up`, counters) are left out, so that changing them recomputes nothing.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ class Switch(NamedTuple):
 
     @property
     def carries_vlans(self) -> bool:
-        """`vlan-passthru` is set."""
+        """Whether `vlan-passthru` is set, so that VLAN-tagged frames are forwarded."""
         return SwitchConfig.vlan_passthru(self.other_config)
 
 
@@ -46,7 +46,7 @@ class SwitchPort(NamedTuple):
     unknown: bool
     """The port has the address `unknown`, so it also receives packets to unknown MAC addresses."""
     is_secured: bool
-    """Whether an entry of `port_security` begins with a MAC address, even if a later word makes it invalid."""
+    """Whether an entry of `port_security` begins with a MAC address, even if the rest of the entry is invalid."""
     peer: str | None
     """The uuid of the peer router port."""
     parent: str | None
@@ -74,7 +74,7 @@ class SwitchPort(NamedTuple):
 
     @property
     def is_vif(self) -> bool:
-        """A VM or a nested container is attached."""
+        """Whether the port is for a VM or a nested container."""
         return self.type == ""
 
 
@@ -123,37 +123,36 @@ class RouterPort(NamedTuple):
 
 
 def is_bridged_redirect(options: Mapping[str, str]) -> bool:
-    """Whether `redirect-type` is `bridged`."""
     return options.get(RouterPortOptions.redirect_type, "").lower() == "bridged"
 
 
 @projection
 def switch(db: Engine, ref: str) -> Switch | None:
-    """The facts about a switch; None if it has no tunnel key."""
+    """Parse a Logical_Switch row; None if it does not exist or no tunnel key was left for it."""
     row = db.get(LogicalSwitch, ref) if not db.get(LeftOut, ref) else None
     return Switch(row.uuid, row.name, row.other_config, row.copp) if row else None
 
 
 def switch_of(db: Engine, port: str) -> str | None:
-    """The switch that contains a port; the first one if several do."""
+    """The UUID of the switch that contains a port; the first one if several do."""
     holders = db.referrers(LogicalSwitch, "ports", port)
     return holders[0] if holders and not db.get(LeftOut, holders[0]) else None
 
 
 def switches_with(db: Engine, column: str, ref: str) -> tuple[str, ...]:
-    """The switches whose `column` refers to this row, by uuid."""
+    """The UUIDs of the switches whose `column` refers to the row `ref`."""
     return tuple(switch for switch in db.referrers(LogicalSwitch, column, ref) if not db.get(LeftOut, switch))
 
 
 def router_of(db: Engine, port: str) -> str | None:
-    """The router that contains a port; the first one if several do."""
+    """The UUID of the router that contains a port; the first one if several do."""
     holders = db.referrers(LogicalRouter, "ports", port)
     return holders[0] if holders else None
 
 
 @query
 def switch_port(db: Engine, ref: str) -> SwitchPort | None:
-    """A switch port; None if no switch has it, or a router port has its name."""
+    """Parse a Logical_Switch_Port row; None if it is on no switch, or a router port has the same name."""
     row = db.get(LogicalSwitchPort, ref)
     holder = switch_of(db, ref)
     if row is None or holder is None or is_router_port(db, row.name):
@@ -178,7 +177,7 @@ def own_addresses_of(db: Engine, port: SwitchPort) -> tuple[Addresses, ...]:
 
 
 def _resolved_addresses(db: Engine, row: LogicalSwitchPort, peer: str | None, text: str) -> Addresses | None:
-    """The addresses that an element of `addresses` stands for: its own, the assigned ones, or those of the peer."""
+    """Parse one element of `addresses`, replacing `dynamic` by the assigned addresses and `router` by the peer's."""
     if text == "unknown":
         return None
     if text == "router":
@@ -192,21 +191,21 @@ def _resolved_addresses(db: Engine, row: LogicalSwitchPort, peer: str | None, te
 
 @projection
 def router(db: Engine, ref: str) -> Router | None:
-    """The facts about a router; None if it has no tunnel key."""
+    """Parse a Logical_Router row; None if it does not exist or no tunnel key was left for it."""
     row = db.get(LogicalRouter, ref) if not db.get(LeftOut, ref) else None
     return Router(row.uuid, row.name, row.options, row.enabled is not False, row.copp) if row else None
 
 
 @query
 def gateway_chassis(db: Engine, ref: str) -> str | None:
-    """A gateway router's chassis, by name; None for a distributed router."""
+    """The name of a gateway router's chassis; None for a distributed router."""
     facts = router(db, ref)
     return facts.options.get(RouterOptions.chassis) or None if facts else None
 
 
 @query
 def router_port(db: Engine, ref: str) -> RouterPort | None:
-    """A router port; None if no enabled router has it, or its MAC address is bad."""
+    """Parse a Logical_Router_Port row; None if it is on no enabled router, or its MAC address is invalid."""
     row = db.get(LogicalRouterPort, ref)
     holder = router_of(db, ref)
     own = parse_addresses(row.mac) if row else None
@@ -234,34 +233,34 @@ def moves(row: LogicalRouterPort) -> bool:
 
 
 def _router_end(db: Engine, name: str) -> str | None:
-    """The router port that a switch port leads to: of an enabled router, and not joined to another router."""
+    """The UUID of the router port `name`, if a switch port can connect to it: it is valid and has no `peer` of its own."""
     found = router_port_named(db, name)
     row = db.get(LogicalRouterPort, found) if found else None
     return found if found and row is not None and not row.peer and router_port(db, found) is not None else None
 
 
 def _other_end(db: Engine, row: LogicalRouterPort) -> str | None:
-    """The router port that a router port is joined to; each must name the other."""
+    """The UUID of a router port's peer router port, provided that each names the other."""
     found = router_port_named(db, row.peer) if row.peer else None
     other = db.get(LogicalRouterPort, found) if found else None
     return found if other is not None and other.peer == row.name else None
 
 
 def router_port_named(db: Engine, name: str) -> str | None:
-    """The router port of that name, by uuid."""
+    """The UUID of the router port with this name."""
     found = db.find(LogicalRouterPort, "name", name)
     return found[0] if found else None
 
 
 @query
 def switch_port_named(db: Engine, name: str) -> str | None:
-    """The port of some switch that has that name, by uuid."""
+    """The UUID of the valid switch port with this name."""
     return next((ref for ref in db.find(LogicalSwitchPort, "name", name) if switch_port(db, ref) is not None), None)
 
 
 @query
 def joined(db: Engine, ref: str) -> str | None:
-    """The switch port that a port of type `switch` is joined to; each must name the other."""
+    """The name of the peer of a port of type `switch`, provided that each names the other."""
     port, row = switch_port(db, ref), db.get(LogicalSwitchPort, ref)
     if port is None or row is None or port.type != "switch" or not row.peer:
         return None
@@ -285,10 +284,10 @@ def _by_router_port(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 SIDES = some(LogicalSwitchPort, lambda row: row.type == "router")
-"""Switch ports that lead to routers."""
+"""The switch ports of type `router`."""
 
 PORTS_TOWARDS = index((SIDES, _by_router_port))
-"""The switch ports that name a router port, keyed by name."""
+"""The UUIDs of the switch ports that connect to a router port, by the router port's name."""
 
 
 def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -298,12 +297,11 @@ def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 GATEWAY_PORTS = index((LogicalRouterPort, _by_router))
-"""The distributed gateway ports of a router, by uuid."""
+"""The UUIDs of a router's distributed gateway ports, by router UUID."""
 
 
 @query
 def has_gateway_port(db: Engine, router: str) -> bool:
-    """The router has a distributed gateway port."""
     return bool(GATEWAY_PORTS(db, router))
 
 
@@ -331,7 +329,7 @@ def ports_of_type(db: Engine, switch: str, type_: str) -> tuple[str, ...]:
 
 
 def wires(db: Engine, switch: str) -> tuple[str, ...]:
-    """A switch's localnet ports, by uuid."""
+    """The UUIDs of a switch's localnet ports."""
     return _BY_KIND(db, (switch, "wires"))
 
 
@@ -341,22 +339,23 @@ def unknown_ports(db: Engine, switch: str) -> tuple[str, ...]:
 
 
 def sides_towards_routers(db: Engine, switch: str) -> tuple[str, ...]:
-    """The ports of a switch that lead to a router, by uuid."""
+    """The UUIDs of a switch's ports that connect to a router."""
     return _BY_KIND(db, (switch, "sides"))
 
 
 @query
 def only_gateway_port(db: Engine, router: str) -> str | None:
-    """A router's only distributed gateway port, by uuid; None if it has none or several."""
+    """The UUID of a router's only distributed gateway port; None if it has none or several."""
     found = GATEWAY_PORTS(db, router)
     return found[0] if len(found) == 1 else None
 
 
 @query
 def redirect_port_of(db: Engine, side: str) -> str | None:
-    """The chassis-redirect port of a switch port towards its router's only gateway port, where the switch has no localnet port.
+    """The name of a switch port's chassis-redirect port, or None if it has none.
 
-    It is bound to the gateway's chassis, so that packets for the gateway port get there through the tunnel.
+    A switch port has one if it connects to its router's only gateway port, and the switch has no localnet port. It is bound to the
+    gateway chassis, so that packets for the gateway port get there through a tunnel.
     """
     port = switch_port(db, side)
     peer = router_port(db, port.peer) if port and port.peer else None
@@ -371,12 +370,12 @@ def is_shaped(options: dict[str, str]) -> bool:
 
 
 def has_router_port_acls(db: Engine, port: SwitchPort) -> bool:
-    """Whether ACLs apply to a port towards a gateway, too (`enable_router_port_acl`)."""
+    """Whether a port to a distributed gateway port has `enable_router_port_acl`, so that its packets pass conntrack for ACLs."""
     peer = router_port(db, port.peer) if port.peer and SwitchPortOptions.enable_router_port_acl(port.options) else None
     return peer is not None and peer.redirect is not None
 
 
 @query
 def has_other_than_routers(db: Engine, switch: str) -> bool:
-    """Whether a switch has other ports than those to routers."""
+    """Whether a switch has any port that does not connect to a router."""
     return bool(_BY_KIND(db, (switch, "not routers")))

@@ -1,6 +1,6 @@
-"""VIPs of load balancers with their backends, perhaps with variables.
+"""Parses the VIPs and backends of load balancers, which may contain template variables.
 
-A variable, `^NAME`, is replaced on each chassis by its own value (Chassis_Template_Var).
+Each chassis replaces a variable, `^NAME`, by its own value from Chassis_Template_Var.
 """
 
 from __future__ import annotations
@@ -40,13 +40,13 @@ class Vip(NamedTuple):
     seen: Endpoint
     backends: tuple[Endpoint, ...]
     key: str
-    """The VIP as it was written."""
+    """The VIP as written in the key of the `vips` column."""
     text: str
-    """The backends as they were written."""
+    """The backends as written in the value of the `vips` column."""
 
     @property
     def is_variable(self) -> bool:
-        """The address is a variable."""
+        """Whether the VIP's address is a template variable."""
         return PREFIX in self.seen.address
 
     @property
@@ -56,7 +56,7 @@ class Vip(NamedTuple):
 
 
 def parse_vip(key: str, value: str) -> Vip | None:
-    """`VIP[:PORT]` with backends separated by commas; None if one of them is bad, or only some have ports."""
+    """Parse `VIP[:PORT]` and its comma-separated backends; None if any is invalid, or they differ in family or in having a port."""
     seen = parse_endpoint(key)
     backends = [parse_endpoint(text) for text in value.split(",") if text]
     good = tuple(backend for backend in backends if backend is not None and (not seen or _is_alike(backend, seen)))
@@ -64,7 +64,7 @@ def parse_vip(key: str, value: str) -> Vip | None:
 
 
 def parse_endpoint(text: str) -> Endpoint | None:
-    """`IP`, `IPv4:PORT` or `[IPv6]:PORT`."""
+    """Parse `IP`, `IPv4:PORT` or `[IPv6]:PORT`; None if the text is invalid."""
     address, port = text, ""
     if text.startswith("["):
         address, _, port = text[1:].partition("]")

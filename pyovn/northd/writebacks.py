@@ -56,7 +56,7 @@ def is_up(db: Engine, name: str) -> bool:
 
 
 def switch_port(db: Engine, ref: str) -> Iterator[WriteBack]:
-    """A port's `up`, `dynamic_addresses` and `tag`."""
+    """Updates a switch port's `up`, `dynamic_addresses` and `tag`."""
     row, port = db.get(nb.LogicalSwitchPort, ref), topology.switch_port(db, ref)
     if row is None or port is None:
         return
@@ -66,7 +66,7 @@ def switch_port(db: Engine, ref: str) -> Iterator[WriteBack]:
 
 
 def router_port(db: Engine, ref: str) -> Iterator[WriteBack]:
-    """A router port's `status:hosting-chassis` and `ipv6_prefix`."""
+    """Updates a router port's `status:hosting-chassis` and `ipv6_prefix`."""
     row, port = db.get(nb.LogicalRouterPort, ref), topology.router_port(db, ref)
     if row is not None and port is not None:
         number, colon, prefix = leased_prefixes(db, port).partition(":")
@@ -79,7 +79,7 @@ def router_port(db: Engine, ref: str) -> Iterator[WriteBack]:
 
 
 def port_health(db: Engine, ref: str) -> Iterator[WriteBack]:
-    """The result of a port's health check."""
+    """Copies the status of a port's health check from its Service_Monitor row."""
     row = db.get(nb.LogicalSwitchPortHealthCheck, ref)
     for holder in db.referrers(nb.LogicalSwitchPort, "health_checks", ref) if row else ():
         port = topology.switch_port(db, holder)
@@ -89,14 +89,14 @@ def port_health(db: Engine, ref: str) -> Iterator[WriteBack]:
 
 
 def function_group(db: Engine, ref: str) -> Iterator[WriteBack]:
-    """The active member of a network function group."""
+    """Updates a network function group's `network_function_active`."""
     row = db.get(nb.NetworkFunctionGroup, ref)
     if row is not None:
         yield from _differing(row, network_function_active=active(db, ref))
 
 
 def global_options(db: Engine, ref: str) -> Iterator[WriteBack]:
-    """Options that are generated if not set."""
+    """Adds the generated options, such as `mac_prefix` and `max_tunid`, to NB_Global."""
     row = db.get(nb.NBGlobal, ref)
     if row is not None:
         yield from _differing(row, options=completed_options(db, ref))
@@ -137,7 +137,7 @@ def reached_ms(db: Engine) -> int:
 
 
 def progress(db: Engine, ref: str) -> Iterator[WriteBack]:
-    """NB_Global's `sb_cfg` and `hv_cfg`."""
+    """Updates NB_Global's `sb_cfg` and `hv_cfg`."""
     row = db.get(nb.NBGlobal, ref)
     if row is not None:
         yield from _differing(row, sb_cfg=southbound_cfg(db), hv_cfg=chassis_cfg(db))
@@ -153,10 +153,10 @@ COUNT = GlobalIds.ovn_problem_count
 """The key in `NB_Global.external_ids` for the number of mistakes in northbound rows; `ovn-nbctl show` points to them."""
 
 LEFT_OUT = GlobalIds.ovn_left_out
-"""The key for the rows that a database has refused."""
+"""The key in `NB_Global.external_ids` that lists the rows which a database has refused."""
 
 _TROUBLES = index((sb.ChassisPrivate, _by_problem))
-"""Problems reported by hosts."""
+"""The problems that chassis report, each as "CHASSIS: PROBLEM", under the key `ALL`."""
 
 
 def troubles(db: Engine, ref: str) -> Iterator[WriteBack]:
@@ -179,7 +179,7 @@ def reported_mistakes(rows: Iterable[nb.NBGlobal]) -> int:
 
 
 def session(db: Engine, ref: str) -> Iterator[WriteBack]:
-    """The status of a BFD session."""
+    """Updates the `status` of a northbound BFD row."""
     row, found = db.get(nb.BFD, ref), bfd.session(db, ref)
     status = northbound_state(db, found) if found else None
     if row is not None and status is not None:

@@ -27,20 +27,20 @@ from pyovn.ovsdb.store import Pending, Store
 log = logging.getLogger("northd")
 
 MAX_RETRY_S = 8.0
-"""The maximum retry delay. The delay doubles with each failure."""
+"""The maximum retry delay, in seconds. The delay doubles with each failure."""
 
 OLD_FAULT_S = 60.0
-"""After this time, a row that is left out is retried with the next change, since the cause may be invisible to this client."""
+"""After this many seconds, a refused row is retried with the next change, since this client may be unable to see the cause go away."""
 
 UNAVAILABLE = frozenset(
     ("I/O error", "resources exhausted", "not allowed", "not owner", "not connected", "disconnected", "canceled", "cluster error")
 )
-"""Errors that say nothing about the rows of a transaction."""
+"""Error tags that mean the database is unavailable, not that a row is at fault."""
 
 NO_EFFECT = OvsdbError("a transaction was accepted and changed nothing")
 
 Complete = Callable[[list[Operation], Sequence[Write]], list[Operation]]
-"""Makes the transaction from the operations that are kept and those that are left out."""
+"""A function that builds the final transaction from the kept operations and those that are left out."""
 
 
 @dataclass(slots=True)
@@ -76,7 +76,7 @@ class Writer:
         """The number of consecutive refused transactions."""
         self._faults: list[Fault] = []
         self._total: Fault | None = None
-        """A transaction that was refused without a row at fault."""
+        """The fault of a transaction that was refused as a whole, because no single row could be blamed."""
         self._retried: list[Fault] = []
         """Faults whose rows are being tried again."""
         self._offered: Operations = {}
@@ -188,7 +188,7 @@ class Writer:
         for fault in self._faults:
             fault.is_outdated = not fault.applies_to(offered) or (is_news and now >= fault.since + OLD_FAULT_S)
         if self._refusals:
-            # Until a transaction is accepted, faults are only added: so the search for them ends.
+            # Until a transaction is accepted, only add faults. This guarantees that the search for them ends.
             return
         self._faults = [fault for fault in self._faults if any(subject in offered for subject in fault.operations)]
         if any(now >= fault.retry_at for fault in self._faults):

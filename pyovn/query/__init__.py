@@ -1,12 +1,13 @@
-"""Incremental processing: memoized queries that record what they read, and collections that are updated by differences.
+"""Incremental processing: memoized queries that record their reads, and collections that are updated by differences.
 
-A query is a plain function of rows. The engine keeps each result in a cell (`cell.py`), with edges to the cells that it has read. A changed
-row makes only its readers run again, and where a result is the same as before, the change ends. So a feature says what follows from the
-rows, and has no code for insertions, updates or deletions.
+A query is a plain function of rows. The engine keeps each result in a cell (`cell.py`), with edges to the cells that it has read. A
+changed row reruns only its readers, and propagation stops at any result that is unchanged. So a feature only computes its output from
+the rows, and needs no code for insertions, updates or deletions.
 
-A collection (`each.py`) is everything that some queries yield, for each row of a table or each item of another collection. One query for
-one item is a *unit*. Units are counted by what they yield (`live.py`), so a writer can take just what was gained and lost. An index is a
-collection of pairs in which other queries look keys up, and a reader depends on its key alone.
+A collection (`each.py`) holds all values that some queries yield, for each row of a table or each item of another collection. One query
+applied to one item is a *unit*, and the yielded values are its *answers*. Each answer is reference-counted (`live.py`), so a writer can
+take just the answers that were gained and lost. An index is a collection of (key, value) pairs; a query that looks up a key depends on
+that key alone.
 
 Begin with the example in `engine.py`.
 

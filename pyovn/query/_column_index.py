@@ -27,11 +27,11 @@ def changed_keys(column: str, old: Any, new: Any) -> tuple[Collection[Any], Coll
 
 
 Buckets = dict[Any, tuple[str] | dict[str, None]]
-"""The references of rows by key. Most keys have one row, and its tuple takes a quarter of a dict."""
+"""Row references by key. Most keys have one row, which is kept in a tuple, since that takes a quarter of a dict's memory."""
 
 
 def join(buckets: Buckets, key: Any, ref: str) -> None:
-    """Add a row under a key."""
+    """Add the row `ref` to the bucket of `key`."""
     held = buckets.get(key)
     if isinstance(held, dict):
         held[ref] = None
@@ -40,7 +40,7 @@ def join(buckets: Buckets, key: Any, ref: str) -> None:
 
 
 def leave(buckets: Buckets, key: Any, ref: str) -> None:
-    """Remove a row from under a key."""
+    """Remove the row `ref` from the bucket of `key`, and delete the bucket if it becomes empty."""
     held = buckets[key]
     if isinstance(held, dict) and len(held) > 1:
         del held[ref]

@@ -27,7 +27,7 @@ class Buckets(Protocol):
 
 @dataclass(frozen=True, eq=False)
 class Some:
-    """The rows of a table that pass a test of the row alone; the other rows cost nothing."""
+    """A source of items: the rows of a table that pass `test`, which may read only the row. Other rows get no unit."""
 
     table: type[Any]
     test: Callable[[Any], bool]
@@ -43,12 +43,12 @@ class Each(Generic[I]):
     parts: tuple[tuple[Source, Callable[[Any, Any], Iterable[I]]], ...]
     order: int
     counted: bool = True
-    """False for a bag: an answer that several items give is reported several times, and no other collection can be made of it."""
+    """False for a bag, which reports an answer once for each unit that yields it. A bag cannot be the source of another collection."""
 
 
 @dataclass(frozen=True, eq=False)
 class Index(Generic[K, V]):
-    """Like `Each`, of (key, value) pairs; `index(db, key)` reads, and records, one bucket: its values, sorted."""
+    """A collection of (key, value) pairs. `index(db, key)` returns the sorted values for one key, and records the dependency."""
 
     parts: tuple[tuple[Source, Callable[[Any, Any], Iterable[tuple[K, V]]]], ...]
     order: int

@@ -1,8 +1,8 @@
 """Memoized queries: reads are recorded, and a change propagates to the queries that depend on it until an answer stays the same.
 
 A query is a plain function of an engine and of plain values (references of rows, names). It must depend on nothing but its arguments and
-what it reads through the engine, and changes nothing. The work after a change is proportional to the number of queries affected, not to the
-size of the network.
+the values that it reads through the engine, and must change nothing. The work after a change is proportional to the number of queries
+affected, not to the size of the network.
 
     @query
     def port_name(db: Engine, port: str) -> str:
@@ -19,8 +19,8 @@ size of the network.
 
     db = Engine()
     db.feed(nb.take_changes())                                # rows of several databases may be fed to one engine
-    port_name(db, port)                                       # computed once, and again only if what it read changed
-    gained, lost = db.take(FLOWS)                             # what the collection gained and lost since last asked
+    port_name(db, port)                                       # computed once, and again only if an input changed
+    gained, lost = db.take(FLOWS)                             # the changes of the collection since the last call
 """
 
 from __future__ import annotations
@@ -61,7 +61,7 @@ class Change(Protocol):
 
     @property
     def uuid(self) -> str:
-        """The row's reference."""
+        """The row's UUID."""
 
     @property
     def old(self) -> Any:
@@ -103,7 +103,7 @@ def projection(function: Callable[Concatenate[Engine, P], R]) -> Query[P, R]:
 
 
 def query(function: Callable[Concatenate[Engine, P], R]) -> Query[P, R]:
-    """Make a plain function of an engine and hashable values a memoized query; what a generator yields is kept as a tuple."""
+    """Turn a plain function of an engine and hashable values into a memoized query. A generator's output is cached as a tuple."""
     return Query(function)
 
 
@@ -115,7 +115,7 @@ def _noted(error: Exception) -> Exception:
 
 
 def _left_out(live: Live, unit: Cell, error: Exception) -> tuple[()]:
-    """The unit of a failed query yields nothing, until something it read changes."""
+    """Log a failed unit and return its empty result. It runs again when one of its inputs changes."""
     unit.state = CLEAN
     function, item = unit.key
     source = next(source for source, of in live.declared.parts if of is function)
@@ -147,18 +147,18 @@ class Engine:
         self._unread: list[Cell] = []
         """Cells that lost a reader, perhaps their last one."""
         self._asked: list[Cell] = []
-        """Cells of queries with arguments that were first asked from outside the engine."""
+        """The cells of queries with arguments that were first called from outside the engine. `_note_asked` drops outdated ones."""
         self._max_asked = MIN_ASKED
         self.on_run: Callable[[Callable[..., Any], tuple[Any, ...]], None] | None = None
         """Called for every query that runs, with its arguments: for tests and statistics."""
         self.on_loss: Callable[[Callable[..., Any]], None] | None = None
-        """Called for every unit that is removed, with its item: for statistics."""
+        """A statistics hook, called with the query function of every unit that is removed."""
         self.reads = 0
         """The number of reads by queries, counting each run: for tests."""
         self.looks = 0
         """How many units were checked for changes."""
 
-    # Feeding
+    # Feeding row changes into the engine
 
     def feed(self, changes: Iterable[Change]) -> None:
         """Takes changes of rows; nothing is computed yet."""
@@ -231,7 +231,7 @@ class Engine:
         for answer in unit.value or ():
             self._decref(live, answer)
 
-    # Reading, by queries
+    # Reading rows and indexes, from within queries
 
     def get(self, table: type[T], ref: str) -> T | None:
         """The row, or None if it does not exist."""
@@ -243,11 +243,11 @@ class Engine:
         return rows.get(ref) if rows else None
 
     def every(self, table: type[Any]) -> tuple[str, ...]:
-        """The references of all rows, sorted; it changes when rows come and go, not when they are modified."""
+        """The UUIDs of all rows of a table, sorted. Readers are rerun when rows are inserted or deleted, but not when they are modified."""
         return self._sorted((table,), self.cells.get((table,)), self._rows.get(table, ()))
 
     def find(self, table: type[Any], column: str, value: Hashable) -> tuple[str, ...]:
-        """The rows whose column is `value`, whose set has it, or whose map has that (key, value) pair: references, sorted."""
+        """The sorted UUIDs of the rows whose `column` equals `value`, or contains it as a set element or a (key, value) pair of a map."""
         key = table, column, value
         cell = self.cells.get(key)
         if cell is not None and cell.value is not None and self.reading is not None:
@@ -256,7 +256,7 @@ class Engine:
         return self._sorted(key, cell, self._buckets(table, column).get(value, ()))
 
     def _buckets(self, table: type[Any], column: str) -> Buckets:
-        """The index of a column, made when first asked for."""
+        """The index of a column, built on first use."""
         indexes = self._indexes.setdefault(table, {})
         buckets = indexes.get(column)
         if buckets is None:
@@ -299,7 +299,7 @@ class Engine:
         return cell
 
     def answer(self, function: Callable[..., Any], args: tuple[Any, ...]) -> Any:
-        """The answer of a query."""
+        """The result of `function(self, *args)`, computed if the cached one is outdated. Raises the query's exception if it failed."""
         if self.reading is None:
             self._settle_all(DEFERRED - 1)
         key = (function, *args)
@@ -318,17 +318,17 @@ class Engine:
         return cell.value
 
     def _note_asked(self, cell: Cell) -> None:
-        """Now and then, drops the outdated answers to callers outside the engine: they may be about rows that are gone."""
+        """Record a query called from outside the engine, and periodically drop such cells if outdated, as their rows may be gone."""
         if len(self._asked) >= self._max_asked:
             self._unread += [each for each in self._asked if each.state > CLEAN]
             self._asked = [each for each in self._asked if each.state in (CLEAN, FAILED)]
             self._max_asked = 2 * len(self._asked) + MIN_ASKED
         self._asked.append(cell)
 
-    # Computing
+    # Recomputing outdated cells
 
     def _refresh(self, cell: Cell) -> None:
-        """Brings a cell up to date: checks what it read, in order, and recomputes only if something differs."""
+        """Bring a cell up to date: check its inputs in the order they were read, and recompute only if one has changed."""
         if cell.state == SUSPECT:
             for read in cell.reads:
                 if read.state > CLEAN:
@@ -403,7 +403,7 @@ class Engine:
                 del self.cells[cell.key]
                 self._forget_reads(cell)
 
-    # Collections
+    # Maintaining and reading collections
 
     @overload
     def take(self, declared: Each[I] | Cross[I]) -> Difference[I]: ...
@@ -417,7 +417,7 @@ class Engine:
         return self._live_of[declared].take()
 
     def rewind(self) -> None:
-        """Makes the next `take` of each collection like the first, for a reader that starts afresh."""
+        """Make the next `take` of each collection report all answers as gained, for a reader that starts afresh."""
         for live in self._live_of.values():
             live.rewind()
 
@@ -461,7 +461,7 @@ class Engine:
         return self._work(collections, units, IDLE)
 
     def catch_up(self, collections: Iterable[Declared], units: int) -> bool:
-        """Like `advance`, for the collections that are not deferred: does in slices the work that the next query would do at once."""
+        """Like `advance`, but for the collections that are not deferred. It does in slices what the next query would do at once."""
         self._project()
         return self._work(collections, units, DEFERRED - 1)
 
@@ -482,7 +482,7 @@ class Engine:
         return not self._pending_collections or self._pending_collections[0][0] > upto
 
     def take_so_far(self, declared: Each[I] | Cross[I]) -> Difference[I]:
-        """Like `take`, but only what `advance` has computed."""
+        """Like `take`, but returns only the changes that `advance` has already computed."""
         return self._live(declared).take()
 
     def _live(self, declared: Declared) -> Live:
@@ -541,7 +541,7 @@ class Engine:
             self._touch((live.declared, key))
 
     def _begin_unit(self, live: Live, unit: Cell) -> None:
-        """Runs a new unit."""
+        """Run a unit for the first time, and count its answers."""
         value = self._run(unit)
         if unit.state == FAILED:
             value = _left_out(live, unit, value)
@@ -578,7 +578,7 @@ class Engine:
             self._notify_followers(live, answer, True)
 
     def _decref(self, live: Live, answer: Any) -> None:
-        """Count one unit less that yields this answer."""
+        """Count one fewer unit that yields this answer."""
         if live.decref(answer) and live.followers:
             self._notify_followers(live, answer, False)
 

@@ -51,7 +51,7 @@ class Live:
         self.followers = followers
         """Collections that have a unit for each answer of this one, with the position of the part."""
         self.units: tuple[dict[Any, Cell], ...] = tuple({} for _ in declared.parts)
-        """For each part, by item of its source."""
+        """The units of each part, keyed by source item."""
         self.pending: list[Cell] = []
         self.draining = False
         is_bag = isinstance(declared, Cross) or (isinstance(declared, Each) and not declared.counted)
@@ -64,7 +64,7 @@ class Live:
         self.changed: list[Any] = []
         """Keys of buckets that changed while draining."""
         self.is_read = False
-        """A bucket was read: until the first one is, changed keys are not tracked."""
+        """Whether any bucket has been read. Until then, changed keys need not be tracked."""
         self.taken: dict[Any, bool] | None = None
         """Since the last `take`: True for an answer gained, False for one lost; None before the first `take`."""
         self.crossings: list[tuple[Live, int]] = []
@@ -95,12 +95,12 @@ class Live:
             self.schedule()
 
     def gain_source(self, part: int, item: Any) -> None:
-        """A new item in the source of a part."""
+        """Create and queue a unit for a new item in the source of a part."""
         unit = self.units[part][item] = Cell((self.declared.parts[part][1], item), DIRTY, self)
         self.wait(unit)
 
     def lose_source(self, part: int, item: Any) -> Cell:
-        """An item has left the source of a part; its unit is returned, so that its reads can be forgotten."""
+        """Remove the unit of an item that has left the source of a part. Returns the unit, so that the caller can forget its reads."""
         unit = self.units[part].pop(item)
         unit.state = DEAD
         return unit
@@ -123,7 +123,7 @@ class Live:
         return self.incref(item)
 
     def decref(self, item: Any) -> bool:
-        """Count one unit less that yields `item`; true if that was the last one, always false for a bag."""
+        """Count one fewer unit that yields `item`; true if that was the last one, always false for a bag."""
         if self.counts is None:
             self.lost.append(item)
             return False
@@ -168,8 +168,10 @@ class Live:
         self.record_change(side, key, value, came)
 
     def multiply(self, limit: float = float("inf")) -> int:
-        """Update a cross product: add the answers for new values, and withdraw those for removed values. Stops after the value with which
-        the number of pairs reaches a limit; returns that number."""
+        """Update a cross product: add the answers for new values, and withdraw those for removed values.
+
+        Stops once at least `limit` pairs have been processed, and returns the number of pairs.
+        """
         if not isinstance(self.declared, Cross):
             return 0
         pairs = 0
@@ -191,7 +193,6 @@ class Live:
         return pairs
 
     def items(self) -> Collection[Any]:
-        """All answers."""
         if self.counts is not None:
             return self.counts.keys()
         if isinstance(self.declared, Cross):

@@ -14,14 +14,14 @@ RowKey = tuple[type[Any], str]
 
 
 class Provenance:
-    """Valid until the engine changes. The reverse index of a collection is built on first use."""
+    """Traces answers back to rows. An instance is valid until the engine changes; it indexes each collection on first use."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
         self._causes: dict[Declared, dict[Any, list[tuple[Source, Any]]]] = {}
 
     def rows(self, collection: Declared, answer: Any) -> Iterator[RowKey]:
-        """The rows for which queries ran that led to this answer; an answer of an index is a (key, value) pair."""
+        """The table rows from which an answer was derived. For an index, `answer` is a (key, value) pair."""
         if collection not in self._causes:
             causes = self._causes[collection] = {}
             for found, source, item in self._steps(collection):

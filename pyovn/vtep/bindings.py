@@ -1,7 +1,7 @@
-"""Ports of type `vtep`: each connects a VTEP's logical switch to a logical network (ovn-nb(5), Logical_Switch_Port).
+"""Binds ports of type `vtep`, each of which connects a VTEP's logical switch to a logical network (ovn-nb(5), Logical_Switch_Port).
 
-A VTEP's logical switch belongs to one logical network, and has one port there for each physical switch. Of several candidates, the one
-that is bound already stays.
+A VTEP's logical switch belongs to one logical network, and has one port there for each physical switch. If several ports compete, the
+one that is already bound wins.
 """
 
 from __future__ import annotations
@@ -16,13 +16,12 @@ from pyovn.vtep.chassis import chassis_named, logical_switches
 
 
 def is_vtep(row: sb.PortBinding) -> bool:
-    """Whether a port has the type `vtep`."""
     return row.type == "vtep"
 
 
 @query
 def candidates(db: Engine, logical_switch: str) -> tuple[sb.PortBinding, ...]:
-    """The ports for a VTEP's logical switch, best first."""
+    """The `vtep` ports that name a VTEP's logical switch: bound ports first, then by name."""
     rows = [db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "options", (PortOptions.vtep_logical_switch, logical_switch))]
     found = [
         row for row in rows
@@ -33,7 +32,7 @@ def candidates(db: Engine, logical_switch: str) -> tuple[sb.PortBinding, ...]:
 
 @query
 def datapath(db: Engine, logical_switch: str) -> str | None:
-    """The logical network of a VTEP's logical switch."""
+    """The UUID of the Datapath_Binding that a VTEP's logical switch is connected to; None if no port names it."""
     found = candidates(db, logical_switch)
     return found[0].datapath if found else None
 
@@ -78,7 +77,7 @@ def release(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def conflict(db: Engine, ref: str) -> Iterator[str]:
-    """A port that cannot be bound, because another one is."""
+    """Yields a log message if a port cannot be bound because it conflicts with another port."""
     row = db.get(sb.PortBinding, ref)
     if row is None or row not in candidates(db, place(row)[0]):
         return
@@ -96,7 +95,7 @@ def conflict(db: Engine, ref: str) -> Iterator[str]:
 
 
 def tunnel_key(db: Engine, ref: str) -> Iterator[Edit]:
-    """A VTEP's logical switch has its logical network's tunnel key, or 0 without one."""
+    """Sets a VTEP logical switch's `tunnel_key` to that of its logical network, or to 0 if it is not bound to one."""
     row = db.get(vtep.LogicalSwitch, ref)
     if row is None:
         return

@@ -1,4 +1,4 @@
-"""A chassis for each physical switch of a VTEP (ovn-sb(5), Chassis)."""
+"""Maintains a southbound Chassis row for each physical switch of a VTEP (ovn-sb(5), Chassis)."""
 
 from __future__ import annotations
 
@@ -20,14 +20,14 @@ class Seen:
 
 @query
 def chassis_named(db: Engine, name: str) -> str | None:
-    """The chassis of this name."""
+    """The UUID of the chassis with this name."""
     found = db.find(sb.Chassis, "name", name)
     return found[0] if found else None
 
 
 @query
 def logical_switches(db: Engine, name: str) -> tuple[str, ...] | None:
-    """The VTEP's logical switches that a physical switch has a VLAN for, by name; None if it does not exist."""
+    """The names of the logical switches that are bound to a VLAN on the physical switch `name`; None if that switch does not exist."""
     found = db.find(vtep.PhysicalSwitch, "name", name)
     switch = db.get(vtep.PhysicalSwitch, found[0]) if found else None
     if switch is None:
@@ -39,14 +39,14 @@ def logical_switches(db: Engine, name: str) -> tuple[str, ...] | None:
 
 @query
 def encaps(db: Engine, ref: str) -> tuple[tuple[str, str, bool], ...]:
-    """Type and address of a chassis' encapsulations, and whether they have checksums."""
+    """The (type, IP address, uses checksums) of each of a chassis's encapsulations."""
     row = db.get(sb.Chassis, ref)
     found = [db.get(sb.Encap, encap) for encap in row.encaps] if row else []
     return tuple((encap.type, encap.ip, encap.options.get(EncapOptions.csum, "true") == "true") for encap in found if encap)
 
 
 def chassis(db: Engine, ref: str) -> Iterator[Edit]:
-    """The chassis of a physical switch."""
+    """Creates or updates the Chassis row of a physical switch."""
     switch = db.get(vtep.PhysicalSwitch, ref)
     if switch is None:
         return

@@ -1,4 +1,4 @@
-"""`ovn-controller-vtep` as a machine, on the databases of a VTEP and of the network."""
+"""The state machine of `ovn-controller-vtep`, which works on a VTEP's database and the southbound database."""
 
 from __future__ import annotations
 
@@ -47,18 +47,18 @@ class Gateway(Editor):
         self.has_left = False
 
     def setting(self, key: str) -> str:
-        """A setting of the VTEP."""
+        """The value of a key in the VTEP database's `Global.other_config`; "" if it is not set."""
         rows = [self.db.get(vtep.Global, ref) for ref in self.db.every(vtep.Global)]
         return next((row.other_config.get(key, "") for row in rows if row), "")
 
     @property
     def complaints(self) -> list[str]:
-        """The messages about rows without effect, for the log."""
+        """Log messages about a version mismatch or, if there is none, about conflicting ports."""
         mismatch = self._mismatch()
         return [mismatch] if mismatch else sorted(self.db.items(CONFLICTS))
 
     def _mismatch(self) -> str:
-        """Why nothing may be written: `ovn-match-northd-version` is set, and ovn-northd has another version."""
+        """A log message if `ovn-match-northd-version` is set and ovn-northd has another version, which blocks all writes; otherwise ""."""
         if self.setting(HostIds.ovn_match_northd_version) != "true":
             return ""
         rows = [self.db.get(sb.SBGlobal, ref) for ref in self.db.every(sb.SBGlobal)]
@@ -68,7 +68,7 @@ class Gateway(Editor):
         return f"controller-vtep version - {INTERNAL_VERSION} mismatch with northd version - {version}"
 
     def leave(self) -> None:
-        """Remove everything that this machine has written."""
+        """Start removing the rows and bindings that this daemon has written. `has_left` is set when they are gone."""
         self.is_leaving = self._has_changes = True
 
     def remember(self) -> None:
@@ -84,7 +84,7 @@ class Gateway(Editor):
                 self.db.feed([Fed(Seen, name, Seen(name), None)])
 
     def missing(self) -> Collection[Edit]:
-        """The edits to write: none while the versions differ."""
+        """The edits to write: none while the versions differ, and only the cleanup after `leave`."""
         if not self.is_leaving:
             return () if self._mismatch() else super().missing()
         edits = list(self._farewell())

@@ -1,4 +1,4 @@
-"""Where a VTEP sends packets for VMs: their MAC addresses, with the hosts that have them (vtep(5), Ucast_Macs_Remote)."""
+"""Tells a VTEP which host has each VM's MAC address, through Ucast_Macs_Remote and Mcast_Macs_Remote (vtep(5))."""
 
 from __future__ import annotations
 
@@ -14,21 +14,20 @@ from pyovn.vtep.bindings import datapath, is_vtep
 from pyovn.vtep.chassis import encaps
 
 UNKNOWN = "unknown-dst"
-"""The MAC address that stands for all others."""
+"""The `MAC` value in the VTEP schema that matches all addresses without a row of their own."""
 
 MacKey = tuple[str, str]
-"""A logical network and a MAC address."""
+"""(Datapath_Binding UUID, MAC address)."""
 
 
 @query
 def vxlan_address(db: Engine, chassis: str) -> str:
-    """A chassis' address for VXLAN; empty if it has none."""
+    """The IP address of a chassis's VXLAN encapsulation; "" if it has none."""
     return next((address for kind, address, _ in encaps(db, chassis) if kind == "vxlan"), "")
 
 
 @query
 def port_named(db: Engine, name: str) -> sb.PortBinding | None:
-    """The port of this name."""
     found = db.find(sb.PortBinding, "logical_port", name)
     return db.get(sb.PortBinding, found[0]) if found else None
 
@@ -43,7 +42,7 @@ def _network(db: Engine, row: sb.PortBinding) -> str | None:
 
 
 def hosted(db: Engine, ref: str) -> Iterator[tuple[MacKey, tuple[str, str]]]:
-    """The addresses of a port that is bound to a host: for each network and MAC address, the port's name and the host's address."""
+    """Yields ((datapath, MAC address), (port name, host's VXLAN address)) for each MAC address of a bound port, and for `UNKNOWN`."""
     row = db.get(sb.PortBinding, ref)
     if row is None or row.chassis is None or is_vtep(row):
         return
@@ -59,7 +58,7 @@ HOSTED = index((sb.PortBinding, hosted))
 
 
 def attachment(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    """The logical network of a VTEP's logical switch that has a tunnel key."""
+    """Yields (datapath UUID, logical switch UUID) for a VTEP's logical switch that has a tunnel key."""
     row = db.get(vtep.LogicalSwitch, ref)
     network = datapath(db, row.name) if row and row.tunnel_key else None
     if network:
@@ -72,7 +71,7 @@ ATTACHED = index((vtep.LogicalSwitch, attachment))
 
 @query
 def locator(db: Engine, address: str) -> str | New:
-    """The row for a host's address, or the one to make."""
+    """The UUID of the Physical_Locator for a host's address, or a `New` that inserts it."""
     found = db.find(vtep.PhysicalLocator, "dst_ip", address)
     columns = (("encapsulation_type", "vxlan_over_ipv4"), ("dst_ip", address))
     return found[0] if found else New(vtep.PhysicalLocator, columns, shared=True)
@@ -80,7 +79,7 @@ def locator(db: Engine, address: str) -> str | New:
 
 @query
 def address_of(db: Engine, ref: str) -> str:
-    """The address of a locator."""
+    """The `dst_ip` of a Physical_Locator; "" if the row does not exist."""
     row = db.get(vtep.PhysicalLocator, ref)
     return row.dst_ip if row else ""
 
@@ -91,7 +90,7 @@ def _existing(db: Engine, table: type[vtep.UcastMacsRemote | vtep.McastMacsRemot
 
 
 def unicast(db: Engine, key: MacKey) -> Iterator[Edit]:
-    """Adds the rows for a MAC address."""
+    """Adds the missing Ucast_Macs_Remote rows for a MAC address, one for each VTEP logical switch on its network."""
     (network, mac), hosts = key, HOSTED(db, key)
     for switch in ATTACHED(db, network) if hosts and mac != UNKNOWN else ():
         if not _existing(db, vtep.UcastMacsRemote, mac, switch):
@@ -100,14 +99,14 @@ def unicast(db: Engine, key: MacKey) -> Iterator[Edit]:
 
 @query
 def hosts_of(db: Engine, switch: str, mac: str) -> tuple[tuple[str, str], ...]:
-    """The ports with a MAC address, and their hosts' addresses, that a VTEP's logical switch reaches."""
+    """The (port name, host address) of each port with this MAC address on the network of a VTEP's logical switch."""
     row = db.get(vtep.LogicalSwitch, switch)
     network = datapath(db, row.name) if row and row.tunnel_key else None
     return HOSTED(db, (network, mac)) if network else ()
 
 
 def stale_unicast(db: Engine, ref: str) -> Iterator[Edit]:
-    """Corrects or removes the row of a MAC address."""
+    """Corrects the locator of a Ucast_Macs_Remote row, or removes the row if it is stale or a duplicate."""
     row = db.get(vtep.UcastMacsRemote, ref)
     if row is None:
         return
@@ -148,7 +147,7 @@ def stale_flooded(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def duplicate(db: Engine, key: MacKey) -> Iterator[str]:
-    """Ports of one logical switch with the same MAC address."""
+    """Yields a log message for each port that has the same MAC address as an earlier port on its logical switch."""
     (network, mac), (first, *others) = key, HOSTED(db, key) or (("", ""),)
     for port, _ in others if mac != UNKNOWN and ATTACHED(db, network) else ():
         yield (

@@ -1,4 +1,4 @@
-"""Fair queues: the order of service, and whose items are dropped."""
+"""Tests of fair queues: the order of service, and which items are dropped on overflow."""
 
 from __future__ import annotations
 
@@ -43,7 +43,7 @@ def test_flooded_destinations_leave_room_in_their_ports_budget(floods):
     assert has_room(sum(waiting), 0)
 
 
-def test_a_destination_is_the_addresses_without_the_source_and_the_tag():
+def test_destination_ignores_source_address_and_vlan_tag():
     frame = udp("10.0.0.1", "10.0.0.2", 1, 2)
     tagged = frame[:12] + b"\x81\x00\x00\x07" + frame[12:]
     assert destination_of(frame) == destination_of(tagged) == destination_of(udp("10.0.0.9", "10.0.0.2", 3, 4))

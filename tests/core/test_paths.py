@@ -1,4 +1,4 @@
-"""Where things are, by environment."""
+"""Tests of the default directories and remotes, and of the environment variables that override them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Names of connection methods: what is read, what is refused."""
+"""Tests of parsing and formatting remotes such as `tcp:HOST:PORT`."""
 
 from __future__ import annotations
 

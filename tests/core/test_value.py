@@ -1,4 +1,4 @@
-"""Values are alike in daemons, which have msgspec and `enum`, and in command lines, which do without."""
+"""Tests that value classes behave the same in daemons, which use msgspec and `enum`, and in command-line tools, which do not."""
 
 from __future__ import annotations
 
@@ -71,7 +71,7 @@ def test_enumerations_have_names_and_flags(kinds: ModuleType) -> None:
         Role(3)
 
 
-def test_a_subclass_adds_fields_however_often_its_base_was_made(kinds: ModuleType) -> None:
+def test_subclass_adds_fields_after_its_base_has_a_generated_constructor(kinds: ModuleType) -> None:
     point, _ = make(kinds)
 
     class Deep(point, frozen=True):

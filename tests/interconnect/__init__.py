@@ -1,1 +1,1 @@
-"""Tests of what joins availability zones."""
+"""Tests of `ovn-ic`, which connects availability zones."""

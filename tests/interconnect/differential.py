@@ -1,6 +1,6 @@
-"""The same command lines through the reference's zones and through ours: what zones tell each other, and what comes of it, compared.
+"""Runs the same commands on upstream's availability zones and on pyovn's, and compares the resulting databases.
 
-`PYOVN_REFERENCE=DIR python -m tests.interconnect.differential SEED [COUNT]` plays random lines and prints where they differ.
+`PYOVN_REFERENCE=DIR python -m tests.interconnect.differential SEED [COUNT]` runs random commands and prints the first difference.
 """
 
 from __future__ import annotations
@@ -44,25 +44,25 @@ COMPARED: dict[str, dict[str, tuple[str, ...]]] = {
         "Service_Monitor": ("logical_port", "ip", "port", "remote", "ic_learned", "options", "status"),
     },
 }
-"""What is compared of each database: tables, and their columns."""
+"""The tables and columns that are compared, by database."""
 
 NAMES: dict[str, tuple[str, ...]] = {
     "Encap": ("type", "ip", "options"), "Route": ("transit_switch", "route_table", "ip_prefix", "nexthop"),
     "Logical_Router_Static_Route": ("route_table", "ip_prefix", "nexthop"), "Port_Binding": ("logical_port",),
 }  # fmt: skip
-"""By what rows without a name are known."""
+"""The columns that identify a row in each table that has no `name` column."""
 
 MOVED = "set Transit_Router_Port"
-"""A transit router's port that gets a chassis in another zone moves there; in the reference it stays with neither."""
+"""Commands that are skipped: pyovn moves a transit router port to its new chassis's zone, while upstream leaves it in neither zone."""
 LEARNED = "ic-learned-route"
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 PORT_KEY = re.compile(r'(?<="requested-tnl-key",")\d+')
 Dumps = dict[str, Dump]
-"""What a world holds: `ic_nb`, `ic_sb`, and `ZONE nb` and `ZONE sb` for each zone."""
+"""The contents of all databases, keyed by `ic_nb`, `ic_sb`, and `ZONE nb` and `ZONE sb` for each zone."""
 
 
 def names_of(dumps: Dumps) -> dict[str, str]:
-    """What each row is called, by uuid."""
+    """A label for each row that does not depend on UUIDs, keyed by UUID."""
     found = {}
     for dump in dumps.values():
         for table, rows in dump.items():
@@ -73,9 +73,9 @@ def names_of(dumps: Dumps) -> dict[str, str]:
 
 
 def normal(value: Any, names: dict[str, str]) -> Any:
-    """A value with names in the place of uuids, in which the order of sets and maps is of no account."""
+    """Normalize a value for comparison: replace UUIDs by labels, and sort sets and maps."""
     if isinstance(value, str):
-        return UUID.sub(lambda found: names.get(found[0], "nobody"), value)
+        return UUID.sub(lambda found: names.get(found[0], "missing"), value)
     if isinstance(value, list) and len(value) == 2 and value[0] in ("set", "map"):
         return [value[0], sorted((normal(item, names) for item in value[1]), key=json.dumps)]
     if isinstance(value, list) and len(value) == 2 and value[0] == "uuid":
@@ -84,13 +84,13 @@ def normal(value: Any, names: dict[str, str]) -> Any:
 
 
 def routers_on(dumps: Dumps, transit: str | None = None) -> set[str]:
-    """The routers, by uuid, that zones say are on a transit switch (None: on any)."""
+    """The UUIDs of the routers that zones advertise on a transit switch, or on any if `transit` is None."""
     bindings = [row for row in dumps["ic_sb"]["Port_Binding"].values() if row["address"] != "unknown"]
     return {dict(row["external_ids"][1]).get("router-id", "") for row in bindings if transit in (None, row["transit_switch"])}
 
 
 def is_stale(row: dict[str, Any], dumps: Dumps) -> bool:
-    """Whether the reference has left it: a transit router's port that is gone, a route of a router on no transit switch any more."""
+    """Whether upstream has failed to clean up a row: a deleted transit router port, or a route of a router that left the transit switch."""
     if row.get("type") == "transit-router-port":
         return all(row["logical_port"] != port["name"] for port in dumps["ic_nb"]["Transit_Router_Port"].values())
     ids = dict(row.get("external_ids", ["map", []])[1])
@@ -103,7 +103,7 @@ def is_stale(row: dict[str, Any], dumps: Dumps) -> bool:
 
 
 def with_routers(dump: Dump) -> Dump:
-    """A northbound in which each static route says whose it is."""
+    """Add the name and UUID of its router to each static route in a northbound dump."""
     routes = dump.get("Logical_Router_Static_Route", {})
     for holder, router in dump.get("Logical_Router", {}).items():
         for uuid in UUID.findall(json.dumps(router["static_routes"])):
@@ -112,13 +112,13 @@ def with_routers(dump: Dump) -> Dump:
 
 
 def shown(dumps: Dumps) -> list[str]:
-    """Every row that is compared, as a line."""
+    """A sorted list with one line for each compared row."""
     names = names_of(dumps)
     return sorted(line for place, dump in dumps.items() for line in lines_of(place, with_routers(dump), dumps, names))
 
 
 def lines_of(place: str, dump: Dump, dumps: Dumps, names: dict[str, str]) -> Iterator[str]:
-    """The rows of one database."""
+    """One line for each compared row of one database."""
     for table, columns in COMPARED.get(place.split()[-1], {}).items():
         rows = [row for row in dump.get(table, {}).values() if not is_stale(row, dumps)]
         for row in rows:
@@ -127,7 +127,7 @@ def lines_of(place: str, dump: Dump, dumps: Dumps, names: dict[str, str]) -> Ite
 
 
 class World:
-    """The reference's zones, joined by its own `ovn-ic` or by another."""
+    """Availability zones that run upstream's daemons, connected by upstream's `ovn-ic` or by the program `joined_by`."""
 
     def __init__(self, folder: Path, names: Sequence[str], joined_by: str | None = None) -> None:
         self.joined_by = joined_by or str(program("ovn-ic"))
@@ -151,7 +151,7 @@ class World:
             os.sched_yield()
 
     def attempt(self, line: str) -> int:
-        """Run a command line; its status, after everybody has followed."""
+        """Run a command given as "ZONE: COMMAND", and return its exit status."""
         name, _, words = line.partition(": ")
         remotes = {
             "OVN_NB_DB": self.zones[name].remote("nb"), "OVN_SB_DB": self.zones[name].remote("sb"),
@@ -162,12 +162,11 @@ class World:
         return done.returncode
 
     def dumps(self) -> Dumps:
-        """What all databases hold."""
         zones = {f"{name} {which}": zone.dump(which) for name, zone in self.zones.items() for which in ("nb", "sb")}
         return {"ic_nb": self.shared.dump("ic-nb"), "ic_sb": self.shared.dump("ic-sb"), **zones}
 
     def settled(self) -> list[str]:
-        """What they hold when nothing happens any more."""
+        """Wait until the databases stop changing, and return their compared rows."""
         before: list[str] = []
         while True:
             for zone in self.zones.values():
@@ -178,14 +177,13 @@ class World:
             before = now
 
     def stop(self) -> None:
-        """End everything."""
         for zone in (*self.zones.values(), self.shared):
             zone.stop()
 
 
 @contextmanager
 def reference(*names: str, joined_by: str | None = None) -> Iterator[World]:
-    """The reference's zones for as long as the block runs."""
+    """Run upstream availability zones for the duration of the `with` block."""
     with tempfile.TemporaryDirectory(prefix="zones") as folder:
         world = World(Path(folder), names, joined_by)
         try:
@@ -196,13 +194,13 @@ def reference(*names: str, joined_by: str | None = None) -> Iterator[World]:
 
 
 def ours(zones: Zones) -> list[str]:
-    """What our zones hold."""
+    """The compared rows of pyovn's zones."""
     dumps = {f"{name} {which}": dump_of(getattr(zone, which)) for name, zone in zones.zones.items() for which in ("nb", "sb")}
     return shown({"ic_nb": dump_of(zones.ic_nb), "ic_sb": dump_of(zones.ic_sb), **dumps})
 
 
 def differences(lines: Sequence[str]) -> Iterator[str]:
-    """What differs after each line, as far as the first line after which something does."""
+    """Run the commands on both implementations, and describe the differences after the first command that causes any."""
     zones = Zones(*ZONES)
     with reference(*ZONES) as world:
         for line in lines:
@@ -218,7 +216,7 @@ def differences(lines: Sequence[str]) -> Iterator[str]:
 
 
 def is_there() -> bool:
-    """Whether all that is needed of the reference is at hand."""
+    """Whether all required upstream programs and schemas are available."""
     programs = ("ovsdb-tool", "ovsdb-server", "ovsdb-client", "ovn-northd", "ovn-ic", "ovn-nbctl", "ovn-sbctl", "ovn-ic-nbctl")
     return all(map(program, programs)) and all(map(schema, ("ovn-nb.ovsschema", "ovn-ic-nb.ovsschema", "ovn-ic-sb.ovsschema")))
 
@@ -226,5 +224,5 @@ def is_there() -> bool:
 if __name__ == "__main__":
     draw = Random(int(sys.argv[1]))
     played = [*START, *(random_line(draw) for _ in range(int(sys.argv[2]) if len(sys.argv) > 2 else 30))]
-    for told in differences(played):
-        print(told)
+    for difference in differences(played):
+        print(difference)

@@ -1,4 +1,4 @@
-"""Random command lines of several zones, most of which make sense."""
+"""Generates random commands for several availability zones. Most of the commands are valid."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ PROGRAMS = (("ovn-ic-nbctl", SHARED), ("ovn-nbctl", NORTHBOUND), ("ovn-nbctl", N
 
 
 SPARED = 0.7
-"""How often something is not taken away after all."""
+"""The probability that a deleting command is drawn again, which keeps the networks from shrinking to nothing."""
 
 START = (
     *(f"az1: ovn-ic-nbctl {words}" for words in ("ts-add ts1", "ts-add ts2", "tr-add tr1")),
@@ -62,11 +62,11 @@ START = (
         )
     ),
 )
-"""What there is at first: two routers in each zone, each on a transit switch with those of the others."""
+"""The initial topology: two routers in each zone, each on a transit switch with one router of every other zone."""
 
 
 def random_line(random: Random) -> str:
-    """One command line; a zone may get another name, and none."""
+    """A random command as "ZONE: COMMAND". It may rename a zone, or clear its name."""
     program, templates = random.choice(PROGRAMS)
     template = random.choice(templates)
     if template.startswith("--if-exists") and random.random() < SPARED:

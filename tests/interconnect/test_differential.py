@@ -1,4 +1,4 @@
-"""Zones of ours come to hold what the reference's come to hold."""
+"""Tests that pyovn's `ovn-ic` produces the same database contents as upstream's."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.interconnect.random_lines import START, random_line
 
 SEEDS = int(os.environ.get("PYOVN_SEEDS", "1"))
 LINES = 12
-"""So many are played after those that make the zones."""
+"""The number of random commands that run after the initial setup."""
 
 
 @pytest.mark.slow

@@ -1,4 +1,4 @@
-"""Gateways of one zone are chassis of the others."""
+"""Tests that one zone's gateways appear as remote chassis in the other zones."""
 
 from __future__ import annotations
 
@@ -12,11 +12,11 @@ ONE = ("gw1", "", {"is-remote": "true"})
 
 CASES = [
     ("a gateway", (*HERE,), [ONE], [("192.0.2.1", "gw1", "geneve")]),
-    ("a chassis that is none", chassis("hv1", "az1", "192.0.2.1", gateway=False), [], []),
-    ("a gateway that is none any more", (*HERE, "az1: ovn-sbctl set Chassis gw1 other_config:is-interconn=false"), [], []),
+    ("a chassis that is not a gateway", chassis("hv1", "az1", "192.0.2.1", gateway=False), [], []),
+    ("is-interconn is turned off", (*HERE, "az1: ovn-sbctl set Chassis gw1 other_config:is-interconn=false"), [], []),
     ("a gateway that is gone", (*HERE, "az1: ovn-sbctl chassis-del gw1"), [], []),
     (
-        "a gateway with another name for its host",
+        "the hostname changes",
         (*HERE, "az1: ovn-sbctl set Chassis gw1 hostname=host1"),
         [("gw1", "host1", {"is-remote": "true"})],
         [("192.0.2.1", "gw1", "geneve")],
@@ -33,9 +33,9 @@ CASES = [
         [ONE],
         [("192.0.2.1", "gw1", "geneve"), ("192.0.2.1", "gw1", "vxlan")],
     ),
-    ("somebody strikes it out", (*HERE, "az2: ovn-sbctl chassis-del gw1"), [ONE], [("192.0.2.1", "gw1", "geneve")]),
+    ("the remote chassis is deleted by hand", (*HERE, "az2: ovn-sbctl chassis-del gw1"), [ONE], [("192.0.2.1", "gw1", "geneve")]),
     (
-        "a chassis of a zone that is none",
+        "a remote chassis without a gateway",
         (*chassis("x", "az2", "192.0.2.7"), "az2: ovn-sbctl set Chassis x other_config=is-remote=true"),
         [],
         [],

@@ -1,4 +1,4 @@
-"""After each of many random changes nobody fights, and a daemon that starts anew would do nothing; a change costs what it changes."""
+"""Tests that `ovn-ic` converges after random changes, so that a restart writes nothing, and that its work is incremental."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.interconnect.zones import Zones
 
 SEEDS = int(os.environ.get("PYOVN_SEEDS", "4"))
 LINES = 60
-"""So many lines are played on the same zones."""
+"""The number of random commands that run on one set of zones."""
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
@@ -34,7 +34,7 @@ def test_fresh_daemon_writes_nothing_after_random_changes(seed: int) -> None:
 
 
 def add_routes(zones: Zones, first: int, count: int) -> None:
-    """Give the first zone's router so many more static routes."""
+    """Add `count` static routes to the first zone's router, numbered from `first`."""
     database = zones.zones["az1"].nb
     (router,) = [row for row in zones.rows("az1", nb.LogicalRouter) if row.name == "lr1"]
     numbers = range(first, first + count)

@@ -1,4 +1,4 @@
-"""A load balancer in one zone learns how its backends in another are."""
+"""Tests of health checks for load balancer backends that are in another availability zone."""
 
 from __future__ import annotations
 

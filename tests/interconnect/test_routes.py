@@ -1,4 +1,4 @@
-"""Routes that one zone offers are learned in the others, as far as their owners let them through."""
+"""Tests that routes advertised by one zone are learned by the others, subject to their filters."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from tests.interconnect.zones import Zones
 
 
 def start(*names: str) -> Zones:
-    """A router in each zone, on the transit switch `ts1`; all routes are offered and learned."""
+    """Create zones with one router each on the transit switch `ts1`, with route advertisement and learning turned on."""
     zones = Zones(*names)
     zones.run("az1: ovn-ic-nbctl ts-add ts1")
     for number, name in enumerate(names, 1):
@@ -23,7 +23,7 @@ def start(*names: str) -> Zones:
 
 
 def learned(zones: Zones, name: str) -> list[str]:
-    """What the routers of a zone have learned: prefix, next hop, table, origin."""
+    """The routes that a zone has learned, each as "PREFIX NEXT_HOP TABLE ORIGIN"."""
     rows = [row for row in zones.rows(name, nb.LogicalRouterStaticRoute) if "ic-learned-route" in row.external_ids]
     return sorted(f"{row.ip_prefix} {row.nexthop} {row.route_table or '-'} {row.options['origin']}" for row in rows)
 
@@ -36,10 +36,10 @@ THERE = "10.2.0.0/24 10.9.0.1 - static"
 CASES: list[tuple[str, tuple[str, ...], list[str]]] = [
     ("a connected network", (NET,), [CONNECTED]),
     ("a static route", (STATIC,), [THERE]),
-    ("a route to nowhere", ("az1: ovn-nbctl lr-route-add lr1 10.2.0.0/24 discard",), [THERE]),
+    ("a discard route", ("az1: ovn-nbctl lr-route-add lr1 10.2.0.0/24 discard",), [THERE]),
     ("a route by source", ("az1: ovn-nbctl --policy=src-ip lr-route-add lr1 10.2.0.0/24 10.9.0.9",), []),
-    ("a route that goes", (STATIC, "az1: ovn-nbctl lr-route-del lr1"), []),
-    ("a network that goes", (NET, "az1: ovn-nbctl lrp-del in1"), []),
+    ("a deleted route", (STATIC, "az1: ovn-nbctl lr-route-del lr1"), []),
+    ("a deleted network", (NET, "az1: ovn-nbctl lrp-del in1"), []),
     ("IPv6", ("az1: ovn-nbctl lrp-add lr1 in1 00:00:00:00:00:01 fd01::1/64",), ["fd01::1/64 fd09::1 - connected"]),
     (
         "IPv6 of a router without such an address",
@@ -47,11 +47,11 @@ CASES: list[tuple[str, tuple[str, ...], list[str]]] = [
         [],
     ),
     ("link-local", ("az1: ovn-nbctl lrp-add lr1 in1 00:00:00:00:00:01 169.254.7.1/24",), []),
-    ("nothing is offered", (NET, "az1: ovn-nbctl set NB_Global . options:ic-route-adv=false"), []),
-    ("nothing is learned", (NET, "az2: ovn-nbctl set NB_Global . options:ic-route-learn=false"), []),
+    ("advertising is off", (NET, "az1: ovn-nbctl set NB_Global . options:ic-route-adv=false"), []),
+    ("learning is off", (NET, "az2: ovn-nbctl set NB_Global . options:ic-route-learn=false"), []),
     ("a default route", ("az1: ovn-nbctl lr-route-add lr1 0.0.0.0/0 10.9.0.9",), []),
     (
-        "a default route that is offered and learned",
+        "a default route with both options on",
         (
             "az1: ovn-nbctl lr-route-add lr1 0.0.0.0/0 10.9.0.9",
             "az1: ovn-nbctl set NB_Global . options:ic-route-adv-default=true",
@@ -59,21 +59,25 @@ CASES: list[tuple[str, tuple[str, ...], list[str]]] = [
         ),
         ["0.0.0.0/0 10.9.0.1 - static"],
     ),
-    ("where there is a way already", (STATIC, "az2: ovn-nbctl --ecmp lr-route-add lr2 10.2.0.0/24 10.9.0.8"), []),
-    ("a router that is closed", (STATIC, "az2: ovn-nbctl set Logical_Router lr2 enabled=false"), []),
-    ("denied by the one", (STATIC, NET, "az1: ovn-nbctl set NB_Global . options:ic-route-denylist=10.1.0.0/16"), [THERE]),
-    ("denied by the other", (STATIC, NET, "az2: ovn-nbctl set NB_Global . options:ic-route-denylist=10.2.0.0/16"), [CONNECTED]),
-    ("denied in the old word", (STATIC, NET, "az2: ovn-nbctl set NB_Global . options:ic-route-blacklist=10.2.0.0/16"), [CONNECTED]),
-    ("let through by a port", (STATIC, NET, "az1: ovn-nbctl lrp-set-options up1 ic-route-filter-adv=10.1.0.0/24"), [CONNECTED]),
-    ("let through by a router", (STATIC, NET, "az2: ovn-nbctl set Logical_Router lr2 options:ic-route-filter-learn=10.2.0.0/24"), [THERE]),
-    ("let through by nothing that is a prefix", (NET, "az1: ovn-nbctl set Logical_Router lr1 options:ic-route-filter-adv=nope"), []),
+    ("the learner has its own route", (STATIC, "az2: ovn-nbctl --ecmp lr-route-add lr2 10.2.0.0/24 10.9.0.8"), []),
+    ("a disabled router", (STATIC, "az2: ovn-nbctl set Logical_Router lr2 enabled=false"), []),
+    ("denied by the advertiser", (STATIC, NET, "az1: ovn-nbctl set NB_Global . options:ic-route-denylist=10.1.0.0/16"), [THERE]),
+    ("denied by the learner", (STATIC, NET, "az2: ovn-nbctl set NB_Global . options:ic-route-denylist=10.2.0.0/16"), [CONNECTED]),
+    ("denied by the old option name", (STATIC, NET, "az2: ovn-nbctl set NB_Global . options:ic-route-blacklist=10.2.0.0/16"), [CONNECTED]),
+    ("allowed by a port's filter", (STATIC, NET, "az1: ovn-nbctl lrp-set-options up1 ic-route-filter-adv=10.1.0.0/24"), [CONNECTED]),
     (
-        "let through and denied",
+        "allowed by a router's filter",
+        (STATIC, NET, "az2: ovn-nbctl set Logical_Router lr2 options:ic-route-filter-learn=10.2.0.0/24"),
+        [THERE],
+    ),
+    ("a filter without a valid prefix", (NET, "az1: ovn-nbctl set Logical_Router lr1 options:ic-route-filter-adv=nope"), []),
+    (
+        "both allowed and denied",
         (NET, "az1: ovn-nbctl set Logical_Router lr1 options:ic-route-filter-adv=10.1.0.0/24 options:ic-route-deny-adv=10.1.0.0/16"),
         [],
     ),
     (
-        "marked, and kept out by the mark",
+        "filtered by its tag",
         (
             NET,
             "az1: ovn-nbctl set Logical_Router_Port up1 options:ic-route-tag=blue",
@@ -81,9 +85,9 @@ CASES: list[tuple[str, tuple[str, ...], list[str]]] = [
         ),
         [],
     ),
-    ("of another table", ("az1: ovn-nbctl --route-table=red lr-route-add lr1 10.2.0.0/24 10.9.0.9",), []),
+    ("a route in another table", ("az1: ovn-nbctl --route-table=red lr-route-add lr1 10.2.0.0/24 10.9.0.9",), []),
     (
-        "of the table of both ports",
+        "a route in the table of both ports",
         (
             "az1: ovn-nbctl --route-table=red lr-route-add lr1 10.2.0.0/24 10.9.0.9",
             "az1: ovn-nbctl lrp-set-options up1 route_table=red",
@@ -92,7 +96,7 @@ CASES: list[tuple[str, tuple[str, ...], list[str]]] = [
         ["10.2.0.0/24 10.9.0.1 red static"],
     ),
     (
-        "of a network that is no neighbor",
+        "a next hop outside the port's networks",
         (STATIC, "az2: ovn-nbctl set Logical_Router_Port up2 networks=10.8.0.2/24"),
         [],
     ),
@@ -106,12 +110,12 @@ VIP = (
 
 VIPS: list[tuple[str, tuple[str, ...], list[str]]] = [
     ("a VIP", VIP, ["10.3.0.1/32 10.9.0.1 - loadbalancer"]),
-    ("a VIP that is not offered", (VIP[0], VIP[2]), []),
+    ("a VIP that is not advertised", (VIP[0], VIP[2]), []),
     ("a VIP that is not learned", VIP[:2], []),
     ("a VIP of a group", ("az1: ovn-nbctl lb-add lb1 [fd03::1]:80 [fd01::7]:80", GROUP := (
         "az1: ovn-nbctl --id=@g create Load_Balancer_Group name=g -- add Logical_Router lr1 load_balancer_group @g"
     ), "az1: ovn-nbctl add Load_Balancer_Group g load_balancer lb1", *VIP[1:]), ["fd03::1/128 fd09::1 - loadbalancer"]),
-    ("a VIP that the other has too", (*VIP, "az2: ovn-nbctl lb-add lb2 10.3.0.1:81 10.1.0.8:80 -- lr-lb-add lr2 lb2"), []),
+    ("a VIP that both zones have", (*VIP, "az2: ovn-nbctl lb-add lb2 10.3.0.1:81 10.1.0.8:80 -- lr-lb-add lr2 lb2"), []),
 ]  # fmt: skip
 
 

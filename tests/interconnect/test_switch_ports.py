@@ -1,4 +1,4 @@
-"""A port of a transit switch in one zone is a remote port in the others."""
+"""Tests that a transit switch port of one zone appears as a remote port in the other zones."""
 
 from __future__ import annotations
 
@@ -22,21 +22,21 @@ def remote(*addresses: str, key: int = 1) -> tuple[object, ...]:
 
 
 CASES = [
-    ("a router's", (), [remote(ADDRESS)], [None]),
-    ("a router's with a gateway", GATEWAY, [remote(ADDRESS)], ["gw1"]),
-    ("a router's whose gateway is gone", (*GATEWAY, "az1: ovn-sbctl lsp-unbind cr-lrp1"), [remote(ADDRESS)], [None]),
+    ("a router port", (), [remote(ADDRESS)], [None]),
+    ("a gateway port", GATEWAY, [remote(ADDRESS)], ["gw1"]),
+    ("an unbound gateway port", (*GATEWAY, "az1: ovn-sbctl lsp-unbind cr-lrp1"), [remote(ADDRESS)], [None]),
     (
-        "a router's with other addresses",
+        "the addresses change",
         ("az1: ovn-nbctl set Logical_Router_Port lrp1 networks=169.254.100.2/24,169.254.200.3/24",),
         [remote("aa:aa:aa:aa:aa:01 169.254.100.2/24 169.254.200.3/24")],
         [None],
     ),
-    ("a router's without the router", ("az1: ovn-nbctl lrp-del lrp1",), [remote()], [None]),
-    ("one that is gone", ("az1: ovn-nbctl lsp-del lsp1",), [], []),
-    ("one of a transit switch that is gone", ("az2: ovn-ic-nbctl ts-del ts1",), [], []),
-    ("a switch's", ("az1: ovn-nbctl lsp-set-type lsp1 switch",), [remote("unknown")], [None]),
-    ("one that somebody takes away", ("az2: ovn-nbctl lsp-del lsp1",), [remote(ADDRESS)], [None]),
-    ("one of a kind that zones do not share", ("az1: ovn-nbctl lsp-set-type lsp1 localnet",), [], []),
+    ("the router port is deleted", ("az1: ovn-nbctl lrp-del lrp1",), [remote()], [None]),
+    ("the switch port is deleted", ("az1: ovn-nbctl lsp-del lsp1",), [], []),
+    ("the transit switch is deleted", ("az2: ovn-ic-nbctl ts-del ts1",), [], []),
+    ("a port of type switch", ("az1: ovn-nbctl lsp-set-type lsp1 switch",), [remote("unknown")], [None]),
+    ("the remote port is deleted by hand", ("az2: ovn-nbctl lsp-del lsp1",), [remote(ADDRESS)], [None]),
+    ("a localnet port", ("az1: ovn-nbctl lsp-set-type lsp1 localnet",), [], []),
 ]
 
 
@@ -60,7 +60,7 @@ def test_port_keys_are_unique_and_shared_by_all_zones() -> None:
     zones = Zones("az1", "az2")
     zones.run(*START)
     zones.run("az2: ovn-nbctl lr-add lr2 -- lrp-add lr2 lrp2 aa:aa:aa:aa:aa:02 169.254.100.2/24 -- lsp-add-router-port ts1 lsp2 lrp2")
-    told = [("lsp1", 1), ("lsp2", 2)]
-    assert zones.said("az1", ic_sb.PortBinding, "logical_port", "tunnel_key") == told
+    keys = [("lsp1", 1), ("lsp2", 2)]
+    assert zones.said("az1", ic_sb.PortBinding, "logical_port", "tunnel_key") == keys
     for name in ("az1", "az2"):
-        assert set(told) < set(zones.said(name, sb.PortBinding, "logical_port", "tunnel_key"))
+        assert set(keys) < set(zones.said(name, sb.PortBinding, "logical_port", "tunnel_key"))

@@ -1,4 +1,4 @@
-"""Transit switches and routers: a part in each zone, one key for all."""
+"""Tests that each zone gets its own copy of a transit switch or router, and that all copies have the same tunnel key."""
 
 from __future__ import annotations
 
@@ -21,18 +21,18 @@ def part(key: int, vxlan: str = "false", name: str = "ts1") -> tuple[object, ...
 SWITCHES = [
     ("one", ("az1: ovn-ic-nbctl ts-add ts1",), [part(16711682)]),
     ("two", ("az1: ovn-ic-nbctl ts-add ts1 -- ts-add ts2",), [part(16711682), part(16711683, name="ts2")]),
-    ("one that goes", ("az1: ovn-ic-nbctl ts-add ts1", "az1: ovn-ic-nbctl ts-del ts1"), []),
-    ("a part that somebody takes away", ("az1: ovn-ic-nbctl ts-add ts1", "az2: ovn-nbctl ls-del ts1"), [part(16711682)]),
+    ("deleted", ("az1: ovn-ic-nbctl ts-add ts1", "az1: ovn-ic-nbctl ts-del ts1"), []),
+    ("a zone's copy is deleted by hand", ("az1: ovn-ic-nbctl ts-add ts1", "az2: ovn-nbctl ls-del ts1"), [part(16711682)]),
     (
-        "a part that somebody makes twice",
+        "a zone's copy is duplicated",
         ("az1: ovn-ic-nbctl ts-add ts1", "az2: ovn-nbctl create Logical_Switch name=ts1 other_config:interconn-ts=ts1"),
         [part(16711682)],
     ),
     ("in VXLAN", (*VXLAN_GATEWAY, VXLAN, "az1: ovn-ic-nbctl ts-add ts1"), [part(1025, "true")]),
-    ("in VXLAN from now on", (*VXLAN_GATEWAY, "az1: ovn-ic-nbctl ts-add ts1", VXLAN), [part(1025, "true")]),
-    ("in VXLAN where nobody has that", (VXLAN, "az1: ovn-ic-nbctl ts-add ts1"), [part(16711682)]),
+    ("VXLAN mode is turned on later", (*VXLAN_GATEWAY, "az1: ovn-ic-nbctl ts-add ts1", VXLAN), [part(1025, "true")]),
+    ("VXLAN mode without a VXLAN gateway", (VXLAN, "az1: ovn-ic-nbctl ts-add ts1"), [part(16711682)]),
     (
-        "in VXLAN no more",
+        "VXLAN mode is turned off again",
         (*VXLAN_GATEWAY, VXLAN, "az1: ovn-ic-nbctl ts-add ts1", "az1: ovn-ic-nbctl set IC_NB_Global . options:vxlan_mode=false"),
         [part(16711682)],
     ),
@@ -77,15 +77,15 @@ OURS = ("p1", "00:00:00:00:00:01", ("10.0.0.1/24",), KEY | {"requested-chassis":
 
 ROUTER_PORTS = [
     ("a port here", (f"az1: ovn-ic-nbctl {PORT}gw1",), [OURS]),
-    ("a port that nobody has", (f"az1: ovn-ic-nbctl {PORT}gw9",), []),
-    ("a port that goes", (f"az1: ovn-ic-nbctl {PORT}gw1", "az2: ovn-ic-nbctl trp-del p1"), []),
-    ("a port whose router goes", (f"az1: ovn-ic-nbctl {PORT}gw1", "az2: ovn-ic-nbctl tr-del tr1"), []),
+    ("a port on an unknown chassis", (f"az1: ovn-ic-nbctl {PORT}gw9",), []),
+    ("a deleted port", (f"az1: ovn-ic-nbctl {PORT}gw1", "az2: ovn-ic-nbctl trp-del p1"), []),
+    ("a port of a deleted router", (f"az1: ovn-ic-nbctl {PORT}gw1", "az2: ovn-ic-nbctl tr-del tr1"), []),
     (
         "a port with another address",
         (f"az1: ovn-ic-nbctl {PORT}gw1", "az2: ovn-ic-nbctl set Transit_Router_Port p1 networks=10.0.0.2/24"),
         [(*OURS[:2], ("10.0.0.2/24",), OURS[3])],
     ),
-    ("a port whose chassis is away", (f"az1: ovn-ic-nbctl {PORT}gw1", "az1: ovn-sbctl chassis-del gw1"), [OURS]),
+    ("a port on a deleted chassis", (f"az1: ovn-ic-nbctl {PORT}gw1", "az1: ovn-sbctl chassis-del gw1"), [OURS]),
     (
         "a port that moves to another zone",
         (f"az1: ovn-ic-nbctl {PORT}gw1", "az2: ovn-ic-nbctl set Transit_Router_Port p1 chassis=gw2"),

@@ -1,4 +1,4 @@
-"""Zones are known to each other by name, and say how far they have followed."""
+"""Tests of zone registration in Availability_Zone, and of the `nb_ic_cfg` sequence numbers."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def test_zone_without_a_name_withdraws_its_rows() -> None:
     assert names(zones) == [("az1",), ("az2",)] and zones.said("az1", ic_sb.Gateway, "name") == [("gw2",)]
 
 
-def test_the_name_of_another_zone_is_not_taken() -> None:
+def test_zone_cannot_be_renamed_to_another_zones_name() -> None:
     zones = Zones("az1", "az2")
     zones.run("az1: ovn-nbctl set NB_Global . name=az2")
     assert names(zones) == [("az1",), ("az2",)]

@@ -1,4 +1,4 @@
-"""Several zones in one process: each with its two databases, a compiler and what joins it to the others, and the two that all share."""
+"""Several availability zones in one process. Each has two databases, an ovn-northd and an ovn-ic; all share the two IC databases."""
 
 from __future__ import annotations
 
@@ -22,11 +22,11 @@ T = TypeVar("T", bound=Table)
 PROGRAMS: dict[str, ModuleType] = {"ovn-nbctl": nbctl, "ovn-sbctl": sbctl, "ovn-ic-nbctl": icnbctl, "ovn-ic-sbctl": icsbctl}
 
 MAX_TURNS = 50
-"""After so many turns of everybody there must be nothing left to do."""
+"""The number of ticks of all daemons within which they must stop writing."""
 
 
 class Zone:
-    """One zone."""
+    """One availability zone's databases and daemons."""
 
     def __init__(self, zones: Zones, name: str) -> None:
         self.nb, self.sb = zones.new_database(nb), zones.new_database(sb)
@@ -35,12 +35,12 @@ class Zone:
         self.client = Direct({database.schema.name: database for database in (self.nb, self.sb, zones.ic_nb, zones.ic_sb)})
 
     def another(self, zones: Zones) -> Interconnect:
-        """One more daemon for the zone."""
+        """A new ovn-ic instance for the zone, as after a restart."""
         return Interconnect(Local(self.nb), Local(self.sb), Local(zones.ic_nb), Local(zones.ic_sb))
 
 
 class Zones:
-    """The world: `az1` and so on; a command line is `ZONE: PROGRAM …`, and after each everybody follows."""
+    """A set of zones that runs commands given as `ZONE: PROGRAM …`. After each command, all daemons run until they are idle."""
 
     def __init__(self, *names: str) -> None:
         numbers = count(1)
@@ -52,11 +52,10 @@ class Zones:
             self.run(f"{name}: ovn-nbctl set NB_Global . name={name}")
 
     def new_database(self, schema: ModuleType) -> Database:
-        """An empty database."""
         return Database(schema_of(schema), tables_of(schema), self._new_uuid)
 
     def run(self, *lines: str) -> str:
-        """Run command lines, each followed by everybody; what the last printed."""
+        """Run commands that must succeed, and return the output of the last one."""
         printed = ""
         for line in lines:
             status, printed, wrong = self.attempt(line)
@@ -64,7 +63,7 @@ class Zones:
         return printed
 
     def attempt(self, line: str) -> tuple[int, str, str]:
-        """Run a command line, which may be refused; its status, and what it printed on either side."""
+        """Run a command that may fail, and return its exit status, standard output and standard error."""
         name, _, words = line.partition(": ")
         program, *argv = shlex.split(words)
         out, err = StringIO(), StringIO()
@@ -74,7 +73,7 @@ class Zones:
         return status, out.getvalue(), err.getvalue()
 
     def settle(self) -> None:
-        """Let everybody follow until nobody has anything to do."""
+        """Tick all daemons until none sends a transaction."""
         machines = [machine for zone in self.zones.values() for machine in (zone.northd, zone.ic)]
         for _ in range(MAX_TURNS):
             before = [machine.transactions for machine in machines]
@@ -82,7 +81,7 @@ class Zones:
                 machine.tick(0.0)
             if before == [machine.transactions for machine in machines]:
                 return
-        raise AssertionError("somebody always finds something to do")
+        raise AssertionError("the daemons never stop writing")
 
     def rows(self, name: str, table: type[T]) -> list[T]:
         """The rows of a table that a zone sees, in the order of their uuids."""
@@ -92,11 +91,11 @@ class Zones:
         return list(Local(databases[table.__module__]).rows(table).values())
 
     def said(self, name: str, table: type[Table], *columns: str) -> list[tuple[object, ...]]:
-        """Some columns of every row of a table, sorted."""
+        """The values of `columns` in each row of a table, as sorted tuples."""
         return sorted((tuple(getattr(row, column) for column in columns) for row in self.rows(name, table)), key=repr)
 
 
 def chassis(name: str, zone: str, ip: str, *, gateway: bool = True) -> tuple[str, str]:
-    """Command lines that enter a chassis of a zone, as its agent would."""
+    """The commands that register a chassis in a zone, as its ovn-controller would."""
     flag = "true" if gateway else "false"
     return f"{zone}: ovn-sbctl chassis-add {name} geneve {ip}", f"{zone}: ovn-sbctl set Chassis {name} other_config:is-interconn={flag}"

@@ -1,4 +1,4 @@
-"""Random expressions, packets that may fit them, and the ports that both speak of."""
+"""Hypothesis strategies for random match expressions and for packets that may match them."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ def _ports() -> st.SearchStrategy[str]:
 
 
 def expressions() -> st.SearchStrategy[str]:
-    """Text that parses."""
+    """Valid match expressions, as text."""
     negatable = _numeric() | st.sampled_from(_BARE)
     terms = negatable | _nominal() | _ports() | st.sampled_from(_POSITIVE)
 
@@ -79,7 +79,7 @@ _VALUES: dict[str, list[int]] = {
 
 
 def packets() -> st.SearchStrategy[Flow]:
-    """Packets whose fields are those that the expressions ask about."""
+    """Packets with values in the fields that `expressions` tests."""
 
     def build(values: dict[str, int]) -> Flow:
         flow = empty_flow()

@@ -1,4 +1,7 @@
-"""Tables of cases: an input a line, and indented below it what the reference makes of it. And the network that those inputs speak of."""
+"""Reads the recorded cases in `data/`, and defines the ports and sets that they use.
+
+Each input is on a line of its own, with upstream's output indented below it.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from pyovn.logical.tables import Table
 
 DATA = Path(__file__).parent / "data"
 TABLE = 10
-"""The logical table in which the recorded actions stand."""
+"""The logical table in which the recorded actions were parsed."""
 PORTS = {"eth0": 5, "eth1": 6, "LOCAL": 0xFFFE, "lsp1": 0x11, "lsp2": 0x12, "lsp3": 0x13}
 ACTION_PORTS = {name: PORTS[name] for name in ("eth0", "eth1", "LOCAL", "lsp1")}
 SCOPE = Scope(
@@ -27,7 +30,7 @@ SCOPE = Scope(
 
 
 def cases(name: str) -> list[tuple[str, list[str]]]:
-    """(input, lines expected) of a table."""
+    """The (input, expected lines) pairs of a file in `data/`."""
     found: list[tuple[str, list[str]]] = []
     for line in (DATA / name).read_text().splitlines():
         if line.startswith("    "):
@@ -38,13 +41,13 @@ def cases(name: str) -> list[tuple[str, list[str]]]:
 
 
 def parametrize(name: str) -> pytest.MarkDecorator:
-    """One test a case."""
+    """Parametrize a test with `text` and `expected` for each case in a file."""
     table = cases(name)
     return pytest.mark.parametrize(("text", "expected"), table, ids=[text[:60] for text, _ in table])
 
 
 class Numbers:
-    """Gives numbers from 1 on, the same for the same thing."""
+    """Assigns ids from 1 upward. Equal arguments get the same id."""
 
     def __init__(self) -> None:
         self.known: list[object] = []
@@ -56,7 +59,7 @@ class Numbers:
 
 
 def environment(groups: Numbers) -> EncodeEnvironment:
-    """The flow, the datapath and the host of the recorded actions."""
+    """The `EncodeEnvironment` in which upstream encoded the recorded actions."""
 
     def group_id(spec: GroupSpec) -> int:
         return groups(spec)

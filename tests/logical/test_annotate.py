@@ -1,4 +1,4 @@
-"""What symbols imply."""
+"""Tests of annotation: the expansion of predicates and subfields, and the addition of prerequisites."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Matches to OpenFlow."""
+"""Tests of compiling matches to OpenFlow."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ RECORDED = Lookups(RECORDED_PORTS.get, lambda port: port == "eth1", SCOPE)
 
 
 def selects(compiled: Compiled, flow: Flow) -> bool:
-    """Whether a switch with these rules would pick the packet."""
+    """Whether the compiled OpenFlow matches, including conjunctive ones, select the packet."""
     met: dict[int, dict[int, int]] = defaultdict(dict)
     for rule in compiled.rules:
         for part in rule.parts if rule.match.matches(flow) else ():
@@ -65,7 +65,7 @@ def test_caller_assigns_the_conjunction_ids() -> None:
     assert {part.conjunction for _, parts in numbered for part in parts} == {41}
 
 
-def test_a_wrong_match_is_refused() -> None:
+def test_invalid_match_is_refused() -> None:
     with pytest.raises(LogicalError, match=r"Syntax error at `nosuch' expecting field name\."):
         compile_match("nosuch == 1", Lookups())
 

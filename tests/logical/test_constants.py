@@ -1,4 +1,4 @@
-"""Numbers in all their spellings."""
+"""Tests of parsing and formatting numeric constants in all notations."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Random expressions, answered by us and by the reference's test program (PYOVN_OVSTEST, or beside PYOVN_REFERENCE)."""
+"""Compares random expressions with upstream's `ovstest`, which is found through PYOVN_OVSTEST or PYOVN_REFERENCE."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def program() -> str:
     beside = Path(folder) / "../ovn/tests/ovstest" if folder else None
     found = os.environ.get("PYOVN_OVSTEST") or (str(beside) if beside and beside.exists() else "")
     if not found:
-        pytest.skip("neither PYOVN_OVSTEST nor PYOVN_REFERENCE leads to the reference's ovstest")
+        pytest.skip("neither PYOVN_OVSTEST nor PYOVN_REFERENCE leads to upstream's ovstest")
     return found
 
 
@@ -69,7 +69,7 @@ def test_evaluation_agrees_with_upstream() -> None:
     texts = expressions()
     packet = parse_microflow(PACKET.format("eth0"), SCOPE, PORTS.get)
     ours = [str(int(evaluate(annotate(parse(text, SCOPE), SCOPE), packet, PORTS.get))) for text in texts]
-    # Here the reference's test program takes ports by number, in quotes, and knows no sets.
+    # For `evaluate-expr`, upstream's test program takes ports as quoted numbers and has no address sets.
     plain = {'"eth0"': '"5"', '"eth1"': '"6"', '"LOCAL"': '"65534"'}
     plain |= {f"${name}": "{" + ", ".join(members) + "}" for name, members in SCOPE.address_sets.items()}
     for known, spelled in plain.items():

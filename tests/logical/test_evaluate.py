@@ -1,4 +1,4 @@
-"""Does a match hold for a packet?"""
+"""Tests of evaluating a match on a packet."""
 
 from __future__ import annotations
 

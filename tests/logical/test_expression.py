@@ -1,4 +1,4 @@
-"""Expressions as values: joining, negating, printing."""
+"""Tests of joining, negating and printing expressions."""
 
 from __future__ import annotations
 

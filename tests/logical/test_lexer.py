@@ -1,4 +1,4 @@
-"""Text to tokens."""
+"""Tests of splitting text into tokens."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def test_any_text_can_be_tokenized(text: str) -> None:
 
 @settings(deadline=None)
 @given(st.text())
-def test_a_string_is_read_as_it_was_written(text: str) -> None:
+def test_quoted_strings_round_trip(text: str) -> None:
     token = tokenize(quote(text))[0]
     assert (token.kind, token.name) == ("string", text)
 

@@ -1,4 +1,4 @@
-"""Matches filled in from what matches of their kind have in common are what the long way makes of them."""
+"""Tests that the match cache gives the same OpenFlow matches as a full compilation."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def test_extra_conditions_are_added_to_cached_flows() -> None:
 
 
 def test_prerequisites_are_part_of_the_cache_key() -> None:
-    """What one flow's actions need is not asked of another's packets."""
+    """The prerequisites of one flow's actions must not leak into another flow with the same match."""
     text = "reg0 == 5"
     kinds = [compile_alike(text, needs, LOOKUPS) for needs in (None, parse("ip4"), parse("ip6"), conjoin([parse("ip4"), parse("tcp")]))]
     assert len({kind.rules for kind in kinds if kind is not None}) == 4

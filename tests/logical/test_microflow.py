@@ -1,4 +1,4 @@
-"""An expression to the packet that it describes."""
+"""Tests of building a packet from a microflow expression."""
 
 from __future__ import annotations
 

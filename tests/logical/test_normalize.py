@@ -1,4 +1,4 @@
-"""The normal form."""
+"""Tests of converting expressions to the normal form."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Text to expressions, and the errors of those that are none."""
+"""Tests of parsing matches, and of the errors for invalid ones."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Which packets a port may send and is sent."""
+"""Tests of which packets port security lets a port send and receive."""
 
 from __future__ import annotations
 

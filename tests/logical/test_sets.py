@@ -1,4 +1,4 @@
-"""Sets of numbers as cubes and as ranges."""
+"""Tests of set operations on cubes and ranges."""
 
 from __future__ import annotations
 

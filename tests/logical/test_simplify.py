@@ -1,4 +1,4 @@
-"""Orders and exclusions become equalities."""
+"""Tests that `<`, `>` and `!=` comparisons are rewritten to equalities."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The table of symbols."""
+"""Tests of the symbol table."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def test_symbol_definitions_equal_the_recording(name: str, definition: str) -> N
 
 
 @pytest.mark.parametrize("symbol", [s for s in SYMBOLS.values() if s.predicate], ids=lambda s: s.name)
-def test_a_predicate_is_nominal_if_it_compares_something_nominal(symbol: Symbol) -> None:
+def test_predicate_is_nominal_if_it_tests_a_nominal_symbol(symbol: Symbol) -> None:
     compared = {compare.symbol.level for compare in comparisons(parse(symbol.predicate))}
     assert (symbol.level is Level.NOMINAL) == (Level.NOMINAL in compared)
 

@@ -1,4 +1,4 @@
-"""Where the pipelines lie."""
+"""Tests of the OpenFlow table layout."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Variables of a chassis in matches and actions."""
+"""Tests of template variables in matches and actions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the rows of a network's first cell may hold instead: for every column of every northbound table another value, often several."""
+"""Alternative values for every column of every northbound table, to apply to the rows of the first cell in `cells.py`."""
 
 from __future__ import annotations
 
@@ -24,10 +24,10 @@ ROWS: dict[type[Table], tuple[str, ...]] = {
     nb.StaticMACBinding: ("smb-0",), nb.ChassisTemplateVar: ("var-0",), nb.NetworkFunction: ("nf-0",),
     nb.NetworkFunctionGroup: ("nfg-0",), nb.NetworkFunctionHealthCheck: ("nf-check-0",),
 }  # fmt: skip
-"""By table: rows of the first cell, or that all cells have in common without being changed by each."""
+"""The UUIDs of the rows to change, by table. They belong to the first cell, or are shared by all cells."""
 
 OTHERWISE: set[type[Table]] = {nb.NBGlobal, nb.SamplingApp, nb.Connection, nb.SSL}
-"""Tables whose rows speak for the whole network, so that a change there is a change of all of it, or for none of it."""
+"""Tables that are not tested, because a change to them affects either the whole network or none of it."""
 
 VALUES: dict[str, tuple[Any, ...]] = {
     "Copp.meters": ({}, {"arp": "meter-1"}),
@@ -94,7 +94,7 @@ VALUES: dict[str, tuple[Any, ...]] = {
     "Network_Function.inport": ("nf-out-0",),
     "Network_Function.outport": ("nf-in-0",),
 }
-"""By table and column; for columns that are not here any value that may stand there."""
+"""The alternative values, by "TABLE.COLUMN". Other columns get an arbitrary value that is valid for their type."""
 
 OTHERWISE_SET: dict[str, dict[str, str]] = {
     "Logical_Switch.other_config": {
@@ -163,7 +163,7 @@ OTHERWISE_SET: dict[str, dict[str, str]] = {
     "Logical_Switch_Port_Health_Check.options": {"interval": "7"},
     "Chassis_Template_Var.variables": {"vip": "10.0.0.92"},
 }
-"""By table and column of a map: values that make a difference, by key; flags are turned round without being named here."""
+"""Option values that change the flows, by "TABLE.COLUMN" and key. Boolean options are not listed, because `_turned` inverts them."""
 
 
 def _options() -> dict[str, dict[str, str]]:
@@ -173,18 +173,18 @@ def _options() -> dict[str, dict[str, str]]:
 
 
 def _turned(settings: type[Settings]) -> dict[str, str]:
-    """Each flag that the compiler reads, as it is not by default."""
+    """The non-default value of each boolean option that ovn-northd reads."""
     flags = (setting for setting in settings.every.values() if isinstance(setting, Flag) and COMPILER in setting.readers)
     return {flag: str(not flag.default).lower() for flag in flags}
 
 
 MAPS = {f"{table.__table__}.{column}" for table in ROWS for column in table.__columns__}
 OPTIONS = _options()
-"""The same, flags included."""
+"""`OTHERWISE_SET` plus the inverted boolean options."""
 
 
 class Case(NamedTuple):
-    """Another value of a column of a row."""
+    """One change to test: a new value for a column of a row."""
 
     table: type[Table]
     row: str
@@ -194,7 +194,7 @@ class Case(NamedTuple):
 
 
 def cases(pair: Pair, table: type[Table]) -> Iterator[Case]:
-    """Every case of a table in the first cell of a network."""
+    """All changes to test for the rows of `table` in the first cell."""
     for row in pair.northbound(table):
         for column, described in table_schema(table).columns.items() if row.uuid in ROWS[table] else ():
             yield from _of_column(row, column, described.type)
@@ -224,7 +224,7 @@ def _any(held: Any, type_: Type) -> Iterator[Any]:
     elif type_.key.kind == "string" and type_.max == 1:
         yield "other"
     elif type_.key.ref_table:
-        # That of the next cell.
+        # Refer to the corresponding row of the second cell.
         other = ROWS[tables_of(nb)[type_.key.ref_table]][0].replace("-0", "-1")
         yield other if type_.max == 1 else (other,)
     if type_.min == 0 and type_.value is None:

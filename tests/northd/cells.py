@@ -1,7 +1,7 @@
-"""A network of so many alike cells: a switch with machines, its port on the one router, a gateway router, and everything a cell may own.
+"""Builds a network of identical cells. Each has a switch with VMs, a port on the central router, a gateway router, and rows of most tables.
 
-They share what real networks share: the router, a switch between the gateway routers, a group of services that all have,
-a policy for machines of every cell, and a policy for the control plane.
+As in real networks, the cells share a router, a switch between the gateway routers, a load balancer group, a port group with ACLs, and a
+control plane protection policy.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from tests.northd.stores import Pair
 
 
 def cell(number: int) -> Iterator[Table]:
-    """All rows of one cell; the names of the first one's end in `-0`."""
+    """All northbound rows of one cell. Their names end in `-NUMBER`."""
     yield nb.Meter(f"meter-{number}", name=f"meter-{number}", unit="pktps", bands=(f"band-{number}",))
     yield nb.MeterBand(f"band-{number}", action="drop", rate=100)
     yield nb.SampleCollector(f"collector-{number}", id=number + 1, name=f"collector-{number}", probability=65535, set_id=number + 1)
@@ -89,7 +89,7 @@ def machines_and_switch(number: int) -> Iterator[Table]:
 
 
 def share_of_router(number: int) -> Iterator[Table]:
-    """What a cell adds to the one router."""
+    """The ports, routes, policies and NAT rules that a cell adds to the central router."""
     for name, priority in ((f"gwc-{number}", 1), (f"second-gwc-{number}", 2)):
         yield nb.GatewayChassis(name, name=name, chassis_name=f"hv{number}", priority=priority)
     yield nb.LogicalRouterPort(
@@ -114,7 +114,7 @@ def share_of_router(number: int) -> Iterator[Table]:
 
 
 def gateway(number: int) -> Iterator[Table]:
-    """A cell's gateway router, on the switch that all have."""
+    """A cell's gateway router, attached to the shared `join` switch."""
     options = {"router-port": f"gw-end-{number}"}
     yield nb.LogicalSwitchPort(f"gw-side-{number}", name=f"gw-side-{number}", type="router", addresses=("router",), options=options)
     yield nb.LogicalRouterPort(
@@ -130,7 +130,7 @@ def gateway(number: int) -> Iterator[Table]:
 
 
 def fabric(number: int) -> Iterator[Table]:
-    """A router that tells others outside what there is, and one with translations and services beside it."""
+    """A router with dynamic routing and a router with NAT and a load balancer, connected by an EVPN switch."""
     kinds = {"dynamic-routing": "true", "dynamic-routing-redistribute": "connected-as-host,static,nat,lb"}
     options = {**kinds, "chassis": f"hv{number}", "ct-commit-all": "true"}
     yield nb.LogicalRouter(f"edge-{number}", name=f"edge-{number}", ports=(f"edge-end-{number}",), options=options)
@@ -149,7 +149,7 @@ def fabric(number: int) -> Iterator[Table]:
 
 
 def shared(numbers: range) -> Iterator[Table]:
-    """What all cells have in common."""
+    """The northbound rows that all cells share."""
     yield nb.NBGlobal("global", options={"svc_monitor_ip": "169.254.0.1", "svc_monitor_ip_dst": "169.254.0.2"})
     yield nb.Copp("copp", name="copp", meters={"arp": "meter-0"})
     yield nb.SamplingApp("app", type="acl-new", id=7)
@@ -172,7 +172,7 @@ def shared(numbers: range) -> Iterator[Table]:
 
 
 def network(cells: int) -> Pair:
-    """So many cells on one router, compiled."""
+    """A compiled network with `cells` cells, including their chassis and learned rows."""
     pair, numbers = Pair(), range(cells)
     pair.load([*shared(numbers), *(row for number in numbers for row in cell(number))])
     pair.hear(*(Insert(type(row), values_of(row), uuid=row.uuid) for number in numbers for row in chassis(number)), now=1.0)
@@ -181,7 +181,7 @@ def network(cells: int) -> Pair:
 
 
 def chassis(number: int) -> Iterator[Table]:
-    """A cell's chassis."""
+    """The southbound rows that register a cell's chassis."""
     features = dict.fromkeys(FEATURES.values(), "true")
     yield sb.Encap(f"encap-{number}", type="geneve", ip=f"192.168.0.{number}", chassis_name=f"hv{number}")
     yield sb.Chassis(f"hv{number}", name=f"hv{number}", hostname=f"hv{number}", encaps=(f"encap-{number}",), other_config=features)
@@ -189,7 +189,7 @@ def chassis(number: int) -> Iterator[Table]:
 
 
 def learned(pair: Pair, number: int) -> Iterator[Operation]:
-    """What a cell's chassis does and has learned."""
+    """The operations of a cell's ovn-controller: it binds the VM, and learns a MAC binding, an FDB entry and a multicast group."""
     datapaths = {str(row.nb_uuid): row for row in pair.southbound(sb.DatapathBinding)}
     bound = {"chassis": f"hv{number}", "up": True}
     binding = binding_of(pair, f"vm-{number}")
@@ -204,7 +204,6 @@ def learned(pair: Pair, number: int) -> Iterator[Operation]:
 
 
 def binding_of(pair: Pair, port: str) -> sb.PortBinding:
-    """The binding of a port."""
     return next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == port)
 
 

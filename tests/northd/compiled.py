@@ -1,4 +1,4 @@
-"""A small northbound in an engine, and the flows that come of it: what tests of generators start from."""
+"""Helpers for tests of flow generators: build a few northbound rows, and check the flows that they compile to."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from pyovn.schemas.nb import LogicalRouter, LogicalRouterPort, LogicalSwitch, Lo
 
 
 class Fed(NamedTuple):
-    """A row that is in no database appears."""
+    """A change of an internal row, which exists only in the query engine."""
 
     table: type[Any]
     uuid: str
@@ -27,7 +27,7 @@ class Fed(NamedTuple):
 
 
 def engine(rows: Iterable[Table]) -> Engine:
-    """An engine that holds these rows, and the numbers of groups and chains."""
+    """An engine with these rows, and with numbers assigned to their ECMP groups and policy chains."""
     db = Engine()
     db.feed(Change(type(row), row.uuid, None, row) for row in rows)
     requests = db.take(ROUTING_NUMBERS).gained
@@ -64,7 +64,7 @@ def towards(name: str, router_port: str, *addresses: str) -> LogicalSwitchPort:
 
 
 def flows(rows: Iterable[Table]) -> list[Flow]:
-    """Every flow of the network."""
+    """All logical flows that the rows compile to."""
     db = engine(rows)
     return [flow for collection in COLLECTIONS for _, flow in db.items(collection)]
 
@@ -75,12 +75,12 @@ def shown(flow: Flow) -> str:
 
 
 def check(rows: Iterable[Table], stage: Stage, *expected: str, default: bool = False) -> None:
-    """The flows of a stage, those of priority 0 apart unless `default`, are these."""
+    """Assert that a stage has exactly the `expected` flows. Flows of priority 0 are ignored unless `default` is set."""
     found = sorted(shown(flow) for flow in flows(rows) if flow.stage is stage and (default or flow.priority))
     assert found == sorted(expected)
 
 
 def check_among(rows: Iterable[Table], stage: Stage, *expected: str) -> None:
-    """These flows are among those of a stage."""
+    """Assert that a stage has at least the `expected` flows."""
     found = {shown(flow) for flow in flows(rows) if flow.stage is stage}
     assert set(expected) <= found, f"only {sorted(found)}"

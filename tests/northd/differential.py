@@ -1,10 +1,10 @@
-"""The same northbound history through the reference and through ours: every southbound row, and every northbound write-back, compared.
+"""Runs the same northbound history through upstream's ovn-northd and pyovn's, and compares all southbound rows and write-backs.
 
-A history is what the northbound (and what chassis say in the southbound) held after each command. With the reference at
-hand it is made by running it; its rows then become fingerprints, which stand for the reference where it is missing.
+A history is the northbound contents, plus the southbound data written by chassis, after each command. It is made by running upstream.
+Recordings keep fingerprints of upstream's rows, so that the comparison also runs where upstream is not installed.
 
-    PYOVN_REFERENCE=/opt/reference python -m tests.northd.differential 'ovn-nbctl ls-add sw0' …    # print what differs
-    PYOVN_REFERENCE=/opt/reference python -m tests.northd.differential --record [NETWORK…]         # keep the reference's outcomes
+    PYOVN_REFERENCE=/opt/reference python -m tests.northd.differential 'ovn-nbctl ls-add sw0' …    # print the differences
+    PYOVN_REFERENCE=/opt/reference python -m tests.northd.differential --record [NETWORK…]         # record upstream's results
 """
 
 from __future__ import annotations
@@ -41,24 +41,24 @@ WRITE_BACKS: dict[str, tuple[str, ...]] = {
     "Network_Function_Group": ("network_function_active",),
     "NB_Global": ("sb_cfg", "hv_cfg", "nb_cfg_timestamp", "sb_cfg_timestamp", "hv_cfg_timestamp", "options"),
 }
-"""Northbound columns that the compiler writes."""
+"""The northbound columns that ovn-northd writes."""
 
 CHOSEN_AT_RANDOM = ("mac_prefix", "svc_monitor_mac", "svc_monitor_mac_dst")
-"""Options that the reference draws when they are missing: given to ours."""
+"""Options that upstream generates at random. Their values are copied to pyovn, so that the flows can be compared."""
 
 FOREIGN = ("Chassis", "Encap", "Chassis_Private", "MAC_Binding", "FDB")
-"""Southbound tables that others write."""
+"""The southbound tables that chassis write."""
 
 FOREIGN_COLUMNS = ("chassis", "additional_chassis", "encap", "additional_encap", "up", "virtual_parent")
-"""Columns of a port's binding that others write."""
+"""The Port_Binding columns that chassis write."""
 
 NOTES = ("ipv6_ra_pd_list", "additional-chassis-activated", "vport-last-claim", "vport-backoff")
-"""Options of a port's binding that others write."""
+"""The Port_Binding options that chassis write."""
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """What the northbound, and others in the southbound, held after a command."""
+    """The northbound database, and the southbound data written by chassis, after one command."""
 
     northbound: Dump
     southbound: Dump
@@ -66,20 +66,20 @@ class Step:
 
 @dataclass(frozen=True, slots=True)
 class History:
-    """The steps of a network, and what the reference's databases held in the end, as normal rows."""
+    """The steps of a network, and the normalized rows of upstream's databases at the end."""
 
     steps: tuple[Step, ...]
     rows: tuple[str, ...]
     fault: str = ""
-    """Why the reference went no further."""
+    """The reason why upstream failed before the last command; "" if it did not."""
 
 
 Command = str | list[dict[str, Any]]
-"""A line of shell, or a northbound transaction."""
+"""A shell command, or a northbound transaction."""
 
 
 def reference_history(commands: Iterable[Command]) -> History:
-    """Run the commands in the reference, one step each; those before the one that it does not survive, if there is such."""
+    """Run the commands on upstream, one step each. If upstream fails on a command, the history ends before it."""
     wanted, fault = list(commands), ""
     while True:
         done: list[Step] = []
@@ -103,7 +103,7 @@ def _history(commands: Sequence[Command], done: list[Step]) -> History:
 
 
 def foreign(dump: Dump) -> Dump:
-    """What others than the compiler have said."""
+    """The parts of a southbound dump that chassis wrote, rather than ovn-northd."""
     names = {uuid: row["logical_port"] for uuid, row in dump["Port_Binding"].items()}
     bindings = {names[uuid]: {name: row[name] for name in FOREIGN_COLUMNS} | _notes(row) for uuid, row in dump["Port_Binding"].items()}
     datapaths = {uuid: dict(row["external_ids"][1]).get("logical-router", "") for uuid, row in dump["Datapath_Binding"].items()}
@@ -116,7 +116,7 @@ def foreign(dump: Dump) -> Dump:
 
 
 def _found(dump: Dump) -> dict[str, dict[str, Any]]:
-    """What chassis found of what they probe."""
+    """The status of each Service_Monitor row, keyed by probe."""
     return {_probed(row): {"status": row["status"]} for row in dump["Service_Monitor"].values()}
 
 
@@ -125,7 +125,7 @@ def _probed(row: dict[str, Any]) -> str:
 
 
 def _heard_groups(dump: Dump, names: dict[str, Any]) -> dict[str, dict[str, Any]]:
-    """What chassis heard of multicast groups, with the switch by its northbound uuid and ports by name."""
+    """The IGMP_Group rows, with each switch given by its northbound UUID and each port by its name."""
     found = {}
     for uuid, row in dump["IGMP_Group"].items():
         binding = dump["Datapath_Binding"].get(row["datapath"][1], {}) if row["datapath"][1] else {}
@@ -135,7 +135,7 @@ def _heard_groups(dump: Dump, names: dict[str, Any]) -> dict[str, dict[str, Any]
 
 
 def _learned_routes(dump: Dump, names: dict[str, Any]) -> dict[str, dict[str, Any]]:
-    """What chassis learned of routes, with the router by its northbound uuid and the port by name."""
+    """The Learned_Route rows, with each router given by its northbound UUID and each port by its name."""
     datapaths = {uuid: row["nb_uuid"] for uuid, row in dump["Datapath_Binding"].items()}
     return {
         uuid: {**row, "datapath": datapaths[row["datapath"][1]], "logical_port": names[row["logical_port"][1]]}
@@ -149,7 +149,7 @@ def _notes(binding: dict[str, Any]) -> dict[str, Any]:
 
 
 def outcome(northbound: Dump, southbound: Dump) -> Iterator[str]:
-    """All that a compiler is answerable for, as normal rows."""
+    """Everything that ovn-northd writes to both databases, as normalized rows."""
     yield from in_common(normal(southbound))
     for table, columns in WRITE_BACKS.items():
         told = ("name", "dst_ip", "address", *columns)
@@ -164,7 +164,7 @@ def new_database(module: ModuleType) -> Database:
 
 
 class Ours:
-    """Our compiler on two databases in this process."""
+    """pyovn's ovn-northd on two in-process databases."""
 
     def __init__(self) -> None:
         self.nb = new_database(nb)
@@ -173,7 +173,7 @@ class Ours:
         self.past = Past(self.northd.db)
 
     def follow(self, step: Step) -> None:
-        """Make the northbound, and what others say, as the step has it."""
+        """Load a step's northbound rows and chassis data, and let ovn-northd compile them."""
         put(self.nb, {table: self._northbound_rows(table, rows) for table, rows in step.northbound.items()})
         self.northd.tick(0.0)
         said = {**step.southbound, "MAC_Binding": self._learned(step.southbound["MAC_Binding"])}
@@ -192,12 +192,12 @@ class Ours:
         self.past.note()
 
     def _learned(self, said: dict[str, dict[str, Any]]) -> dict[str, dict[str, Any]]:
-        """Neighbors that chassis have learned, with our datapaths."""
+        """The recorded MAC_Binding rows, rewritten to refer to this database's datapaths."""
         ours = {row.nb_uuid: uuid for uuid, row in self.sb.tables["Datapath_Binding"].rows.items()}  # type: ignore[attr-defined]
         return {uuid: {**row, "datapath": ["uuid", ours[row["datapath"]]]} for uuid, row in said.items() if row["datapath"] in ours}
 
     def _learned_routes(self, said: dict[str, dict[str, Any]]) -> list[Table]:
-        """Routes that chassis have learned, with our routers and ports."""
+        """The recorded Learned_Route rows, rewritten to refer to this database's datapaths and ports."""
         datapaths = {row.nb_uuid: uuid for uuid, row in self.sb.tables["Datapath_Binding"].rows.items()}  # type: ignore[attr-defined]
         ports = {row.logical_port: uuid for uuid, row in self.sb.tables["Port_Binding"].rows.items()}  # type: ignore[attr-defined]
         rows = []
@@ -209,7 +209,7 @@ class Ours:
         return rows
 
     def _sessions(self, said: dict[str, dict[str, Any]]) -> list[Table]:
-        """Our sessions with what chassis say of them: only they bring one up, or down again."""
+        """This database's BFD rows, with the recorded status where a chassis would have set it: going up, or going down again."""
         sessions = []
         for row in self.sb.tables["BFD"].rows.values():
             own = row_to_json(row)
@@ -220,7 +220,7 @@ class Ours:
         return sessions
 
     def _monitors(self, said: dict[str, dict[str, Any]]) -> list[Table]:
-        """Our monitors with what chassis found."""
+        """This database's Service_Monitor rows, with the recorded status."""
         own = [(row.uuid, row_to_json(row)) for row in self.sb.tables["Service_Monitor"].rows.values()]
         return [row_from_json(SB_TABLES["Service_Monitor"], uuid, {**row, **said.get(_probed(row), {})}) for uuid, row in own]
 
@@ -250,7 +250,7 @@ class Ours:
         return made
 
     def outcome(self) -> list[str]:
-        """All that a compiler is answerable for, as normal rows, to be compared with its rows."""
+        """The sorted, normalized rows that ovn-northd has written, for comparison with upstream's."""
         rows = outcome(dump_of(self.nb), dump_of(self.sb))
         return sorted(row for row in rows if not is_refusal_with_group(row, self.past))
 
@@ -259,7 +259,7 @@ MADE = ("max_tunid", "northd_internal_version")
 
 
 def put(database: Database, tables: dict[str, list[Table]]) -> None:
-    """Make the tables hold these rows, no others."""
+    """Replace the contents of the tables with these rows."""
     changes: list[tuple[Any, str, Table | None]] = []
     for name, rows in tables.items():
         data = database.tables[name]
@@ -284,12 +284,12 @@ def dump_of(database: Database) -> Dump:
 
 
 def our_outcome(steps: Iterable[Step]) -> list[str]:
-    """What ours makes of a history."""
+    """The normalized rows that pyovn's ovn-northd produces for a history."""
     return followed(steps).outcome()
 
 
 def followed(steps: Iterable[Step]) -> Ours:
-    """Our compiler after a history."""
+    """An `Ours` that has processed all steps."""
     ours = Ours()
     for step in steps:
         ours.follow(step)
@@ -297,29 +297,29 @@ def followed(steps: Iterable[Step]) -> Ours:
 
 
 def essential_differences(history: History) -> list[str]:
-    """What ours makes otherwise of a history, and should not."""
+    """The differences from upstream's rows that `leeway.py` does not excuse."""
     ours = followed(history.steps)
     return inexcusable(differences(history.rows, ours.outcome()), ours.past)
 
 
 def differences(theirs: Iterable[str], ours: Iterable[str]) -> list[str]:
-    """The rows that only one has: `-` theirs, `+` ours."""
+    """The rows that only one side has, marked `-` for upstream and `+` for pyovn."""
     missing, extra = Counter(theirs) - Counter(ours), Counter(ours) - Counter(theirs)
     return sorted([f"- {line}" for line in missing.elements()] + [f"+ {line}" for line in extra.elements()], key=lambda line: line[2:])
 
 
 def fingerprints(rows: Iterable[str]) -> list[str]:
-    """What is kept of the reference's rows."""
+    """The sorted fingerprints of rows. Recordings store these instead of upstream's rows."""
     return sorted(map(fingerprint, rows))
 
 
 def recorded_path(name: str) -> Path:
-    """Where the reference's outcome of a network is kept."""
+    """The path of a network's recording."""
     return Path(__file__).parent / "recorded" / f"{name.replace(' ', '_')}.json"
 
 
 def record(name: str, history: History) -> None:
-    """Keep a history: what each step changed, and fingerprints of what the reference made of it."""
+    """Save a history: the changes of each step, and the fingerprints of upstream's final rows."""
     steps, before = [], Step({}, {})
     for step in history.steps:
         steps.append([_changed(before.northbound, step.northbound), _changed(before.southbound, step.southbound)])
@@ -329,7 +329,7 @@ def record(name: str, history: History) -> None:
 
 
 def recorded(name: str) -> tuple[list[Step], list[str]]:
-    """A kept history: its steps, and the fingerprints."""
+    """Load a recording: its steps, and the fingerprints of upstream's final rows."""
     kept = json.loads(recorded_path(name).read_text())
     steps, before = [], Step({}, {})
     for northbound, southbound in kept["steps"]:
@@ -339,7 +339,7 @@ def recorded(name: str) -> tuple[list[Step], list[str]]:
 
 
 def _changed(before: Dump, after: Dump) -> dict[str, dict[str, Any]]:
-    """Rows that differ, as they are now; None for those gone."""
+    """The rows that changed between two dumps, with their new contents; None for a deleted row."""
     changes: dict[str, dict[str, Any]] = {}
     for table in after:
         old, new = before.get(table, {}), after[table]
@@ -363,7 +363,7 @@ def _applied(before: Dump, changes: dict[str, dict[str, Any]]) -> Dump:
 
 
 def main(arguments: list[str]) -> int:
-    """Print what differs for a network of commands, 1 if anything does; or, after --record, keep the named networks' histories."""
+    """Print the differences for the given commands, and return 1 if there are any. With `--record`, record the named networks instead."""
     if arguments[:1] == ["--record"]:
         for name in arguments[1:] or NETWORKS:
             record(name, reference_history(commands(name)))

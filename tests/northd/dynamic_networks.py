@@ -1,4 +1,4 @@
-"""Networks whose routers and switches tell others outside what there is, for the comparison of both compilers."""
+"""Networks with dynamic routing and EVPN, for comparing pyovn's ovn-northd with upstream's."""
 
 from __future__ import annotations
 

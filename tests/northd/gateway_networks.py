@@ -1,4 +1,4 @@
-"""Networks with gateways, translations of addresses, and policies, for the comparison of both compilers."""
+"""Networks with gateways, NAT and routing policies, for comparing pyovn's ovn-northd with upstream's."""
 
 from __future__ import annotations
 

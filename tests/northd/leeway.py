@@ -1,4 +1,4 @@
-"""Where the two compilers may differ: what the reference leaves to hash tables, or to what was there before; what it has wrong."""
+"""The accepted differences from upstream's ovn-northd: results that depend on hash order or on history, and upstream's bugs."""
 
 from __future__ import annotations
 
@@ -38,18 +38,18 @@ T = TypeVar("T")
 
 @dataclass(slots=True)
 class Past:
-    """What our compiler has seen of a history."""
+    """Facts collected from pyovn's engine over all steps of a history, which the excuses consult."""
 
     db: Engine
     claims: dict[Words, set[str]] = field(default_factory=dict)
-    """The hints of all rows that want a flow, or did."""
+    """For each flow, the stage hints of all rows that produce it now or did earlier."""
     ports: dict[str, frozenset[str]] = field(default_factory=dict)
-    """By switch or router: its ports."""
+    """The port UUIDs of each switch and router at the last step."""
     losers: set[str] = field(default_factory=set)
     """The switches and routers that have lost a port, by name."""
 
     def note(self) -> None:
-        """Take in how things are now."""
+        """Record the current flows and ports."""
         for collection in COLLECTIONS:
             for placed in self.db.items(collection):
                 flow = placed.flow
@@ -69,7 +69,7 @@ class Past:
 
 
 def inexcusable(lines: Iterable[str], past: Past, excuses: Excuses | None = None) -> list[str]:
-    """Of rows that only one compiler has (`-` theirs, `+` ours), those that have no counterpart which differs where it may."""
+    """Filter differences (`-` upstream, `+` pyovn), dropping each pair of rows that differ only in an accepted way."""
     excuses = EXCUSES if excuses is None else excuses
     theirs: list[str] = []
     ours: list[str] = []
@@ -83,7 +83,7 @@ def inexcusable(lines: Iterable[str], past: Past, excuses: Excuses | None = None
 
 
 def is_refusal_with_group(row: str, past: Past) -> bool:
-    """The reference ignores an ACL that drops or rejects and names a network function group, and so lets its packets pass."""
+    """Whether a flow comes from a `drop` or `reject` ACL with a network function group. Upstream ignores such ACLs, so packets pass."""
     table, text = row.split(" ", 1)
     if table != "Logical_Flow" or "_acl_" not in text:
         return False
@@ -92,7 +92,7 @@ def is_refusal_with_group(row: str, past: Past) -> bool:
 
 
 def has_leftover_match(line: str, past: Past) -> bool:
-    """At a gateway port, a stateless translation for some outside gets flows that begin with whatever the reference has matched on last."""
+    """Whether an upstream flow has a known bug: for stateless NAT with allowed or exempted IPs, its match starts with leftover text."""
     table, text = line[2:].split(" ", 1)
     row = json.loads(text)
     if table != "Logical_Flow" or row["priority"] not in (70, 75) or ["stage-name", "lr_in_gw_redirect"] not in row["external_ids"]:
@@ -115,13 +115,13 @@ def _hint(row: Row) -> str:
 
 
 def chosen_hint(theirs: Row, ours: Row, past: Past) -> bool:
-    """Of several rows that want the same flow, one is named in it: the one that the reference came to first when it made it."""
+    """Excuse a different `stage-hint` if both rows produce the flow. Upstream names whichever row it processed first."""
     words = dict(ours["external_ids"])["stage-name"], ours["priority"], ours["match"], ours["actions"]
     return {_hint(theirs), _hint(ours)} <= past.claims.get(words, set())
 
 
 def chosen_way(theirs: Row, ours: Row, past: Past) -> bool:
-    """Of several ports with the next hop in their networks, the reference takes the one that its hash table holds first."""
+    """Excuse a different output port if several ports have the next hop in their networks. Upstream picks one by hash order."""
     (their_hop, their_port), (hop, port) = map(_way, (theirs["actions"], ours["actions"]))
     asked = (row for row in past.rows(LogicalRouterStaticRoute) if row.uuid.startswith(_hint(ours) or "-"))
     if their_hop != hop or not hop or any(row.output_port for row in asked):
@@ -131,35 +131,35 @@ def chosen_way(theirs: Row, ours: Row, past: Past) -> bool:
 
 
 def _way(actions: str) -> tuple[str, str]:
-    """The next hop and the port that a flow chooses."""
+    """The next hop and the output port that a flow's actions set."""
     hop, port = re.search(r"reg0 = ([0-9a-f.:]+);", actions), re.search(r'outport = "([^"]*)"', actions)
     return hop[1] if hop else "", port[1] if port else ""
 
 
 def before_chains(theirs: Row, ours: Row, past: Past) -> bool:
-    """Whether a policy in no chain says so depends on whether the reference came to a router with a chain before."""
+    """Excuse a missing chain match on a policy without a chain. Upstream adds it only after it has processed a router with a chain."""
     return ours["match"] == f"reg9[16..31] == 0 && ({theirs['match']})" and any(row.chain for row in past.rows(LogicalRouterPolicy))
 
 
 def lasting_source(theirs: Row, ours: Row, past: Past) -> bool:
-    """The reference sets the addresses that queries come from, and does not take them back."""
+    """Excuse stale source addresses of IGMP queries. Upstream does not clear them when the options are removed."""
     return all(ours[name] in ("", theirs[name]) for name in SOURCES)
 
 
 def used_key(theirs: Row, ours: Row, past: Past) -> bool:
-    """Whether a port gets the key of one that is gone depends on whether the reference has worked out everything anew since."""
+    """Excuse a different port key on a datapath that has lost a port. Upstream reuses the freed key only after a full recompute."""
     return ours["datapath"] in past.losers
 
 
 def common_flow(row: Row) -> Row | None:
-    """A flow as both have it, where we differ on purpose (docs/reference/differences.md); None if only one has such a flow."""
+    """Undo pyovn's deliberate differences (docs/reference/differences.md) in a flow; None if only one implementation has the flow."""
     stage = dict(row["external_ids"]).get("stage-name")
     if (stage, row["priority"]) in OUR_FLOWS:
         return None
     if stage == "lr_in_unsnat" and row["match"].endswith(("tcp", "udp", "sctp")):
-        # The reference takes replies to an SNAT address for requests, if the address is also a VIP without a port.
+        # If an SNAT address is also a VIP without a port, upstream mistakes replies to that address for new requests.
         return None
-    # The reference does not relay the requests of a client that rebinds.
+    # Upstream does not relay the DHCP requests of a client that rebinds.
     return {**row, "match": re.sub(r"ip4\.src == \{0\.0\.0\.0, \S+\}", "ip4.src == 0.0.0.0", row["match"])}
 
 
@@ -172,19 +172,19 @@ OUR_FLOWS = {
     ("lr_in_dnat", BEFORE_NAT): "the same",
     ("lr_in_arp_resolve", BEFORE_NAT): "the same",
 }
-"""The flows that the reference lacks, by stage and priority, with the reason."""
+"""The flows that only pyovn generates, by (stage, priority), with the reason."""
 
 _PLACES = (f'"{stage}".*"priority": {priority},' for stage, priority in (*OUR_FLOWS, ("lr_in_unsnat", 120)))
 DELIBERATE = re.compile(f"Logical_Flow .*(DHCP_RELAY_REQ|{'|'.join(_PLACES)})")
-"""Finds the flows that `common_flow` may change, and those that they may coincide with."""
+"""Finds the flows that `common_flow` may change, and those that the changed flows may become equal to."""
 
 
 OWN_DHCP_OPTIONS: set[str] = set()
-"""The names of the DHCP options that pyovn has and the reference lacks."""
+"""The names of the DHCP options that pyovn has and upstream lacks."""
 
 
 def in_common(lines: Iterable[str]) -> Iterator[str]:
-    """The normal rows of either compiler, without the deliberate differences."""
+    """The normalized rows of either implementation, with the deliberate differences removed."""
     others, corrected, flows = [], [], dict[str, set[str]]()
     vacated = set()
     for line in lines:
@@ -200,7 +200,7 @@ def in_common(lines: Iterable[str]) -> Iterator[str]:
         where = flow.pop("logical_datapath") or flow.pop("logical_dp_group").removeprefix("group:")
         flows.setdefault(json.dumps({**flow, "logical_dp_group": []}, sort_keys=True), set()).update(where.split(","))
     for text, places in flows.items():
-        # Flows that differ only in the corrected part are one flow there, for all their datapaths.
+        # Flows that differed only in the removed part are a single flow upstream, shared by all their datapaths.
         several = f"group:{','.join(sorted(places))}" if len(places) > 1 else []
         flow = {**json.loads(text), "logical_datapath": [] if several else min(places), "logical_dp_group": several}
         others.append(f"Logical_Flow {json.dumps(flow, sort_keys=True)}")
@@ -220,10 +220,10 @@ EXCUSES: Excuses = {
     "IP_Multicast": ((SOURCES, lasting_source),),
     "Port_Binding": ((frozenset(("tunnel_key",)), used_key),),
 }
-"""By table: in which columns rows may differ, and when."""
+"""By table: the columns in which two rows may differ, each with the function that decides whether the difference is accepted."""
 
 ON_TAKING_OVER: Excuses = {
     table: tuple((columns, excuse) for columns, excuse in excuses if excuse not in (chosen_hint, used_key))
     for table, excuses in EXCUSES.items()
 }
-"""What may change when one compiler takes over from the other: not what is kept as it is found."""
+"""The differences accepted when one ovn-northd takes over from the other. Existing hints and port keys must be kept."""

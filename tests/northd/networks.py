@@ -1,4 +1,7 @@
-"""Networks that both compilers are given: a command a step, because several new rows at once have no order in the reference."""
+"""Networks for comparing pyovn's ovn-northd with upstream's.
+
+Each command is a step of its own, because upstream assigns keys in an arbitrary order when several rows are new at once.
+"""
 
 from __future__ import annotations
 
@@ -517,5 +520,4 @@ NETWORKS |= {f"random router {seed}": "\n".join(random_router_commands(seed)) fo
 
 
 def commands(network: str) -> list[str]:
-    """The commands of a network, in order."""
     return [line for line in NETWORKS[network].splitlines() if line]

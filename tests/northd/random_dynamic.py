@@ -1,4 +1,4 @@
-"""Random networks whose routers exchange routes with others outside, for both compilers: what is announced, what chassis learned, VPNs."""
+"""Generates random networks with dynamic routing and EVPN, for comparing pyovn's ovn-northd with upstream's."""
 
 from __future__ import annotations
 
@@ -12,17 +12,17 @@ KINDS = ("connected", "connected-as-host", "static", "nat", "lb")
 
 
 def kinds(draft: Draft) -> str:
-    """What may be announced."""
+    """A random value for `dynamic-routing-redistribute`."""
     return '"' + ",".join(kind for kind in KINDS if draft.random.random() < 0.5) + '"'
 
 
 def found(table: str, condition: str) -> str:
-    """A southbound row, as the shell looks it up."""
+    """A shell substitution that looks up the UUID of a southbound row."""
     return f"$(ovn-sbctl --bare --columns=_uuid find {table} {condition})"
 
 
 def beginning(draft: Draft) -> Iterator[str]:
-    """A router that takes part, and three beside it: two on its outer switch, one at the other end of a port."""
+    """Create a router with dynamic routing and three neighbors: two on its outer switch, and one connected directly."""
     yield from random_routers.beginning(draft)
     yield f"ovn-nbctl set logical_router r options:dynamic-routing=true options:dynamic-routing-redistribute={kinds(draft)}"
     for number in (4, 5):
@@ -37,13 +37,13 @@ def beginning(draft: Draft) -> Iterator[str]:
 
 
 def take_part(draft: Draft) -> Iterator[str]:
-    """A router takes part, or does not any more."""
+    """Turn a router's `dynamic-routing` on or off."""
     router = draft.random.choice(["r", "r", "n4", "n5", "p"])
     yield f"ovn-nbctl set logical_router {router} options:dynamic-routing={draft.random.choice(['true', 'true', 'true', 'false'])}"
 
 
 def announce(draft: Draft) -> Iterator[str]:
-    """A router or a port of one announces something else."""
+    """Change the kinds of routes that a router or a router port redistributes."""
     if draft.random.random() < 0.5:
         router = draft.random.choice(["r", "r", "n4", "n5", "p"])
         yield f"ovn-nbctl set logical_router {router} options:dynamic-routing-redistribute={kinds(draft)}"
@@ -53,7 +53,7 @@ def announce(draft: Draft) -> Iterator[str]:
 
 
 def tell_chassis(draft: Draft) -> Iterator[str]:
-    """An option that chassis read."""
+    """Set a dynamic routing option that ovn-northd only passes on to ovn-controller."""
     yield draft.random.choice([
         "ovn-nbctl set logical_router r options:dynamic-routing-vrf-name=blue options:dynamic-routing-vrf-id=7",
         "ovn-nbctl set logical_router r options:dynamic-routing-vrf-id=-7",
@@ -69,7 +69,7 @@ def tell_chassis(draft: Draft) -> Iterator[str]:
 
 
 def learn(draft: Draft) -> Iterator[str]:
-    """A chassis has learned a route, or forgets one."""
+    """Add or delete a Learned_Route row."""
     prefix = draft.random.choice(["172.16.0.0/24", "172.16.1.0/24", "172.19.0.0/16", "8.8.8.8", "fd09:1::/64", "0.0.0.0/0", "odd"])
     router, where = draft.random.choice([("r", port(draft)), ("r", port(draft)), ("r", "r-p"), ("n4", "n4-out"), ("p", "p-r")])
     if draft.random.random() < 0.2:
@@ -81,7 +81,7 @@ def learn(draft: Draft) -> Iterator[str]:
 
 
 def claim(draft: Draft) -> Iterator[str]:
-    """A chassis takes a gateway port, or a machine's address that moves."""
+    """Bind or unbind a gateway port, or create or claim a virtual port."""
     yield draft.random.choice([
         "ovn-sbctl lsp-bind cr-r-out hv1", "ovn-sbctl lsp-unbind cr-r-out", "ovn-sbctl lsp-bind cr-n4-out hv2",
         "ovn-nbctl lsp-add s1 vip && ovn-nbctl lsp-set-type vip virtual && ovn-nbctl lsp-set-addresses vip '00:00:00:00:0f:01 10.1.0.200'"
@@ -92,7 +92,7 @@ def claim(draft: Draft) -> Iterator[str]:
 
 
 def extend(draft: Draft) -> Iterator[str]:
-    """A switch is in a VPN, or wants something else of it."""
+    """Set an EVPN option of a switch."""
     config = draft.random.choice([
         "dynamic-routing-vni=10", "dynamic-routing-vni=10", "dynamic-routing-vni=16777216", "dynamic-routing-fdb-prefer-local=true",
         "dynamic-routing-arp-prefer-local=true", "dynamic-routing-redistribute=ip", "dynamic-routing-redistribute='\"fdb,ip\"'",
@@ -110,7 +110,7 @@ STEPS: tuple[Callable[[Draft], Iterator[str]], ...] = (
 
 
 def random_dynamic_commands(seed: int, length: int = 35) -> list[str]:
-    """The commands of a random network around a router that takes part; the same for the same seed."""
+    """The commands for a random network with dynamic routing. The same seed gives the same commands."""
     draft = Draft(seed)
     commands = list(beginning(draft))
     for _ in range(length):

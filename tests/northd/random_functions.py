@@ -1,4 +1,4 @@
-"""Random networks of packets that pass network functions, for both compilers: functions, their groups, who sends to them, who works."""
+"""Generates random networks with network functions, their groups, ACLs and health checks, for comparison with upstream."""
 
 from __future__ import annotations
 
@@ -14,17 +14,17 @@ def _found(table: str, column: str, name: str) -> str:
 
 
 def some_function(draft: Draft) -> str:
-    """One of three, whether it is there or not."""
+    """The name of one of three network functions, which may not exist."""
     return draft.random.choice(FUNCTIONS)
 
 
 def some_group(draft: Draft) -> str:
-    """One of two."""
+    """The name of one of two network function groups."""
     return f"nfg{draft.random.randrange(2)}"
 
 
 def function(draft: Draft) -> Iterator[str]:
-    """A function between two ports, or no more."""
+    """Add or delete a network function."""
     name = some_function(draft)
     if draft.random.random() < 0.2:
         yield f"ovn-nbctl nf-del {name}"
@@ -33,10 +33,10 @@ def function(draft: Draft) -> Iterator[str]:
 
 
 def add_function(draft: Draft, name: str) -> Iterator[str]:
-    """A function between two ports, most often of one switch."""
+    """Add a network function between two ports, usually on the same switch."""
     switch = draft.random.choice(draft.switches)
     ports = [port for holder, port in draft.ports if holder == switch or draft.random.random() < 0.1]
-    # Of two that leave by the same port, or of a function that is entered by another, the reference probes what was there first.
+    # Give each function its own set of outports. If two share one, upstream's health check depends on which was created first.
     own = [port for port in ports if int(port[1:]) % len(FUNCTIONS) == FUNCTIONS.index(name)] if ports else []
     if own and len(ports) > 1:
         outport = draft.random.choice(own)
@@ -45,7 +45,7 @@ def add_function(draft: Draft, name: str) -> Iterator[str]:
 
 
 def group(draft: Draft) -> Iterator[str]:
-    """A group, a member of it more or less, or what becomes of packets if none works."""
+    """Add a group, add or remove a member, or set the group's fallback."""
     name, member = some_group(draft), some_function(draft)
     yield draft.random.choice([
         f"ovn-nbctl --may-exist nfg-add {name} {201 + int(name[3:])} inline {member}",
@@ -57,7 +57,7 @@ def group(draft: Draft) -> Iterator[str]:
 
 
 def acl(draft: Draft) -> Iterator[str]:
-    """An ACL of a switch or of a group of ports, mostly one that sends to functions."""
+    """Add an ACL to a switch or port group, usually with a network function group."""
     number, direction = next(draft.numbers), draft.random.choice(["from-lport", "to-lport"])
     holder = draft.random.choice([draft.random.choice(draft.switches), "pg"])
     action = draft.random.choice(["allow-related", "allow-related", "allow", "drop", "allow-stateless"])
@@ -67,24 +67,24 @@ def acl(draft: Draft) -> Iterator[str]:
 
 
 def ports_of_group(draft: Draft) -> Iterator[str]:
-    """Other ports in the group."""
+    """Replace the members of the port group."""
     ports = [port for _, port in draft.ports]
     yield f"ovn-nbctl pg-set-ports pg {' '.join(draft.random.sample(ports, min(len(ports), 3)))}"
 
 
 def child(draft: Draft) -> Iterator[str]:
-    """A port that stands for another on another switch."""
+    """Add a child port on another switch than its parent's."""
     if draft.ports:
         holder, parent = draft.random.choice(draft.ports)
         others = [switch for switch in draft.switches if switch != holder]
         if others:
-            # Of several that stand for the same port the reference takes any.
+            # Use one name per parent and switch, because upstream picks arbitrarily among several children.
             switch = draft.random.choice(others)
             yield f"ovn-nbctl lsp-add {switch} {parent}-on-{switch} {parent} {next(draft.numbers)}"
 
 
 def check(draft: Draft) -> Iterator[str]:
-    """A function is probed from now on, or no more."""
+    """Add or remove a network function's health check."""
     row = _found("network_function", "name", some_function(draft))
     if draft.random.random() < 0.3:
         yield f"ovn-nbctl clear network_function {row} health_check"
@@ -94,7 +94,7 @@ def check(draft: Draft) -> Iterator[str]:
 
 
 def status(draft: Draft) -> Iterator[str]:
-    """A chassis has found something, or a port is up."""
+    """Set the status of a port's health check and the `up` column of its binding."""
     if draft.ports:
         _, port = draft.random.choice(draft.ports)
         found = draft.random.choice(["online", "online", "offline", "error"])
@@ -103,7 +103,7 @@ def status(draft: Draft) -> Iterator[str]:
 
 
 def addresses(draft: Draft) -> Iterator[str]:
-    """Between which addresses functions are probed."""
+    """Set the source and destination addresses of network function probes."""
     there = draft.random.choice(["169.254.0.2", "169.254.0.3", "nonsense"])
     yield f"ovn-nbctl set nb_global . options:svc_monitor_ip=169.254.0.1 options:svc_monitor_ip_dst={there}"
 
@@ -115,7 +115,7 @@ STEPS: tuple[Callable[[Draft], Iterator[str]], ...] = (
 
 
 def random_function_commands(seed: int, length: int = 40) -> list[str]:
-    """The commands of a random network; the same for the same seed."""
+    """The commands for a random network. The same seed gives the same commands."""
     draft = Draft(seed)
     found = [*add_switch(draft), *add_switch(draft)]
     for _ in range(10):

@@ -1,4 +1,4 @@
-"""Random networks for both compilers: switches, routers, ports of all kinds, options, and everything that can go again."""
+"""Generates random networks of switches, routers and all kinds of ports, including deletions, for comparison with upstream."""
 
 from __future__ import annotations
 
@@ -7,25 +7,25 @@ from collections.abc import Callable, Iterator
 
 
 class Draft:
-    """What a random network has so far."""
+    """The random generator, and the rows that the commands so far have created."""
 
     def __init__(self, seed: int) -> None:
         self.random = random.Random(seed)
         self.switches: list[str] = []
         self.routers: list[str] = []
         self.ports: list[tuple[str, str]] = []
-        """(switch, port)."""
+        """The (switch name, port name) pairs."""
         self.router_ports: list[tuple[str, str, int]] = []
-        """(router, port, the number of its network)."""
+        """The (router name, port name, third octet of the port's network) triples."""
         self.numbers = iter(range(1, 250))
         self.dhcp = False
 
     def mac(self) -> str:
-        """A MAC that nobody else has."""
+        """A new, unique MAC address."""
         return f"00:00:00:00:{self.random.randrange(256):02x}:{next(self.numbers):02x}"
 
     def addresses(self) -> str:
-        """What may stand in a port's addresses."""
+        """Random arguments for `lsp-set-addresses`."""
         number = next(self.numbers)
         words = [self.mac()]
         if self.random.random() < 0.8:
@@ -39,7 +39,7 @@ class Draft:
 
 
 def add_switch(draft: Draft) -> Iterator[str]:
-    """A switch, perhaps with a subnet."""
+    """Add a switch, sometimes with a subnet."""
     name = f"sw{next(draft.numbers)}"
     draft.switches.append(name)
     yield f"ovn-nbctl ls-add {name}"
@@ -48,7 +48,7 @@ def add_switch(draft: Draft) -> Iterator[str]:
 
 
 def add_port(draft: Draft) -> Iterator[str]:
-    """A machine's port, or a special one."""
+    """Add a VM port, or a port of another type."""
     if not draft.switches:
         return
     switch, name = draft.random.choice(draft.switches), f"p{next(draft.numbers)}"
@@ -65,7 +65,7 @@ def add_port(draft: Draft) -> Iterator[str]:
 
 
 def connect(draft: Draft) -> Iterator[str]:
-    """A router between two or more switches."""
+    """Connect a new or existing router to a switch."""
     if not draft.switches:
         return
     if not draft.routers or draft.random.random() < 0.3:
@@ -85,7 +85,7 @@ def connect(draft: Draft) -> Iterator[str]:
 
 
 def route(draft: Draft) -> Iterator[str]:
-    """A static route."""
+    """Add a static route."""
     if draft.router_ports:
         router, _, number = draft.random.choice(draft.router_ports)
         prefix = draft.random.choice(["0.0.0.0/0", f"172.16.{next(draft.numbers)}.0/24"])
@@ -93,7 +93,7 @@ def route(draft: Draft) -> Iterator[str]:
 
 
 def serve_dhcp(draft: Draft) -> Iterator[str]:
-    """DHCP for a port."""
+    """Give a port DHCP options."""
     if not draft.ports:
         return
     if not draft.dhcp:
@@ -107,7 +107,7 @@ def serve_dhcp(draft: Draft) -> Iterator[str]:
 
 
 def change_port(draft: Draft) -> Iterator[str]:
-    """A port disabled, secured, or with other addresses."""
+    """Disable a port, or change its port security, addresses or options."""
     if draft.ports:
         _, port = draft.random.choice(draft.ports)
         yield draft.random.choice(
@@ -121,7 +121,7 @@ def change_port(draft: Draft) -> Iterator[str]:
 
 
 def remove(draft: Draft) -> Iterator[str]:
-    """A port, a switch, a router port, gone."""
+    """Delete a switch port, a switch or a router port."""
     kind = draft.random.randrange(4)
     if kind in (0, 1) and draft.ports:
         _, port = draft.ports.pop(draft.random.randrange(len(draft.ports)))
@@ -141,7 +141,7 @@ STEPS: tuple[Callable[[Draft], Iterator[str]], ...] = (
 
 
 def random_commands(seed: int, length: int = 25) -> list[str]:
-    """The commands of a random network; the same for the same seed."""
+    """The commands for a random network. The same seed gives the same commands."""
     draft = Draft(seed)
     found = [*add_switch(draft), *add_switch(draft)]
     for _ in range(length):

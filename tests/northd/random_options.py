@@ -1,4 +1,4 @@
-"""What may stand in the maps of a random northbound: for each of their keys, how a value is drawn."""
+"""Random value generators for each key of the northbound map columns, such as `options`."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pyovn.schemas.setting import Choice, Flag, Number, Setting, settings_of
 from tests.northd.random_values import Draw, Drawn
 
 SPELLINGS = ("true",) * 9 + ("false",) * 9 + ("True", "FALSE", "maybe")
-"""Yes and no, and now and then as nobody should write it."""
+"""Values for boolean options, with a few misspelled ones."""
 
 
 def _flag(drawn: Drawn) -> str:
@@ -23,7 +23,7 @@ def _of(*words: str) -> Draw:
 
 
 def _number(low: int, high: int) -> Draw:
-    """A number, and now and then what is none."""
+    """A generator of numbers from `low` to `high`, which occasionally returns an invalid value."""
     return lambda drawn: str(drawn.number(low, high)) if drawn.random.random() < 0.95 else drawn.of(("", "-1", "x", "0x10"))
 
 
@@ -37,14 +37,14 @@ OF_TYPE: dict[str, Draw] = {
     "static_routes": _of("30.0.0.0/24,10.0.0.10", "{30.0.0.0/24,10.0.0.10,0.0.0.0/0,10.0.0.1}"), "host_id": _of("boot", "10.0.0.9"),
     "domains": _of("a.org,b.org"), "domain": _of("a.org"), "mac": lambda drawn: drawn.mac(),
 }  # fmt: skip
-"""By type of a DHCP option: a value."""
+"""A value generator for each type of DHCP option."""
 
 PROBING: Mapping[str, Draw] = {
     "interval": _number(1, 9), "timeout": _number(1, 20), "success_count": _number(1, 3), "failure_count": _number(1, 3),
 }  # fmt: skip
 
 REQUESTED = _number(1, 9)
-"""A tunnel key."""
+"""The generator for `requested-tnl-key`."""
 
 LIKELY: dict[str, Mapping[str, Draw]] = {
     "NB_Global.options": {
@@ -168,11 +168,11 @@ LIKELY: dict[str, Mapping[str, Draw]] = {
     "HA_Chassis_Group.external_ids": {"note": _of("x")},
     "Chassis_Template_Var.external_ids": {"note": _of("x")},
 }
-"""By table and column of a map: keys whose values should be likely to have an effect. All other settings are drawn as declared."""
+"""Generators whose values are likely to have an effect, by "TABLE.COLUMN" and key. Other keys get values of their declared type."""
 
 
 def _declared(setting: Setting[object]) -> Draw:
-    """Draws a value, mostly a valid one."""
+    """A generator of mostly valid values for a declared setting."""
     if isinstance(setting, Flag):
         return _flag
     if isinstance(setting, Number):
@@ -185,4 +185,4 @@ MAPS: dict[str, Mapping[str, Draw]] = LIKELY | {
     for column, settings in settings_of(nb_settings).items()
     if not column.endswith(".external_ids")
 }
-"""By table and column of a map: its keys, and how their values are drawn."""
+"""The generator for every key, by "TABLE.COLUMN"."""

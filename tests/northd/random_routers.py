@@ -1,4 +1,4 @@
-"""Random networks of what routers do besides forwarding, for both compilers: gateways, translations, groups of routes, sessions, relays."""
+"""Generates random networks with gateways, NAT, ECMP routes, BFD and DHCP relays, for comparison with upstream."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ CAN_ALL = " ".join(f"other_config:{feature}=true" for feature in FEATURES.values
 
 
 def beginning(draft: Draft) -> Iterator[str]:
-    """Two chassis, of today or of yesterday, and a router between two switches, with a gateway or without."""
+    """Create two chassis, with all features or with none, and a router between three switches, usually with a gateway."""
     can = CAN_ALL if draft.random.random() < 0.6 else "other_config:is-old=true"
     yield "ovn-sbctl chassis-add hv1 geneve 10.0.0.1 -- chassis-add hv2 geneve 10.0.0.2"
     yield f"ovn-sbctl set chassis hv1 {can} -- set chassis hv2 {can}"
@@ -33,7 +33,7 @@ def beginning(draft: Draft) -> Iterator[str]:
 
 
 def port(draft: Draft) -> str:
-    """One of the first router's ports."""
+    """The name of one of the first router's ports."""
     return draft.random.choice(["r-s1", "r-s2", "r-out"])
 
 
@@ -44,7 +44,7 @@ def hop(draft: Draft) -> str:
 
 
 def translate(draft: Draft) -> Iterator[str]:
-    """A translation of some kind."""
+    """Add a NAT rule of a random type."""
     number = next(draft.numbers)
     kind = draft.random.choice(["snat", "dnat", "dnat_and_snat", "dnat_and_snat"])
     inside = f"10.{draft.random.choice([1, 2])}.0.{number}" if kind != "snat" else f"10.{number}.0.0/{draft.random.choice([16, 24, 28])}"
@@ -60,12 +60,12 @@ def translate(draft: Draft) -> Iterator[str]:
 
 
 def distribute(draft: Draft) -> Iterator[str]:
-    """A translation that is carried out where its machine is; one of a network, whose MACs have no order."""
+    """Add a distributed NAT rule. There is only one, because upstream lists several external MAC addresses in an arbitrary order."""
     yield "ovn-nbctl lr-nat-add r dnat_and_snat 10.3.0.250 10.1.0.9 vm1 00:00:00:00:aa:01"
 
 
 def settings(draft: Draft) -> Iterator[str]:
-    """What a router may ask for."""
+    """Set a router option."""
     option = draft.random.choice([
         "ct-commit-all=true", "snat-ct-zone=7", "always_learn_from_arp_request=false", "dynamic_neigh_routers=true",
         "disable_garp_rarp=true", "mac_binding_age_threshold=60", "lb_force_snat_ip=router_ip", "lb_force_snat_ip=10.3.0.240",
@@ -77,7 +77,7 @@ def settings(draft: Draft) -> Iterator[str]:
 
 
 def port_settings(draft: Draft) -> Iterator[str]:
-    """What a router's port may ask for."""
+    """Set an option or column of a router port."""
     option = draft.random.choice([
         "options:redirect-type=bridged", "options:reside-on-redirect-chassis=true", "options:prefix=true", "options:prefix_delegation=true",
         "options:route_table=blue", "ipv6_ra_configs:address_mode=slaac", "ipv6_ra_configs:send_periodic=true", "ipv6_ra_configs:mtu=1400",
@@ -89,7 +89,7 @@ def port_settings(draft: Draft) -> Iterator[str]:
 
 
 def route(draft: Draft) -> Iterator[str]:
-    """A route, perhaps one of several."""
+    """Add a static route, often an ECMP route."""
     prefix = f"172.16.{draft.random.randrange(4)}.0/24" if draft.random.random() < 0.8 else f"fd09:{draft.random.randrange(3)}::/64"
     how = draft.random.choice([
         "--ecmp", "--ecmp", "--ecmp-symmetric-reply", "--policy=src-ip --ecmp", "--route-table=blue --ecmp", "--may-exist",
@@ -102,7 +102,7 @@ def route(draft: Draft) -> Iterator[str]:
 
 
 def watch(draft: Draft) -> Iterator[str]:
-    """A route or policy with a session, which a chassis may bring up."""
+    """Add a route or policy with BFD, and usually bring its session up."""
     number = next(draft.numbers)
     if draft.random.random() < 0.5:
         yield f"ovn-nbctl --bfd lr-route-add r 173.{number}.0.0/16 10.3.0.{number} r-out"
@@ -113,7 +113,7 @@ def watch(draft: Draft) -> Iterator[str]:
 
 
 def policy(draft: Draft) -> Iterator[str]:
-    """A policy, perhaps in a chain."""
+    """Add a routing policy, sometimes in a chain."""
     number = next(draft.numbers)
     chain = draft.random.choice(["", "", "--chain=inner "])
     action = draft.random.choice([
@@ -123,7 +123,7 @@ def policy(draft: Draft) -> Iterator[str]:
 
 
 def balance(draft: Draft) -> Iterator[str]:
-    """A load balancer of the router."""
+    """Add a load balancer to the router."""
     number = next(draft.numbers)
     backends = draft.random.choice(["10.1.0.9:80", "10.1.0.9:80,10.2.0.9:80", ""])
     empty = draft.random.choice(["", "--reject", "--event"])
@@ -134,7 +134,7 @@ def balance(draft: Draft) -> Iterator[str]:
 
 
 def small_things(draft: Draft) -> Iterator[str]:
-    """A relay, a static neighbor, another router on the outside."""
+    """Add a DHCP relay, a static MAC binding, or another router on the outer switch."""
     number = next(draft.numbers)
     yield draft.random.choice([
         f"ovn-nbctl --id=@d create dhcp_relay name=d{number} servers=10.3.0.{number} -- set logical_router_port r-s1 dhcp_relay=@d",
@@ -146,14 +146,14 @@ def small_things(draft: Draft) -> Iterator[str]:
 
 
 def protect(draft: Draft) -> Iterator[str]:
-    """A meter for what goes to the controller."""
+    """Add a control plane protection meter to the router."""
     kind = draft.random.choice(["arp", "arp-resolve", "icmp4-error", "icmp6-error", "nd-na", "nd-ra-opts", "tcp-reset", "bfd", "reject"])
     yield f"ovn-nbctl --may-exist meter-add m-{kind} drop 100 pktps 0"
     yield f"ovn-nbctl copp-add c {kind} m-{kind} && ovn-nbctl lr-copp-add c r"
 
 
 def undo(draft: Draft) -> Iterator[str]:
-    """Something gone again."""
+    """Delete NAT rules, policies, a route or options."""
     yield draft.random.choice([
         "ovn-nbctl lr-nat-del r snat", "ovn-nbctl lr-nat-del r dnat_and_snat", "ovn-nbctl lr-policy-del r",
         "ovn-nbctl clear logical_router r options", f"ovn-nbctl lr-route-del r 172.16.{draft.random.randrange(4)}.0/24",
@@ -168,7 +168,7 @@ STEPS: tuple[Callable[[Draft], Iterator[str]], ...] = (
 
 
 def random_router_commands(seed: int, length: int = 25) -> list[str]:
-    """The commands of a random network around a router; the same for the same seed."""
+    """The commands for a random network around one router. The same seed gives the same commands."""
     draft = Draft(seed)
     found = list(beginning(draft))
     for _ in range(length):

@@ -1,6 +1,6 @@
-"""Random northbound transactions over every table: rows that come, change and go, with values that mostly make sense together.
+"""Generates random northbound transactions that insert, update and delete rows of every table, with mostly consistent values.
 
-Names, addresses and networks are drawn from few, so that rows find each other, and now and then clash.
+Names, addresses and networks come from small sets, so that rows often refer to each other and sometimes conflict.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from tests.northd.random_values import KEPT_OUT, OFTEN, RARELY, SAID_BACK, SETS,
 Row = dict[str, Any]
 Transaction = list[Row]
 Command = str | Transaction
-"""A line of shell, or a northbound transaction."""
+"""A shell command, or a northbound transaction."""
 
 PARENTS: dict[str, tuple[tuple[str, str], ...]] = {
     "Logical_Switch_Port": (("Logical_Switch", "ports"),),
@@ -40,23 +40,23 @@ PARENTS: dict[str, tuple[tuple[str, str], ...]] = {
     "Meter_Band": (("Meter", "bands"),),
     "Sample": (("ACL", "sample_new"), ("ACL", "sample_est")),
 }
-"""Where rows that do not stand by themselves are held."""
+"""For each non-root table: the (table, column) pairs that can refer to its rows."""
 
 
 STEADY = {"BFD": {"logical_port"}, "HA_Chassis": {"chassis_name"}, "Gateway_Chassis": {"chassis_name"}}
-"""Columns that stay as they are drawn first, where the reference has to bear it."""
+"""Columns that are not updated unless `strays` is set, because upstream cannot handle changes to them."""
 
 MANY = 2000
-"""No number is greater, unless it has to be."""
+"""The upper limit for random integers, unless the column's minimum is higher."""
 
 FEW = 4
-"""So many keys of a map are there at once, about."""
+"""Roughly how many keys a random map has."""
 
 SAID = 0.15
-"""How often chassis say something, where there are any."""
+"""The share of steps that are chassis commands, in histories that have chassis."""
 
 INSERTED, UPDATED = 0.65, 0.9
-"""How often a transaction inserts, and how often it inserts or updates; the others delete."""
+"""The share of transactions that insert, and the share that insert or update. The rest delete."""
 
 
 class RandomRows:
@@ -65,7 +65,7 @@ class RandomRows:
     def __init__(self, seed: int, database: Database, without: frozenset[str] = KEPT_OUT, strays: bool = True) -> None:
         self.random = Random(seed)
         self.strays = strays
-        """Sessions may name router ports that are not there: the reference does not survive them."""
+        """Whether to generate rows that upstream cannot handle, such as a BFD session on a missing router port."""
         self.database = database
         self.drawn = Drawn(self.random)
         tables = database.schema.tables
@@ -73,7 +73,7 @@ class RandomRows:
         self._weights = [OFTEN.get(name, 1) for name in self.tables]
 
     def next(self) -> Transaction:
-        """A transaction that the database has accepted."""
+        """Apply a random transaction that the database accepts, and return it."""
         while True:
             operations = self._draw()
             results = transact_json(self.database, operations, elapsed_ms=0) if operations else None
@@ -93,13 +93,13 @@ class RandomRows:
         return list(self.database.tables[table].rows.values())
 
     def _global(self) -> Transaction:
-        """Another option of the whole network."""
+        """A transaction that replaces the options of NB_Global."""
         columns = self._columns("NB_Global", 1.0)
         row = {name: columns[name] for name in ("options", "ipsec", "name")}
         return [{"op": "update", "table": "NB_Global", "where": [], "row": row}]
 
     def _insert(self, table: str) -> Transaction:
-        """A row, and its place in another if it needs one."""
+        """A transaction that inserts a row, and adds it to a parent if its table is not a root table."""
         uuid = str(UUID(int=self.random.getrandbits(128), version=4))
         made: Row = {"op": "insert", "table": table, "uuid": uuid, "row": self._columns(table, 0.4)}
         if table == "Meter":
@@ -126,7 +126,7 @@ class RandomRows:
         return [made, {"op": "mutate", "table": parent, "where": _by(holder), "mutations": [[column, "insert", ["uuid", uuid]]]}]
 
     def _update(self, table: str) -> Transaction:
-        """A row with some columns drawn anew."""
+        """A transaction that gives some columns of a row new random values."""
         row = self.random.choice(self._rows(table))
         immutable = {name for name, column in self.database.schema.tables[table].columns.items() if not column.mutable}
         immutable |= set() if self.strays else STEADY.get(table, set())
@@ -137,12 +137,12 @@ class RandomRows:
         return [{"op": "update", "table": table, "where": _by(row), "row": columns}] if columns else []
 
     def _is_there_twice(self, columns: Row, held: Any, table: str) -> bool:
-        """A chassis that a group has already: the reference makes such a group anew again and again."""
+        """Whether the group already has a member for this chassis. Upstream would recreate such a group endlessly."""
         rows = self.database.tables[table].rows
         return "chassis_name" in columns and any(columns["chassis_name"] == rows[ref].chassis_name for ref in held)  # type: ignore[attr-defined]
 
     def _insist(self, columns: Row, holder: Table) -> None:
-        """Have a port ask for an address of its switch: another the reference gives until it works out everything anew."""
+        """Make a port's `dynamic IP` request lie in its switch's subnet. For another address, upstream's result changes at a recompute."""
         addresses = columns.get("addresses")
         if self.strays or not isinstance(addresses, list) or not hasattr(holder, "other_config"):
             return
@@ -154,7 +154,7 @@ class RandomRows:
         return [row.name for row in self._rows(table)]  # type: ignore[attr-defined]
 
     def _delete(self, table: str) -> Transaction:
-        """A row gone from where it stands, and everything that only it held."""
+        """A transaction that deletes a root row, or removes another row from its parents."""
         row = self.random.choice(self._rows(table))
         if table in ("Logical_Router", "Logical_Router_Port") and not self.strays and self._rows("BFD"):
             return []
@@ -167,10 +167,10 @@ class RandomRows:
             operations += [{"op": "mutate", "table": parent, "where": _by(holder), "mutations": mutations} for holder in held]
         return operations
 
-    # Values
+    # Random column values
 
     def _columns(self, table: str, chance: float) -> Row:
-        """Values for the columns that matter always, and for each other one by chance."""
+        """Random values for the required columns, and for each other column with probability `chance`."""
         schema = self.database.schema.tables[table]
         row: Row = {}
         for name, column in schema.columns.items():
@@ -183,12 +183,12 @@ class RandomRows:
                 if value is not None:
                     row[name] = value
         if row.get("type") == "router" and table == "Logical_Switch_Port":
-            # Without these a port of this kind is of no use.
+            # A router port does nothing without these options and addresses.
             row |= {"options": ["map", [["router-port", self._end()]]], "addresses": "router"}
         return row
 
     def _end(self) -> str:
-        """The name of a router's port: of two switch ports that name one, the reference takes the one that its hash table holds last."""
+        """A value for `router-port`. Unless `strays` is set it is unique, because upstream resolves duplicates by hash order."""
         named = {port.options.get("router-port") for port in self._rows("Logical_Switch_Port")}  # type: ignore[attr-defined]
         name = self.drawn.name("rp", 8)
         return name if self.strays or name not in named else self.drawn.name("none", 99)
@@ -217,7 +217,7 @@ class RandomRows:
         return self.random.randint(low, max(low, min(high, MANY)))
 
     def _references(self, table: str, column: Column) -> Any:
-        """Rows that are there already, or none; those that only nonsense would hold twice are held when they are made."""
+        """References to existing rows, possibly none. None for a parent's column, which is filled when the child is inserted."""
         target = column.type.key.ref_table or ""
         if (table, column.name) in PARENTS.get(target, ()):
             return None
@@ -229,13 +229,13 @@ class RandomRows:
 
 
 def random_history(seed: int, count: int, database: Database) -> list[Command]:
-    """What makes a northbound with nothing but its global row a random one, with what chassis say meanwhile; the same for the same seed."""
+    """A random history for an empty northbound database, usually mixed with chassis commands. The same seed gives the same history."""
     transact_json(database, [{"op": "insert", "table": "NB_Global", "row": {}}], elapsed_ms=0)
     rows = RandomRows(seed, database, strays=False)
-    said = Chassis(rows.random)
-    commands: list[Command] = list(said.arrive()) if seed % 3 else []
+    chassis = Chassis(rows.random)
+    commands: list[Command] = list(chassis.arrive()) if seed % 3 else []
     for _ in range(count):
-        commands.append(said.next() if commands and seed % 3 and rows.random.random() < SAID else rows.next())
+        commands.append(chassis.next() if commands and seed % 3 and rows.random.random() < SAID else rows.next())
     return commands
 
 

@@ -1,4 +1,4 @@
-"""Random networks of what switches do besides forwarding, for both compilers: names, copies, groups, proxies, queues, probes."""
+"""Generates random networks with DNS, mirrors, multicast, ARP proxies, queues and health checks, for comparison with upstream."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from tests.northd.random_network import Draft, add_port, add_switch, change_port
 
 
 def name(draft: Draft) -> Iterator[str]:
-    """A name that a switch knows, or no more."""
+    """Add DNS records to a switch, or clear them."""
     switch = draft.random.choice(draft.switches)
     if draft.random.random() < 0.3:
         yield f"ovn-nbctl clear logical_switch {switch} dns_records"
@@ -19,13 +19,13 @@ def name(draft: Draft) -> Iterator[str]:
 
 
 def some_ports(draft: Draft) -> str:
-    """One port or two."""
+    """The names of one or two ports, separated by spaces."""
     ports = [port for _, port in draft.ports]
     return " ".join(draft.random.sample(ports, min(len(ports), draft.random.randrange(1, 3))))
 
 
 def forwarding_group(draft: Draft) -> Iterator[str]:
-    """A virtual address that ports serve."""
+    """Add a forwarding group."""
     if draft.ports:
         number, alive = next(draft.numbers), draft.random.choice(["", "--liveness "])
         switch = draft.random.choice(draft.switches)
@@ -33,7 +33,7 @@ def forwarding_group(draft: Draft) -> Iterator[str]:
 
 
 def mirror(draft: Draft) -> Iterator[str]:
-    """Copies of what a port sends or receives."""
+    """Attach a new mirror to a port."""
     if not draft.ports:
         return
     _, port = draft.random.choice(draft.ports)
@@ -47,7 +47,7 @@ def mirror(draft: Draft) -> Iterator[str]:
 
 
 def multicast(draft: Draft) -> Iterator[str]:
-    """Settings of who gets what is sent to groups."""
+    """Set a multicast option of a switch, router or port."""
     choices = [
         f"logical_switch {draft.random.choice(draft.switches)} other_config:mcast_{option}"
         for option in ("snoop=true", "snoop=false", "flood_unregistered=true", "idle_timeout=20", "querier=false", "table_size=1")
@@ -66,7 +66,7 @@ def multicast(draft: Draft) -> Iterator[str]:
 
 
 def port_options(draft: Draft) -> Iterator[str]:
-    """What a port may ask for."""
+    """Set an option of a switch port."""
     if draft.ports:
         _, port = draft.random.choice(draft.ports)
         _, other = draft.random.choice(draft.ports)
@@ -78,7 +78,7 @@ def port_options(draft: Draft) -> Iterator[str]:
 
 
 def switch_options(draft: Draft) -> Iterator[str]:
-    """What a switch may ask for."""
+    """Set an `other_config` key of a switch."""
     option = draft.random.choice([
         "broadcast-arps-to-all-routers=false", "vlan-passthru=true", "interconn-ts=ts", "fdb_age_threshold=100", "ct-zone-limit=7",
     ])  # fmt: skip
@@ -86,7 +86,7 @@ def switch_options(draft: Draft) -> Iterator[str]:
 
 
 def proxy(draft: Draft) -> Iterator[str]:
-    """A router's port answers for others."""
+    """Set `arp_proxy` on a switch port that connects to a router."""
     if draft.router_ports:
         _, port, number = draft.random.choice(draft.router_ports)
         mac = draft.random.choice(["", f"{draft.mac()} "])
@@ -95,7 +95,7 @@ def proxy(draft: Draft) -> Iterator[str]:
 
 
 def join(draft: Draft) -> Iterator[str]:
-    """Two switches joined directly."""
+    """Connect two switches directly, with ports of type `switch`."""
     number = next(draft.numbers)
     ends = (f"j{number}a", f"j{number}b")
     for end, other in (ends, ends[::-1]):
@@ -105,7 +105,7 @@ def join(draft: Draft) -> Iterator[str]:
 
 
 def elsewhere(draft: Draft) -> Iterator[str]:
-    """A port of another zone, or a container."""
+    """Add a container port, or a `remote`, `vtep` or `l2gateway` port."""
     switch, port = draft.random.choice(draft.switches), f"e{next(draft.numbers)}"
     if draft.ports and draft.random.random() < 0.5:
         _, parent = draft.random.choice(draft.ports)
@@ -117,7 +117,7 @@ def elsewhere(draft: Draft) -> Iterator[str]:
 
 
 def acl(draft: Draft) -> Iterator[str]:
-    """An ACL."""
+    """Add an ACL to a switch."""
     number = next(draft.numbers)
     direction = draft.random.choice(["from-lport", "to-lport"])
     action = draft.random.choice(["allow", "allow-related", "drop", "reject", "allow-stateless", "pass"])
@@ -125,7 +125,7 @@ def acl(draft: Draft) -> Iterator[str]:
 
 
 def template(draft: Draft) -> Iterator[str]:
-    """A load balancer with variables."""
+    """Add a load balancer with template variables."""
     number, ipv6 = next(draft.numbers), draft.random.random() < 0.3
     columns = "options:address-family=ipv6 " if ipv6 else ""
     extra = draft.random.choice(["", "options:reject=true ", "options:event=true ", "options:affinity_timeout=60 "])
@@ -139,7 +139,7 @@ def template(draft: Draft) -> Iterator[str]:
 
 
 def health_check(draft: Draft) -> Iterator[str]:
-    """A probe of who lives at a port."""
+    """Add a health check to a switch port."""
     if draft.ports:
         _, port = draft.random.choice(draft.ports)
         number = next(draft.numbers)
@@ -149,7 +149,7 @@ def health_check(draft: Draft) -> Iterator[str]:
 
 
 def whole_network(draft: Draft) -> Iterator[str]:
-    """An option of everything."""
+    """Set an option of NB_Global."""
     option = draft.random.choice([
         "debug_drop_collector_set=5", "debug_drop_collector_set=0", "acl_ct_translation=true", "acl_ct_translation=false",
         "ignore_lsp_down=false", "default_acl_drop=true", "debug_drop_domain_id=3",
@@ -164,7 +164,7 @@ STEPS: tuple[Callable[[Draft], Iterator[str]], ...] = (
 
 
 def random_switch_commands(seed: int, length: int = 30) -> list[str]:
-    """The commands of a random network; the same for the same seed."""
+    """The commands for a random network. The same seed gives the same commands."""
     draft = Draft(seed)
     found = [*add_switch(draft), *add_switch(draft), *add_port(draft), *connect(draft)]
     for _ in range(length):

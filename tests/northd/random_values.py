@@ -1,4 +1,4 @@
-"""What may stand in the columns of a random northbound: for each column, and each key of its maps, how a value is drawn."""
+"""Random value generators for the columns of northbound tables."""
 
 from __future__ import annotations
 
@@ -8,25 +8,24 @@ from typing import Any
 
 
 class Drawn:
-    """Draws words from few, so that they meet."""
+    """Draws names and addresses from small sets, so that different rows often use the same value."""
 
     def __init__(self, random: Random) -> None:
         self.random = random
 
     def of(self, words: Sequence[str]) -> str:
-        """One of these."""
         return self.random.choice(words)
 
     def number(self, low: int, high: int) -> int:
-        """A number of these, both ends included."""
+        """A random number from `low` to `high`, inclusive."""
         return self.random.randint(low, high)
 
     def name(self, kind: str, count: int) -> str:
-        """A name of so many of a kind."""
+        """One of `count` names that begin with `kind`, such as "p3"."""
         return f"{kind}{self.number(0, count - 1)}"
 
     def mac(self) -> str:
-        """One of sixty hardware addresses."""
+        """One of 60 MAC addresses."""
         return f"00:00:00:00:00:{self.number(1, 60):02x}"
 
     def ipv4(self) -> str:
@@ -42,7 +41,7 @@ class Drawn:
         return self.ipv4() if self.random.random() < 0.7 else self.ipv6()
 
     def prefix(self) -> str:
-        """A destination."""
+        """An IPv4 or IPv6 prefix for a static route."""
         four = ("0.0.0.0/0", f"172.16.{self.number(0, 3)}.0/24", f"10.0.{self.number(0, 3)}.0/24", self.ipv4())
         return self.of(four) if self.random.random() < 0.7 else self.of(("::/0", f"fd1{self.number(0, 2)}::/64", self.ipv6()))
 
@@ -55,7 +54,7 @@ class Drawn:
         return " ".join(words)
 
     def match(self) -> str:
-        """An expression."""
+        """A match for an ACL, QoS rule or policy."""
         port, addresses, ports = (self.name(kind, count) for kind, count in (("p", 12), ("as", 3), ("pg", 3)))
         narrow = (f"ip4.src == {self.ipv4()}", f"ip4.dst == {self.prefix4()}", f"tcp.dst == {self.number(1, 99)}")
         sets = (f"ip4.src == ${addresses}", f"ip4.src == ${ports}_ip4", f"outport == @{ports}")
@@ -63,11 +62,11 @@ class Drawn:
         return self.of(("ip4", "ip6", "1", "udp && ip4", "icmp4", *narrow, *sets, *ends))
 
     def prefix4(self) -> str:
-        """A network of IPv4."""
+        """One of four IPv4 networks."""
         return f"10.0.{self.number(0, 3)}.0/24"
 
     def vip(self) -> str:
-        """An address, perhaps with a port."""
+        """A VIP, usually with an L4 port."""
         port = f":{self.number(80, 83)}" if self.random.random() < 0.7 else ""
         if self.random.random() < 0.7:
             return f"172.20.0.{self.number(1, 5)}{port}"
@@ -75,11 +74,11 @@ class Drawn:
         return f"[{address}]{port}" if port else address
 
     def kinds(self) -> str:
-        """Kinds of routes that are announced."""
+        """A value for `dynamic-routing-redistribute`."""
         return ",".join(kind for kind in ("connected", "connected-as-host", "static", "nat", "lb") if self.random.random() < 0.5)
 
     def backends(self) -> str:
-        """Where packets for a VIP of IPv4 with a port may go."""
+        """Up to three IPv4 backends with L4 ports, separated by commas."""
         return ",".join(f"{self.ipv4()}:{self.number(8080, 8082)}" for _ in range(self.number(0, 3)))
 
 
@@ -110,7 +109,7 @@ def _mappings(drawn: Drawn) -> Any:
 
 
 def _variables(drawn: Drawn) -> Any:
-    """The address, port and backends that balancers with variables name."""
+    """Template variables for the VIPs, ports and backends of template load balancers."""
     backends = f"{drawn.ipv4()}:8080,{drawn.ipv4()}:8081"
     values = {"vip0": f"172.20.1.{drawn.number(1, 3)}", "vip1": "fd20::99", "port": "80", "backends0": backends, "backends1": drawn.ipv4()}
     return ["map", [[name, value] for name, value in values.items() if drawn.random.random() < 0.7]]
@@ -191,7 +190,7 @@ WORDS: dict[str, Draw] = {
     "Sampling_App.id": lambda drawn: drawn.number(1, 9),
     "DHCP_Relay.name": lambda drawn: drawn.name("relay", 2),
 }
-"""By table and column: columns that are never left out."""
+"""Generators for the columns that always get a value, by "TABLE.COLUMN"."""
 
 SETS: dict[str, Draw] = {
     "Logical_Switch_Port.port_security": lambda drawn: drawn.addresses(),
@@ -213,7 +212,7 @@ SETS: dict[str, Draw] = {
     "BFD.min_rx": lambda drawn: drawn.number(100, 1000),
     "BFD.detect_mult": lambda drawn: drawn.number(1, 9),
 }
-"""By table and column: an element of a set, or an optional value."""
+"""Generators for one element of a set or optional column, by "TABLE.COLUMN"."""
 
 RARELY = frozenset(
     (
@@ -223,15 +222,15 @@ RARELY = frozenset(
         "Logical_Router_Port.dhcp_relay", "Logical_Switch_Port.tag_request",
     )
 )  # fmt: skip
-"""Columns that change what everything else means."""
+"""Columns that are set only rarely, because they disable or change the meaning of many other columns."""
 
 KEPT_OUT = frozenset(("NB_Global", "Connection", "SSL", "Meter_Band"))
-"""Tables that nothing is made of, or not by themselves."""
+"""Tables that get no random rows of their own."""
 
 SAID_BACK = frozenset(
     ("BFD.status", "Logical_Switch_Port.up", "Logical_Switch_Port_Health_Check.status", "Network_Function_Group.network_function_active")
 )
-"""Columns that are the compiler's to write."""
+"""The columns that ovn-northd writes, which random transactions leave alone."""
 
 OFTEN = {
     "Logical_Switch": 3,
@@ -249,4 +248,4 @@ OFTEN = {
     "Network_Function": 3,
     "Network_Function_Group": 2,
 }
-"""Tables that are changed more often than the others."""
+"""The weights of the tables that are changed more often. Other tables have weight 1."""

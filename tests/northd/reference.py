@@ -1,4 +1,4 @@
-"""The reference's central node in a temporary directory: northbound commands in, the rows of both databases out."""
+"""Runs upstream's databases and ovn-northd in a temporary directory, so that tests can send commands and dump the resulting rows."""
 
 from __future__ import annotations
 
@@ -19,25 +19,25 @@ Dump = dict[str, dict[str, dict[str, Any]]]
 
 
 def program(name: str) -> str | None:
-    """The reference's program of that name, below the folder that PYOVN_REFERENCE names."""
+    """The path of an upstream program in the directory PYOVN_REFERENCE; None if it is missing."""
     root = os.environ.get("PYOVN_REFERENCE", "")
     found = (Path(root, place, name) for place in ("", "bin", "sbin") if root)
     return next((str(path) for path in found if path.is_file()), None)
 
 
 def schema(name: str) -> str | None:
-    """The reference's schema file of that name, beside its programs."""
+    """The path of an upstream schema file near PYOVN_REFERENCE; None if it is missing."""
     root = os.environ.get("PYOVN_REFERENCE", "")
     found = (Path(root, place, name) for place in ("", "share/ovn", "../share/ovn") if root)
     return next((str(path) for path in found if path.is_file()), None)
 
 
 class Fault(Exception):
-    """The reference has died of what it was asked for, or tries for ever to write what its database refuses."""
+    """Upstream's ovn-northd has crashed, or keeps retrying a transaction that the database refuses."""
 
 
 PATIENCE_S = 10
-"""After so long without an answer the reference is looked at."""
+"""Seconds to wait for upstream's ovn-northd before checking whether it has crashed or is stuck."""
 
 
 class Central:
@@ -58,18 +58,18 @@ class Central:
         self.start_northd(str(program("ovn-northd")))
 
     def start_northd(self, *command: str) -> None:
-        """Start a compiler, the reference's or another."""
+        """Start `command`, upstream's ovn-northd or pyovn's, on the two databases."""
         self.daemon("northd", *command, f"--ovnnb-db={self.remote('nb')}", f"--ovnsb-db={self.remote('sb')}")
 
     def end_northd(self) -> None:
-        """End the compiler."""
+        """Stop ovn-northd and wait until it has removed its pid file."""
         pid = self.pids.pop()
         os.kill(pid, signal.SIGTERM)
         while (self.folder / "northd.pid").exists():
             os.sched_yield()
 
     def remote(self, database: str) -> str:
-        """Where a database listens."""
+        """The remote on which the `database` server listens."""
         return f"unix:{self.folder}/{database}.sock"
 
     def daemon(self, name: str, *command: str) -> None:
@@ -80,7 +80,7 @@ class Central:
         self.pids.append(int(pidfile.read_text()))
 
     def run(self, name: str, *arguments: str) -> str:
-        """Run a program to its end; what it printed."""
+        """Run a program that must succeed, and return its standard output."""
         path = name if "/" in name else program(name)
         assert path is not None, f"{name}: not below PYOVN_REFERENCE"
         done = subprocess.run([path, *arguments], env=self.environment, capture_output=True, text=True, timeout=30, check=False)
@@ -88,7 +88,7 @@ class Central:
         return done.stdout
 
     def shell(self, line: str) -> None:
-        """Run a line of shell in which the commands are the reference's; `ovn-nbctl` waits for the southbound."""
+        """Run a shell command with upstream's programs first on the PATH, connected to these databases."""
         folders = ":".join(dict.fromkeys(str(Path(path).parent) for name in ("ovn-nbctl", "ovsdb-server") if (path := program(name))))
         remotes = {"OVN_NB_DB": self.remote("nb"), "OVN_SB_DB": self.remote("sb"), "PATH": f"{folders}:{os.environ['PATH']}"}
         environment = {**self.environment, **remotes}
@@ -96,19 +96,19 @@ class Central:
         assert done.returncode == 0, f"{line}: {done.stderr}"
 
     def transact(self, operations: list[dict[str, Any]]) -> None:
-        """Change the northbound; the operations are RFC 7047's."""
+        """Run a northbound transaction, given as RFC 7047 operations."""
         text = self.run("ovsdb-client", "transact", self.remote("nb"), json.dumps(["OVN_Northbound", *operations]))
         assert "error" not in text, text
 
     def obey(self, command: str | list[dict[str, Any]]) -> None:
-        """Run a line of shell, or a northbound transaction."""
+        """Run a shell command or a northbound transaction."""
         if isinstance(command, str):
             self.shell(command)
         else:
             self.transact(command)
 
     def settle(self) -> None:
-        """Wait until ovn-northd has written what the northbound asks for; `Fault` if it never will."""
+        """Wait until ovn-northd has processed the northbound database. Raises `Fault` if it has crashed or is stuck."""
         sync = ("ovn-nbctl", f"--db={self.remote('nb')}", "--wait=sb")
         try:
             self.run(*sync, f"--timeout={PATIENCE_S}", "sync")
@@ -125,7 +125,7 @@ class Central:
             raise Fault("ovn-northd fails to write, again and again")
 
     def recompute(self) -> None:
-        """Have ovn-northd work out everything anew: its incremental shortcuts now and then leave something behind."""
+        """Force a full recompute, because upstream's incremental processing sometimes leaves stale rows."""
         self.run("ovn-appctl", "-t", f"{self.folder}/northd.ctl", "inc-engine/recompute")
         self.settle()
 
@@ -149,7 +149,7 @@ class Central:
                 archive.addfile(member, io.BytesIO(data))
 
     def stop(self) -> None:
-        """End what was started; a compiler that a test was too much for has ended already."""
+        """Stop all daemons. ovn-northd may have crashed already."""
         for pid in reversed(self.pids):
             with suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGTERM)
@@ -157,7 +157,7 @@ class Central:
 
 @contextmanager
 def central() -> Iterator[Central]:
-    """A central node for as long as the block runs."""
+    """Run upstream's databases and ovn-northd for the duration of the `with` block."""
     with tempfile.TemporaryDirectory(prefix="central") as folder:
         node = Central(Path(folder))
         try:

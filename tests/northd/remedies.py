@@ -1,4 +1,4 @@
-"""Whether the commands that problems name can be typed."""
+"""Checks that the remedy of a problem is a well-formed command."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pyovn.cli.nbctl import PROGRAM
 
 
 def can_be_typed(remedy: str) -> bool:
-    """Whether ovn-nbctl takes a command line, as far as its form goes."""
+    """Whether a remedy is an ovn-nbctl command. Raises if its syntax is invalid."""
     program, *words = split(remedy)
     parse(PROGRAM, words)
     return program == PROGRAM.name

@@ -1,4 +1,4 @@
-"""Networks whose routers do more than forward: advertisements, BFD, groups of routes, relays, for the comparison of both compilers."""
+"""Networks with router advertisements, BFD, ECMP routes and DHCP relays, for comparing pyovn's ovn-northd with upstream's."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Rows as JSON, with uuids replaced by names so that two databases can be compared, and their fingerprints."""
+"""Normalizes rows for comparing two databases: each becomes a line of JSON, with UUIDs replaced by names."""
 
 from __future__ import annotations
 
@@ -14,11 +14,11 @@ from pyovn.schemas import nb, sb
 from tests.northd.reference import Dump
 
 NUMBERS = re.compile(r"\b(reg7|reg8\[0\.\.15\]|reg8\[16\.\.31\]|reg9\[16\.\.31\])( ?==? ?)[1-9]\d*\b(?!\.)")
-"""Numbers of route tables, groups, their members and chains of policies: the reference's depend on what was there before."""
+"""Finds the ids of route tables, ECMP groups, their members and policy chains. Upstream's ids depend on history, so they are masked."""
 NUMBERED = {
     "lr_in_ip_routing_pre", "lr_in_ip_routing", "lr_in_ip_routing_ecmp", "lr_in_policy", "lr_in_policy_ecmp", "lr_in_defrag",
 }  # fmt: skip
-"""The stages that name them."""
+"""The stages whose flows contain the ids that `NUMBERS` finds."""
 
 UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
@@ -35,15 +35,15 @@ NATURAL: dict[str, Callable[[dict[str, Any]], str]] = {
     "Meter_Band": lambda row: f"{row['action']} {row['rate']} {row['burst_size']}",
     "Mirror": lambda row: str(row["name"]),
 }
-"""What a row is called where others refer to it."""
+"""By table: the function that names a row, for replacing references to it."""
 
 
 LEFT_OUT = {"timestamp", "nb_cfg_timestamp", "sb_cfg_timestamp", "hv_cfg_timestamp", "disc"}
-"""Columns that are never equal: times, and the numbers of BFD sessions, which are drawn at random."""
+"""Columns that are not compared: time stamps, and the random discriminators of BFD sessions."""
 
 
 def row_from_json(table: type[Table], uuid: str, columns: dict[str, Any]) -> Table:
-    """A row of the class from its JSON columns."""
+    """Build a row object from its columns in RFC 7047's JSON form."""
     schema = table_schema(table)
     return make(table, uuid, [from_json(schema.columns[name].type, columns[name]) for name in table.__columns__])
 
@@ -59,32 +59,32 @@ def names_of(dump: Dump) -> dict[str, str]:
 
 
 def normal(dump: Dump, only: Container[str] | None = None) -> Iterator[str]:
-    """Every row (or those of some uuids) as one line of JSON, uuids as names, without what cannot be equal: a flow's source, and times."""
+    """Each row, or each row in `only`, as one line of JSON. UUIDs become names; time stamps and a flow's `source` are left out."""
     names = names_of(dump)
     for table, rows in sorted(dump.items()):
         lines = []
         for row in (row for uuid, row in rows.items() if only is None or uuid in only):
             columns = {name: _sorted(name, value, names) for name, value in row.items() if name not in LEFT_OUT}
             if table == "BFD":
-                # The reference names the chassis that the port had when the row was made.
+                # Upstream keeps the chassis that the port had when the row was created, so this column is not compared.
                 columns.pop("chassis_name", None)
             if table == "Logical_Flow":
                 columns |= _without_history(columns)
             lines.append(f"{table} {json.dumps(columns, sort_keys=True)}")
-        # Which flows share a group is history: the reference may have two of the same datapaths.
+        # Upstream may have two datapath groups with the same members, depending on history. Count them once.
         yield from dict.fromkeys(lines) if table == "Logical_DP_Group" else lines
 
 
 def _without_history(columns: dict[str, Any]) -> dict[str, Any]:
-    """What a flow says without what the reference has chosen by the past: numbers, and which of several rows asked first."""
+    """Replacements for the columns of a flow that depend on history in upstream: ids are masked, and ambiguous stage hints removed."""
     ids, text = dict(map(tuple, columns["external_ids"])), columns["match"] + columns["actions"]
-    said: dict[str, Any] = {}
+    replaced: dict[str, Any] = {}
     if ids.get("stage-name") in NUMBERED:
-        said = {name: NUMBERS.sub(r"\1\2N", columns[name]) for name in ("match", "actions")}
+        replaced = {name: NUMBERS.sub(r"\1\2N", columns[name]) for name in ("match", "actions")}
     is_announcement = (ids.get("stage-name"), columns["priority"]) == ("ls_in_l2_lkup", 90) and "arp.spa" in text
     if is_announcement or "ecmp_reply" in text or columns["actions"] == "ct_next;" or ids.get("stage-name", "").endswith("_ecmp"):
-        said["external_ids"] = [pair for pair in columns["external_ids"] if pair[0] != "stage-hint"]
-    return said
+        replaced["external_ids"] = [pair for pair in columns["external_ids"] if pair[0] != "stage-hint"]
+    return replaced
 
 
 def _sorted(name: str, value: Any, names: dict[str, str]) -> Any:
@@ -100,5 +100,5 @@ def _sorted(name: str, value: Any, names: dict[str, str]) -> Any:
 
 
 def fingerprint(line: str) -> str:
-    """Twelve hexadecimal digits that stand for a normal row."""
+    """A hash of a normalized row, as twelve hexadecimal digits."""
     return hashlib.blake2b(line.encode(), digest_size=6).hexdigest()

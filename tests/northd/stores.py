@@ -1,4 +1,4 @@
-"""A compiler between two databases in this process, and what a test says to it."""
+"""A test fixture: ovn-northd between two in-process databases."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ T = TypeVar("T", bound=Table)
 
 
 class Pair:
-    """The two databases, `northd` between them, and a user of each."""
+    """A northbound and a southbound database, an ovn-northd between them, and a client of each."""
 
     def __init__(self) -> None:
         self.nb_database, self.sb_database = new_database(nb), new_database(sb)
@@ -26,11 +26,11 @@ class Pair:
         self.northd = self.another_northd()
 
     def another_northd(self) -> Northd:
-        """One more compiler on the same databases, on standby while the first holds the lock."""
+        """Another ovn-northd on the same databases. It is on standby while the first holds the lock."""
         return Northd(Local(self.nb_database), Local(self.sb_database, self.locks, "ovn_northd"))
 
     def hand_over(self, successor: Northd) -> Northd:
-        """The compiler passes the lock to one on standby and waits for it again; returns the former."""
+        """Pass the lock to the standby `successor`. Returns the former instance, which is now on standby."""
         former, self.northd = self.northd, successor
         self.locks.release("ovn_northd", former.sb)
         self.locks.request("ovn_northd", former.sb)
@@ -40,19 +40,19 @@ class Pair:
         return former
 
     def say(self, *operations: Operation, now: float = 0.0) -> None:
-        """Change the northbound, and let the compiler follow."""
+        """Run a northbound transaction, then tick ovn-northd."""
         outcome = self.nb.transact(operations)
         assert outcome.error is None, outcome.error
         self.northd.tick(now)
 
     def hear(self, *operations: Operation, now: float = 0.0) -> None:
-        """Change the southbound, as chassis do, and let the compiler follow."""
+        """Run a southbound transaction, as a chassis would, then tick ovn-northd."""
         outcome = self.sb.transact(operations)
         assert outcome.error is None, outcome.error
         self.northd.tick(now)
 
     def load(self, rows: Iterable[Table], now: float = 0.0) -> None:
-        """Make the northbound tables of these rows hold exactly them."""
+        """Replace the contents of the northbound tables that these rows belong to, then tick ovn-northd."""
         tables: dict[str, list[Table]] = {}
         for row in rows:
             tables.setdefault(type(row).__table__, []).append(row)
@@ -60,24 +60,22 @@ class Pair:
         self.northd.tick(now)
 
     def southbound(self, table: type[T]) -> list[T]:
-        """The southbound's rows of a table."""
         return list(self.sb.rows(table).values())
 
     def northbound(self, table: type[T]) -> list[T]:
-        """The northbound's rows of a table."""
         return list(self.nb.rows(table).values())
 
 
 def differs(pair: Pair) -> str:
-    """What a compiler that knows nothing but the databases would write."""
+    """Describe the changes that a freshly started ovn-northd would write; "" if it writes nothing."""
     before = dump_of(pair.sb_database), dump_of(pair.nb_database)
     anew = Northd(Local(pair.nb_database), Local(pair.sb_database))
     anew.tick(0.0)
     if not anew.transactions:
         return ""
-    told = []
+    changes = []
     for old, new in zip(before, (dump_of(pair.sb_database), dump_of(pair.nb_database))):
         for table in new:
             was, now = old[table], new[table]
-            told += [f"{table} {uuid}: {was.get(uuid)} -> {now.get(uuid)}" for uuid in was | now if was.get(uuid) != now.get(uuid)]
-    return "\n".join(told) or "only something that changes nothing"
+            changes += [f"{table} {uuid}: {was.get(uuid)} -> {now.get(uuid)}" for uuid in was | now if was.get(uuid) != now.get(uuid)]
+    return "\n".join(changes) or "a transaction that changes nothing"

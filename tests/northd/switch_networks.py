@@ -1,4 +1,4 @@
-"""Networks of what switches do besides forwarding: names, copies, groups of ports, addresses answered for, probes."""
+"""Networks with DNS, mirrors, multicast, ARP proxies and health checks, for comparing pyovn's ovn-northd with upstream's."""
 
 from __future__ import annotations
 
@@ -233,7 +233,7 @@ ovn-nbctl mirror-del m3
 
 
 def heard(address: str, chassis: str, port: str) -> str:
-    """A chassis has heard that somebody behind a port of the switch `sw` asks for a group."""
+    """The command by which a chassis reports that a port of the switch `sw` has joined a multicast group."""
     found = {
         name: f"$(ovn-sbctl --bare --columns _uuid find {table} {condition})"
         for name, table, condition in (

@@ -1,4 +1,4 @@
-"""ACLs: what each action becomes, with conntrack and without, and what a switch's ACLs together ask of its stages."""
+"""Tests of the flows of each ACL action, with and without conntrack, and of the stages around them."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ EVAL = Stage.LS_IN_ACL_EVAL
 
 
 def acl(ref: str, action: str, **columns: object) -> ACL:
-    """An ACL on senders."""
+    """A `from-lport` ACL that matches TCP, unless `columns` overrides that."""
     return ACL(ref, **{"priority": 1, "direction": "from-lport", "match": "tcp", "action": action, **columns})
 
 
@@ -125,4 +125,4 @@ def test_acl_can_match_ports_from_conntrack() -> None:
     asked = NBGlobal("global", options={"acl_ct_translation": "true"})
     rows = [asked, *with_acls(TRACKS, acl("stops", "drop", priority=2), acl("passes", "pass", priority=3))]
     tracked = {flow.hint for _, flow in engine(rows).items(FLOWS) if flow.tracked}
-    assert tracked == {"tracks", "stops"}, "only where connections decide"
+    assert tracked == {"tracks", "stops"}, "only ACLs that depend on the conntrack state"

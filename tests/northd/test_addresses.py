@@ -1,4 +1,4 @@
-"""Addresses as northbound rows write them."""
+"""Tests of parsing the addresses in northbound rows."""
 
 from __future__ import annotations
 

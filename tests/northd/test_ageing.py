@@ -1,4 +1,4 @@
-"""Thresholds of age."""
+"""Tests of parsing `mac_binding_age_threshold`."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Health checks: who is probed from where, and which backends get new connections."""
+"""Tests of load balancer health checks: how backends are probed, and which get new connections."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ BACKEND = Endpoint("10.0.0.2", 80)
 
 
 def checked(mapping: str, **options: str) -> list[Table]:
-    """A load balancer with one backend, whose health is checked."""
+    """A load balancer with a health check and one backend, whose `ip_port_mappings` entry is `mapping`."""
     return [
         *switch(port("vm"), port("off", enabled=False), load_balancer=("lb",)),
         LoadBalancerHealthCheck("hc", vip="10.0.0.10:80", options={"interval": "5"}),

@@ -1,4 +1,4 @@
-"""Generators and the rows they speak for."""
+"""Tests of the list of flow generators, and of which of them rerun after a change."""
 
 from __future__ import annotations
 

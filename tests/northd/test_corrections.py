@@ -1,4 +1,4 @@
-"""What is said of a row that differs: sets whole, or what comes and goes."""
+"""Tests of the operations that update a row: when a set is rewritten, and when it is mutated."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MANY = tuple(f"10.0.0.{number}" for number in range(10, 10 + LARGE))
 
 
 def said(before: dict[str, Any], wanted: dict[str, Any]) -> list[Operation]:
-    """The corrections of an address set."""
+    """The operations that change an Address_Set row from `before` to `wanted`."""
     return list(corrections(sb.AddressSet, ROW, before, wanted))
 
 
@@ -35,7 +35,7 @@ def said(before: dict[str, Any], wanted: dict[str, Any]) -> list[Operation]:
             [Mutation("addresses", "delete", ("2.0.0.1",)), Mutation("addresses", "insert", ("2.0.0.2",))],
         ),
     ],
-    ids=["most comes", "a small set", "one comes", "one goes", "one comes for another"],
+    ids=["mostly new", "a small set", "one added", "one removed", "one replaced"],
 )  # fmt: skip
 def test_sets_are_corrected_by_mutations(
     before: tuple[str, ...], wanted: tuple[str, ...], whole: object, mutations: list[Mutation]

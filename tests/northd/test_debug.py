@@ -1,4 +1,4 @@
-"""ovn-debug finds the tables of stages."""
+"""Tests of ovn-debug, which converts stage names to table numbers and UUIDs to cookies."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""DHCP relay: from a switch's clients by its router to a server."""
+"""Tests of DHCP relay from a switch's clients through its router to a server."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from tests.northd.compiled import check, check_among, port, router, router_port,
 MAC = "00:00:00:00:ff:01"
 CLIENT = "00:00:00:00:00:01"
 BROADCAST = "ip4.src == {0.0.0.0, 10.0.0.0/24} && ip4.dst == 255.255.255.255 && udp.src == 68 && udp.dst == 67"
-"""Of a client without a lease, or of one that rebinds."""
+"""The match for a broadcast from a client that has no lease or is rebinding."""
 
 
 def rows(servers: str | None = "172.16.0.1", relaying: str | None = "side") -> list[Table]:

@@ -1,4 +1,4 @@
-"""Our southbound rows are the reference's, to the letter: live where it is at hand, else against fingerprints of its rows."""
+"""Tests that the southbound rows equal upstream's exactly: against a running upstream if installed, and against recorded fingerprints."""
 
 from __future__ import annotations
 
@@ -40,15 +40,15 @@ from tests.northd.reference import Central, Dump, central, program
 from tests.northd.rows import NB_TABLES, SB_TABLES, fingerprint, normal, row_from_json
 
 SEEDS = int(os.environ.get("PYOVN_SEEDS", "4"))
-"""How many random northbounds are compared."""
+"""The number of random northbound histories to compare."""
 
 IN_ONE = 40
-"""How many transactions make one."""
+"""The number of transactions in each random history."""
 
 
 @pytest.fixture(autouse=True)
 def keys_are_not_retired(monkeypatch: pytest.MonkeyPatch) -> None:
-    """The reference gives a deleted datapath's key to the next one at once. That we do not is tested with the keys and the histories."""
+    """Reuse a deleted datapath's key at once, as upstream does. The tests of keys and histories cover pyovn's retiring of keys."""
     monkeypatch.setattr(Allotments, "_retire", lambda *_: None)
 
 
@@ -134,7 +134,7 @@ def test_takeover_between_northd_instances_writes_nothing(seed: int) -> None:
 
 
 def rewritten(before: Dump, after: Dump, northbound: Dump, excuses: Excuses = ON_TAKING_OVER) -> list[str]:
-    """The southbound's rows that have changed, and should not."""
+    """The southbound rows that changed between two dumps in a way that `excuses` does not accept."""
     tables = [(before[table], after[table]) for table in after]
     changed = {uuid for old, new in tables for uuid in {*old, *new} if old.get(uuid) != new.get(uuid)}
     past = followed([Step(northbound, foreign(after))]).past
@@ -143,7 +143,7 @@ def rewritten(before: Dump, after: Dump, northbound: Dump, excuses: Excuses = ON
 
 
 def written(node: Central) -> Dump:
-    """The southbound's rows, without the count of the northbound's state that waiting for it bumps."""
+    """A southbound dump without `nb_cfg`, which every wait for ovn-northd increments."""
     rows = node.dump("sb")
     for row in rows["SB_Global"].values():
         del row["nb_cfg"]

@@ -1,4 +1,4 @@
-"""Packets that are dropped, sampled."""
+"""Tests of sampling dropped packets (`debug_drop_collector_set`)."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Packets to a load balancer without backends are reported, if it or NB_Global asks for that."""
+"""Tests that packets to a load balancer without backends create a Controller_Event, if the load balancer or NB_Global enables that."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What is wrong with wishes for routes and MACs to be exchanged."""
+"""Tests of the problems that are reported for dynamic routing and EVPN options."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Names in matches and actions."""
+"""Tests of quoting names for matches and actions."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What is configured and does nothing yet."""
+"""Tests of the problems about missing hosts, and about rows that have no effect yet."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ MADE_UP = "external_ids:made-by=cms"
 
 
 def found(commands: str) -> dict[str, tuple[str, str]]:
-    """Facts and remedies by row, of the routed network after more commands."""
+    """Run more commands on the routed network, and return the (message, remedy) of each problem by "TABLE ROW"."""
     made = Databases(ROUTED)
     made.run(commands)
     changes = [change for store in (made.nb, made.sb) for change in store.take_changes()]

@@ -1,4 +1,4 @@
-"""After each of many random transactions the southbound is what a compiler that starts anew makes of the same northbound."""
+"""Tests that after each random transaction, the southbound database equals the result of a full recompute."""
 
 from __future__ import annotations
 
@@ -13,22 +13,22 @@ from tests.northd.random_rows import RandomRows
 from tests.northd.stores import Pair, differs
 
 TRANSACTIONS = int(os.environ.get("PYOVN_TRANSACTIONS", "120"))
-"""How many transactions are made in all; `make nightly` would ask for 100,000."""
+"""The total number of random transactions."""
 
 IN_ONE = 120
-"""How many a network goes through before another one is begun."""
+"""The number of transactions applied to each network."""
 
 CLAIMED = 0.1
-"""How often a chassis takes or leaves a port meanwhile."""
+"""The probability that a chassis binds or releases a port after a transaction."""
 
 TAKING_PART, LEARNED = 0.15, 0.1
-"""How often a router, a port of one or a switch changes what it tells others outside, and how often a chassis learns or forgets a route."""
+"""The probabilities that a dynamic routing option changes, and that a chassis learns a route, after a transaction."""
 
 KINDS = ("connected", "connected-as-host", "static", "nat", "lb", "ip")
 
 
 def started() -> Pair:
-    """Databases with three chassis, and a compiler."""
+    """An ovn-northd whose southbound database has three chassis."""
     pair = Pair()
     pair.load([nb.NBGlobal("00000000-0000-4000-8000-00000000000a")])
     for number in range(3):
@@ -38,7 +38,7 @@ def started() -> Pair:
 
 
 def claim(pair: Pair, random: Random) -> None:
-    """A chassis takes a port, or gives it back."""
+    """Bind a random port to a random chassis, or release it."""
     bindings, chassis = pair.southbound(sb.PortBinding), pair.southbound(sb.Chassis)
     if bindings:
         owner = random.choice([None, *(row.uuid for row in chassis)])
@@ -46,7 +46,7 @@ def claim(pair: Pair, random: Random) -> None:
 
 
 def take_part(pair: Pair, random: Random) -> None:
-    """A router, a port of one or a switch tells others outside something else."""
+    """Change the dynamic routing options of a random router, router port or switch."""
     said = {"dynamic-routing-redistribute": ",".join(kind for kind in KINDS if random.random() < 0.5)}
     on = {"dynamic-routing": random.choice(["true", "true", "false"]), "dynamic-routing-vni": random.choice(["7", "7", "none"])}
     table, column = random.choice([(nb.LogicalRouter, "options"), (nb.LogicalRouterPort, "options"), (nb.LogicalSwitch, "other_config")])
@@ -57,7 +57,7 @@ def take_part(pair: Pair, random: Random) -> None:
 
 
 def learn(pair: Pair, random: Random) -> None:
-    """A chassis learns a route at a router's port, or forgets one."""
+    """Add a learned route on a random router port, and sometimes delete another."""
     known = pair.southbound(sb.LearnedRoute)
     if known and random.random() < 0.3:
         pair.sb.transact([Delete(sb.LearnedRoute, by_uuid(random.choice(known).uuid))])

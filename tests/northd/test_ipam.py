@@ -1,4 +1,4 @@
-"""Dynamic addresses: lowest first, kept for life, never twice."""
+"""Tests of dynamic addresses: the lowest free one is assigned, a port keeps its address, and none is assigned twice."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def given_out(rows: Iterable[Table]) -> dict[str, str | None]:
 
 
 def check(config: dict[str, str], ports: dict[str, str], expected: dict[str, str | None]) -> None:
-    """What ports that ask for these addresses are given on a switch with this other_config."""
+    """Assert the `dynamic_addresses` of ports with the `addresses` in `ports`, on a switch whose `other_config` is `config`."""
     rows = switch(*(port(name, text) for name, text in ports.items()), other_config=config)
     assert given_out(rows) == expected
 
@@ -152,7 +152,7 @@ def ipv4_of(pair: Pair) -> dict[str, str]:
 
 
 def with_ports(subnet: str, *names: str) -> Pair:
-    """Ports that have asked for an address one after the other."""
+    """A switch whose ports have requested dynamic addresses one at a time, in the given order."""
     pair = Pair()
     pair.load([GLOBAL, *switch(*map(port, names), other_config={"subnet": subnet})])
     for name in names:

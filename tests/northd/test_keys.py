@@ -1,4 +1,4 @@
-"""Tunnel keys: kept, asked for, handed out."""
+"""Tests of the tunnel key allocator: existing, requested and newly assigned keys."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ def test_refused_key_is_granted_when_its_holder_is_deleted() -> None:
     keys = Keys(nothing_known)
     assert allot(keys, ask("a", 1), ask("b", 1), ask("c", 1)) == {"a": 1, "b": 2, "c": 3}
     list(keys.release((ask("a", 1),)))
-    assert allot(keys) == {"b": 1, "c": 3}, "who is refused again keeps what it had"
+    assert allot(keys) == {"b": 1, "c": 3}, "a port that is refused again keeps its key"
     assert [problem.row for problem in keys.problems.values()] == ["c"]
 
 
@@ -122,7 +122,7 @@ def test_waiting_row_gets_the_next_free_key() -> None:
     assert allot(keys, ask("a"), ask("b"), ask("c"), highest=1) == {"a": 1, "b": None, "c": None}
     assert allot(keys, highest=1) == {}
     assert allot(keys, highest=2) == {"b": 2, "c": None}, "there are more keys"
-    assert list(keys.release((ask("a"), ask("c")))) == [ask("a"), ask("c")], "who waits for one goes as well"
+    assert list(keys.release((ask("a"), ask("c")))) == [ask("a"), ask("c")], "a request without a key is released too"
     assert not keys.problems
     assert allot(keys, ask("d"), ask("e"), highest=2) == {"d": 1, "e": None}
     list(keys.release((ask("b"),)))

@@ -1,4 +1,4 @@
-"""A switch or router for which there is no tunnel key: the rest of the network is compiled without it."""
+"""Tests that a switch or router without a tunnel key is left out, and the rest of the network is still compiled."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Load balancers: how rows are read, and what they become on switches and routers."""
+"""Tests of parsing load balancers, and of their flows on switches and routers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Northbound rows that keep to the schema and to nothing else: nothing raises, nothing stops the rest of the network."""
+"""Tests that arbitrary schema-valid northbound rows raise no exception and do not affect the rest of the network."""
 
 from __future__ import annotations
 
@@ -24,14 +24,14 @@ SANE = "00:00:00:00:ab:01"
 
 
 def sane_network() -> list[Operation]:
-    """A switch whose two machines must go on reaching each other."""
+    """The operations that add a valid switch with two VMs."""
     first = Insert(nb.LogicalSwitchPort, {"name": "sane-1", "addresses": (f"{SANE} 10.9.0.1",)}, "one")
     second = Insert(nb.LogicalSwitchPort, {"name": "sane-2", "addresses": ("00:00:00:00:ab:02 10.9.0.2",)}, "two")
     return [first, second, Insert(nb.LogicalSwitch, {"name": "sane", "ports": (Named("one"), Named("two"))})]
 
 
 def serves(pair: Pair) -> bool:
-    """Whether the machines of the sane network are known, and one's address leads to it."""
+    """Whether both VMs of the valid switch have bindings, and the first has its L2 lookup flow."""
     bindings = {row.logical_port for row in pair.southbound(sb.PortBinding)}
     lookups = [row for row in pair.southbound(sb.LogicalFlow) if row.match == f"eth.dst == {SANE}"]
     return {"sane-1", "sane-2"} <= bindings and any('outport = "sane-1"' in row.actions for row in lookups)

@@ -1,4 +1,4 @@
-"""The compiler between two databases: it starts, follows, stands by, takes over and tries again."""
+"""Tests of the ovn-northd state machine: startup, incremental changes, standby, takeover and retries."""
 
 from __future__ import annotations
 

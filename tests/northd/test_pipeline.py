@@ -1,4 +1,4 @@
-"""The pipelines as the southbound numbers them."""
+"""Tests of the names, pipelines and table numbers of the logical stages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Switch ports whose health is checked."""
+"""Tests of health checks on switch ports."""
 
 from __future__ import annotations
 

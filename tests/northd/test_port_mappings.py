@@ -1,4 +1,4 @@
-"""What mappings of backends to ports say, and what is wrong with those that say nothing."""
+"""Tests of parsing `ip_port_mappings` entries, and of the errors for invalid ones."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What is wrong with northbound rows is told by name; nothing raises, whatever they hold."""
+"""Tests that mistakes in northbound rows are reported with the row's name, and that no row raises an exception."""
 
 from __future__ import annotations
 
@@ -99,9 +99,9 @@ def test_policy_with_a_missing_port_is_shown_but_not_logged():
 
 
 def test_valid_rows_have_no_problems() -> None:
-    # A floating address of a machine, translated at the gateway.
+    # A floating IP without `external_mac` is valid: the gateway chassis translates it.
     assert not engine(at_a_gateway_port(distributed(external_mac=None))).items(PROBLEMS)
-    # The side of a router's port that is still to be made.
+    # A switch port of type `router` may exist before its router port is created.
     assert not engine(switch(port("side", type="router"))).items(PROBLEMS)
     rows = [
         DHCPOptions("v4", cidr="10.0.0.0/24", options=LEASE | {"domain_name": '"example.org"', "dns_server": "{10.0.0.1, 10.0.0.2}"}),
@@ -141,6 +141,6 @@ def test_switch_loop_is_reported_at_each_of_its_ports() -> None:
     switches = [
         LogicalSwitch(letter, name=letter, ports=tuple(sorted(end.name for end in ends if end.name[0] == letter))) for letter in "abcd"
     ]
-    told = engine([*switches, *ends]).items(PROBLEMS)
-    assert sorted(problem.row for problem in told) == ["a1", "a2", "b1", "b2", "c1", "c2"]
-    assert all("packets loop" in problem.fact for problem in told)
+    problems = engine([*switches, *ends]).items(PROBLEMS)
+    assert sorted(problem.row for problem in problems) == ["a1", "a2", "b1", "b2", "c1", "c2"]
+    assert all("packets loop" in problem.fact for problem in problems)

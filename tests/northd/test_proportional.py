@@ -1,6 +1,6 @@
-"""What a northbound change costs, counted in queries that run, does not grow with the network.
+"""Tests that the cost of a change does not grow with the network.
 
-Nor does how much they read: who asks all ports of a router for the sake of one is found out.
+The cost is the number of query runs and reads. Counting reads catches a query that scans all ports of a router to handle one.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ from tests.northd.cells import binding_of, network
 from tests.northd.stores import Pair, differs
 
 SMALL = 4
-"""Cells of the smaller network; the other has twice as many."""
+"""The number of cells in the smaller network. The larger one has twice as many."""
 
 
 def update(table: type[Table], uuid: str, **columns: Any) -> list[Operation]:
-    """Other values in columns of one row."""
+    """The operation that updates these columns of one row."""
     return [Update(table, by_uuid(uuid), columns)]
 
 
@@ -37,12 +37,12 @@ CHANGES: dict[str, list[Operation]] = {
     "port's addresses": update(nb.LogicalSwitchPort, "vm-0", addresses=("00:00:00:00:00:02 10.0.0.22",)),
     "port's security": update(nb.LogicalSwitchPort, "vm-0", port_security=()),
     "port disabled": update(nb.LogicalSwitchPort, "vm-0", enabled=False),
-    "port more": [NEW_VM, Mutate(nb.LogicalSwitch, by_uuid("ls-0"), [Mutation("ports", "insert", ("new",))])],
-    "port less": [Mutate(nb.LogicalSwitch, by_uuid("ls-0"), [Mutation("ports", "delete", ("vm-0",))])],
+    "port added": [NEW_VM, Mutate(nb.LogicalSwitch, by_uuid("ls-0"), [Mutation("ports", "insert", ("new",))])],
+    "port deleted": [Mutate(nb.LogicalSwitch, by_uuid("ls-0"), [Mutation("ports", "delete", ("vm-0",))])],
     "switch's name": update(nb.LogicalSwitch, "ls-0", external_ids={"neutron:network_name": "blue"}),
     "switch's settings": update(nb.LogicalSwitch, "ls-0", other_config={"mcast_snoop": "true"}),
-    "switch more": [Insert(nb.LogicalSwitch, {"name": "more"})],
-    "switch less": [Delete(nb.LogicalSwitch, by_uuid("ls-0"))],
+    "switch added": [Insert(nb.LogicalSwitch, {"name": "more"})],
+    "switch deleted": [Delete(nb.LogicalSwitch, by_uuid("ls-0"))],
     "switch's balancers": update(nb.LogicalSwitch, "ls-0", load_balancer=("lb-1",)),
     "balancer's backends": update(nb.LoadBalancer, "lb-0", vips={"172.16.0.1:80": "10.0.0.2:8081"}),
     "group's balancers": update(nb.LoadBalancerGroup, "lbg-0", load_balancer=("lb-0", "lb-1")),
@@ -59,7 +59,7 @@ CHANGES: dict[str, list[Operation]] = {
     "port's health check": update(nb.LogicalSwitchPortHealthCheck, "hc-0", port=81),
     "mirror": update(nb.Mirror, "mirror-0", filter="from-lport"),
     "mirror's rule": update(nb.MirrorRule, "mirror-rule-0", match="ip6"),
-    "port that gets all": update(nb.LogicalSwitchPort, "vm-0", options={"mcast_flood": "true"}),
+    "multicast flood port": update(nb.LogicalSwitchPort, "vm-0", options={"mcast_flood": "true"}),
     "forwarding group": update(nb.ForwardingGroup, "fg-0", liveness=True),
     "chassis' variables": update(nb.ChassisTemplateVar, "var-0", variables={}),
     "shaped port": update(nb.LogicalSwitchPort, "vm-0", options={"qos_max_rate": "1000"}),
@@ -69,18 +69,18 @@ CHANGES: dict[str, list[Operation]] = {
     "gateway chassis": update(nb.GatewayChassis, "gwc-0", priority=2),
     "router port's MAC": update(nb.LogicalRouterPort, "lrp-0", mac="00:00:00:01:00:99"),
     "router port's networks": update(nb.LogicalRouterPort, "lrp-0", networks=("10.0.0.1/24", "10.99.0.1/24")),
-    "router port less": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("ports", "delete", ("lrp-0",))])],
+    "router port deleted": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("ports", "delete", ("lrp-0",))])],
     "router's name": update(nb.LogicalRouter, "lr", external_ids={"a": "b"}),
-    "router more": [Insert(nb.LogicalRouter, {"name": "more"})],
+    "router added": [Insert(nb.LogicalRouter, {"name": "more"})],
     "route's next hop": update(nb.LogicalRouterStaticRoute, "route-0", nexthop="10.0.0.3"),
-    "route less": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("static_routes", "delete", ("route-0",))])],
+    "route deleted": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("static_routes", "delete", ("route-0",))])],
     "policy's match": update(nb.LogicalRouterPolicy, "policy-0", match="ip4.src == 10.0.0.10"),
-    "policy less": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("policies", "delete", ("policy-0",))])],
-    "ways less": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("policies", "delete", ("ways-0",))])],
+    "policy deleted": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("policies", "delete", ("policy-0",))])],
+    "ECMP policy deleted": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("policies", "delete", ("ways-0",))])],
     "translation": update(nb.NAT, "nat-0", external_ip="172.17.1.1"),
-    "translation less": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("nat", "delete", ("nat-0",))])],
+    "translation deleted": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("nat", "delete", ("nat-0",))])],
     "BFD session": update(nb.BFD, "bfd-0", min_tx=500),
-    "session less": [Delete(nb.BFD, by_uuid("bfd-0"))],
+    "session deleted": [Delete(nb.BFD, by_uuid("bfd-0"))],
     "watched route": update(nb.LogicalRouterStaticRoute, "watched-0", bfd=None),
     "symmetric route": update(nb.LogicalRouterStaticRoute, "route-0", options={"ecmp_symmetric_reply": "true"}),
     "advertisements": update(nb.LogicalRouterPort, "lrp-0", ipv6_ra_configs={"address_mode": "slaac", "send_periodic": "true"}),
@@ -91,37 +91,37 @@ CHANGES: dict[str, list[Operation]] = {
     "announced translation": update(nb.NAT, "inner-nat-0", external_ip="172.19.1.1"),
     "announced service": update(nb.LoadBalancer, "lb-0", vips={"172.16.0.9:80": "10.0.0.2:8080"}),
     "announced neighbor": update(nb.LogicalRouterPort, "inner-end-0", networks=("10.200.0.9/24",)),
-    "what is announced": update(nb.LogicalRouterPort, "edge-end-0", options={"dynamic-routing-redistribute": "nat"}),
-    "who announces": update(nb.LogicalRouter, "edge-0", options={}),
+    "redistributed route types": update(nb.LogicalRouterPort, "edge-end-0", options={"dynamic-routing-redistribute": "nat"}),
+    "dynamic routing disabled": update(nb.LogicalRouter, "edge-0", options={}),
     "switch's VPN": update(nb.LogicalSwitch, "fabric-0", other_config={"dynamic-routing-vni": "7"}),
-    "number of the state": update(nb.NBGlobal, "global", nb_cfg=7),
-    "note on everything": [Mutate(nb.NBGlobal, by_uuid("global"), [Mutation("options", "insert", {"note": "n"})])],
+    "nb_cfg": update(nb.NBGlobal, "global", nb_cfg=7),
+    "global option": [Mutate(nb.NBGlobal, by_uuid("global"), [Mutation("options", "insert", {"note": "n"})])],
     "router's balancers": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("load_balancer", "delete", ("lb-0",))])],
 }  # fmt: skip
-"""Changes of one cell, by what changes."""
+"""Northbound changes to the first cell, by description."""
 
 
 class Cost(NamedTuple):
-    """What a change came to."""
+    """The work that ovn-northd did for one change."""
 
     runs: Counter[str]
     """Which queries ran, and how often."""
     reads: Counter[str]
-    """How many things they read."""
+    """How many reads each query made."""
     looks: int
-    """At how many units of collections it was looked whether they have to run."""
+    """How many units of collections were checked for changes."""
     rows: int
-    """Southbound rows that were written."""
+    """The number of southbound rows written."""
 
 
 @cache
 def networks() -> tuple[Pair, Pair]:
-    """The smaller network and the larger one; a change is taken back before the next."""
+    """The smaller and the larger network. Tests share them, so each change is undone before the next."""
     return network(SMALL), network(2 * SMALL)
 
 
 def cost(pair: Pair, store: Store, make: Callable[[], None]) -> tuple[Cost, list[Change]]:
-    """What a change costs that `make` makes, and all changes of a database meanwhile."""
+    """The cost of the change that `make` performs, and the resulting changes in `store`."""
     db, runs, reads, told = pair.northd.db, Counter[str](), Counter[str](), pair.northd.db.reads
 
     def on_run(function: Callable[..., Any], args: tuple[Any, ...]) -> None:
@@ -142,14 +142,14 @@ def cost(pair: Pair, store: Store, make: Callable[[], None]) -> tuple[Cost, list
 
 
 def cost_of(pair: Pair, change: list[Operation]) -> Cost:
-    """What a change of the northbound costs; it is taken back afterwards."""
+    """The cost of a northbound change, which is undone afterwards."""
     found, changes = cost(pair, pair.nb, lambda: pair.say(*change, now=2.0))
     pair.say(*_taken_back(changes), now=3.0)
     return found
 
 
 def cost_of_news(pair: Pair, change: list[Operation]) -> Cost:
-    """What a change of the southbound costs, as a chassis makes it; it is taken back afterwards."""
+    """The cost of a southbound change by a chassis, which is undone afterwards."""
     mine = {operation.uuid if isinstance(operation, Insert) else operation.where[0].value for operation in change}  # type: ignore[union-attr]
     found, changes = cost(pair, pair.sb, lambda: pair.hear(*change, now=2.0))
     pair.hear(*_taken_back([each for each in changes if each.uuid in mine]), now=3.0)
@@ -168,9 +168,9 @@ def _taken_back(changes: list[Change]) -> Iterator[Operation]:
 
 
 def growth(small: Cost, large: Cost) -> dict[str, int]:
-    """Which queries run more often in the larger network, or read more where they run as often, and by how much.
+    """The queries that run more often in the larger network, or that read more in as many runs, with the increase.
 
-    Where a change asks for more rows in a larger network, as many more runs may be what they take.
+    If the change writes more rows in the larger network, that many extra runs are allowed.
     """
     more_rows = max(large.rows - small.rows, 0)
     runs = {query: more for query, more in (large.runs - small.runs).items() if more > more_rows}
@@ -181,7 +181,7 @@ def growth(small: Cost, large: Cost) -> dict[str, int]:
 
 
 def grown(measure: Callable[[Pair], Cost]) -> dict[str, int]:
-    """What grows; an index that is asked for the first time looks at all there is, once, so only what grows again counts."""
+    """The growth of a change's cost. It is measured twice, because the first use of an index scans all rows."""
     return growth(*map(measure, networks())) and growth(*map(measure, networks()))
 
 
@@ -191,7 +191,7 @@ LISTS = {
     "load_balancers._vips_of_group": "the VIPs of a group",
     "southbound.ports.switch_port_binding": "the translations that a router announces",
 }
-"""Queries whose answer is a list that a row holds, as long as the network is large."""
+"""Queries that are allowed to read more, because their result is a list in one row that grows with the network."""
 
 BY_GROUP = ("looks", *(f"switch.acl_policy.{query}" for query in ("_traits_by_group", "_place_by_group", "member_by_group")))
 
@@ -201,8 +201,7 @@ LOOKED_AT = {
     "ACL.tier of acl 0": ("contents.switch_port_flows",),
     "ACL.network_function_group of acl 0": (*BY_GROUP, "switch.acl_policy.policy", "contents.redirected"),
 }
-"""By case, queries: where ACLs come to a group that has ports on every switch, or go, as none other there is, each switch is looked at, and
-where such an ACL sends to network functions, which it might reach."""
+"""The queries that are allowed to grow, by case. These changes affect an ACL that applies on every switch."""
 
 
 @pytest.mark.parametrize("change", CHANGES)
@@ -217,17 +216,17 @@ NEWS: dict[str, Callable[[Pair], list[Operation]]] = {
     "chassis' progress": lambda pair: update(sb.ChassisPrivate, "private-0", nb_cfg=7),
     "chassis' features": lambda pair: update(sb.Chassis, "hv0", other_config={"a": "b"}),
     "chassis' tunnel": lambda pair: update(sb.Encap, "encap-0", options={"csum": "false"}),
-    "chassis more": lambda pair: [Insert(sb.ChassisPrivate, {"name": "new"}, uuid="new")],
+    "chassis added": lambda pair: [Insert(sb.ChassisPrivate, {"name": "new"}, uuid="new")],
     "neighbor": lambda pair: update(sb.MACBinding, "neighbor-0", mac="00:00:00:00:00:44"),
-    "neighbor less": lambda pair: [Delete(sb.MACBinding, by_uuid("neighbor-0"))],
+    "neighbor deleted": lambda pair: [Delete(sb.MACBinding, by_uuid("neighbor-0"))],
     "MAC": lambda pair: update(sb.FDB, "fdb-0", timestamp=7),
     "group": lambda pair: update(sb.IGMPGroup, "heard-0", address="225.0.0.2"),
-    "group less": lambda pair: [Delete(sb.IGMPGroup, by_uuid("heard-0"))],
+    "group deleted": lambda pair: [Delete(sb.IGMPGroup, by_uuid("heard-0"))],
     "session": lambda pair: update(sb.BFD, _first(pair, sb.BFD, "logical_port", "lrp-0"), status="up"),
     "backend": lambda pair: update(sb.ServiceMonitor, _first(pair, sb.ServiceMonitor, "type", "load-balancer"), status="offline"),
     "number": lambda pair: update(sb.SBGlobal, _first(pair, sb.SBGlobal, "ipsec", False), nb_cfg=7),
 }
-"""What chassis tell of one cell, by what happened."""
+"""Southbound changes that the first cell's chassis makes, by description."""
 
 
 def _first(pair: Pair, table: type[Table], column: str, value: object) -> str:
@@ -258,4 +257,4 @@ def test_measured_changes_cover_every_table_and_column() -> None:
     assert set(tables_of(nb).values()) == set(ROWS) | OTHERWISE
     changed = {(table, case.column) for table in ROWS for case in cases(networks()[0], table)}
     there = {(table, column) for table in ROWS for column in table.__columns__}
-    assert there - changed == {(nb.NetworkFunctionGroup, "mode"), (nb.MeterBand, "action")}, "these may hold one word only"
+    assert there - changed == {(nb.NetworkFunctionGroup, "mode"), (nb.MeterBand, "action")}, "these columns have only one valid value"

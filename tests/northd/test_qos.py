@@ -1,4 +1,4 @@
-"""QoS: marks and meters at the edges of a switch."""
+"""Tests of the flows of QoS rules, which mark and meter packets."""
 
 from __future__ import annotations
 

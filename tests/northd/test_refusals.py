@@ -1,4 +1,4 @@
-"""A database refuses rows: the rest lands, the rows are named, and nothing passes that they would have stopped."""
+"""Tests of rows that a database refuses: the other rows are written, the refused ones are reported, and ACLs fail closed."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def new_port(switch, *addresses):
 
 
 class Refusing(Pair):
-    """`NETWORK` on databases that refuse the changes for which `test` holds, and count how often."""
+    """`NETWORK` on databases that refuse every change for which `test` is true, and count the refusals."""
 
     def __init__(self, test, message="row {} is refused"):
         super().__init__()
@@ -55,12 +55,12 @@ class Refusing(Pair):
         return self.northbound(nb.NBGlobal)[0].sb_cfg
 
     def closed(self):
-        """The switches that drop packets because of a refusal, and which."""
+        """The (switch name, match) of each flow that drops packets because of a refusal."""
         names = {row.uuid: row.external_ids["name"] for row in self.southbound(sb.DatapathBinding)}
         return sorted((names[row.logical_datapath], row.match) for row in self.southbound(sb.LogicalFlow) if REASON in row.actions)
 
     def relent(self):
-        """Refuse nothing any more; a minute later, the next change takes all along."""
+        """Stop refusing, and assert that the next change after `OLD_FAULT_S` writes all rows that were left out."""
         self.test = lambda change: False
         self.say(NEXT_CFG, now=2 * OLD_FAULT_S)
         assert not self.northd.left_out and not self.closed() and self.sb_cfg() == self.northbound(nb.NBGlobal)[0].nb_cfg

@@ -1,4 +1,4 @@
-"""Numbers and flags among settings."""
+"""Tests of parsing numbers and booleans in options."""
 
 from __future__ import annotations
 

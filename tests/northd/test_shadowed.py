@@ -1,4 +1,4 @@
-"""ACLs that others shadow."""
+"""Tests of finding ACLs that higher-priority ACLs shadow."""
 
 from __future__ import annotations
 

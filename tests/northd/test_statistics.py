@@ -1,4 +1,4 @@
-"""Counters of work: rounds by part, runs by query."""
+"""Tests of the counters of `inc-engine/show-stats`."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from tests.northd.stores import Pair
 
 
 def counting() -> tuple[Pair, Statistics]:
-    """A compiler that has compiled a switch with a port, and what counts from then on."""
+    """An ovn-northd that has compiled a switch with one port, and its statistics."""
     pair = Pair()
     statistics = Statistics(pair.northd.db)
     pair.northd.on_round = statistics.close_round
@@ -26,7 +26,7 @@ def counting() -> tuple[Pair, Statistics]:
 
 
 def numbers(statistics: Statistics, node: str) -> tuple[str, str]:
-    """How often a part was done anew, and how often it had something to do."""
+    """The `recompute` and `compute` counters of a node."""
     recompute, compute = (statistics.show([node, counter]) for counter in ("recompute", "compute"))
     return recompute.strip(), compute.strip()
 

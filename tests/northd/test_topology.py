@@ -1,4 +1,4 @@
-"""Facts about switches, routers and their ports, and what they do not depend on."""
+"""Tests of parsing switches, routers and their ports, and that unrelated columns do not change the result."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the northbound is told back."""
+"""Tests of the columns that ovn-northd writes back to the northbound database."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def test_sb_cfg_is_set_when_the_southbound_transaction_commits() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global")])
     pair.say(Update(nb.NBGlobal, by_uuid("global"), {"nb_cfg": 7}), Insert(nb.LogicalSwitch, {"name": "sw"}))
-    assert progress(pair) == (7, 7, 7), "without chassis nobody is behind"
+    assert progress(pair) == (7, 7, 7), "without chassis, hv_cfg follows at once"
     assert pair.southbound(sb.SBGlobal)[0].nb_cfg == 7
 
 

@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 
 @dataclass(frozen=True, slots=True)
 class Switch:
-    """A switch and the references of its ports."""
+    """A switch and the UUIDs of its ports."""
 
     uuid: str
     name: str
@@ -17,7 +17,7 @@ class Switch:
 
 @dataclass(frozen=True, slots=True)
 class Port:
-    """A port, with the options and the noise column that no query reads."""
+    """A port. No query reads its `noise` column."""
 
     uuid: str
     name: str
@@ -26,7 +26,7 @@ class Port:
 
 
 class Change(NamedTuple):
-    """What `Engine.feed` takes."""
+    """A row change, in the form that `Engine.feed` takes."""
 
     table: type[Any]
     uuid: str
@@ -35,15 +35,15 @@ class Change(NamedTuple):
 
 
 def appeared(*rows: Any) -> list[Change]:
-    """Each row, as new."""
+    """The changes that insert these rows."""
     return [Change(type(row), row.uuid, None, row) for row in rows]
 
 
 def changed(old: Any, new: Any) -> list[Change]:
-    """One row replaced by another."""
+    """The change that replaces `old` by `new`."""
     return [Change(type(old), old.uuid, old, new)]
 
 
 def gone(*rows: Any) -> list[Change]:
-    """Each row, as deleted."""
+    """The changes that delete these rows."""
     return [Change(type(row), row.uuid, row, None) for row in rows]

@@ -1,4 +1,4 @@
-"""Staining: readers become dirty, their readers stained, and units are queued once; readers are kept whether few or many."""
+"""Tests of invalidation: direct readers become dirty, indirect readers become suspect, and each unit is queued once."""
 
 from __future__ import annotations
 
@@ -6,13 +6,12 @@ from pyovn.query.cell import CLEAN, DIRTY, FEW, SUSPECT, Cell, invalidate
 
 
 class Waiting:
-    """A collection that only notes which units wait."""
+    """A fake collection that records the units queued in it."""
 
     def __init__(self) -> None:
         self.pending: list[Cell] = []
 
     def wait(self, unit: Cell) -> None:
-        """A unit is to be run."""
         self.pending.append(unit)
 
 

@@ -1,4 +1,4 @@
-"""Collections and indexes follow their rows by differences, and equal those computed from scratch."""
+"""Tests that collections and indexes are updated incrementally, and equal those computed from scratch."""
 
 from __future__ import annotations
 
@@ -139,7 +139,7 @@ steps = st.lists(st.tuples(st.one_of(ports, switches), st.booleans(), st.boolean
 
 
 def after(held: Counter[str], gained: Iterable[str], lost: Iterable[str]) -> Counter[str]:
-    """What is held, how often, after a difference."""
+    """The count of each answer after applying a difference to `held`."""
     assert not set(gained) & set(lost) and Counter(lost) <= held
     return held + Counter(gained) - Counter(lost)
 

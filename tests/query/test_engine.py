@@ -1,4 +1,4 @@
-"""Queries run when, and only when, something they read has changed."""
+"""Tests that a query reruns exactly when one of its inputs has changed."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ def census(db: Engine) -> int:
 
 
 def check(ask: Callable[[Engine], Any], changes: Iterable[Change], ran: list[str], answer: Any) -> None:
-    """Ask, change, ask again: which queries ran the second time, and what came out."""
+    """Run `ask`, feed the changes, and run it again. Assert which queries ran the second time, and the answer."""
     db = Engine()
     db.feed(appeared(A, B, S))
     ask(db)

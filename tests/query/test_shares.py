@@ -1,4 +1,4 @@
-"""Collections that catch up with many changes in shares."""
+"""Tests of `Engine.catch_up`, which processes many changes in small slices."""
 
 from typing import NamedTuple
 

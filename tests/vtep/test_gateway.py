@@ -1,4 +1,4 @@
-"""A hardware VTEP on a logical network, from its first physical switch until ovn-controller-vtep leaves."""
+"""Tests of ovn-controller-vtep, from registering a physical switch to cleaning up on exit."""
 
 import logging
 import shlex
@@ -20,7 +20,7 @@ PROGRAMS = {"ovn-nbctl": nbctl, "ovn-sbctl": sbctl, "vtep-ctl": vtepctl}
 
 
 class World:
-    """A network's databases with their compiler, and a VTEP with its daemon."""
+    """The northbound, southbound and VTEP databases, with ovn-northd and ovn-controller-vtep."""
 
     def __init__(self):
         numbers = count(1)
@@ -33,11 +33,11 @@ class World:
         self.gateway = self.another()
 
     def another(self):
-        """One more daemon."""
+        """A new ovn-controller-vtep instance, as after a restart."""
         return Gateway(Local(self.databases[vtep]), Local(self.databases[sb]))
 
     def run(self, *lines):
-        """Run command lines, each followed by everybody."""
+        """Run commands that must succeed. After each, both daemons run until they are idle."""
         for line in lines:
             program, *argv = shlex.split(line)
             err = StringIO()
@@ -46,7 +46,7 @@ class World:
             self.settle()
 
     def settle(self):
-        """Let everybody follow until nobody has anything to do."""
+        """Tick both daemons until neither sends a transaction."""
         machines = (self.northd, self.gateway)
         for _ in range(50):
             before = [machine.transactions for machine in machines]
@@ -54,7 +54,7 @@ class World:
                 machine.tick(0.0)
             if before == [machine.transactions for machine in machines]:
                 return
-        raise AssertionError("somebody always finds something to do")
+        raise AssertionError("the daemons never stop writing")
 
     def rows(self, table):
         """The rows of a table by uuid."""
@@ -62,7 +62,7 @@ class World:
         return Local(self.databases[schema]).rows(table)
 
     def macs(self):
-        """MAC address, logical switch and host's address of all remote addresses."""
+        """The (last MAC octet, logical switch, host address) of each Ucast_Macs_Remote row."""
         switches, locators = self.rows(vtep.LogicalSwitch), self.rows(vtep.PhysicalLocator)
         found = self.rows(vtep.UcastMacsRemote).values()
         return sorted((row.MAC[-2:], switches[row.logical_switch].name, locators[row.locator].dst_ip) for row in found)
@@ -76,7 +76,7 @@ class World:
         }
 
     def bound(self):
-        """The chassis' name of every vtep port."""
+        """The chassis name of each `vtep` port, by port name."""
         names = {ref: row.name for ref, row in self.rows(sb.Chassis).items()}
         return {row.logical_port: names.get(row.chassis) for row in self.rows(sb.PortBinding).values() if row.type == "vtep"}
 
@@ -132,7 +132,7 @@ def test_duplicate_vtep_port_is_not_bound(world):
     world.run(port("sw0", "a-duplicate", "br-vtep", "ls0"))
     assert world.bound() == {"sw0-ls0": "br-vtep", "a-duplicate": None}
     assert "already been associated with logical port (sw0-ls0), ignore logical port (a-duplicate)" in world.gateway.complaints[0]
-    # It takes over when the first one goes.
+    # The duplicate is bound once the first port is deleted.
     world.run("ovn-nbctl lsp-del sw0-ls0")
     assert world.bound() == {"a-duplicate": "br-vtep"}
 
@@ -157,7 +157,7 @@ def test_vm_locations_are_written_to_the_vtep(world):
     assert world.flooded() == {"ls0": ["1.2.3.5", "1.2.3.6"]}
 
 
-def test_of_two_vms_with_one_address_the_first_is_reached(world):
+def test_first_of_two_vms_with_the_same_mac_is_used(world):
     world.run("ovn-nbctl lsp-add sw0 vm2 -- lsp-set-addresses vm2 f0:ab:cd:ef:01:02", "ovn-sbctl lsp-bind vm2 ch0")
     assert world.macs() == [("02", "ls0", "1.2.3.5")]
     assert world.gateway.complaints == [
@@ -179,7 +179,7 @@ def test_router_mac_points_to_its_gateway(world):
 def test_version_mismatch_stops_updates(world):
     world.run("vtep-ctl set global . other_config:ovn-match-northd-version=true")
     assert world.gateway.complaints == []
-    # The compiler would set its version again.
+    # Stop ovn-northd, which would otherwise restore its version.
     world.northd.tick = lambda now: None
     world.run("ovn-sbctl set SB_Global . options:northd_internal_version=foo", "ovn-sbctl set Chassis br-vtep vtep_logical_switches=bar")
     assert "mismatch with northd version - foo" in world.gateway.complaints[0]

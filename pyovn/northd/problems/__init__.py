@@ -1,6 +1,6 @@
 """Reports mistakes in northbound rows. Each problem names the row, the mistake and a remedy.
 
-The generators of flows skip bad rows silently, so every skipped case needs a check here. Each check is a query for one row, so it runs
-again only when its inputs change. `contents.py` lists the checks: `ovn-northd` logs and counts `PROBLEMS`, while `SHOWN` is computed only
-by tools. Where OVN logs the same mistake, the message begins with OVN's words, because operators search for them.
+The flow generators skip bad rows silently, so every skipped case needs a check here. Each check is a query for one row, so it runs again
+only when its inputs change. `contents.py` lists the checks: `ovn-northd` logs and counts `PROBLEMS`, while `SHOWN` is computed only by
+tools. Where upstream logs the same mistake, the message begins with upstream's wording, because operators search for it.
 """

@@ -29,8 +29,10 @@ _MISTAKES = (*switch_ports.PARTS, *switches.PARTS, *routers.PARTS, *dhcp.PARTS, 
 _UNLOGGED = (*hosts.PARTS, *shadowed.PARTS, *matches.SHOWN_PARTS)
 
 PROBLEMS = each(*(_with_rows(*part) for part in _MISTAKES))
-"""The mistakes in each row; shortages of keys and addresses are reported where these are assigned."""
+"""The mistakes that ovn-northd logs. Exhausted keys and addresses are reported separately, by their allocators."""
 
 SHOWN = each(*(_with_rows(*part) for part in _UNLOGGED), *(_with_rows(*part, is_idle=True) for part in idle.PARTS))
-"""Problems that are not logged: those that depend on hosts, shadowed ACLs, policies' ports, and rows without effect yet. Only tools compute
-them."""
+"""The problems that only tools compute, and that are not logged.
+
+They concern hosts, shadowed ACLs, ports named in policies, and rows that have no effect yet.
+"""

@@ -27,7 +27,7 @@ OWN = ("server_mac", "dhcpv6_stateless")
 
 @lru_cache(maxsize=1 << 10)
 def _fault(name: str, value: str, *, ipv6: bool) -> str:
-    """Why chassis cannot send an option; empty if they can."""
+    """The parser's error message for a DHCP option's value; "" if the value is valid."""
     call = f"put_dhcpv6_opts({name} = {value})" if ipv6 else f"put_dhcp_opts(offerip = 0.0.0.0, {name} = {value})"
     try:
         parse_actions(f"{DHCP_RESULT} = {call};")
@@ -37,7 +37,7 @@ def _fault(name: str, value: str, *, ipv6: bool) -> str:
 
 
 def options(db: Engine, ref: str) -> Iterator[Problem]:
-    """Unknown options and invalid values. Either makes a chassis send no options at all."""
+    """Reports unknown options and invalid values. Either makes ovn-controller send no options at all."""
     row = db.get(DHCPOptions, ref)
     subnet = parse_network(row.cidr) if row else None
     if row is None or subnet is None:
@@ -56,7 +56,7 @@ def options(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def client(db: Engine, ref: str) -> Iterator[Problem]:
-    """A port whose DHCP options lack a required key, or are for a subnet that does not contain its address."""
+    """Reports a port whose DHCP options lack a required key, or are for a subnet that does not contain its address."""
     row, port = db.get(LogicalSwitchPort, ref), topology.switch_port(db, ref)
     if row is None or port is None:
         return

@@ -21,19 +21,19 @@ def _kinds(table: str, name: str, options: dict[str, str]) -> Iterator[Problem]:
 
 
 def router(db: Engine, ref: str) -> Iterator[Problem]:
-    """Unknown words in a router's `dynamic-routing-redistribute`."""
+    """Reports unknown values in a router's `dynamic-routing-redistribute`."""
     row = db.get(LogicalRouter, ref)
     return _kinds("Logical_Router", row.name, row.options) if row else iter(())
 
 
 def port(db: Engine, ref: str) -> Iterator[Problem]:
-    """Unknown words in a router port's `dynamic-routing-redistribute`."""
+    """Reports unknown values in a router port's `dynamic-routing-redistribute`."""
     row = db.get(LogicalRouterPort, ref)
     return _kinds("Logical_Router_Port", row.name, row.options) if row else iter(())
 
 
 def switch(db: Engine, ref: str) -> Iterator[Problem]:
-    """A bad VNI, or device names that are missing or too long."""
+    """Reports an invalid VNI, and EVPN device names that are missing or too long."""
     row = db.get(LogicalSwitch, ref)
     config = row.other_config if row else {}
     name = row.name if row else ""

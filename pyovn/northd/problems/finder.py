@@ -28,7 +28,7 @@ def shown(changes: Iterable[Change]) -> list[Problem]:
 
 
 class Finder:
-    """Finds the problems in some databases, incrementally."""
+    """Incrementally finds the problems in the databases of `stores`."""
 
     def __init__(self, *stores: Store) -> None:
         self._stores = stores

@@ -34,7 +34,7 @@ def _names(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 _CHASSIS = index((sb.Chassis, _names))
-"""The names of chassis by name and host name, and all of them under the empty name."""
+"""Chassis names, indexed by chassis name and by host name. The key "" lists all chassis."""
 
 
 def _mapped(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -45,7 +45,7 @@ def _mapped(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 _NETWORKS = index((sb.Chassis, _mapped))
-"""The physical networks that chassis have bridge mappings for, by name, and all of them under the empty name."""
+"""The physical networks in the bridge mappings of any chassis, indexed by name. The key "" lists them all."""
 
 
 def _near(name: str, known: tuple[str, ...]) -> str:
@@ -54,7 +54,7 @@ def _near(name: str, known: tuple[str, ...]) -> str:
 
 
 def _chassis(db: Engine, name: str, *, by_host: bool = False) -> tuple[str, str] | None:
-    """If hosts exist but none has this name: the message, and the name that is probably meant."""
+    """If chassis exist but none is called `name`, returns a message and the name that was probably meant; otherwise None."""
     known, found = _CHASSIS(db, ""), _CHASSIS(db, name)
     if not known or not name or (found and (by_host or name in found)):
         return None
@@ -65,7 +65,7 @@ def _chassis(db: Engine, name: str, *, by_host: bool = False) -> tuple[str, str]
 
 
 def gateway(db: Engine, ref: str) -> Iterator[Problem]:
-    """A gateway port's chassis that does not exist."""
+    """Reports a gateway port's `gateway_chassis` that does not exist."""
     row = db.get(LogicalRouterPort, ref)
     for each in row.gateway_chassis if row else ():
         member = db.get(GatewayChassis, each)
@@ -76,7 +76,7 @@ def gateway(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def gateway_router(db: Engine, ref: str) -> Iterator[Problem]:
-    """A gateway router's chassis that does not exist."""
+    """Reports a gateway router whose `options:chassis` does not exist."""
     row = db.get(LogicalRouter, ref)
     wrong = _chassis(db, RouterOptions.chassis(row.options)) if row else None
     if row and wrong:
@@ -85,7 +85,7 @@ def gateway_router(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def group(db: Engine, ref: str) -> Iterator[Problem]:
-    """A member of an HA chassis group that does not exist."""
+    """Reports members of an HA chassis group whose chassis does not exist."""
     row = db.get(HAChassisGroup, ref)
     for each in row.ha_chassis if row else ():
         member = db.get(HAChassis, each)
@@ -96,7 +96,7 @@ def group(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def requested(db: Engine, ref: str) -> Iterator[Problem]:
-    """A requested chassis that does not exist."""
+    """Reports a switch port whose `requested-chassis` does not exist."""
     row = db.get(LogicalSwitchPort, ref)
     for name in SwitchPortOptions.requested_chassis(row.options).split(",") if row else ():
         wrong = _chassis(db, name, by_host=True)
@@ -106,7 +106,7 @@ def requested(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def physical(db: Engine, ref: str) -> Iterator[Problem]:
-    """A physical network that no host has a bridge for."""
+    """Reports a port whose `network_name` is in no chassis's bridge mappings."""
     row = db.get(LogicalSwitchPort, ref)
     network = SwitchPortOptions.network_name(row.options) if row else ""
     if row and network and _CHASSIS(db, "") and not _NETWORKS(db, network):
@@ -119,7 +119,7 @@ def physical(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def has_hosts(db: Engine) -> bool:
-    """Whether any host has joined."""
+    """Whether at least one chassis is registered in the southbound database."""
     return bool(_CHASSIS(db, ""))
 
 
@@ -130,7 +130,7 @@ def is_bound(db: Engine, port: str) -> bool:
 
 
 def reported(db: Engine, ref: str) -> Iterator[Problem]:
-    """The problems that a host reports."""
+    """Reports the problems that a host's ovn-controller has written to its Chassis_Private row."""
     row = db.get(sb.ChassisPrivate, ref)
     if row is not None:
         remedies = iter(row.external_ids.get(REMEDIES, "").splitlines())
@@ -155,7 +155,7 @@ def _routed_chassis(db: Engine) -> tuple[str, ...]:
 
 
 def endpoints(db: Engine, ref: str) -> Iterator[Problem]:
-    """A tunnel endpoint that other hosts cannot reach, or that another chassis has with another tunnel type."""
+    """Reports a tunnel endpoint that other hosts cannot reach, or whose address another chassis also uses."""
     row = db.get(sb.Chassis, ref)
     if row is None:
         return

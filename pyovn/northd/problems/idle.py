@@ -38,7 +38,7 @@ def _is_machine(row: LogicalSwitchPort) -> bool:
 
 
 def machine(db: Engine, ref: str) -> Iterator[Problem]:
-    """A port that is not bound to a host, or that is bound but disabled."""
+    """Reports a VM port that is not bound to a chassis, or that is bound but disabled."""
     row = db.get(LogicalSwitchPort, ref)
     if row is None or not has_hosts(db):
         return
@@ -50,7 +50,7 @@ def machine(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def unassigned(db: Engine, ref: str) -> Iterator[Problem]:
-    """A port that asks for a dynamic address and has got none."""
+    """Reports a port that asks for a dynamic address but was not assigned one."""
     row, port = db.get(LogicalSwitchPort, ref), topology.switch_port(db, ref)
     if row and port and not row.dynamic_addresses and any("dynamic" in text for text in row.addresses):
         fact = "addresses: no dynamic address was assigned; its switch needs a subnet with a free address"
@@ -58,7 +58,7 @@ def unassigned(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def outlet(db: Engine, ref: str) -> Iterator[Problem]:
-    """A localnet port to which its switch sends only broadcasts."""
+    """Reports a localnet port without addresses, to which its switch sends only broadcasts."""
     row = db.get(LogicalSwitchPort, ref)
     if row and not row.addresses:
         fact = "addresses: without unknown, only broadcasts reach the physical network"
@@ -66,7 +66,7 @@ def outlet(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def dhcp(db: Engine, ref: str) -> Iterator[Problem]:
-    """DHCP options that no port uses."""
+    """Reports DHCP options that no port uses."""
     row = db.get(DHCPOptions, ref)
     if row and not db.referrers(LogicalSwitchPort, "dhcpv4_options", ref) and not db.referrers(LogicalSwitchPort, "dhcpv6_options", ref):
         command = "lsp-set-dhcpv6-options" if ":" in row.cidr else "lsp-set-dhcpv4-options"
@@ -74,29 +74,29 @@ def dhcp(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def balancer(db: Engine, ref: str) -> Iterator[Problem]:
-    """A load balancer that is not attached to any switch or router."""
+    """Reports a load balancer that is not attached to any switch or router."""
     row = db.get(LoadBalancer, ref)
     if row and not any(db.referrers(table, "load_balancer", ref) for table in (LogicalSwitch, LogicalRouter, LoadBalancerGroup)):
         yield Problem("Load_Balancer", row.name, "is not attached to a switch or router", nbctl("ls-lb-add", "SWITCH", ref))
 
 
 def members(db: Engine, ref: str) -> Iterator[Problem]:
-    """A port group that has ACLs and no ports."""
+    """Reports a port group that has ACLs but no ports."""
     row = db.get(PortGroup, ref)
-    # Neutron creates this group at its start, and gives it no external ids.
+    # Neutron creates this empty group at startup without `external_ids`, so the filter for CMS rows misses it.
     if row and row.acls and not row.ports and row.name != "neutron_pg_drop":
         yield Problem("Port_Group", row.name, "has ACLs but no ports, so the ACLs have no effect", nbctl("pg-set-ports", row.name, "PORT"))
 
 
 def attached(db: Engine, ref: str) -> Iterator[Problem]:
-    """A router's port to which nothing is connected."""
+    """Reports a router port that is connected to neither a switch nor a peer."""
     row = db.get(LogicalRouterPort, ref)
     if row and not row.peer and not topology.PORTS_TOWARDS(db, row.name):
         yield Problem(ROUTER_PORT, row.name, "nothing is connected to it", nbctl("lsp-add-router-port", "SWITCH", "PORT", row.name))
 
 
 def routed(db: Engine, ref: str) -> Iterator[Problem]:
-    """A VM whose address is in no network of its switch's routers."""
+    """Reports a VM whose IPv4 address is outside the networks of all routers on its switch."""
     port = topology.switch_port(db, ref)
     sides = [topology.switch_port(db, side) for side in topology.sides_towards_routers(db, port.switch)] if port else []
     routers = [found for side in sides if side and side.peer and (found := topology.router_port(db, side.peer))]

@@ -26,7 +26,7 @@ from pyovn.schemas.nb import (
 )
 
 NAMED = re.compile(r'"(?:[^"\\]|\\.)*"|([$@])([\w.]+)')
-"""Names of sets and groups; quoted strings are skipped."""
+"""Finds `$address_set` and `@port_group` references. Quoted strings are matched too, only so that their contents are skipped."""
 
 FAMILY = re.compile(r"_ip[46]$")
 """The suffix of the address sets that are generated for a port group."""
@@ -57,7 +57,7 @@ class _Read(NamedTuple):
     fault: str
     """The parse error; empty if the match is valid."""
     ports: tuple[tuple[str, str], ...] = ()
-    """The port names that the match compares `inport` and `outport` with, each with the field."""
+    """The (field, port name) pairs for each comparison of `inport` or `outport` in the match."""
 
 
 @lru_cache(maxsize=1 << 12)

@@ -39,7 +39,7 @@ POLICY, ROUTE, ROUTER, PORT = "Logical_Router_Policy", "Logical_Router_Static_Ro
 
 
 def policy(db: Engine, ref: str) -> Iterator[Problem]:
-    """A policy without a usable next hop."""
+    """Reports a policy that uses the deprecated `nexthop` column, has no usable next hop, or jumps to a missing chain."""
     row, router = db.get(LogicalRouterPolicy, ref), router_of_policy(db, ref)
     if row is None or router is None:
         return
@@ -62,7 +62,7 @@ def policy(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def route(db: Engine, ref: str) -> Iterator[Problem]:
-    """A bad prefix or next hop, or one outside all ports' networks."""
+    """Reports a static route with an invalid prefix or next hop, or whose next hop is on no port's network."""
     row, holders = db.get(LogicalRouterStaticRoute, ref), db.referrers(LogicalRouter, "static_routes", ref)
     if row is None or not holders:
         return
@@ -82,7 +82,7 @@ def route(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def discarding(db: Engine, destination: Destination) -> Iterator[Problem]:
-    """An ECMP group of which one route discards."""
+    """Reports an ECMP group that contains a `discard` route, which makes the whole group drop traffic."""
     routes = routes_to(db, destination)
     if is_group(destination, routes) and any(one.port is None for one in routes):
         network = parse_network(destination.network)
@@ -92,7 +92,7 @@ def discarding(db: Engine, destination: Destination) -> Iterator[Problem]:
 
 
 def session(db: Engine, ref: str) -> Iterator[Problem]:
-    """A BFD session on an unknown port."""
+    """Reports a BFD session on a router port that does not exist."""
     row = db.get(BFD, ref)
     named = topology.router_port_named(db, row.logical_port) if row else None
     if row is not None and (named is None or topology.router_port(db, named) is None):
@@ -101,7 +101,7 @@ def session(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def static_mac(db: Engine, ref: str) -> Iterator[Problem]:
-    """A static MAC binding on an unknown port."""
+    """Reports a static MAC binding on a router port that does not exist."""
     row = db.get(StaticMACBinding, ref)
     if row is not None and topology.router_port_named(db, row.logical_port) is None:
         fact = f'no router port is called "{row.logical_port}"; the entry has no effect'
@@ -110,7 +110,7 @@ def static_mac(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def relay(db: Engine, ref: str) -> Iterator[Problem]:
-    """A DHCP relay with a bad server address."""
+    """Reports a DHCP relay whose server address is missing or invalid."""
     row = db.get(DHCPRelay, ref)
     if row is not None and (not row.servers or parse_endpoint(row.servers) is None):
         fact = f'servers "{row.servers or ""}" is not an address; nothing is relayed'
@@ -118,7 +118,7 @@ def relay(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def relaying_switch(db: Engine, ref: str) -> Iterator[Problem]:
-    """A `dhcp_relay_port` that does not exist."""
+    """Reports a switch whose `dhcp_relay_port` does not exist."""
     facts = topology.switch(db, ref)
     name = facts.other_config.get(SwitchConfig.dhcp_relay_port) if facts else None
     if facts is not None and name is not None and not db.find(LogicalSwitchPort, "name", name):
@@ -127,7 +127,7 @@ def relaying_switch(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def control_plane(db: Engine, ref: str) -> Iterator[Problem]:
-    """An unknown kind of packet in Copp, or a meter that does not exist."""
+    """Reports an unknown protocol in a Copp row, or a meter that does not exist."""
     row = db.get(Copp, ref)
     for protocol, meter in row.meters.items() if row else ():
         name = row.name if row else ""
@@ -140,7 +140,7 @@ def control_plane(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def router(db: Engine, ref: str) -> Iterator[Problem]:
-    """An ageing threshold that cannot be parsed."""
+    """Reports a `mac_binding_age_threshold` that cannot be parsed."""
     facts = topology.router(db, ref)
     text = RouterOptions.mac_binding_age_threshold(facts.options) if facts else ""
     if facts is not None and text and parse_thresholds(text) == NEVER and text.strip("0;"):
@@ -149,7 +149,7 @@ def router(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def port(db: Engine, ref: str) -> Iterator[Problem]:
-    """An unknown `address_mode`, a peer that names another port, a switch port to a port that has a peer."""
+    """Reports an invalid `address_mode` or routing protocol redirect, a one-sided `peer`, and a port with both a peer and a switch port."""
     row = db.get(LogicalRouterPort, ref)
     facts = topology.router_port(db, ref) if row else None
     if row is None or facts is None:
@@ -181,7 +181,7 @@ def _daemon(db: Engine, name: str, port: topology.RouterPort) -> Iterator[Proble
 
 
 def interface(db: Engine, ref: str) -> Iterator[Problem]:
-    """A bad MAC address or network, or a peer that another port has."""
+    """Reports a router port's invalid MAC address or networks, a duplicate name or attachment, and a gateway port on a gateway router."""
     row = db.get(LogicalRouterPort, ref)
     if row is None:
         return
@@ -208,7 +208,7 @@ def interface(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def translation(db: Engine, ref: str) -> Iterator[Problem]:
-    """Bad addresses, a missing gateway, an incomplete distributed NAT rule."""
+    """Reports a NAT rule that has invalid addresses, has no gateway chassis, or has `external_mac` without `logical_port`."""
     row = db.get(NAT, ref)
     if row is None:
         return

@@ -32,7 +32,7 @@ def _both_ways(db: Engine, pair: tuple[str, str]) -> Iterator[tuple[str, str]]:
 
 
 _BESIDE = index((GROUPS_ON_SWITCHES, _both_ways))
-"""The switches of each port group, and the port groups of each switch."""
+"""A two-way index: the switches of each port group, and the port groups of each switch."""
 
 
 def _addresses(db: Engine, name: str) -> tuple[str, ...] | None:
@@ -94,7 +94,7 @@ def _verdict(row: ACL) -> str:
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
     """Report a shadowed ACL. If the shadowing ACLs have the same verdict, it is redundant rather than a mistake."""
     row, groups = db.get(ACL, ref), db.referrers(PortGroup, "acls", ref)
-    # Neutron gives the ACLs of this group no external ids.
+    # Skip Neutron's default drop group. Its ACLs have no `external_ids`, so the filter for CMS rows misses them.
     if row is None or set(groups).intersection(db.find(PortGroup, "name", "neutron_pg_drop")):
         return
     rivals: dict[str, ACL] = {}

@@ -27,13 +27,13 @@ PORT = "Logical_Switch_Port"
 
 
 def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
-    """Check for bad addresses, a port in two switches, and a missing peer. These checks share one unit, because there are many ports."""
+    """Reports invalid addresses, a port in two switches, and a missing peer. They share one query unit, because ports are numerous."""
     row = db.get(LogicalSwitchPort, ref)
     if row is None:
         return
     for text in row.addresses:
         if text not in WORDS and "dynamic" not in text.split() and not _is_whole(text):
-            yield Problem(PORT, row.name, f'addresses "{text}" is not "MAC [IP...]"; what follows the last good address is ignored',
+            yield Problem(PORT, row.name, f'addresses "{text}" is not "MAC [IP...]"; text after the last valid address is ignored',
                           nbctl("lsp-set-addresses", row.name, "MAC IP"))  # fmt: skip
     for text in row.port_security:
         if parse_entry(text) is None:
@@ -68,7 +68,7 @@ def _ends(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
 
 
 def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
-    """An unknown port type, or missing options that the type requires."""
+    """Reports an unknown port type, or missing or invalid options that the type requires."""
     if row.type != "router" and row.type not in TYPES:
         yield Problem(
             PORT, row.name, f'type "{row.type}" is not known; the port is treated as a VM port', nbctl("lsp-set-type", row.name, "")
@@ -87,7 +87,7 @@ def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
 
 
 def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
-    """A port's own address that its port security does not allow."""
+    """Reports a port whose own address is not allowed by its port security."""
     port = topology.switch_port(db, row.uuid)
     entries = entries_in_effect(row.port_security)
     # A VRRP router sends from the virtual routers' MAC addresses, not from its own.
@@ -103,7 +103,7 @@ def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
 
 
 def forwarding_group(db: Engine, ref: str) -> Iterator[Problem]:
-    """Child ports that do not exist."""
+    """Reports child ports of a forwarding group that do not exist."""
     row = db.get(ForwardingGroup, ref)
     for name in row.child_port if row else ():
         if row is not None and not db.find(LogicalSwitchPort, "name", name):
@@ -119,11 +119,11 @@ def _addresses(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
 
 
 _BY_ADDRESS = index((LogicalSwitchPort, _addresses))
-"""Ports by switch and address."""
+"""Port names by (switch UUID, IP address)."""
 
 
 def _shared_address(db: Engine, ref: str) -> Iterator[Problem]:
-    """An address that two ports of a switch have: either may answer ARP requests for it."""
+    """Reports an IP address that two ports of a switch share, so that either may answer ARP requests for it."""
     port = topology.switch_port(db, ref)
     for (switch, address), name in dict.fromkeys(_addresses(db, ref)) if port else ():
         others = [other for other in _BY_ADDRESS(db, (switch, address)) if other != name]
@@ -133,7 +133,7 @@ def _shared_address(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def _joints(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
-    """Pairs of switches that are joined directly, with the port's name."""
+    """For a port of type `switch`, yields (its switch, (the peer's switch, the port's name))."""
     port, other = topology.switch_port(db, ref), topology.joined(db, ref)
     for found in db.find(LogicalSwitchPort, "name", other) if port and other else ():
         there = topology.switch_port(db, found)
@@ -146,7 +146,7 @@ _JOINTS = index((_JOINING, _joints))
 
 
 def loop(db: Engine, ref: str) -> Iterator[Problem]:
-    """Switches joined in a loop: broadcasts would circulate for ever."""
+    """Reports switches that are connected in a loop, in which broadcasts would circulate forever."""
     for here, (there, name) in _joints(db, ref):
         joint = {name, topology.joined(db, ref)}
         seen, waiting = {here}, [here]

@@ -31,7 +31,7 @@ SWITCH = "Logical_Switch"
 
 
 def switch(db: Engine, ref: str) -> Iterator[Problem]:
-    """A bad subnet or prefix, a network function that cannot be reached."""
+    """Reports an invalid `subnet` or `ipv6_prefix`, and network functions that the switch cannot reach."""
     facts = topology.switch(db, ref)
     yield from reachable_functions(db, ref)
     for key, understood in ((SwitchConfig.subnet, good_subnet), (SwitchConfig.ipv6_prefix, good_prefix)) if facts else ():
@@ -42,7 +42,7 @@ def switch(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
-    """An invalid VIP or backend, backends of another address family, or backends with L4 ports for a VIP without a port."""
+    """Reports an invalid VIP or backend, backends of another address family, or a mismatch in the use of L4 ports."""
     row = db.get(LoadBalancer, ref)
     found = balancer(db, ref)
     understood = {vip.key for vip in found.vips} if found else set()
@@ -57,7 +57,7 @@ def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
-    """An invalid entry of `ip_port_mappings`. The message quotes all entries, so it is logged again when any entry changes."""
+    """Reports an invalid entry of `ip_port_mappings`. The message quotes all entries, so it is logged again when any entry changes."""
     row, lb = db.get(LoadBalancer, ref), balancer(db, ref)
     if row is None or lb is None or not row.ip_port_mappings:
         return
@@ -71,7 +71,7 @@ def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def qos(db: Engine, ref: str) -> Iterator[Problem]:
-    """A DSCP value above 63."""
+    """Reports a DSCP value above 63."""
     row = db.get(QoS, ref)
     if row is not None and row.action.get("dscp", 0) > MAX_DSCP:
         fact = f"Bad 'dscp' value {row.action['dscp']} in action: it is more than {MAX_DSCP}, and ignored"
@@ -79,7 +79,7 @@ def qos(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
-    """A meter that does not exist, or a network function group on an ACL that allows nothing."""
+    """Reports a log meter that does not exist, or a network function group on an ACL whose action does not support one."""
     row = db.get(ACL, ref)
     if row is not None and row.log and row.meter and not db.find(Meter, "name", row.meter):
         fact = f'meter "{row.meter}" does not exist; the log rate is not limited until you create it with meter-add'
@@ -91,7 +91,7 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def group(db: Engine, ref: str) -> Iterator[Problem]:
-    """A group without a usable member."""
+    """Reports a network function group without a healthy member."""
     row = db.get(NetworkFunctionGroup, ref)
     if row is not None and not row.network_function:
         yield Problem("Network_Function_Group", row.name, "has no network_function", nbctl("nfg-add-nf", row.name, "FUNCTION"))
@@ -101,7 +101,7 @@ def group(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def function(db: Engine, ref: str) -> Iterator[Problem]:
-    """A health check without `svc_monitor_ip` and `svc_monitor_ip_dst`, or without a port."""
+    """Reports a health check that cannot run, because the probe addresses are not configured or a port is on no switch."""
     row = db.get(NetworkFunction, ref)
     if row is None or row.health_check is None:
         return
@@ -117,7 +117,7 @@ def function(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def reachable_functions(db: Engine, ref: str) -> Iterator[Problem]:
-    """A switch that cannot reach the active function, or whose replies would not get there."""
+    """Reports a switch that lacks the ports of its active network function, or that tracks no connections for the replies."""
     switch = topology.switch(db, ref)
     for members, _ in redirections(db, ref) if switch else ():
         row, used_by = db.get(NetworkFunction, active(db, members) or ""), db.get(NetworkFunctionGroup, members)

@@ -18,7 +18,7 @@ ADMISSION = Stage.LR_IN_ADMISSION
 
 
 def admission(db: Engine, traits: Routing) -> Iterator[Flow]:
-    """Frames that no port accepts."""
+    """Flows that drop frames which no router port accepts."""
     # An ICMP error about a tunnel packet concerns the tunnel, not a path through this router.
     yield Flow(ADMISSION, 110, f"{PATH_MTU_ERROR} && flags.tunnel_rx == 1", DROP)
     # Logical networks have no VLAN tags, and no sender has a multicast address.

@@ -22,7 +22,7 @@ MODES = ("dhcpv6_stateful", "dhcpv6_stateless", "slaac")
 MIN_MTU = 1280
 """The smallest MTU of IPv6 (RFC 8200 5)."""
 MAX_INTERVAL_S = (4, 1800)
-"""Bounds of the longest interval between advertisements (RFC 4861 6.2.1)."""
+"""The allowed range, in seconds, of `max_interval` between advertisements (RFC 4861 6.2.1)."""
 DEFAULT_INTERVAL_S = 600
 MIN_INTERVAL_S = 3
 
@@ -69,7 +69,7 @@ def _parts(port: RouterPort, ra_configs: dict[str, str], prefixes: tuple[Network
 
 
 def binding_options(db: Engine, row: nb.LogicalRouterPort, port: RouterPort) -> dict[str, str]:
-    """The options for a port's chassis: whether to request prefixes, and the contents of periodic advertisements."""
+    """The Port_Binding options for ovn-controller: whether to request prefixes, and the contents of periodic advertisements."""
     options: dict[str, str] = {}
     delegated = leased_prefixes(db, port)
     if delegated:
@@ -123,7 +123,7 @@ def _asking(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
 
 
 _ASKING = index((some(nb.LogicalRouterPort, lambda row: RouterPortOptions.prefix_delegation(row.options)), _asking))
-"""Whether a router has a port with `prefix_delegation`."""
+"""Non-empty for the UUID of a router that has a port with `prefix_delegation`."""
 
 
 def leased_prefixes(db: Engine, port: RouterPort) -> str:

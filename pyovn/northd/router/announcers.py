@@ -12,7 +12,7 @@ from pyovn.query import Engine, index
 
 
 class Announcer(NamedTuple):
-    """A router port that announces addresses of a router."""
+    """A router port that advertises the NAT addresses or VIPs of its own router or of a neighboring router."""
 
     router: str
     """The announcing port's router, by uuid."""
@@ -32,7 +32,7 @@ def _for_routers(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], Announ
 
 
 def _beside(db: Engine, port: RouterPort) -> Iterator[RouterPort]:
-    """The ports that a port is connected to, directly or through its switch."""
+    """The router ports that are connected to `port`, directly or through its switch."""
     switch = switch_of(db, port.peer) if port.peer else None
     for ref in (port.peer_router_port,) if port.peer_router_port else ATTACHED(db, switch) if switch else ():
         other = router_port(db, ref)

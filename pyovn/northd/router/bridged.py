@@ -21,7 +21,7 @@ BEFORE_NAT = 34000
 
 
 def to_gateway(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Other chassis address the packets to the port, even if they know the next hop's MAC address."""
+    """Flows by which chassis other than the gateway send outbound packets to the port's MAC address, even if they know the next hop's."""
     if port.redirect and port.is_bridged:
         elsewhere, to_port = f"!{resident(port.redirect)}", f"eth.dst = {port.mac};"
         yield Flow(Stage.LR_IN_ARP_RESOLVE, 50, f"outport == {port.json} && {elsewhere}", f"{to_port} {NEXT}", hint=port.uuid)
@@ -36,7 +36,7 @@ def to_external_address(db: Engine, nat: Nat) -> Iterator[Flow]:
     """
     if nat.port is None or not nat.port.is_bridged:
         return
-    # Hairpin packets have the same MAC addresses.
+    # Hairpin packets have the same MAC addresses, so exclude them by the loopback bit.
     redirected = f"inport == {nat.port.json} && eth.src == {nat.port.mac} && eth.dst == {nat.port.mac} && {EGRESS_LOOPBACK} == 0"
     match = f"{redirected} && {nat.ip}.dst == {nat.external.address}"
     yield Flow(Stage.LR_IN_UNSNAT, BEFORE_NAT, match, f"{IS_REDIRECTED} = 1; {NEXT}", hint=nat.uuid)
@@ -52,11 +52,11 @@ def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 _BRIDGED = index((some(LogicalRouterPort, lambda row: is_bridged_redirect(row.options)), _by_router))
-"""Router ports with `redirect-type=bridged`."""
+"""The ports with `redirect-type=bridged`, by router UUID."""
 
 
 def from_own_chassis(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Packets of distributed NAT still leave from their own chassis."""
+    """With a bridged gateway port, packets of a distributed NAT rule still leave directly from the VM's chassis."""
     if nat.port is not None and nat.mac and _BRIDGED(db, nat.router):
         match = f"outport == {nat.port.json} && {nat.ip}.src == {nat.internal.address} && {resident(nat.place)}"
         lookup = f"get_nd(outport, {NEXT_HOP_IPV6})" if nat.external.is_ipv6 else f"get_arp(outport, {NEXT_HOP_IPV4})"

@@ -41,7 +41,7 @@ def scoped(port: RouterPort, network: str, match: str) -> str:
 
 
 def routing(db: Engine, traits: Routing) -> Iterator[Flow]:
-    """Flows for every routing decision."""
+    """The default flows of the routing, ECMP and policy stages."""
     yield Flow(Stage.LR_IN_IP_ROUTING_PRE, 0, ALWAYS, f"{ROUTE_TABLE} = 0; {NEXT}")
     # Router solicitations and advertisements are never routed.
     yield Flow(ROUTING, 10550, "nd_rs || nd_ra", DROP)
@@ -54,7 +54,7 @@ def routing(db: Engine, traits: Routing) -> Iterator[Flow]:
 
 
 def connected(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Hosts in a port's network are reached directly."""
+    """The routes to a port's own networks, whose hosts are reached directly."""
     for network in port.ipv4 + port.ipv6:
         match = scoped(port, network.network, f"ip{6 if network.is_ipv6 else 4}.dst == {network.cidr}")
         registers = to_next_hop(None, network, port, ipv6=network.is_ipv6)

@@ -27,7 +27,7 @@ def _ports(db: Engine, ref: str) -> Iterator[str]:
 
 
 PORTS = each((ROUTERS, _ports))
-"""The ports of these routers, by uuid."""
+"""The UUIDs of the ports of all routers with `dynamic-routing`."""
 
 
 @query
@@ -50,13 +50,13 @@ def redistributed(db: Engine, ref: str) -> frozenset[str]:
 
 @query
 def announced(db: Engine, ref: str) -> frozenset[str]:
-    """The kinds of its own router's routes that a port advertises."""
+    """The kinds of routes that a port advertises; empty unless its router has `dynamic-routing`."""
     port = router_port(db, ref)
     return redistributed(db, ref) if port and is_dynamic(db, port.router) else frozenset()
 
 
 def binding_options(db: Engine, port: RouterPort, *, is_redirect: bool) -> dict[str, str]:
-    """Options for the chassis of a port, or of its chassis-redirect port."""
+    """The dynamic routing options for the Port_Binding of a router port, or of its chassis-redirect port."""
     holder = router(db, port.router)
     if holder is None or not is_dynamic(db, port.router):
         return {}
@@ -77,7 +77,7 @@ def binding_options(db: Engine, port: RouterPort, *, is_redirect: bool) -> dict[
 
 
 def datapath_ids(options: dict[str, str]) -> dict[str, str]:
-    """Options for chassis in the router's datapath binding."""
+    """The dynamic routing options that ovn-controller reads from the `external_ids` of the router's Datapath_Binding."""
     table = number64(options, RouterOptions.dynamic_routing_vrf_id, 0)
     ids: dict[str, str] = {RouterOptions.dynamic_routing_vrf_id: str(table)} if table > 0 else {}
     for name in (RouterOptions.dynamic_routing_v4_prefix_nexthop, RouterOptions.dynamic_routing_v6_prefix_nexthop):

@@ -72,7 +72,7 @@ def _common_fields(routes: tuple[Route, ...]) -> frozenset[str]:
 
 
 def _hashed(fields: frozenset[str], protocol: str) -> str:
-    """The hash's fields in the syntax of `select`."""
+    """The value of `hash_fields` for a `select` action, with L4 ports named for `protocol`."""
     ports = {f"{protocol}_{name[3:]}" for name in fields if name in PORTS and protocol}
     return ",".join(sorted(ports | {name for name in fields if name not in PORTS}))
 
@@ -111,7 +111,7 @@ def _reply(one: Route, port: RouterPort, match: str, key: int) -> Iterator[Flow]
     destination = one.destination
     field = f"ip{6 if ':' in destination.network else 4}.{'dst' if destination.by_source else 'src'}"
     comes_in = f"inport == {port.json} && {field} == {_shortest(destination.network)}"
-    # Conntrack keeps the neighbor and port of the connection's first packet.
+    # Record the previous hop's MAC address and the ingress port in conntrack, for the replies.
     yield Flow(Stage.LR_IN_DEFRAG, 100, comes_in, "ct_next;", hint=one.uuid)
     yield Flow(Stage.LR_IN_DEFRAG, 100, match, "ct_next;", hint=one.uuid)
     kept = f"ct_commit {{ ct_label.ecmp_reply_eth = eth.src; {REPLY_PORT} = {key};}}; {NEXT}"

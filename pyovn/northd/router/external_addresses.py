@@ -22,7 +22,7 @@ from pyovn.schemas.nb import NAT
 
 
 def _asks(nat: Nat) -> str:
-    """Matches ARP or ND requests for an address."""
+    """The match for ARP requests or neighbor solicitations for the rule's external address."""
     address = nat.external.address
     if nat.external.is_ipv6:
         return f"ip6.dst == {{{address}, {nat.external.solicited_node}}} && nd_ns && nd.target == {address}"
@@ -55,7 +55,7 @@ def answers(db: Engine, nat: Nat) -> Iterator[Flow]:
 
 
 def resolution(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Traffic from one NAT address to another is resolved at the gateway port."""
+    """Flows that resolve the rule's external address at the gateway port, for traffic from one NAT address to another."""
     if nat.port is None:
         return
     register = NEXT_HOP_IPV6 if nat.external.is_ipv6 else NEXT_HOP_IPV4
@@ -77,15 +77,15 @@ def own_mac(db: Engine, nat: Nat) -> Iterator[Flow]:
 
 
 class Beside(NamedTuple):
-    """The facts about a NAT rule that a switch attached to its router needs."""
+    """The parts of a NAT rule that are needed for the flows of one switch attached to the rule's router."""
 
     router: str
     address: str
-    """The external address that is resolved here, or empty."""
+    """The external address whose ARP and ND requests the switch sends to the router; "" if there is none."""
     mac: str
     """The rule's own MAC address, or empty."""
     place: str
-    """The port whose chassis answers for that MAC address."""
+    """The logical port on whose chassis frames for `mac` are accepted."""
     side: PeerPort
 
 
@@ -104,7 +104,7 @@ def _beside(db: Engine, ref: str) -> Iterator[Beside]:
 
 
 BESIDE = each((NAT, _beside))
-"""Every NAT rule at every switch attached to its router."""
+"""A `Beside` for each NAT rule and each switch attached to its router."""
 
 
 def on_switch(db: Engine, beside: Beside) -> Iterator[Flow]:

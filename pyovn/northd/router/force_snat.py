@@ -19,7 +19,7 @@ REASONS = ("dnat", "lb")
 
 @query
 def named_addresses(db: Engine, ref: str, reason: str) -> tuple[Network, ...]:
-    """The addresses in a router's option, at most one of each family."""
+    """The addresses in a router's `dnat_force_snat_ip` or `lb_force_snat_ip`, as `reason` selects."""
     facts = router(db, ref)
     text = facts.options.get(f"{reason}_force_snat_ip", "") if facts else ""
     return tuple(network for word in text.split() if (network := parse_network(word)) is not None)
@@ -38,7 +38,7 @@ def uses_port_addresses(db: Engine, ref: str) -> bool:
 
 
 def forced(db: Engine, router: Router) -> Iterator[Flow]:
-    """SNAT to configured addresses."""
+    """Flows that SNAT to the addresses in `dnat_force_snat_ip` and `lb_force_snat_ip`."""
     for priority, reason in zip((100, 100), REASONS):
         for network in forced_addresses(db, router.uuid, reason):
             ip = "ip6" if network.is_ipv6 else "ip4"
@@ -48,7 +48,7 @@ def forced(db: Engine, router: Router) -> Iterator[Flow]:
 
 
 def port_forced(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """SNAT to the port's address in the next hop's network."""
+    """For `lb_force_snat_ip=router_ip`: flows that SNAT to the port's address in the next hop's network."""
     if not uses_port_addresses(db, port.router) or (port.peer is None and port.peer_router_port is None):
         return
     for ip, networks in (("ip4", port.ipv4), ("ip6", port.given_ipv6)):

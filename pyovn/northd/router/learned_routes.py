@@ -25,7 +25,7 @@ def learner(db: Engine, binding: str, datapath: str) -> RouterPort | None:
 
 @query
 def learned(db: Engine, ref: str) -> Route | None:
-    """A learned route; None if it is not to be used, or has a bad address."""
+    """Parse a Learned_Route row; None if its port cannot use it or an address is invalid."""
     row = db.get(LearnedRoute, ref)
     port = learner(db, row.logical_port, row.datapath) if row else None
     if row is None or port is None:

@@ -25,7 +25,7 @@ def forwarding(db: Engine, router: Router) -> Iterator[Flow]:
     relaying, floods = relays(db, router.uuid), router_floods(db, router.uuid)
     yield Flow(INPUT, 82, TO_GROUPS, NEXT if relaying else DROP)
     if floods:
-        # IGMP and MLD stay on their link, unless they are to be flooded.
+        # Let IGMP and MLD through despite their TTL of 1, so that they can be flooded.
         for talk in REPORTS:
             yield Flow(INPUT, 120, f"{talk} && ip.ttl == 1", NEXT)
     if not relaying:

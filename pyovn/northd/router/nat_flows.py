@@ -29,7 +29,7 @@ AT_GATEWAY_PORT = 128
 
 
 def tracking(db: Engine, router: Router) -> Iterator[Flow]:
-    """On a gateway router everything passes conntrack on the way out, so that replies are recognized."""
+    """A gateway router with NAT or VIPs sends all outgoing IP packets through conntrack, so that replies are recognized."""
     if gateway_chassis(db, router.uuid) and (translates(db, router.uuid) or has_vips(db, router.uuid)):
         # ND is not part of a connection.
         yield Flow(Stage.LR_OUT_UNDNAT, 100, "nd || nd_rs || nd_ra", NEXT)
@@ -51,8 +51,10 @@ def _comes_in(nat: Nat) -> str:
 
 
 def _goes_out(nat: Nat, *, distributed_too: bool) -> str:
-    """A match suffix for packets that leave by the rule's gateway port, on the chassis that translates. For distributed NAT the chassis
-    is checked only with `distributed_too`."""
+    """A match suffix for packets that leave by the rule's gateway port, on the chassis that translates them.
+
+    For distributed NAT, the chassis is checked only if `distributed_too` is set.
+    """
     if nat.port is None:
         return ""
     where = f" && {resident(nat.place)}" if distributed_too or not nat.mac else ""
@@ -93,7 +95,8 @@ def dnat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
     if nat.stateless:
         actions = f"{nat.ip}.dst={nat.internal.address}; {NEXT}"
         if nat.icmp_helper and not nat.external.is_ipv6 and announced_by_all(db, INNER_SOURCE):
-            # An ICMP error quotes a packet with the external address, which neither the VM nor its switch's conntrack knows.
+            # An ICMP error quotes a packet with the external address. Translate that too, or neither the VM nor conntrack would recognize
+            # it.
             errors, inner = f"{match} && icmp4.type == {{3, 11, 12}}", f"icmp4.inner_ip4.src = {nat.internal.address}; "
             meter = controller_meter(db, nat.router, "icmp4-error")
             yield Flow(Stage.LR_IN_DNAT, priority + 1, errors, prefix + inner + actions, hint=nat.uuid, meter=meter)
@@ -104,7 +107,7 @@ def dnat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
 
 
 def _forced(db: Engine, nat: Nat) -> str:
-    """Forced SNAT after DNAT."""
+    """The action that requests forced SNAT after DNAT; "" unless the router has `dnat_force_snat_ip`."""
     return "flags.force_snat_for_dnat = 1; " if forced_addresses(db, nat.router, "dnat") else ""
 
 
@@ -131,8 +134,11 @@ def _inside(nat: Nat) -> str:
 
 
 def source_priority(nat: Nat) -> int:
-    """SNAT priorities: the smaller network first; at a gateway port before those of a gateway router; with a `match`, the rule's
-    `priority`."""
+    """The priority of a rule's SNAT flow.
+
+    A longer prefix wins, and rules at a gateway port rank above those of a gateway router. A rule with a `match` is ordered by its own
+    `priority`.
+    """
     if nat.match:
         return CONDITIONAL + nat.priority
     return nat.internal.prefix + 1 + (AT_GATEWAY_PORT if nat.port else 0)
@@ -191,7 +197,7 @@ def local_destinations(db: Engine, nat: Nat) -> Iterator[Flow]:
 
 
 def translated_before(db: Engine, router: Router) -> Iterator[Flow]:
-    """With `use_common_zone`: sets the same flag on packets with `ct_mark.natted`."""
+    """With `use_common_zone`: sets `DESTINATION_IS_HERE` on load-balanced packets too, which have `ct_mark.natted`."""
     placed = gateway_chassis(db, router.uuid) or has_gateway_port(db, router.uuid)
     if placed and is_on(db, GlobalOptions.use_common_zone) and translates(db, router.uuid):
         actions = f"{DESTINATION_IS_HERE} = 1; {NEXT}"
@@ -226,5 +232,8 @@ def without_detour(db: Engine, nat: Nat) -> Iterator[Flow]:
 
 
 def leave_from_here(nat: Nat) -> str:
-    """The actions for a packet of distributed NAT that is not redirected; an ARP request for its next hop has the external addresses."""
+    """The actions for a distributed NAT packet that leaves from the VM's chassis.
+
+    They set the source MAC address and the source register, so that an ARP request for the next hop uses the rule's external addresses.
+    """
     return f"eth.src = {nat.mac}; {SOURCE_IPV6 if nat.external.is_ipv6 else SOURCE_IPV4} = {nat.external.address}; {NEXT}"

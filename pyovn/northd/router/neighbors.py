@@ -24,7 +24,7 @@ WANTED = f"{LEARN_WANTED} = 1; "
 
 
 def lookup(db: Engine, traits: Routing) -> Iterator[Flow]:
-    """Looks up whether the sender is known already."""
+    """Flows that look up whether the sender of an ARP reply or ND message is in MAC_Binding already."""
     always = traits.learns_from_requests
     wanted, to_remote_zones = "" if always else WANTED, traits.flood_to_remote_zones
     # Nothing is learned from other packets.
@@ -58,7 +58,7 @@ def port_lookup(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 
 def learn(db: Engine, traits: Routing) -> Iterator[Flow]:
-    """Learns neighbors that are not known yet."""
+    """Flows that add unknown neighbors to MAC_Binding, and refresh the entries of known ones."""
     known = f"{NEIGHBOR_KNOWN} == 1"
     if not traits.learns_from_requests:
         known += f" || {LEARN_WANTED} == 0"

@@ -10,7 +10,7 @@ from pyovn.query import Engine, index
 from pyovn.schemas.nb import LogicalRouterPort
 
 EVERY_ROUTER = ""
-"""Stands for any router."""
+"""The value for `router` that selects the ports of all routers."""
 
 
 def in_network(address: str, network: Network) -> bool:
@@ -26,7 +26,7 @@ def _bits(ipv6: bool) -> int:
 
 
 NetworkKey = tuple[str, bool, int, int]
-"""Router, family, prefix length and prefix."""
+"""(router UUID, is IPv6, prefix length, network bits)."""
 
 
 def _key(router: str, address: str, ipv6: bool, length: int) -> NetworkKey:
@@ -52,7 +52,7 @@ _LENGTHS = index((LogicalRouterPort, _lengths))
 
 
 def ports_towards(db: Engine, router: str, address: str) -> list[RouterPort]:
-    """The ports of a router (or of `EVERY_ROUTER`) whose networks hold an address, by name."""
+    """The ports of a router (or of `EVERY_ROUTER`) whose networks contain an address, sorted by name."""
     ipv6 = ":" in address
     found = (_PORTS(db, _key(router, address, ipv6, length)) for length in _LENGTHS(db, (router, ipv6)))
     named = sorted({name_and_ref for some in found for name_and_ref in some})

@@ -29,7 +29,7 @@ TIME_EXCEEDED = ("/* Time exceeded */", "/* TTL exceeded in transit */")
 
 
 def sanity(db: Engine, traits: Routing) -> Iterator[Flow]:
-    """Packets that no router forwards."""
+    """Flows that drop packets which a router must not forward: invalid addresses, unanswered ARP and ND, broadcasts and expired TTLs."""
     yield Flow(INPUT, 100, OUTSIDERS, DROP)
     # Drop unanswered ARP and ND. Router solicitations continue to their own stage.
     yield Flow(INPUT, 85, "arp || nd", DROP)
@@ -74,7 +74,7 @@ def _asks(port: RouterPort, network: Network) -> str:
 
 
 def arp_reply(mac: str) -> str:
-    """Turns an ARP request into the reply with a MAC address."""
+    """The actions that turn an ARP request into a reply from `mac` and send it back."""
     return (
         f"eth.dst = eth.src; eth.src = {mac}; arp.op = 2; /* ARP reply */ arp.tha = arp.sha; arp.sha = {mac}; "
         f"arp.tpa <-> arp.spa; {SEND_BACK}"
@@ -82,9 +82,9 @@ def arp_reply(mac: str) -> str:
 
 
 def unreachable(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Other packets to a router's addresses are refused: a router runs no services.
+    """Flows that reject or drop other packets to the port's addresses, because a router runs no services.
 
-    Not on a router with a gateway, where NAT and load balancers use its addresses.
+    A gateway router, or a router with a gateway port, sends no rejections, because NAT and load balancers may use its addresses.
     """
     speaks = gateway_chassis(db, port.router) is None and not has_gateway_port(db, port.router)
     for version, networks, kind, no_port, no_protocol in ((4, port.ipv4, 3, 3, 2), (6, port.ipv6, 1, 4, 3)):

@@ -25,7 +25,6 @@ MARKED = f"{EGRESS_LOOPBACK} = 1; {PACKET_TOO_LARGE} = 0; "
 
 
 def mtu_of(port: RouterPort) -> int:
-    """`gateway_mtu` of a port; 0 if it is not set."""
     return whole_number(port.options.get(RouterPortOptions.gateway_mtu, ""))
 
 
@@ -52,7 +51,7 @@ def unmeasured(port: RouterPort) -> str:
 
 
 def leaving(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Checks packets that leave by the port."""
+    """Flows that check the length of packets leaving by a port with `gateway_mtu`."""
     if mtu_of(port):
         kept = f"{SAVED_STATE} = ct_state_save(); " if everywhere(db, STATE_SAVED) else ""
         yield Flow(Stage.LR_IN_CHK_PKT_LEN, 50, f"outport == {port.json}", f"{measuring(db, port)}{kept}{NEXT}", hint=port.uuid)
@@ -81,7 +80,7 @@ class LimitedPort(NamedTuple):
     json: str
     mtu: int
     translated: str
-    """Matches packets of translated connections, by `ct_state` now or when the length was checked."""
+    """The match for replies in a DNAT connection, using the saved `ct_state` if all chassis support saving it."""
 
 
 class ErrorSource(NamedTuple):
@@ -135,7 +134,7 @@ def _refused(limited: LimitedPort, source: ErrorSource) -> Iterator[Placed]:
 
 
 REFUSALS = cross(_LIMITED, index((LogicalRouterPort, _error_sources)), _refused)
-"""Errors for packets too long for their egress port."""
+"""The flows that answer packets too long for their egress port, for each pair of ingress port and port with `gateway_mtu`."""
 
 
 def _meter(db: Engine, router: str, version: int) -> str | None:

@@ -12,7 +12,7 @@ from pyovn.schemas.nb import LogicalRouterPort
 
 
 class PeerPort(NamedTuple):
-    """A switch port to an enabled router port, with the few facts that flows need."""
+    """A switch port that connects to an enabled router port, reduced to the fields that flows need."""
 
     uuid: str
     name: str
@@ -23,7 +23,7 @@ class PeerPort(NamedTuple):
     half: str | None
     """The name of its chassis-redirect port, if there is one."""
     is_shared: bool
-    """The switch has other ports than those to routers."""
+    """Whether the switch also has ports that do not connect to routers."""
 
     @property
     def json(self) -> str:
@@ -39,7 +39,7 @@ def peer_port_of(db: Engine, ref: str) -> PeerPort | None:
 
 
 def facing(db: Engine, side: SwitchPort, port: str) -> PeerPort:
-    """A switch port as a `PeerPort`."""
+    """The `PeerPort` for the switch port `side`, which connects to the router port with UUID `port`."""
     return PeerPort(side.uuid, side.name, side.switch, port, redirect_port_of(db, side.uuid), has_other_than_routers(db, side.switch))
 
 

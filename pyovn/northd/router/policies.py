@@ -40,19 +40,19 @@ class Hop:
 
     @property
     def family(self) -> str:
-        """The action that says which register holds the next hop."""
+        """The action that records whether the next hop is in the IPv4 or the IPv6 register."""
         return f"{IS_IPV4_NEXT_HOP} = {int(not self.source.is_ipv6)}; "
 
 
 @query
 def router_of_policy(db: Engine, ref: str) -> str | None:
-    """The router that has a policy."""
+    """The UUID of the router that a policy belongs to; None if there is none."""
     holders = db.referrers(LogicalRouter, "policies", ref)
     return holders[0] if holders else None
 
 
 def hops(db: Engine, row: LogicalRouterPolicy, router: str) -> tuple[Hop, ...]:
-    """The next hops of a policy within some port's network, whether BFD says that they are up or not."""
+    """The next hops of a policy that a router port can reach, regardless of their BFD state."""
     output = db.get(LogicalRouterPort, row.output_port) if row.output_port else None
     if output is not None and len(row.nexthops) != 1:
         return ()
@@ -89,7 +89,7 @@ def _chain(db: Engine, ref: str) -> Iterator[KeyRequest]:
 
 
 CHAINS = each((LogicalRouterPolicy, _chain))
-"""Requests for numbers, one for each chain that has a policy."""
+"""Requests for register values, one for each named policy chain."""
 
 
 def chain_of(router: str, name: str) -> str:
@@ -137,7 +137,7 @@ GROUPS = each((LogicalRouterPolicy, _group))
 
 
 def policy_flows(db: Engine, ref: str) -> Iterator[Flow]:
-    """Flows of a policy."""
+    """The flows of a routing policy; none if it has no usable next hop or jump target."""
     row, router = db.get(LogicalRouterPolicy, ref), router_of_policy(db, ref)
     # A policy with the deprecated column `nexthop` is ignored.
     if row is None or router is None or row.nexthop:

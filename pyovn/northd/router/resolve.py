@@ -20,7 +20,7 @@ from pyovn.schemas.nb_settings import RouterOptions
 RESOLVE = Stage.LR_IN_ARP_RESOLVE
 REQUEST = Stage.LR_IN_ARP_REQUEST
 SILENT_TYPES = ("router", "virtual")
-"""Types of switch ports whose `addresses` are not a neighbor's."""
+"""Switch port types whose `addresses` are not used to resolve next hops."""
 
 UNRESOLVED = "eth.dst == 00:00:00:00:00:00"
 
@@ -44,7 +44,7 @@ def _attached(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 ATTACHED = index((SIDES, _attached))
-"""The router ports on a switch, by uuid."""
+"""The UUIDs of the router ports attached to a switch, by switch UUID."""
 
 
 NEIGHBORS = some(LogicalSwitchPort, lambda row: row.type not in SILENT_TYPES)
@@ -52,7 +52,7 @@ NEIGHBORS = some(LogicalSwitchPort, lambda row: row.type not in SILENT_TYPES)
 
 
 def vm_resolution(db: Engine, port: SwitchPort) -> Iterator[tuple[str, Flow]]:
-    """Routers on a switch know its VMs' MAC addresses; yields the router with each flow."""
+    """Yields (router UUID, flow) to resolve a VM's IP addresses to its MAC address, for each router on the VM's switch."""
     if not port.enabled:
         return
     for ref in ATTACHED(db, port.switch):
@@ -77,7 +77,7 @@ def _neighbors(port: SwitchPort, towards: RouterPort) -> Iterator[tuple[str, Net
 
 
 class Learner(NamedTuple):
-    """A router port that gets flows for other routers on its switch."""
+    """A router port that gets flows to resolve the addresses of other routers on its switch."""
 
     router: str
     port: str
@@ -87,7 +87,7 @@ class Learner(NamedTuple):
 
 
 class Known(NamedTuple):
-    """A router port on a switch, as other routers see it."""
+    """A router port as a next hop for the other routers on its switch."""
 
     port: str
     """The port's uuid."""
@@ -112,18 +112,18 @@ def _known(db: Engine, ref: str) -> Iterator[tuple[str, Known]]:
 
 
 def _pair_flows(learner: Learner, known: Known) -> Iterator[Placed]:
-    """Routers on one switch know each other's MAC addresses."""
+    """The flows by which `learner` resolves the addresses of `known` to its MAC address."""
     if learner.port != known.port:
         for asked in known.asked:
             yield Placed(learner.router, Flow(RESOLVE, 100, f"outport == {learner.json} && {asked}", known.actions, learner.hint))
 
 
 ROUTER_PAIRS = cross(index((SIDES, _learner)), index((SIDES, _known)), _pair_flows)
-"""Pairs of routers on one switch."""
+"""The flows that resolve next hops for each pair of router ports on the same switch."""
 
 
 def peer_resolution(db: Engine, port: RouterPort) -> Iterator[tuple[str, Flow]]:
-    """Routers that are joined directly know each other's MAC addresses."""
+    """Yields (router UUID, flow) for the directly connected peer router to resolve this port's addresses."""
     other = router_port(db, port.peer_router_port) if port.peer_router_port else None
     for asked in _asked(port, "") if other else ():
         if other is not None:

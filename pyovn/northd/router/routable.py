@@ -1,6 +1,7 @@
-"""External addresses with `add_route`: other routers on the network get routes to them.
+"""External addresses with `add_route`: other routers on the same switch get routes to them.
 
-They are in no port's network. The other routers of the switch send to the port that answers for the address, and know its MAC address.
+These NAT addresses and VIPs need not be in any port's network. The other routers send packets for them to the port that answers for the
+address, and get flows that resolve its MAC address.
 """
 
 from __future__ import annotations
@@ -46,7 +47,7 @@ _VIPS = index((LoadBalancer, _vips))
 
 
 class Reached(NamedTuple):
-    """Addresses with the same MAC address."""
+    """Routable external addresses that resolve to the same MAC address."""
 
     mac: str
     addresses: tuple[str, ...]

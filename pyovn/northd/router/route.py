@@ -19,7 +19,7 @@ class Destination(NamedTuple):
     table: str
     """The route table's name, empty for the main one."""
     network: str
-    """`NETWORK/LEN`."""
+    """The prefix, as `NETWORK/LEN`."""
     by_source: bool
     origin: int
     """`CONNECTED`, `STATIC` or `LEARNED`, for the priority."""
@@ -76,5 +76,5 @@ def _networks(port: RouterPort, next_hop: str | None, ipv6: bool) -> tuple[Netwo
 
 
 def _member(networks: tuple[Network, ...], next_hop: str | None) -> Network | None:
-    """The network that holds the next hop."""
+    """The first of `networks` that contains the next hop, or None."""
     return next((network for network in networks if next_hop and in_network(next_hop, network)), None)

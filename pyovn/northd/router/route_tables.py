@@ -33,7 +33,7 @@ def _of_port(db: Engine, ref: str) -> Iterator[KeyRequest]:
 
 
 ROUTE_TABLES = each((LogicalRouterStaticRoute, _of_route), (LogicalRouterPort, _of_port))
-"""Requests for numbers, one for each route table name."""
+"""Requests for register values, one for each route table name."""
 
 
 def table_number(db: Engine, name: str) -> int:
@@ -73,7 +73,10 @@ def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int
 
 
 def _tables_of_groups(flows: Iterable[LogicalFlow], tables: Mapping[str, str]) -> dict[tuple[str | None, str], set[str]]:
-    """The route tables of ECMP groups, whose own flows have no hint: by datapath and number, and under None for all datapaths."""
+    """The route table names of each ECMP group, by (datapath, group id) and by (None, group id).
+
+    They are read from the members' flows, because the flow that selects the group has no `stage-hint`.
+    """
     by_group: dict[tuple[str | None, str], set[str]] = {}
     for flow in flows:
         member, name = _MEMBER.match(flow.match), tables.get(FlowIds.stage_hint(flow.external_ids))

@@ -30,12 +30,12 @@ def _learned(db: Engine, ref: str) -> Iterator[tuple[Destination, str]]:
 
 
 ROUTES_TO = index((LogicalRouterStaticRoute, _configured), (LearnedRoute, _learned))
-"""Routes by destination, and by source."""
+"""The UUIDs of static and learned routes, by `Destination`."""
 
 
 @query
 def routes_to(db: Engine, destination: Destination) -> tuple[Route, ...]:
-    """The routes with the same destination."""
+    """The usable routes to a destination."""
     facts = learned if destination.origin == LEARNED else route
     found = (facts(db, ref) for ref in ROUTES_TO(db, destination))
     return tuple(route for route in found if route is not None)
@@ -53,7 +53,7 @@ def rank(destination: Destination) -> int:
 
 
 def selects(db: Engine, destination: Destination) -> str:
-    """Matches packets for a destination."""
+    """The match for packets that are routed by a destination's routes."""
     field = f"ip{6 if ':' in destination.network else 4}.{'src' if destination.by_source else 'dst'}"
     number = table_number(db, destination.table)
     table = f"{ROUTE_TABLE} == {number} && " if number or destination.origin != CONNECTED else ""
@@ -80,5 +80,5 @@ def registers(route: Route) -> str:
 
 
 def family(route: Route) -> str:
-    """The action that says which register holds the next hop."""
+    """The action that records whether the next hop is in the IPv4 or the IPv6 register."""
     return f"{IS_IPV4_NEXT_HOP} = {int(not route.is_ipv6)}; "

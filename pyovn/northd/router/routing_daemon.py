@@ -15,18 +15,18 @@ from pyovn.schemas.nb import LogicalSwitchPort
 from pyovn.schemas.nb_settings import RouterPortOptions
 
 PROTOCOLS = {"BGP": "tcp.{side} == 179", "BFD": f"udp.{{side}} == {bfd.PORT}"}
-"""Matches of a protocol's packets; `side` is the server's port."""
+"""The match for each protocol's packets. `side` is `src` or `dst`, the end that has the well-known port."""
 LOOKUP = Stage.LS_IN_L2_LKUP
 
 
 def protocols(port: RouterPort) -> tuple[str, ...]:
-    """Protocols that are redirected."""
+    """The protocols in the port's `routing-protocols` that can be redirected."""
     listed = RouterPortOptions.routing_protocols(port.options).split(",")
     return tuple(name for name in PROTOCOLS if name in listed)
 
 
 def daemon(db: Engine, port: RouterPort) -> SwitchPort | None:
-    """The VM's port, which must be on the router port's switch."""
+    """The switch port named by `routing-protocol-redirect`; None unless it is on the router port's switch."""
     side = switch_port(db, port.peer) if port.peer else None
     found = db.find(LogicalSwitchPort, "name", RouterPortOptions.routing_protocol_redirect(port.options)) if side else ()
     machine = switch_port(db, found[0]) if found else None

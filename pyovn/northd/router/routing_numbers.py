@@ -23,7 +23,7 @@ def _itself(db: Engine, request: KeyRequest) -> Iterator[KeyRequest]:
 
 
 ROUTING_NUMBERS = each((ecmp.GROUPS, _itself), (policies.GROUPS, _itself), (policies.CHAINS, _itself))
-"""The requests for these numbers."""
+"""The requests for the numbers of ECMP routes, ECMP policies and policy chains."""
 
 _OF_GROUP = re.compile(rf"{re.escape(ECMP_GROUP)} == (\d+) && ")
 _MEMBER = re.compile(rf".* {re.escape(ECMP_MEMBER)} == (\d+)$")

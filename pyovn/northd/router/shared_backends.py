@@ -1,8 +1,8 @@
-"""A VM that has a distributed NAT address and is also a backend of the router's load balancer.
+"""Handles a VM that has a distributed NAT address and is also a backend of the router's load balancer.
 
-Its replies belong to one of two kinds of connections, which only conntrack can tell apart: those to its NAT address were translated on its
-own chassis, those to the VIP on the gateway chassis. So replies first pass UnDNAT on the VM's chassis, and only those that stay
-untranslated there go on to the gateway chassis. OVN sends all of them to the gateway chassis, which breaks the first kind.
+Only conntrack can distinguish its two kinds of connections. Connections to the NAT address were translated on the VM's chassis, and
+connections to the VIP on the gateway chassis. So replies first pass UnDNAT on the VM's chassis, and only untranslated replies go on to
+the gateway chassis. Upstream sends all replies to the gateway chassis, which breaks connections to the NAT address.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _BACKENDS = index((LoadBalancer, _backends))
 
 
 def replies(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Flows for the VM's replies from the ports of its backends, on a chassis other than the gateway chassis."""
+    """Flows for replies from the VM's backend L4 ports, when the VM is not on the gateway chassis."""
     if nat.port is None or nat.port.redirect is None or not nat.mac or nat.stateless:
         return
     where = f"outport == {nat.port.json} && {resident(nat.place)} && !{resident(nat.port.redirect)}"

@@ -23,7 +23,7 @@ from pyovn.schemas.nb_settings import RouteOptions, RouterPortOptions
 
 @query
 def route(db: Engine, ref: str) -> Route | None:
-    """A static route that can be used; None if no port reaches the next hop, or BFD says that it is down."""
+    """Parse a static route; None if no port reaches the next hop, or its BFD session is down."""
     found = configured_route(db, ref)
     return found if found and (found.session is None or bfd.answers(db, found.session)) else None
 
@@ -54,7 +54,7 @@ def configured_route(db: Engine, ref: str) -> Route | None:
 
 
 class NextHop(NamedTuple):
-    """An IPv6 next hop as a route of a router names it."""
+    """An IPv6 next hop of a router, spelled as in the static route."""
 
     router: str
     address: str

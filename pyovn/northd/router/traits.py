@@ -12,7 +12,7 @@ from pyovn.schemas.nb_settings import RouterOptions
 
 
 class Routing(NamedTuple):
-    """The traits for defaults, and for learning and resolving neighbors."""
+    """The router settings that affect its default flows, and its flows for learning and resolving neighbors."""
 
     learns_from_requests: bool
     """The router learns from all ARP requests, not only from requests for its addresses (`always_learn_from_arp_request`)."""
@@ -25,7 +25,7 @@ class Routing(NamedTuple):
 
 
 def routing(db: Engine, ref: str) -> Routing | None:
-    """The `Routing` traits of a router; None if it is not compiled."""
+    """The `Routing` traits of a router; None if it does not exist or is disabled."""
     router = topology.router(db, ref)
     if router is None or not router.enabled:
         return None

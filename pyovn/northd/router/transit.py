@@ -12,7 +12,7 @@ from pyovn.schemas.nb_settings import RouterPortOptions
 
 
 def remote_chassis(db: Engine, port: RouterPort) -> str | None:
-    """The remote chassis that a port requests, by uuid; None for a port of this availability zone."""
+    """The UUID of the remote chassis in a port's `requested-chassis`; None for a port in this availability zone."""
     name = port.options.get(RouterPortOptions.requested_chassis)
     found = chassis_called(db, name) if name and not gateway_chassis(db, port.router) else None
     return found if found and is_remote(db, found) else None

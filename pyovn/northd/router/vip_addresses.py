@@ -21,7 +21,7 @@ from pyovn.schemas.nb_settings import LoadBalancerOptions
 
 
 def _mode(found: Balancer) -> str:
-    """For which VIPs a router answers: `all`, `none`, or those that are `reachable` in its networks."""
+    """The load balancer's `neighbor_responder` mode: routers answer for `all` VIPs, `none`, or those `reachable` in their networks."""
     mode = found.options.get(LoadBalancerOptions.neighbor_responder)
     if mode in ("all", "none"):
         return mode
@@ -41,7 +41,7 @@ def _answered(db: Engine, ref: str) -> Iterator[tuple[tuple[str, bool], str]]:
 
 
 def _ports_towards(db: Engine, balancer: str, address: str) -> Iterator[RouterPort]:
-    """Ports of routers with a load balancer whose networks hold an address."""
+    """The router ports whose networks contain `address` and whose routers have the load balancer."""
     for port in ports_towards(db, EVERY_ROUTER, address):
         if is_on(db, balancer, port.router):
             yield port
@@ -65,7 +65,7 @@ def is_answered(db: Engine, router: str, address: str) -> bool:
 
 
 def set_name(key: int, *, ipv6: bool) -> str:
-    """The address set with a router's VIPs."""
+    """The name of the address set with the VIPs of the router that has tunnel key `key`."""
     return f"_rtr_lb_{key}_ip{6 if ipv6 else 4}"
 
 

@@ -21,11 +21,10 @@ def _request(db: Engine, ref: str) -> Iterator[KeyRequest]:
 
 
 ACL_IDS = each((nb.ACL, _request))
-"""ACLs that need a number."""
+"""Requests for an ACL ID, one for each `allow-related` ACL with `persist-established`."""
 
 
 def acl_id(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The ACL_ID row of an ACL."""
     allotted = db.get(AclNumber, ref)
     if allotted is not None:
         yield wanted(sb.ACLID, ref, id=allotted.key)

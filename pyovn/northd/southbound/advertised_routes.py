@@ -33,18 +33,18 @@ from pyovn.schemas import nb, sb
 
 
 class Announcement(NamedTuple):
-    """A route as a port advertises it."""
+    """A prefix that a router advertises on one of its ports."""
 
     router: str
     """The router's uuid."""
     port: str
     """The port's name."""
     prefix: str
-    """`ADDRESS`, or `NETWORK/LEN`."""
+    """The prefix: `ADDRESS` for a host route, otherwise `NETWORK/LEN`."""
 
 
 class Claim(NamedTuple):
-    """A reason to advertise a route."""
+    """A candidate for an Advertised_Route row. Several northbound rows may yield the same route."""
 
     announcement: Announcement
     tracked: str
@@ -60,7 +60,7 @@ def _is_link_local(network: Network) -> bool:
 
 
 def _of_port(db: Engine, ref: str) -> Iterator[Claim]:
-    """The networks of a port, or the addresses at its other end."""
+    """The advertisements of a port's networks or, with `connected-as-host`, of its peer router port's addresses."""
     port, kinds = router_port(db, ref), announced(db, ref)
     if port is None or CONNECTED not in kinds:
         return
@@ -75,12 +75,12 @@ def _of_port(db: Engine, ref: str) -> Iterator[Claim]:
 
 
 def _outside(networks: tuple[Network, ...]) -> Iterator[str]:
-    """Addresses that are valid beyond the link."""
+    """The addresses of `networks`, except IPv6 link-local ones."""
     return (network.address for network in networks if not network.address.startswith("fe80:"))
 
 
 class Host(NamedTuple):
-    """A switch port, by uuid, whose addresses a router port advertises one by one (`connected-as-host`)."""
+    """A switch port (`side`, a UUID) whose addresses a router port advertises as host routes (`connected-as-host`)."""
 
     router: str
     port: str
@@ -96,7 +96,7 @@ def _hosts(db: Engine, ref: str) -> Iterator[Host]:
 
 
 HOSTS = each((PORTS, _hosts))
-"""Neighbors that are advertised one by one."""
+"""All switch ports whose addresses are advertised as host routes."""
 
 
 def _of_host(db: Engine, host: Host) -> Iterator[Claim]:
@@ -107,7 +107,7 @@ def _of_host(db: Engine, host: Host) -> Iterator[Claim]:
 
 
 def _addresses_at(db: Engine, side: SwitchPort) -> Iterator[tuple[str, tuple[Network, ...]]]:
-    """The addresses at a switch port: its router's, its VM's, or a virtual one that the VM has claimed."""
+    """Yields (tracked port, addresses) for a switch port: its peer router's addresses, its VM's, or those of a claimed virtual port."""
     peer = router_port(db, side.peer) if side.peer else None
     if peer is not None:
         yield peer.name, peer.ipv4 + peer.ipv6
@@ -123,7 +123,7 @@ def _routes(db: Engine, ref: str) -> Iterator[str]:
 
 
 STATED = each((ROUTERS, _routes))
-"""Static routes, by uuid, that may be advertised."""
+"""The UUIDs of the static routes of routers with `dynamic-routing`."""
 
 
 def _of_route(db: Engine, ref: str) -> Iterator[Claim]:
@@ -149,7 +149,7 @@ TRANSLATED = each((ANNOUNCERS, _translated))
 
 
 def _of_translation(db: Engine, ref: str) -> Iterator[Claim]:
-    """The external address of a NAT rule."""
+    """The advertisements of a NAT rule's external address."""
     rule, row = nat(db, ref), db.get(nb.NAT, ref)
     for announcer in ANNOUNCERS(db, (rule.router, NAT)) if rule else ():
         if rule is not None and row is not None:
@@ -175,11 +175,11 @@ def _balanced(db: Engine, key: tuple[str, str]) -> Iterator[tuple[str, str]]:
 
 
 BALANCED = each((ANNOUNCERS, _balanced))
-"""Routers and their load balancers whose VIPs are advertised, by uuid."""
+"""The (router UUID, load balancer UUID) pairs whose VIPs are advertised."""
 
 
 def _of_balancer(db: Engine, pair: tuple[str, str]) -> Iterator[Claim]:
-    """The VIPs of a router's load balancer."""
+    """The advertisements of the VIPs of a router's load balancer."""
     router, ref = pair
     found = balancer(db, ref)
     addresses = dict.fromkeys(vip.seen.address for vip in found.vips) if found else {}
@@ -203,10 +203,10 @@ CLAIMS = each(
     (TRANSLATED, _of_translation),
     (BALANCED, _of_balancer),
 )
-"""Every reason to advertise a route."""
+"""All candidates for Advertised_Route rows."""
 
 _TRACKED = index((CLAIMS, lambda db, claim: (claim,)))
-"""Tracked ports, by route."""
+"""The names of the tracked ports, by `Announcement`."""
 
 
 def advertised_route(db: Engine, claim: Claim) -> Iterator[Wanted]:

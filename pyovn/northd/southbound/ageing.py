@@ -22,7 +22,7 @@ from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import GlobalOptions, RouterOptions, SwitchConfig
 
 PAUSE_S = 5.0
-"""The delay after a full batch (`mac_binding_removal_limit`) before the next one."""
+"""The delay in seconds after a full batch of removals (`mac_binding_removal_limit`) before the next batch."""
 
 LIMITS: dict[type[Table], str] = {sb.MACBinding: GlobalOptions.mac_binding_removal_limit, sb.FDB: GlobalOptions.fdb_removal_limit}
 """The options that limit a batch, by table."""
@@ -39,7 +39,7 @@ class Deadline(NamedTuple):
 
 @query
 def _of_neighbors(db: Engine, datapath: str) -> Thresholds:
-    """The thresholds of a datapath's router."""
+    """The MAC_Binding ageing thresholds of a datapath's router."""
     binding = db.get(sb.DatapathBinding, datapath)
     facts = router(db, binding.nb_uuid) if binding and binding.nb_uuid else None
     return parse_thresholds(RouterOptions.mac_binding_age_threshold(facts.options)) if facts else NEVER_AGES
@@ -47,7 +47,7 @@ def _of_neighbors(db: Engine, datapath: str) -> Thresholds:
 
 @query
 def _of_macs(db: Engine, key: int) -> int:
-    """The threshold of the switch with a tunnel key, in seconds."""
+    """The `fdb_age_threshold`, in seconds, of the switch with tunnel key `key`."""
     for ref in db.find(sb.DatapathBinding, "tunnel_key", key):
         binding = db.get(sb.DatapathBinding, ref)
         facts = switch(db, binding.nb_uuid) if binding and binding.nb_uuid else None
@@ -71,7 +71,7 @@ def _mac(db: Engine, ref: str) -> Iterator[Deadline]:
 
 
 DEADLINES = each((sb.MACBinding, _neighbor), (sb.FDB, _mac))
-"""Every row that expires."""
+"""The deadlines of all MAC_Binding and FDB rows that are subject to ageing."""
 
 
 class Deadlines:
@@ -81,7 +81,7 @@ class Deadlines:
         self._waiting: set[Deadline] = set()
         self._heap: list[tuple[int, str, Deadline]] = []
         self._expired: dict[Deadline, None] = {}
-        """Rows that are to be deleted, until they are gone or renewed."""
+        """Expired rows. Their deletion is resent until they are gone or their time stamp is renewed."""
         self._not_before_ms = 0
         """After a full batch, no row expires before this time."""
 
@@ -98,13 +98,13 @@ class Deadlines:
             heapify(self._heap)
 
     def due_ms(self) -> int | None:
-        """When the next row expires; None if none does."""
+        """The Unix time in milliseconds at which the next row is due for deletion; None if no row ages."""
         while self._heap and self._heap[0][2] not in self._waiting:
             heappop(self._heap)
         return max(self._heap[0][0], self._not_before_ms) if self._heap else None
 
     def expired(self, db: Engine, wall_ms: int) -> list[Delete]:
-        """The deletions of rows that have expired, at most one more batch. A row that a chassis renews meanwhile stays."""
+        """The operations that delete expired rows, adding at most one new batch. A row that a chassis renews meanwhile is kept."""
         self._expired.update(dict.fromkeys(self._batch(db, wall_ms)))
         return [Delete(each.table, [*by_uuid(each.row), Condition("timestamp", "==", each.timestamp)]) for each in self._expired]
 
@@ -122,5 +122,5 @@ class Deadlines:
 
 
 def removal_limit(db: Engine, option: str) -> int:
-    """The size of a batch; 0: unlimited."""
+    """The maximum number of rows to delete in one batch; 0 means unlimited."""
     return unsigned({option: global_option(db, option)}, option)

@@ -39,13 +39,13 @@ class Attachment(NamedTuple):
     column: str
     """The column of the southbound Load_Balancer that refers to the datapath group."""
     alone: str
-    """The load balancer, if some switch or router has it directly."""
+    """The load balancer's UUID if any switch or router has it directly, otherwise ""."""
     groups: tuple[str, ...]
-    """Its groups, by uuid."""
+    """The UUIDs of the load balancer groups that contain it."""
 
 
 class Datapaths(NamedTuple):
-    """The datapaths of load balancers."""
+    """The switches or routers of an attachment, and the Load_Balancer column that refers to their datapath group."""
 
     column: str
     members: tuple[str, ...]
@@ -67,7 +67,6 @@ ATTACHMENTS = each((nb.LoadBalancer, _attachments))
 
 @query
 def _datapaths(db: Engine, attachment: Attachment) -> Datapaths:
-    """The datapaths of an attachment."""
     holders_ = (attachment.alone, *attachment.groups)
     members = holders_by(db, holders_, nb.LogicalRouter) if attachment.column == OF_ROUTERS else switches_by(db, holders_)
     return Datapaths(attachment.column, tuple(member for member in members if is_numbered(db, member)))
@@ -92,7 +91,7 @@ _GROUP = index((ATTACHMENTS, _group_key))
 
 
 def load_balancer(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The row of a load balancer; chassis read it for hairpin traffic."""
+    """The southbound Load_Balancer row, which ovn-controller reads to handle hairpin traffic."""
     row = db.get(nb.LoadBalancer, ref)
     spread = {attachment.column: group for attachment in _attachments(db, ref) for group in _GROUP(db, attachment)} if row else {}
     if row is None or not spread:

@@ -37,7 +37,7 @@ def _of_policies(db: Engine, ref: str) -> Iterator[tuple[Session, str]]:
 
 
 USERS = index((nb.LogicalRouterStaticRoute, _of_routes), (nb.LogicalRouterPolicy, _of_policies))
-"""Routes and policies that use a session; without any it is `admin_down`."""
+"""The UUIDs of the routes and policies that use a BFD session. An unused session is `admin_down`."""
 
 
 def _is_placed(db: Engine, session: Session) -> bool:
@@ -67,7 +67,7 @@ def session_of(word: str) -> Session:
 
 
 def northbound_state(db: Engine, session: Session) -> str | None:
-    """A session's state for the northbound database; None if no router port has it."""
+    """The `status` for the northbound BFD row; None if the session's router port does not exist or has no tunnel key."""
     if not _is_placed(db, session):
         return None
     if not USERS(db, session):
@@ -86,7 +86,7 @@ def session_row(db: Engine, ref: str) -> Iterator[Wanted]:
     nb_state = northbound_state(db, session)
     state = {"status": nb_state} if nb_state == "admin_down" or bfd.state(db, session) == "admin_down" else {}
     first = {"disc": discriminator(session), "src_port": FIRST_PORT - 1 + allotted.key}
-    # With RBAC, only the chassis that is named may report.
+    # With RBAC, only the chassis in `chassis_name` may update the status.
     chassis = _chassis_name(db, session)
     yield wanted(
         sb.BFD, tuple(session), first, logical_port=session.logical_port, dst_ip=session.dst_ip,

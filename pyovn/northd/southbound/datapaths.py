@@ -64,7 +64,6 @@ DATAPATH_KEYS = each((nb.LogicalSwitch, _switch_key), (nb.LogicalRouter, _router
 
 
 def datapath(uuid: str) -> Key:
-    """A reference to the datapath of a switch or router."""
     return Key(sb.DatapathBinding, uuid)
 
 
@@ -75,7 +74,7 @@ def is_numbered(db: Engine, ref: str) -> bool:
 
 
 def switch_binding(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The datapath of a switch."""
+    """The Datapath_Binding row of a switch."""
     switch, allotted, row = topology.switch(db, ref), db.get(DatapathKey, ref), db.get(nb.LogicalSwitch, ref)
     if switch is not None and allotted is not None and row is not None:
         ids: dict[str, str] = {
@@ -90,7 +89,7 @@ def switch_binding(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def _of_switch(config: dict[str, str]) -> dict[str, str]:
-    """A switch's options for chassis."""
+    """The `other_config` settings of a switch that ovn-controller reads from its datapath's `external_ids`."""
     ids: dict[str, str] = {DatapathIds.interconn_ts: config[SwitchConfig.interconn_ts]} if SwitchConfig.interconn_ts in config else {}
     for name in (DatapathIds.ct_zone_limit, SwitchConfig.fdb_age_threshold):
         if number := whole_number(config.get(name, "")):
@@ -99,7 +98,7 @@ def _of_switch(config: dict[str, str]) -> dict[str, str]:
 
 
 def router_binding(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The datapath of a router."""
+    """The Datapath_Binding row of an enabled router."""
     router, allotted, row = topology.router(db, ref), db.get(DatapathKey, ref), db.get(nb.LogicalRouter, ref)
     if router is not None and router.enabled and allotted is not None and row is not None:
         ids: dict[str, str] = {
@@ -114,13 +113,13 @@ def router_binding(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def _of_router(options: dict[str, str]) -> dict[str, str]:
-    """A router's options for chassis."""
+    """The options of a router that ovn-controller reads from its datapath's `external_ids`."""
     ids: dict[str, str] = {RouterOptions.disable_garp_rarp: "true" if RouterOptions.disable_garp_rarp(options) else "false"}
     if not RouterOptions.always_learn_from_arp_request(options):
         ids[RouterOptions.always_learn_from_arp_request] = "false"
     age_s = min_threshold(RouterOptions.mac_binding_age_threshold(options))
     if age_s:
-        # The shortest threshold: within it, chassis update the time stamps of neighbors in use.
+        # Publish the shortest threshold, so that ovn-controller refreshes the time stamps of active neighbors often enough.
         ids[RouterOptions.mac_binding_age_threshold] = str(age_s)
     for name, lowest in ((DatapathIds.ct_zone_limit, 1), (DatapathIds.snat_ct_zone, 0)):
         number = integer(options, name, -1)

@@ -33,7 +33,7 @@ Values = Mapping[str, Any]
 
 
 class Versions:
-    """The existing and the wanted versions of rows."""
+    """Looks up both the existing and the desired version of rows."""
 
     def __init__(self, store: Store, operations: Sequence[Operation]) -> None:
         self._store = store
@@ -44,7 +44,7 @@ class Versions:
                 self._wanted[subject.table, subject.uuid] = {**before[-1], **values_in(operation)}
 
     def of(self, table: type[Table], uuid: str | None) -> list[Values]:
-        """The versions of one row. Of a set that is mutated, the wanted version has only the new elements."""
+        """The existing and then the desired version of a row, if any. In the desired version, a mutated set has only the new elements."""
         row = self._store.rows(table).get(uuid)  # type: ignore[call-overload]
         return [values for values in (values_of(row) if row else None, self._wanted.get((table, uuid or ""))) if values]
 

@@ -26,7 +26,7 @@ from pyovn.schemas.sb_settings import FlowIds
 NO_TAGS: dict[str, str] = {}
 
 Identity = tuple[Any, ...]
-"""The columns that identify a flow: all except hint and source. A plain tuple, because there are hundreds of thousands."""
+"""The fields that identify a flow: all except `hint` and `source`. It is a plain tuple, because there are hundreds of thousands."""
 
 
 def identity_of(flow: Flow) -> Identity:
@@ -36,7 +36,7 @@ def identity_of(flow: Flow) -> Identity:
 HINT = Flow._fields.index("hint")
 
 _STAGES = {(stage.pipeline, stage.number, stage.stage_name): stage for stage in Stage}
-"""Switches and routers number their stages alike, so the stage's name is needed, too."""
+"""Stages by (pipeline, table number, name). The name is needed because switch and router stages have the same numbers."""
 
 
 _STAGE_COLUMNS = {stage: (stage.pipeline, stage.number, stage.stage_name) for stage in Stage}
@@ -51,7 +51,10 @@ def identity_of_row(row: LogicalFlow) -> Identity:
 
 
 class Entry:
-    """One logical flow: the datapaths that want it, and its row. Most flows have a single datapath, which is stored without a dict."""
+    """One logical flow: the datapaths that need it, and its row.
+
+    Most flows have a single datapath, which is stored without a dict to save memory.
+    """
 
     __slots__ = ("hint", "hints", "identity", "row", "signature", "source", "where")
 
@@ -60,9 +63,9 @@ class Entry:
         self.where: FlowTarget | None = None
         """The only datapath or scope that wants the flow, if a single unit yields it; otherwise None."""
         self.hint = ""
-        """The hint of that unit."""
+        """The stage hint that goes with `where`."""
         self.hints: dict[FlowTarget, tuple[str, ...]] | None = None
-        """If several units yield the flow: their hints by datapath or scope."""
+        """Replaces `where` and `hint` if several query units yield the flow: all their hints, by datapath or scope."""
         self.signature = 0
         """An order-independent hash of the datapaths and scopes, to compare large sets."""
         self.source = ""
@@ -83,9 +86,9 @@ class Entry:
         self.hints[where] = (*others, hint)
 
     def remove(self, where: FlowTarget, hint: str) -> None:
-        """Count one unit less that yields the flow for `where`."""
+        """Count one fewer unit that yields the flow for `where`."""
         if self.hints is None:
-            assert self.where == where, "nobody wanted it there"
+            assert self.where == where, "the flow was never added for this target"
             self.where, self.signature = None, 0
             return
         left = list(self.hints[where])
@@ -136,9 +139,9 @@ class FlowTable:
         """The flows of each datapath group, keyed by uuid."""
         self._unsettled: dict[Entry, None] = {}
         self._scope_members: dict[FlowScope, dict[str, None]] = {}
-        """The members of each scope."""
+        """The UUIDs of the switches or routers in each `FlowScope`."""
         self._flows_of_scope: dict[FlowScope, dict[Entry, None]] = {}
-        """The flows that each scope wants."""
+        """The flows that are placed on each `FlowScope`."""
         self._sent: dict[str, Entry] = {}
         """The flows whose inserts were sent, keyed by row uuid. These rows need no comparison when they arrive."""
         self._expected: dict[str, tuple[str, ...] | None] = {}
@@ -242,8 +245,10 @@ class FlowTable:
         return unsettled
 
     def operations(self, taken: Container[str] = ()) -> Iterator[Operation]:
-        """The operations that bring the existing rows, whose uuids are `taken`, in line with the wanted flows. A difference is reported
-        until it is seen to be gone."""
+        """The operations that make the existing rows match the desired flows. New rows avoid the UUIDs in `taken`.
+
+        Each difference is reported again until the database shows that it is gone.
+        """
         unsettled = self._take_unsettled()
         if not unsettled:
             return
@@ -289,7 +294,7 @@ class FlowTable:
         leave the group."""
         moves = Counter((entry.row.logical_dp_group, target) for entry, target in misplaced if entry.row is not None)
         grown: dict[tuple[str, DatapathSet], None] = {}
-        # Several groups may compete for one set of datapaths; the same one wins in every round.
+        # Several groups may compete for one set of datapaths. Sort them, so that the same group wins in every round.
         for (group, target), flows in sorted(moves.items(), key=lambda move: (-move[1], move[0][0] or "")):
             may_grow = group in self._members_of and target.alone is None and target.group is None
             if group and may_grow and 2 * flows > len(self._users[group]):
@@ -300,7 +305,7 @@ class FlowTable:
         return grown
 
     def _left_behind(self, sets: DatapathSets, group: str, moving: Container[Entry]) -> Iterator[Misplaced]:
-        """Flows that still want the group's former members."""
+        """The flows of a group that are not moving with it, and so still need its former datapaths."""
         for row in self._users[group].values():
             entry = self._entries.get(identity_of_row(row))
             if entry is not None and entry not in moving:
@@ -367,7 +372,7 @@ class DatapathSets:
         self._by_signature: dict[int, DatapathSet] = {}
         self._homes: dict[tuple[str, ...], DatapathSet] = {}
         self._made: set[str] = set()
-        """New groups."""
+        """The UUIDs of the datapath groups that this transaction inserts."""
         self._external_ids: dict[tuple[str, str, str], dict[str, str]] = {}
         self._tags: dict[tuple[str | None, bool], dict[str, str]] = {}
 
@@ -380,7 +385,7 @@ class DatapathSets:
         return datapaths
 
     def _everywhere(self, wanted: Collection[FlowTarget]) -> set[str]:
-        """The datapaths of some switches and routers."""
+        """The UUIDs of the switches and routers in `wanted`, with each scope expanded to its members."""
         alone = {where for where in wanted if type(where) is str}
         return alone.union(*(self._scope_members.get(where, ()) for where in wanted if type(where) is FlowScope))
 
@@ -410,7 +415,7 @@ class DatapathSets:
         return True
 
     def columns(self, target: DatapathSet, entry: Entry) -> tuple[Any, ...]:
-        """The columns of a new row."""
+        """The column values of a new Logical_Flow row, in the order of the table's columns."""
         stage, priority, match, actions, meter, port, desc, tracked = entry.identity
         pipeline, number, name = _STAGE_COLUMNS[stage]
         tags = self.tags(port, tracked) if port or tracked else NO_TAGS

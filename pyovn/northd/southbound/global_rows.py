@@ -1,4 +1,4 @@
-"""SB_Global, and generated options of NB_Global."""
+"""Generates the SB_Global row, and the options that ovn-northd adds to NB_Global."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ MAX_TUNNEL_ID = (1 << 24) - (1 << 16)
 """Geneve has 24 bits for a datapath; the highest values are reserved for transit switches and routers."""
 
 MAX_VXLAN_TUNNEL_ID = (1 << 12) - 1
-"""VXLAN has 24 bits for datapath and port together."""
+"""The highest datapath key with VXLAN, whose 24-bit VNI holds both the datapath key and the port key."""
 
 MAX_VXLAN_TUNNEL_ID_OF_ZONE = (1 << 10) - 1
 """With VXLAN between availability zones, the higher keys are for transit switches."""
@@ -70,7 +70,7 @@ def _of_another_zone(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
 
 
 _BETWEEN_ZONES = index((nb.LogicalSwitch, _of_another_zone))
-"""Whether some switch has `ic-vxlan_mode`."""
+"""Non-empty, under the key "", if any switch has `ic-vxlan_mode`."""
 
 
 @query

@@ -1,4 +1,4 @@
-"""Address_Set and Port_Group."""
+"""Generates the southbound Address_Set and Port_Group rows."""
 
 from __future__ import annotations
 
@@ -15,14 +15,14 @@ from pyovn.schemas.nb_settings import GlobalOptions
 
 
 def address_set(db: Engine, ref: str) -> Iterator[Wanted]:
-    """An address set of the northbound database."""
+    """The southbound copy of an Address_Set row."""
     row = db.get(nb.AddressSet, ref)
     if row is not None:
         yield wanted(sb.AddressSet, row.name, name=row.name, addresses=row.addresses)
 
 
 def service_monitor_set(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The MAC addresses of health checks, as an address set for flows."""
+    """The address set `svc_monitor_mac`, with the MAC addresses that health checks use."""
     options = completed_options(db, ref)
     if options:
         macs = {options[GlobalOptions.svc_monitor_mac], options[GlobalOptions.svc_monitor_mac_dst]}
@@ -30,7 +30,7 @@ def service_monitor_set(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def port_group_on_switch(db: Engine, pair: tuple[str, str]) -> Iterator[Wanted]:
-    """A port group's members on one switch: a chassis reads only those of its own switches."""
+    """The Port_Group row for a group's members on one switch. Splitting by switch lets a chassis read only the rows that it needs."""
     group, switch = pair
     named, allotted = group_name(db, group), db.get(DatapathKey, switch)
     if named is not None and allotted is not None:

@@ -13,11 +13,11 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import HAChassisIds
 
 EXTERNAL_PORTS = some(nb.LogicalSwitchPort, lambda row: row.type == "external")
-"""Switch ports that may have a group."""
+"""The switch ports of type `external`, the only ones that use an HA chassis group."""
 
 
 def group_of_external_port(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The group of an external port, with its members; groups without a port are left out."""
+    """The HA_Chassis_Group and HA_Chassis rows for an external port. A group that no port uses gets no southbound row."""
     port = topology.switch_port(db, ref)
     group = db.get(nb.HAChassisGroup, port.ha_chassis_group or "") if port and port.type == "external" else None
     if group is not None:

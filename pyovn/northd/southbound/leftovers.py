@@ -1,4 +1,4 @@
-"""Stale rows that chassis wrote for deleted ports and datapaths. They are deleted too, as their references would block the deletion."""
+"""Finds stale rows that chassis wrote for deleted ports and datapaths. Their references would block the deletion."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class Leftover(NamedTuple):
 
 
 def mac_binding(db: Engine, ref: str) -> Iterator[Leftover]:
-    """A MAC_Binding row whose port or datapath is gone."""
+    """Yields a MAC_Binding row as stale if its port or datapath is gone."""
     row = db.get(sb.MACBinding, ref)
     if row is not None and (db.get(PortKey, row.logical_port) is None or not _is_wanted(db, row.datapath)):
         yield Leftover(sb.MACBinding, ref)
@@ -35,7 +35,7 @@ def _is_wanted(db: Engine, datapath: str) -> bool:
 
 
 def learned_route(db: Engine, ref: str) -> Iterator[Leftover]:
-    """A Learned_Route row for which `learner` finds no port."""
+    """Yields a Learned_Route row as stale if its router port is gone or can no longer learn routes."""
     row = db.get(sb.LearnedRoute, ref)
     if row is not None and learner(db, row.logical_port, row.datapath) is None:
         yield Leftover(sb.LearnedRoute, ref)
@@ -52,7 +52,9 @@ _PORTS = index((sb.PortBinding, _at))
 
 
 def fdb(db: Engine, ref: str) -> Iterator[Leftover]:
-    """An FDB row whose switch or port is gone or gets another tunnel key. The key's next owner must not inherit the row."""
+    """Yields an FDB row as stale if its switch or port is gone or gets another tunnel key, so that the key's next owner does not inherit
+    it.
+    """
     row = db.get(sb.FDB, ref)
     if row is not None and not any(_keeps_keys(db, each, row) for each in db.find(sb.DatapathBinding, "tunnel_key", row.dp_key)):
         yield Leftover(sb.FDB, ref)
@@ -66,7 +68,7 @@ def _keeps_keys(db: Engine, datapath: str, row: sb.FDB) -> bool:
 
 
 def igmp_group(db: Engine, ref: str) -> Iterator[Leftover]:
-    """Multicast reports from a chassis or switch that is gone."""
+    """Yields an IGMP_Group row as stale if its chassis or switch is gone."""
     row = db.get(sb.IGMPGroup, ref)
     if row is not None and reporting_switch(db, row) is None:
         yield Leftover(sb.IGMPGroup, ref)
@@ -77,7 +79,7 @@ LEFTOVERS = each((sb.MACBinding, mac_binding), (sb.FDB, fdb), (sb.IGMPGroup, igm
 
 
 def leftovers(db: Engine, duplicates: Iterable[str]) -> Iterator[Delete]:
-    """The deletions of stale rows, and of those that refer to these duplicate rows."""
+    """The operations that delete stale rows, and rows that refer to one of the duplicate datapaths in `duplicates`."""
     yield from (Delete(row.table, by_uuid(row.row)) for row in db.items(LEFTOVERS))
     for uuid in duplicates:
         for table in (sb.MACBinding, sb.LearnedRoute):

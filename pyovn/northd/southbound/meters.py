@@ -11,7 +11,7 @@ from pyovn.schemas import nb, sb
 
 
 def meter(db: Engine, ref: str) -> Iterator[Wanted]:
-    """A meter of the northbound database."""
+    """The southbound Meter and Meter_Band rows for a northbound meter."""
     row = db.get(nb.Meter, ref)
     if row is not None:
         yield from _called(db, row, row.name)

@@ -1,4 +1,4 @@
-"""Mirror rows, and the mirror ports through which copies for a logical port leave a switch."""
+"""Generates Mirror rows, and bindings for the mirror ports through which copied packets leave a switch."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def exit_key(db: Engine, ref: str) -> Iterator[KeyRequest]:
 
 
 def exits(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The bindings of mirror ports."""
+    """The Port_Binding rows of a switch port's mirror ports."""
     port = topology.switch_port(db, ref)
     for target in targets(db, port) if port else ():
         if port is not None and (key := port_key(db, port.switch, target.exit)):

@@ -28,7 +28,7 @@ from pyovn.schemas.sb_settings import MonitorOptions
 
 
 def service_monitors(db: Engine, ref: str) -> Iterator[Wanted]:
-    """Health checks of a load balancer's backends."""
+    """The Service_Monitor rows for a load balancer's backends."""
     lb = balancer(db, ref)
     for vip, probe in probed(db, lb) if lb else ():
         check = check_of(db, lb, vip) if lb else None
@@ -50,7 +50,7 @@ CHECKED_PORTS = some(nb.LogicalSwitchPort, lambda row: bool(row.health_checks))
 
 
 def port_monitors(db: Engine, ref: str) -> Iterator[Wanted]:
-    """Health checks of a switch port."""
+    """The Service_Monitor rows for a switch port's health checks."""
     port = topology.switch_port(db, ref)
     for check in checks(db, port) if port and port.enabled else ():
         key = Probed(port.name if port else "", check.address, check.port, check.protocol)
@@ -62,7 +62,7 @@ def port_monitors(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def function_monitor(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The health check of a network function."""
+    """The Service_Monitor row for a network function's health check."""
     row, addresses = db.get(nb.NetworkFunction, ref), probe_addresses(db)
     check = db.get(nb.NetworkFunctionHealthCheck, row.health_check) if row and row.health_check else None
     key = probed_function(db, row) if row else None
@@ -76,7 +76,7 @@ def function_monitor(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def _where(db: Engine, probed: Probed, *ports: str) -> dict[str, Any]:
-    """`chassis_name` from the port's binding, and `status` offline if the monitor is online while a port is down."""
+    """The columns that depend on the ports' bindings: `chassis_name`, and `status` "offline" if it is online while a port is down."""
     columns: dict[str, Any] = {}
     for ref in (ref for port in ports for ref in db.find(sb.PortBinding, "logical_port", port)):
         row = db.get(sb.PortBinding, ref)

@@ -18,7 +18,7 @@ FIXED = ((FLOOD, 32768), (UNKNOWN, 32769), (MROUTERS, 32770), (STATIC, 32771), (
 """Groups that every switch may have, with their tunnel keys."""
 
 BELOW_GROUPS = 32772
-"""Learned groups have higher keys."""
+"""The highest tunnel key of a fixed group. The keys of learned groups start above it."""
 
 MAX_GROUPS = 65535 - BELOW_GROUPS
 
@@ -32,7 +32,7 @@ GROUP_KEYS = each((GROUPS, _group_key))
 
 
 def fixed_groups(db: Engine, ref: str) -> Iterator[Wanted]:
-    """Groups of a switch or router that have members."""
+    """The Multicast_Group rows for a switch's or router's fixed groups, except empty ones."""
     for name, key in FIXED:
         yield from _group(db, ref, name, key)
 
@@ -52,7 +52,7 @@ def _group(db: Engine, ref: str, name: str, key: int) -> Iterator[Wanted]:
 
 
 def ip_multicast(db: Engine, ref: str) -> Iterator[Wanted]:
-    """A switch's settings for snooping; off by default."""
+    """The IP_Multicast row with a switch's snooping settings. Snooping is off by default."""
     switch = topology.switch(db, ref)
     if switch is None:
         return

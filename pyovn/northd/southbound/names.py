@@ -13,7 +13,7 @@ from pyovn.schemas.nb_settings import DNSOptions
 
 
 def dns(db: Engine, ref: str) -> Iterator[Wanted]:
-    """DNS records of some switches, in lower case."""
+    """The southbound DNS row, with record values in lower case; none if no switch uses the records."""
     row = db.get(nb.DNS, ref)
     switches = switches_with(db, "dns_records", ref)
     if row is not None and switches:
@@ -24,7 +24,7 @@ def dns(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def template_variables(db: Engine, ref: str) -> Iterator[Wanted]:
-    """A chassis' values for template variables."""
+    """The southbound copy of a Chassis_Template_Var row."""
     row = db.get(nb.ChassisTemplateVar, ref)
     if row is not None:
         yield wanted(sb.ChassisTemplateVar, ref, chassis=row.chassis, variables=row.variables)

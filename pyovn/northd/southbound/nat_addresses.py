@@ -1,6 +1,7 @@
-"""Port_Binding.nat_addresses: addresses that a router's chassis announces by gratuitous ARP, so that switches learn where they are.
+"""Computes Port_Binding's `nat_addresses`: the addresses that a router's chassis announces to physical switches by gratuitous ARP.
 
-Each is "MAC IP…", at a distributed gateway port with the port whose chassis announces it.
+Each entry is "MAC IP…". At a distributed gateway port, it ends with an `is_chassis_resident` condition that selects the announcing
+chassis.
 """
 
 from __future__ import annotations

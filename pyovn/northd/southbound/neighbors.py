@@ -16,7 +16,7 @@ from pyovn.schemas.nb_settings import GlobalOptions
 
 
 def static_mac_binding(db: Engine, ref: str) -> Iterator[Wanted]:
-    """A static MAC binding."""
+    """The southbound copy of a Static_MAC_Binding row, if its router port exists."""
     row = db.get(nb.StaticMACBinding, ref)
     named = router_port_named(db, row.logical_port) if row else None
     port = router_port(db, named) if named else None
@@ -28,7 +28,7 @@ def static_mac_binding(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def next_hop(db: Engine, ref: str) -> Iterator[Wanted]:
-    """A next hop with `ecmp_symmetric_reply`: chassis flush its connections when its MAC address changes."""
+    """The ECMP_Nexthop row of a route with `ecmp_symmetric_reply`. Chassis flush its connections when the next hop's MAC changes."""
     usable = route(db, ref)
     if usable is None or not usable.symmetric or usable.port is None or usable.next_hop is None:
         return

@@ -17,7 +17,7 @@ from pyovn.schemas.nb_settings import SwitchConfig, SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
 
 BOUND_FROM_HERE = PortOptions.is_remote_nb_bound
-"""The mark of a port that ovn-northd has bound to a chassis of another availability zone."""
+"""The option that marks a port which ovn-northd itself has bound to a chassis of another availability zone."""
 
 
 class RequestedChassis(NamedTuple):
@@ -30,7 +30,7 @@ class RequestedChassis(NamedTuple):
 
 @query
 def chassis_called(db: Engine, name: str) -> str | None:
-    """A chassis by its name or host name, as uuid."""
+    """The UUID of the chassis with this name or host name."""
     found = db.find(sb.Chassis, "name", name) or db.find(sb.Chassis, "hostname", name)
     return found[0] if found else None
 
@@ -51,7 +51,7 @@ def place_of(db: Engine, port: SwitchPort) -> RequestedChassis:
 
 @query
 def noted(db: Engine, name: str, note: str) -> str | None:
-    """An option that chassis have written."""
+    """The value of option `note` in a port's existing binding, where ovn-controller may have written it."""
     for ref in db.find(sb.PortBinding, "logical_port", name):
         row = db.get(sb.PortBinding, ref)
         return row.options.get(note) if row else None
@@ -59,7 +59,7 @@ def noted(db: Engine, name: str, note: str) -> str | None:
 
 
 class BindingState(NamedTuple):
-    """Where a port is bound."""
+    """The `chassis` and `up` columns of a port's binding."""
 
     chassis: str | None
     """The uuid of the port's chassis."""
@@ -100,7 +100,7 @@ def is_away(db: Engine, name: str) -> bool:
 
 
 def options(db: Engine, port: SwitchPort) -> dict[str, str]:
-    """The options of a port that leads to no router."""
+    """The Port_Binding options of a switch port that does not connect to a router."""
     result = dict(port.options)
     result |= _queue(db, port)
     switch = topology.switch(db, port.switch)

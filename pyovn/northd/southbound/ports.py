@@ -66,7 +66,7 @@ CONTAINERS = some(nb.LogicalSwitchPort, lambda row: bool(row.parent_name))
 """Ports of nested containers."""
 
 TAGS = each((CONTAINERS, _container))
-"""The VLAN tags of nested containers, by the parent port's name."""
+"""The VLAN tag requests of nested containers. Tags are unique for each parent port."""
 
 MAX_TAG = 4095
 
@@ -78,10 +78,10 @@ def _queue(db: Engine, ref: str) -> Iterator[KeyRequest]:
 
 
 QUEUES = each((some(nb.LogicalSwitchPort, lambda row: topology.is_shaped(row.options)), _queue))
-"""Ports that need an egress queue."""
+"""The queue number requests of switch ports with a bandwidth limit."""
 
 MAX_QUEUE = 0xF000
-"""The highest queue of a Linux device."""
+"""The highest egress queue number that can be used on a Linux device."""
 
 
 def tag_of(db: Engine, row: nb.LogicalSwitchPort) -> int | None:
@@ -97,7 +97,7 @@ TYPES = {name: name for name in ("", "external", "l2gateway", "localnet", "local
 
 
 def switch_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The binding of a switch port."""
+    """The Port_Binding row of a switch port."""
     port, row = topology.switch_port(db, ref), db.get(nb.LogicalSwitchPort, ref)
     key = port_key(db, port.switch, port.name) if port else None
     if port is None or row is None or key is None:
@@ -128,19 +128,19 @@ def switch_redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def _named(row: nb.LogicalSwitchPort) -> dict[str, str]:
-    """`external_ids` of a port, with the name that a CMS has for it."""
+    """A port's `external_ids`, plus `name` if Neutron has given the port a name."""
     ids = row.external_ids
     return {**ids, "name": ids[SwitchPortIds.neutron_port_name]} if ids.get(SwitchPortIds.neutron_port_name) else ids
 
 
 def _ha_group(db: Engine, port: SwitchPort) -> Key | None:
-    """The chassis group of an external port."""
+    """A reference to the HA_Chassis_Group of an external port; None for other ports."""
     group = db.get(nb.HAChassisGroup, port.ha_chassis_group or "") if port.type == "external" else None
     return Key(sb.HAChassisGroup, group.name) if group else None
 
 
 def _options(db: Engine, port: SwitchPort, gateway: str | None) -> dict[str, str]:
-    """Options for chassis: those of the northbound row, or the router port at the other end."""
+    """The Port_Binding options of a switch port. For a port to a router, they name the peer instead of copying the northbound options."""
     if not port.is_router:
         return port_options.options(db, port)
     options: dict[str, str] = (
@@ -159,7 +159,7 @@ def _gateway_chassis_of_peer(db: Engine, port: SwitchPort) -> str | None:
 
 
 def router_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The binding of a router port."""
+    """The Port_Binding row of a router port."""
     port, row = topology.router_port(db, ref), db.get(nb.LogicalRouterPort, ref)
     key = port_key(db, port.router, port.name) if port else None
     if port is None or row is None or key is None:
@@ -204,7 +204,7 @@ def redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def _address_text(port: RouterPort) -> str:
-    """The port's MAC address, and its addresses and networks in their usual notation."""
+    """The `mac` column of a router port's binding: "MAC IP/LEN…"."""
     return " ".join((port.mac, *(f"{network.address}/{network.prefix}" for network in (*port.ipv4, *port.given_ipv6))))
 
 

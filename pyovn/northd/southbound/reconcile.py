@@ -62,7 +62,7 @@ KEY_OF: dict[type[Table], KeyOf] = {
     ),
     sb.SBGlobal: lambda reconciler, row: "",
 }
-"""Tables that belong to ovn-northd, with their natural keys, in an order in which keys can be computed."""
+"""The tables that ovn-northd owns, each with the function that computes a row's natural key. Keys may use those of earlier tables."""
 
 SAME_UUID = {sb.LoadBalancer, sb.ACLID, sb.DNS, sb.ChassisTemplateVar, sb.StaticMACBinding, sb.Mirror}
 """Tables whose rows have the uuid of their northbound row."""
@@ -99,7 +99,7 @@ class Reconciler:
         self._made: dict[Key, str] = {}
         """A cache of uuids for rows that do not exist yet. Every change clears it."""
         self._missed: set[Key] = set()
-        """Rows that are not wanted, though sets of references name them."""
+        """Keys that a set of references names, but that have no wanted row. If one becomes wanted, all rows are compared again."""
         self.is_replacing = False
         """Whether the latest operations replace bindings. The next transaction may have to restore weak references to them."""
         self._holders: dict[str, str] = {}
@@ -109,8 +109,10 @@ class Reconciler:
         self._holders.clear()
 
     def _read(self, row: Table) -> None:
-        """Record an existing row. Of two rows with one key, the one in use is kept, or else the one with the uuid that `made_uuid`
-        returns."""
+        """Record an existing row.
+
+        Of two rows with the same key, keep the one that is referenced, or else the one whose UUID `made_uuid` would generate.
+        """
         if isinstance(row, sb.LogicalDPGroup) and not self.holder_of(row.uuid):
             return
         key = Key(type(row), KEY_OF[type(row)](self, row))
@@ -200,8 +202,9 @@ class Reconciler:
             del self._rivals[key]
 
     def saw(self, changes: Iterable[Change]) -> bool:
-        """Apply database changes. Returns False if this object must be rebuilt, because another client has inserted rows or changed tunnel
-        keys.
+        """Apply database changes.
+
+        Returns False if this object must be rebuilt, because another client has inserted rows or changed tunnel keys.
         """
         self._made.clear()
         thinned = set()
@@ -255,7 +258,7 @@ class Reconciler:
                 del self._datapaths[key.key]
 
     def operations(self) -> list[Operation]:
-        """The operations that bring the existing rows in line with the wanted ones; each is reported until it is seen to be done."""
+        """The operations that make the existing rows match the wanted ones. Each is returned again until the database shows its effect."""
         unsettled, self._unsettled = self._unsettled, {}
         unsettled.update((Key(want.table, want.key), None) for want, _ in self._sent.values())
         self._sent.clear()
@@ -298,7 +301,7 @@ class Reconciler:
         return Insert(key.table, {name: value for name, value in columns.items() if value != defaults[name]}, uuid=uuid)
 
     def _is_surplus(self, row: Table) -> bool:
-        """Whether a duplicate is deleted."""
+        """Whether a duplicate row must be deleted explicitly. Operators' RBAC rows are kept, and child rows are garbage-collected."""
         if type(row) in SHARED:
             return Key(sb.RBACRole, getattr(row, "name", "")) in self._wanted
         return type(row) not in CHILDREN
@@ -342,7 +345,7 @@ class Reconciler:
         return value
 
     def _uuids(self, keys: tuple[Key, ...]) -> list[str]:
-        """The uuids of those rows that will exist."""
+        """The UUIDs for a set of references, leaving out rows that are not wanted."""
         existing, wanted = self._existing, self._wanted
         uuids = [row.uuid if (row := existing.get(key)) else self.uuid_of(key) for key in keys if key in wanted]
         if len(uuids) < len(keys):

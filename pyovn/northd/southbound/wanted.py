@@ -19,7 +19,7 @@ class Key(NamedTuple):
 
 
 class Wanted(NamedTuple):
-    """A wanted row, hashable."""
+    """A southbound row as it should be, in a hashable form."""
 
     table: type[Table]
     key: Hashable
@@ -27,11 +27,10 @@ class Wanted(NamedTuple):
     values: tuple[Hashable, ...]
     """Values of the columns: maps as sorted pairs, sets as tuples, references as `Key`."""
     initial: tuple[tuple[str, Hashable], ...] = ()
-    """Columns that are written once, when the row is made."""
+    """Columns that are written only when the row is inserted."""
 
     @property
     def columns(self) -> dict[str, Hashable]:
-        """The values by name."""
         return dict(zip(self.names, self.values))
 
 
@@ -43,7 +42,7 @@ def wanted(table: type[Table], key: Hashable, initial: Mapping[str, Any] | None 
 
 
 _NAMES: dict[tuple[str, ...], tuple[str, ...]] = {}
-"""Tuples of column names, shared by all rows."""
+"""Interns tuples of column names, so that rows of one table share a single tuple."""
 
 
 def _frozen(value: Any) -> Hashable:

@@ -1,4 +1,4 @@
-"""Which chassis monitor the members of a gateway group by BFD: those with a port on a switch that the gateway's router reaches.
+"""Finds the chassis that monitor the members of a gateway group by BFD: those with a port on a switch that the gateway's router reaches.
 
 Switches and routers that reach each other form a connected component, called an island here. All islands are computed together, and each
 node reads only its own, so a new link recomputes only the islands that it joins.
@@ -29,7 +29,7 @@ def group_name(db: Engine, row: nb.LogicalRouterPort) -> str:
 
 
 _USERS = index((nb.LogicalRouterPort, _users))
-"""Routers with gateway ports of a group."""
+"""The UUIDs of the routers whose gateway ports use an HA chassis group, by group name."""
 
 
 def _links(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
@@ -65,7 +65,7 @@ def islands(links: Iterable[tuple[str, str]]) -> Iterator[tuple[str, str]]:
 
 
 _ISLAND = index((nb.NBGlobal, _islands))
-"""The island of a switch or router."""
+"""The island of each switch and router, identified by the smallest UUID in it."""
 
 
 def _hosts(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -78,7 +78,7 @@ def _hosts(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 _HOSTS = index((nb.LogicalSwitchPort, _hosts))
-"""Chassis with ports in an island's switches, by uuid."""
+"""The UUIDs of the chassis that have bound a port on one of an island's switches, by island."""
 
 
 @query

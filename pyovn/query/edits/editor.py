@@ -1,7 +1,7 @@
-"""A machine that reads the changes of several databases, and writes the edits that queries derive from them.
+"""A state machine that reads the changes of several databases, and writes the edits that queries derive from them.
 
-It keeps no state besides the databases: started in the place of another, it finds nothing to do. It writes only while it is connected to
-all of them and holds their locks. An edit that a database refuses is left out, and holds up no other (`writer.py`).
+It keeps no state besides the databases, so an instance that takes over from another has nothing to write. It writes only while it is
+connected to all of them and holds their locks. An edit that a database refuses is left out, and delays no other edit (`writer.py`).
 """
 
 from __future__ import annotations
@@ -17,11 +17,11 @@ from pyovn.query.edits.values import Edit, New, Remove, operations
 from pyovn.query.edits.writer import Key, Units, Writer, subject
 
 MAX_ROUNDS = 64
-"""How often a tick starts over because its own transactions were answered at once."""
+"""The maximum number of rounds in one tick. A tick repeats while its transactions are answered immediately."""
 
 
 class Fed(NamedTuple):
-    """A change of a row that is in no database."""
+    """A change of an internal row, which exists only in the query engine."""
 
     table: type[Any]
     uuid: str
@@ -36,8 +36,10 @@ def key_of(edit: Edit) -> Key:
 
 
 class Editor:
-    """Reads the `tables` of `stores`, which are keyed by schema module. Writes `edits` or, if that is empty, the first collection in
-    `later` that is not."""
+    """Reads the `tables` of `stores`, which are keyed by schema module, and writes `edits`.
+
+    Once no such edit is pending, it writes the first non-empty collection in `later`.
+    """
 
     def __init__(
         self, stores: Mapping[str, Store], tables: Mapping[str, tuple[type, ...]], edits: Each[Edit], *later: Each[Edit],
@@ -58,7 +60,7 @@ class Editor:
     # The `Machine` interface
 
     def receive(self, port: Any, data: Any, now: float) -> None:
-        """Nothing is received: the stores change by themselves."""
+        """Does nothing, because changes arrive through the stores."""
 
     def due(self) -> float:
         """The next retry of a failed edit; all other work is triggered by database changes."""
@@ -104,7 +106,7 @@ class Editor:
             self._has_changes = self._has_changes or bool(changes)
             self.db.feed(change for change in changes if change.table in self._tables[module])
 
-    # Writing
+    # Writing edits to the databases
 
     def remember(self) -> None:
         """A hook called before edits are read, in which a subclass can feed its own state to the engine as rows."""
@@ -114,7 +116,7 @@ class Editor:
         return next((found for found in map(self.db.items, self._edits) if found), ())
 
     def _write(self, now: float) -> None:
-        """Writes missing edits, once all databases have answered: an edit of one may follow from that of another."""
+        """Write the pending edits once all databases have replied, because an edit of one database may depend on a change in another."""
         if any(writer.is_waiting for writer in self._writers.values()):
             return
         if self._has_changes:

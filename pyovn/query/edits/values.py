@@ -1,7 +1,7 @@
 """Edits: the changes that a database still needs, as values.
 
-A query compares what a row holds with what it should hold, and yields the difference. Maps are written as sorted pairs, sets as tuples;
-a `New` stands for a reference to the row that it makes.
+A query compares a row's current columns with the desired ones, and yields the difference. Edits must be hashable, so maps are sorted
+pairs and sets are tuples. A `New` used as a column value is a reference to the row that it inserts.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ class Put:
 
 @dataclass(frozen=True, slots=True)
 class PutKey:
-    """Set a key of a map, or (None) remove it."""
+    """Set a key in a map column, or remove the key if `value` is None."""
 
     table: type[Table]
     row: str
@@ -86,19 +86,19 @@ def new(table: type[Table], alone: tuple[str, ...] = (), /, **columns: Any) -> N
 
 
 def frozen(value: Any) -> Hashable:
-    """A column's value, hashable."""
+    """A column's value in hashable form: a map becomes a sorted tuple of pairs."""
     return tuple(sorted(value.items())) if isinstance(value, dict) else value
 
 
 def differing(row: Any, **columns: Any) -> Iterator[Put]:
-    """The columns of a row that do not hold these values yet."""
+    """Yields a `Put` for each of `columns` whose value in the row is different."""
     for column, value in columns.items():
         if getattr(row, column) != value:
             yield Put(type(row), row.uuid, column, frozen(value))
 
 
 def differing_key(row: Any, column: str, key: str, value: str | None) -> Iterator[PutKey]:
-    """A key of a row's map, if it does not have this value yet (None: if it exists)."""
+    """Yields a `PutKey` if the key in the row's map does not have `value`. None means that the key should be absent."""
     if getattr(row, column).get(key) != value:
         yield PutKey(type(row), row.uuid, column, key, value)
 

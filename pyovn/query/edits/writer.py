@@ -26,7 +26,7 @@ UNREACHABLE = (NOT_SENT, "disconnected")
 """Errors that are not caused by the transaction."""
 
 U = TypeVar("U")
-"""A unit: operations that are written together or not at all."""
+"""The type of a unit: a change that is written completely or not at all."""
 
 Unit = Sequence[Operation]
 """Operations that must be committed in the same transaction."""
@@ -46,7 +46,7 @@ class Units(NamedTuple, Generic[U]):
     """The operations of a transaction with these units."""
     key: Callable[[U], Key]
     is_wanted: Callable[[U], bool] = lambda unit: True
-    """Whether a unit of a refused transaction still follows from the databases."""
+    """Whether a unit from a refused transaction is still needed, and so worth resending."""
 
 
 @dataclass(slots=True)
@@ -74,7 +74,7 @@ class Writer(Generic[U]):
         """Whether the server was connected at the last check."""
         self._is_lost = False
         self._awaits_server = False
-        """Whether the wait ends as soon as the server is back. It does not after a transaction that may have ended the connection."""
+        """Whether to retry as soon as the server reconnects. False after a transaction that may itself have caused the disconnection."""
 
     @property
     def answered(self) -> bool:
@@ -110,8 +110,10 @@ class Writer(Generic[U]):
         return not self._sent and now >= self._again_at
 
     def take_loss(self) -> bool:
-        """Whether a transaction since the last call was not answered, or a unit was refused for the first time: another host may
-        have been faster with the same row."""
+        """Whether, since the last call, a transaction got no reply or a unit was refused for the first time.
+
+        In either case another host may have written the same row first.
+        """
         is_lost, self._is_lost = self._is_lost, False
         return is_lost
 
@@ -130,7 +132,7 @@ class Writer(Generic[U]):
         return bool(wanted or retried)
 
     def due(self, now: float) -> float:
-        """When to retry."""
+        """The time of the next retry; `NEVER` while a transaction is in progress or no retry is planned."""
         if self._sent:
             return NEVER
         times = (self._again_at, *(refusal.again_at for refusal in self._refused.values()))
@@ -166,7 +168,7 @@ class Writer(Generic[U]):
                 self._refused.pop(self._units.key(unit), None)
 
     def _wait(self, now: float) -> None:
-        """The server was not reachable: the operations are computed again when it is."""
+        """Back off because the server was unreachable. The operations are computed again for the next attempt."""
         self._is_lost = True
         self._again_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
 
@@ -188,7 +190,7 @@ def key_of(unit: Unit) -> Key:
 
 
 def subject(unit: Unit) -> str:
-    """The row of a unit as users know it: by its unique columns, else by its uuid."""
+    """Describe a unit's row for messages: a new row by its unique columns, an existing row by its UUID."""
     first = unit[0]
     if isinstance(first, Insert):
         keys = first.table.__indexes__[0] if first.table.__indexes__ else tuple(first.row)
@@ -199,4 +201,4 @@ def subject(unit: Unit) -> str:
 
 
 OPERATIONS = Units[Unit](chain.from_iterable, key_of)
-"""Units that are lists of operations."""
+"""The `Units` functions for writers whose units are plain lists of operations."""

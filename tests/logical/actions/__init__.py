@@ -1,1 +1,1 @@
-"""Tests of actions."""
+"""Tests of parsing, formatting and encoding logical actions."""

@@ -1,4 +1,4 @@
-"""Actions to OpenFlow: the bytes that a switch gets, told in the words of Open vSwitch."""
+"""Tests that logical actions encode to the OpenFlow actions that were recorded from upstream."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def test_groups_equal_the_recording(text: str, expected: str, lines: list[str]) 
 
 
 def _match_for(text: str) -> Match:
-    """A match that gives the actions what they need."""
+    """A match that satisfies the prerequisites of the actions."""
     needs = parse_actions(text, PLACE).needs
     rules = compile_match(annotate(needs), Lookups()).rules if needs is not None else ()
     if text.startswith("commit_"):
@@ -72,11 +72,11 @@ def _as_open_vswitch_prints(actions: tuple[openflow.Action, ...], match: Match) 
     message = encode(FlowMod(match=match, actions=actions), OF15, 1)
     printed = subprocess.run([program("ovs-ofctl"), "ofp-print", message.hex()], capture_output=True, text=True, timeout=PATIENCE_S)
     shown = printed.stdout.partition("actions=")[2].strip() or printed.stdout + printed.stderr
-    # The reference's test program does not show that no controller is told of a TTL that ran out.
+    # Upstream's test program prints `dec_ttl` even when its list of controllers is empty.
     return shown.replace("dec_ttl()", "dec_ttl")
 
 
-# Notes are padded on the wire; the reference's test sets up no meter and has no packet that is both IPv4 and IPv6.
+# Cases that cannot be compared: notes are padded on the wire, upstream's test sets up no meter, and no packet is both IPv4 and IPv6.
 NOT_COMPARED = re.compile(r"note|meter=|ip6.src\[|learn|probability")
 
 
@@ -94,7 +94,7 @@ def test_open_vswitch_parses_the_recorded_bytes() -> None:
     assert differ == []
 
 
-def test_a_router_has_zones_of_its_own() -> None:
+def test_routers_and_switches_use_different_zone_registers() -> None:
     switch, router = (EncodeEnvironment(lambda name: 1, is_switch=flag) for flag in (True, False))
     for text, register in (("ct_next(dnat);", "reg11"), ("ct_next(snat);", "reg12"), ("ct_commit;", "reg11"), ("ct_lb_mark;", "reg11")):
         actions = parse_actions(text).actions

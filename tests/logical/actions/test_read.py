@@ -1,4 +1,4 @@
-"""Text to actions, back to text, and what they need; the errors of those that are none."""
+"""Tests of parsing and formatting actions, of their prerequisites, and of the errors for invalid ones."""
 
 from __future__ import annotations
 

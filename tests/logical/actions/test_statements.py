@@ -1,4 +1,4 @@
-"""Actions read and encoded statement by statement are what they are when read and encoded whole."""
+"""Tests that parsing and encoding actions one statement at a time gives the same result as handling the whole list."""
 
 from __future__ import annotations
 
@@ -36,13 +36,12 @@ def test_statements_encode_like_the_whole_action_list(text: str) -> None:
     needs = read_statements(text, Pipeline.INGRESS, TABLE).needs
     asked = [None if each is None else compile_match(annotate(each), Lookups()) for each in (needs, whole.needs)]
     assert asked[0] == asked[1]
-    # A second time from memory.
+    # Encode twice, so that the second result comes from the cache.
     for _ in range(2):
         assert encoded(text) == tuple(encode_all(whole.actions, environment(Numbers())))
 
 
 def test_port_names_are_resolved_for_each_use() -> None:
-    """What stands for a name is asked for each time."""
     statements = read_statements('outport = "lsp1"; output;', Pipeline.INGRESS, TABLE)
     loads = [encode_statements(statements, Pipeline.INGRESS, TABLE, {"lsp1": key}.get, lambda: environment(Numbers()))[0] for key in (5, 6)]
     assert loads[0] != loads[1]

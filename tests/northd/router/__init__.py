@@ -1,1 +1,1 @@
-"""Tests of routers' features, one module each."""
+"""Tests of the router flow generators, one module for each feature."""

@@ -1,4 +1,4 @@
-"""Routers with gateways: what tests of gateways and translations start from."""
+"""Builds routers with gateways and NAT rules, for the gateway and NAT tests."""
 
 from __future__ import annotations
 
@@ -11,14 +11,14 @@ HERE = 'is_chassis_resident("cr-out")'
 
 
 def at_a_gateway_router(*rules: NAT, options: dict[str, str] | None = None) -> list[Table]:
-    """A gateway router whose port `out` is 172.16.0.1, with these translations."""
+    """A gateway router with these NAT rules. Its port `out` has the address 172.16.0.1."""
     placed = {"chassis": "hv1", **(options or {})}
     nat = tuple(sorted(rule.uuid for rule in rules))
     return [*router(router_port("out", MAC, "172.16.0.1/24"), options=placed, nat=nat), *rules]
 
 
 def at_a_gateway_port(*rules: NAT, **columns: object) -> list[Table]:
-    """A router whose gateway port `out`, 172.16.0.1, leads to a physical network by `sw-out`, with these translations."""
+    """A router with these NAT rules. Its gateway port `out`, 172.16.0.1, connects to a physical network through `sw-out`."""
     out = router_port("out", MAC, "172.16.0.1/24", **{"gateway_chassis": ("gc",), **columns})
     nat = tuple(sorted(rule.uuid for rule in rules))
     wire = port("wire", "unknown", type="localnet", options={"network_name": "outside"})
@@ -27,15 +27,15 @@ def at_a_gateway_port(*rules: NAT, **columns: object) -> list[Table]:
 
 
 def snat(**columns: object) -> NAT:
-    """10.0.0.0/24 appears as 172.16.0.2."""
+    """An SNAT rule from 10.0.0.0/24 to 172.16.0.2."""
     return NAT("snat", **{"type": "snat", "logical_ip": "10.0.0.0/24", "external_ip": "172.16.0.2", **columns})
 
 
 def floating(**columns: object) -> NAT:
-    """10.0.0.3 is 172.16.0.3 outside."""
+    """A `dnat_and_snat` rule between 10.0.0.3 and the external address 172.16.0.3."""
     return NAT("floating", **{"type": "dnat_and_snat", "logical_ip": "10.0.0.3", "external_ip": "172.16.0.3", **columns})
 
 
 def distributed(**columns: object) -> NAT:
-    """The same, carried out where `vm` is, with a MAC of its own."""
+    """The rule of `floating`, made distributed by the logical port `vm` and an external MAC address."""
     return floating(**{"logical_port": "vm", "external_mac": "00:00:00:00:00:99", **columns})

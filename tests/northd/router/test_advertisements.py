@@ -1,4 +1,4 @@
-"""Router advertisements, and what chassis and northbound are told of prefixes."""
+"""Tests of router advertisements and IPv6 prefix delegation."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ OWN = "fe80::200:ff:fe00:ff01"
 
 
 def rows(said: dict[str, str], *networks: str, **columns: Any) -> list[Table]:
-    """A router port on a switch that says this of advertisements."""
+    """A router port on a switch, with `said` as its `ipv6_ra_configs`."""
     port = router_port("lrp", MAC, *(networks or ("fd00::1/64",)), ipv6_ra_configs=said, **columns)
     return [*router(port), *switch(towards("side", "lrp"))]
 

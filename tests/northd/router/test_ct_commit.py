@@ -1,4 +1,4 @@
-"""Routers that commit every connection."""
+"""Tests of routers with `ct-commit-all`."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ ALL = {"ct-commit-all": "true"}
 
 
 def at_a_port() -> list[Table]:
-    """A router with a gateway port that commits all."""
+    """A router with a gateway port, an SNAT rule and `ct-commit-all`."""
     return [replace(row, options=ALL) if isinstance(row, LogicalRouter) else row for row in at_a_gateway_port(snat())]
 
 

@@ -1,4 +1,4 @@
-"""Problems of routers' rows."""
+"""Tests of the problems that are reported for routers."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ MAC = "00:00:00:00:ff:01"
 
 
 def with_policy(*more: nb.LogicalRouterPolicy, **columns: Any) -> list[Table]:
-    """A router with a policy."""
+    """A router with a policy that has these columns, and the policies in `more`."""
     policies = [nb.LogicalRouterPolicy("policy", **{"priority": 1, "match": "ip4", "action": "reroute", **columns}), *more]
     held = tuple(sorted(row.uuid for row in policies))
     return [*router(router_port("out", MAC, "172.16.0.1/24"), policies=held), *policies]
@@ -57,7 +57,7 @@ def test_each_problem_has_a_usable_remedy(rows: list[Table], fact: str) -> None:
     assert can_be_typed(problem.remedy)
 
 
-def test_a_port_cannot_lead_to_a_router_and_a_switch() -> None:
+def test_port_with_both_a_peer_and_a_switch_port_is_reported() -> None:
     rows = [*router(router_port("a", MAC, peer="b"), router_port("b", MAC, peer="a")), *switch(towards("side", "a"))]
     facts = [problem.fact for problem in engine(rows).items(PROBLEMS)]
     assert any("The peer of the switch port 'side' (LRP peer: 'a') has its own peer configuration: 'b'" in fact for fact in facts)

@@ -1,4 +1,4 @@
-"""Routers that exchange routes with others outside."""
+"""Tests of the dynamic routing options of routers and their ports."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Routes over several next hops."""
+"""Tests of ECMP routes."""
 
 from __future__ import annotations
 
@@ -26,12 +26,12 @@ def rows(*routes: dict[str, Any], prefix: str = "1.0.0.0/24", **columns: Any) ->
 
 
 def via(next_hop: str, **columns: Any) -> dict[str, Any]:
-    """A route by a next hop."""
+    """The columns of a static route through `next_hop`."""
     return {"nexthop": next_hop, **columns}
 
 
 def member(number: int, next_hop: str, more: str = "") -> str:
-    """The flow of a member, as `check` writes it."""
+    """The expected flow for ECMP member `number`, in the format of `check`."""
     to = f'reg0 = {next_hop}; reg5 = 172.16.0.1; eth.src = {MAC}; outport = "out"; reg9[9] = 1; {more}next;'
     return f"100 reg8[0..15] == 1 && reg8[16..31] == {number} -> {to}"
 
@@ -78,7 +78,7 @@ def test_single_symmetric_route_forms_a_group() -> None:
     found = rows(via("172.16.0.8", options=SYMMETRIC))
     check_among(found, Stage.LR_IN_IP_ROUTING, f"196 {TO} -> {PICKS} 1; next;")
     check_among(found, Stage.LR_IN_IP_ROUTING_ECMP, member(1, "172.16.0.8", "reg9[10] = 1; "))
-    # Only a gateway router sees both directions in one place.
+    # Only a gateway router sees both directions on one chassis, so a distributed router gets no flows here.
     check(found, Stage.LR_IN_ECMP_STATEFUL)
 
 

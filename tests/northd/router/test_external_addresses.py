@@ -1,4 +1,4 @@
-"""Who answers for outside addresses that no port has."""
+"""Tests of ARP and ND for the external addresses of NAT rules."""
 
 from __future__ import annotations
 
@@ -77,7 +77,7 @@ def test_nat_does_not_capture_the_address_of_the_port() -> None:
     rows = at_a_gateway_port(snat(external_ip="172.16.0.1"))
     found = [flow for flow in flows(rows) if "arp.tpa == 172.16.0.1" in flow.match and flow.stage is Stage.LS_IN_L2_LKUP]
     assert sorted(flow.priority for flow in found) == [80, 90]
-    # Replies to it may be for somebody inside: they are not dropped before they are translated back.
+    # Packets to this address may be SNAT replies, so they are dropped only in a late stage, after unSNAT.
     dropped = [shown(flow) for flow in flows(rows) if flow.match == "ip4.dst == {172.16.0.1}"]
     assert dropped == ["2 ip4.dst == {172.16.0.1} -> drop;"]
 

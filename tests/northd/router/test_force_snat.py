@@ -1,4 +1,4 @@
-"""Forced translation of sources."""
+"""Tests of forced SNAT (`dnat_force_snat_ip` and `lb_force_snat_ip`)."""
 
 from __future__ import annotations
 

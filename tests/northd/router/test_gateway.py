@@ -1,4 +1,4 @@
-"""Distributed gateway ports."""
+"""Tests of distributed gateway ports."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def test_a_gateway_router_has_no_gateway_ports() -> None:
     assert not [flow for flow in flows(rows) if "cr-out" in flow.match]
 
 
-def test_only_the_gateway_chassis_answers_expired_packets_with_the_port_s_mac_address() -> None:
+def test_only_the_gateway_chassis_sends_time_exceeded_from_the_port_mac() -> None:
     answers = [flow for flow in flows(at_a_gateway_port()) if "Time exceeded" in flow.actions]
     assert sorted(flow.priority for flow in answers) == [30, 30, 31]
     assert all(flow.match.endswith(f" && {HERE}") and f"eth.src = {MAC};" in flow.actions for flow in answers)

@@ -1,4 +1,4 @@
-"""Routes that chassis learned."""
+"""Tests of routes that chassis have learned through dynamic routing."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ END = f'eth.src = {MAC}; outport = "out"; flags.loopback = 1; '
 
 
 def learn(pair: Pair, prefix: str, *next_hops: str, at: str = "out") -> None:
-    """A chassis learns a route at a port, over one next hop or several."""
+    """Insert a Learned_Route row on the port `at` for each next hop."""
     (datapath,) = pair.southbound(sb.DatapathBinding)
     binding = next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == at)
     columns = {"datapath": datapath.uuid, "logical_port": binding.uuid, "ip_prefix": prefix}
@@ -25,14 +25,14 @@ def learn(pair: Pair, prefix: str, *next_hops: str, at: str = "out") -> None:
 
 
 def routes(pair: Pair, word: str) -> list[str]:
-    """The flows of the routing stages with a word in them."""
+    """The flows of the routing stages whose match or actions contain `word`."""
     stages = ("lr_in_ip_routing", "lr_in_ip_routing_ecmp")
     found = [row for row in pair.southbound(sb.LogicalFlow) if row.external_ids["stage-name"] in stages]
     return sorted(f"{row.priority} {row.match} -> {row.actions}" for row in found if word in f"{row.match} {row.actions}")
 
 
 def compiled(*more: Table, **options: str) -> Pair:
-    """A router that takes part, with a port of both families."""
+    """A compiled router with dynamic routing, whose port has IPv4 and IPv6 networks."""
     pair = Pair()
     out = router_port("out", MAC, "10.0.0.1/24", "10.1.0.1/24", "fd00::1/64")
     pair.load([nb.NBGlobal("global"), *router(out, options={**ON, **options}), *more])
@@ -40,13 +40,13 @@ def compiled(*more: Table, **options: str) -> Pair:
 
 
 CASES = {
-    "beside the port": ("172.16.0.0/24", "10.0.0.9", "194 ip4", "reg5 = 10.0.0.1"),
-    "in another of its networks": ("172.16.0.9/32", "10.1.0.9", "258 ip4", "reg5 = 10.1.0.1"),
-    "elsewhere": ("172.16.0.0/24", "11.0.0.9", "194 ip4", "reg5 = 10.0.0.1"),
+    "next hop in the port's first network": ("172.16.0.0/24", "10.0.0.9", "194 ip4", "reg5 = 10.0.0.1"),
+    "next hop in the port's second network": ("172.16.0.9/32", "10.1.0.9", "258 ip4", "reg5 = 10.1.0.1"),
+    "next hop outside the port's networks": ("172.16.0.0/24", "11.0.0.9", "194 ip4", "reg5 = 10.0.0.1"),
     "IPv6": ("fd09::/64", "fd00::9", "514 ip6", "xxreg1 = fd00::1"),
     "IPv4 over IPv6": ("172.16.0.0/24", "fe80::9", "194 ip4", "xxreg1 = fe80::200:ff:fe00:ff01"),
 }
-"""Prefix, next hop, priority and family of the flow, and which of the port's addresses is the source."""
+"""Each case: the prefix, the next hop, the flow's priority and IP version, and the expected source address assignment."""
 
 
 @pytest.mark.parametrize("case", CASES)

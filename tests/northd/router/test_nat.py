@@ -1,4 +1,4 @@
-"""What a row of NAT means on its router."""
+"""Tests of parsing NAT rows and choosing their gateway port."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from tests.northd.router.gateways import MAC, at_a_gateway_port, at_a_gateway_ro
 
 
 def facts(rule: NAT, *, at_port: bool = True) -> Nat | None:
-    """What the compiler knows of a translation."""
+    """Parse a NAT rule on a router with a gateway port, or on a gateway router."""
     return nat(engine(at_a_gateway_port(rule) if at_port else at_a_gateway_router(rule)), rule.uuid)
 
 

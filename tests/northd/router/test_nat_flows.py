@@ -1,4 +1,4 @@
-"""Translations of addresses, stage by stage."""
+"""Tests of the NAT flows in each router stage."""
 
 from __future__ import annotations
 

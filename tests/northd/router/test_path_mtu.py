@@ -1,4 +1,4 @@
-"""Path MTU discovery."""
+"""Tests of path MTU discovery with `gateway_mtu`."""
 
 from __future__ import annotations
 

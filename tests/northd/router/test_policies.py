@@ -1,4 +1,4 @@
-"""Policies of routers."""
+"""Tests of routing policies."""
 
 from __future__ import annotations
 

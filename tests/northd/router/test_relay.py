@@ -1,4 +1,4 @@
-"""Packets to groups, on routers."""
+"""Tests of multicast relay on routers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Routes of other routers to what a router translates and balances for."""
+"""Tests of `add_route`, which gives neighboring routers routes to NAT addresses and VIPs."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ OTHER = "00:00:00:00:ff:02"
 
 
 def rows(**options: Any) -> list[Table]:
-    """A gateway port with a translation and a VIP, and another router on its switch."""
+    """A gateway port with a NAT rule and a VIP that have `add_route`, and another router on its switch with these options."""
     found = at_a_gateway_port(floating(options={"add_route": "true"}))
     kept = [row for row in found if not isinstance(row, LogicalRouter) and row.uuid != "sw"]
     (own,) = [row for row in found if isinstance(row, LogicalRouter)]

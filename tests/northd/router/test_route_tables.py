@@ -1,4 +1,4 @@
-"""Numbers of route tables."""
+"""Tests of the numeric ids of route tables."""
 
 from __future__ import annotations
 
@@ -12,13 +12,13 @@ from tests.northd.stores import Pair, differs
 
 
 def chosen(pair: Pair) -> dict[str, str]:
-    """What each port of entry chooses."""
+    """The actions of each flow that selects a route table, by match."""
     flows = (row for row in pair.southbound(sb.LogicalFlow) if row.external_ids["stage-name"] == "lr_in_ip_routing_pre")
     return {row.match: row.actions for row in flows if row.priority}
 
 
 def choosing() -> Pair:
-    """A router with a port that chooses table `b`, and then another that chooses `a`; a route is in a table `main`."""
+    """A router with a route in a table named `main`, a port that uses table `b`, and a second port that later uses table `a`."""
     pair = Pair()
     route = nb.LogicalRouterStaticRoute("0e000000-route", ip_prefix="1.0.0.0/8", nexthop="10.0.0.9", route_table="main")
     ports = [router_port("one", MAC, "10.0.0.1/24", options={"route_table": "b"}), router_port("two", MAC, "10.0.1.1/24")]

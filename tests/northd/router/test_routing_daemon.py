@@ -1,4 +1,4 @@
-"""A routing daemon beside a router."""
+"""Tests of `routing-protocol-redirect`, which sends BGP and BFD to a routing daemon in a VM."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ TO_DAEMON, BOTH = 'outport = "daemon"; output;', 'clone { outport = "daemon"; ou
 
 
 def rows(**options: Any) -> list[Table]:
-    """A port with a daemon on its switch."""
+    """A router port that redirects BGP and BFD to the port `daemon` on its switch."""
     said = {"routing-protocol-redirect": "daemon", "routing-protocols": "BGP,BFD", **options}
     return [*router(router_port("lrp", MAC, "10.0.0.1/24", options=said)), *switch(towards("side", "lrp"), port("daemon", "unknown"))]
 

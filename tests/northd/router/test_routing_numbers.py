@@ -1,4 +1,4 @@
-"""Numbers of groups of next hops and of chains."""
+"""Tests that the ids of ECMP groups, their members and policy chains are stable."""
 
 from __future__ import annotations
 
@@ -20,12 +20,12 @@ WAYS: dict[str, Any] = {"action": "reroute", "nexthops": HOPS}
 
 
 def less(column: str, *refs: str) -> Operation:
-    """The router has some of what it had no more."""
+    """An operation that removes these references from a column of the router."""
     return Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation(column, "delete", refs)])
 
 
 def choosing() -> Pair:
-    """A router with three destinations, three policies and three chains, each over two next hops or of one policy."""
+    """A router with three ECMP destinations, three ECMP policies, and three policy chains of one policy each."""
     pair = Pair()
     routes = [
         nb.LogicalRouterStaticRoute(f"0e00{number}{way}00-route", ip_prefix=f"1.0.{number}.0/24", nexthop=hop)
@@ -52,7 +52,7 @@ STAGES = {
 
 
 def numbers(pair: Pair, stage: str) -> dict[str, int]:
-    """By whom a flow of a stage hints at: the number in its match."""
+    """The group or chain id in the match of each flow of a stage, by stage hint."""
     flows = [row for row in pair.southbound(sb.LogicalFlow) if row.external_ids["stage-name"] == stage]
     found = ((row.external_ids.get("stage-hint", ""), re.match(STAGES[stage], row.match)) for row in flows)
     return {hint: int(number[1]) for hint, number in found if number}
@@ -74,7 +74,7 @@ def test_ecmp_group_keeps_its_id(stage: str, change: Operation, gone: set[str]) 
     assert numbers(pair, stage) == {hint: number for hint, number in before.items() if hint not in gone}
     successor = Northd(Local(pair.nb_database), Local(pair.sb_database))
     successor.tick(0.0)
-    assert successor.transactions == 0, "who takes over keeps the numbers"
+    assert successor.transactions == 0, "a new ovn-northd must keep the ids"
 
 
 def test_next_hops_keep_the_member_ids_from_another_northd() -> None:
@@ -94,4 +94,4 @@ def test_next_hops_keep_the_member_ids_from_another_northd() -> None:
     assert Local(pair.nb_database).transact([more, held]).error is None
     successor.tick(1.0)
     after = {row.uuid: row.match for row in pair.southbound(sb.LogicalFlow)}
-    assert all(after[uuid] == match for uuid, match in swapped.items()), "one more moves none of the others"
+    assert all(after[uuid] == match for uuid, match in swapped.items()), "a new next hop must not renumber the others"

@@ -1,4 +1,4 @@
-"""Routers with ports in other zones."""
+"""Tests of transit routers, which have ports in other availability zones."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ MAC = "00:00:00:00:ff:01"
 
 
 def asking_for(wanted_on: str, **options: str) -> Pair:
-    """A router whose port wants to be on a chassis; `far` is one of another zone, `near` is not."""
+    """A router whose port requests the chassis `wanted_on`. The chassis `far` is in another zone, and `near` is local."""
     pair = Pair()
     for name in ("far", "near"):
         encap = Insert(sb.Encap, {"type": "geneve", "ip": name, "chassis_name": name}, uuid_name="encap")

@@ -1,4 +1,4 @@
-"""Which VIPs a router answers for."""
+"""Tests of which VIPs a router answers ARP and ND requests for."""
 
 from __future__ import annotations
 
@@ -15,13 +15,13 @@ MAC = "00:00:00:00:00:01"
 
 
 def beside(vip: str, **options: str) -> list[Table]:
-    """A router at 10.0.0.1 that balances this VIP."""
+    """A router at 10.0.0.1 with a load balancer for this VIP."""
     balancer = LoadBalancer("lb", name="lb", vips={vip: ""}, options=options)
     return [*router(router_port("out", MAC, "10.0.0.1/24"), load_balancer=("lb",)), balancer]
 
 
 def answered(db: Engine) -> tuple[tuple[str, ...], tuple[str, ...]]:
-    """The VIPs of both families."""
+    """The IPv4 VIPs and the IPv6 VIPs that the router answers for."""
     return ANSWERED(db, ("lr", False)), ANSWERED(db, ("lr", True))
 
 

@@ -1,1 +1,1 @@
-"""Tests of southbound rows."""
+"""Tests of the southbound rows that ovn-northd generates."""

@@ -1,4 +1,4 @@
-"""Advertised_MAC_Binding: what a switch tells an Ethernet VPN."""
+"""Tests of the Advertised_MAC_Binding rows of EVPN switches."""
 
 from __future__ import annotations
 

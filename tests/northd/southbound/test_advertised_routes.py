@@ -1,4 +1,4 @@
-"""Advertised_Route: which port announces which route, and which port is tracked for it."""
+"""Tests of Advertised_Route rows: which port advertises each route, and which port is tracked for it."""
 
 from __future__ import annotations
 
@@ -25,14 +25,14 @@ def announced(pair: Pair) -> list[str]:
 
 
 def compiled(*rows: Table | Iterable[Table]) -> Pair:
-    """A network, compiled."""
+    """Compile a network from rows and lists of rows."""
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *(row for some in rows for row in ([some] if isinstance(some, Table) else some))])
     return pair
 
 
 def router(name: str, *ports: nb.LogicalRouterPort, kinds: str | None = None, chassis: str = "", **holds: tuple[str, ...]) -> list[Table]:
-    """A router, which takes part if it announces anything."""
+    """A router with its ports. If `kinds` is given, it has dynamic routing and redistributes these kinds of routes."""
     options = {} if kinds is None else {"dynamic-routing": "true", "dynamic-routing-redistribute": kinds}
     if chassis:
         options["chassis"] = chassis
@@ -40,7 +40,6 @@ def router(name: str, *ports: nb.LogicalRouterPort, kinds: str | None = None, ch
 
 
 def switch(*ports: nb.LogicalSwitchPort) -> list[Table]:
-    """A switch."""
     return [nb.LogicalSwitch("sw", name="sw", ports=tuple(sorted(port.uuid for port in ports))), *ports]
 
 
@@ -61,13 +60,13 @@ QUIET = router_port("a", MACS[1], "10.0.0.1/24", options={"dynamic-routing-redis
 CASES: dict[str, tuple[list[Table | Iterable[Table]], list[str]]] = {
     "nothing": ([router("r", A, kinds="")], []),
     "networks": ([router("r", A, B, kinds="connected")], ["r a 10.0.0.0/24", "r a fd00::/64", "r b 10.0.0.0/24", "r b 10.2.0.2"]),
-    "a port's own wish": ([router("r", QUIET, B, kinds="connected")], ["r b 10.0.0.0/24", "r b 10.2.0.2"]),
+    "a port's own option": ([router("r", QUIET, B, kinds="connected")], ["r b 10.0.0.0/24", "r b 10.2.0.2"]),
     "routes": ([router("r", A, kinds="static", static_routes=ROUTES), ROUTE, DISCARD, OWN], ["r a 172.16.0.0/24"]),
-    "routes that stand for networks": (
+    "static routes with origin connected": (
         [router("r", PLAIN, kinds="connected", static_routes=ROUTES), ROUTE, DISCARD, OWN],
         ["r a 10.0.0.0/24", "r a 172.18.0.0/24"],
     ),
-    "neighbors one by one": (
+    "connected-as-host on a switch": (
         [
             router("r", A, kinds="connected-as-host"), router("other", B),
             switch(
@@ -77,7 +76,7 @@ CASES: dict[str, tuple[list[Table | Iterable[Table]], list[str]]] = {
         ],
         ["r a 10.0.0.1 a", "r a 10.0.0.2 b", "r a 10.0.0.3 vm", "r a 10.0.0.4 vm", "r a 10.2.0.2 b", "r a 169.254.0.2 b", "r a fd00::1 a"],
     ),
-    "a neighbor at the other end": (
+    "connected-as-host with a peer router": (
         [
             router("r", router_port("a", MACS[1], "10.0.0.1/24", peer="b"), kinds="connected-as-host"),
             router("other", router_port("b", MACS[2], "10.0.0.2/24", peer="a")),
@@ -90,16 +89,16 @@ CASES: dict[str, tuple[list[Table | Iterable[Table]], list[str]]] = {
 GATEWAY = nb.GatewayChassis("gc", name="gc", chassis_name="hv", priority=1)
 AT_GATEWAY = router_port("b", MACS[2], "10.0.0.2/24", gateway_chassis=("gc",))
 BESIDE: list[Table | Iterable[Table]] = [SIDES, GATEWAY, NAT, BALANCER]
-"""A switch between a port and the gateway port of another router."""
+"""The rows for two routers on one switch, one of which has a gateway port, a NAT rule and a load balancer."""
 SAME = nb.LogicalRouterStaticRoute("same", ip_prefix="9.9.9.9", nexthop="10.0.0.2")
 
 CASES |= {
-    "translations of a gateway router": ([router("r", A, kinds="nat", chassis="hv", nat=("nat",)), NAT], ["r a 9.9.9.9"]),
-    "translations of a neighbor": (
+    "NAT of a gateway router": ([router("r", A, kinds="nat", chassis="hv", nat=("nat",)), NAT], ["r a 9.9.9.9"]),
+    "NAT of a neighbor": (
         [router("r", A, kinds="nat"), router("other", AT_GATEWAY, nat=("nat",)), *BESIDE],
         ["r a 9.9.9.9 b"],
     ),
-    "translations of a gateway router beside": (
+    "NAT of a neighboring gateway router": (
         [router("r", A, kinds="nat"), router("other", B, chassis="hv", nat=("nat",)), SIDES, NAT],
         ["r a 9.9.9.9"],
     ),
@@ -114,7 +113,7 @@ CASES |= {
         ],
         ["r a 8.8.8.8 b", "r a fd08::8 b"],
     ),
-    "VIPs of its own, without a place": ([router("r", A, kinds="lb", load_balancer=("lb",)), BALANCER], []),
+    "VIPs of a router without a gateway": ([router("r", A, kinds="lb", load_balancer=("lb",)), BALANCER], []),
     "VIPs of a gateway router": (
         [router("r", A, kinds="lb", chassis="hv", load_balancer=("lb",)), BALANCER],
         ["r a 8.8.8.8", "r a fd08::8"],
@@ -123,7 +122,7 @@ CASES |= {
         [router("r", A, AT_GATEWAY, kinds="lb", load_balancer=("lb",)), GATEWAY, BALANCER],
         ["r a 8.8.8.8 b", "r a fd08::8 b", "r b 8.8.8.8 b", "r b fd08::8 b"],
     ),
-    "who tracks comes first": (
+    "the route with a tracked port wins": (
         [router("r", A, kinds="static,nat", static_routes=("same",)), SAME, router("other", AT_GATEWAY, nat=("nat",)), *BESIDE],
         ["r a 9.9.9.9 b"],
     ),

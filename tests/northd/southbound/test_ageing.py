@@ -1,4 +1,4 @@
-"""What chassis have learned ages."""
+"""Tests of the ageing of MAC_Binding and FDB rows."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ MAC = "00:00:00:00:ff:01"
 
 
 def learned(text: str = "10", *addresses: str, **options: str) -> Pair:
-    """A router whose neighbors were seen at 100 s, and a switch whose machine was."""
+    """A router with MAC bindings and a switch with an FDB entry, all time-stamped at 100 s. `text` is the router's threshold."""
     pair = Pair()
     pair.load([
         nb.NBGlobal("global", options=options),
@@ -30,7 +30,7 @@ def learned(text: str = "10", *addresses: str, **options: str) -> Pair:
 
 
 def counts(pair: Pair) -> tuple[int, int]:
-    """How many neighbors and MACs are left."""
+    """The numbers of MAC_Binding and FDB rows."""
     return len(pair.southbound(sb.MACBinding)), len(pair.southbound(sb.FDB))
 
 

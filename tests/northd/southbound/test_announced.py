@@ -1,4 +1,4 @@
-"""What routers' chassis announce."""
+"""Tests of `nat_addresses`, the addresses that a router's chassis announces by gratuitous ARP."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ OWN = f"{MAC} 172.16.0.1"
 
 
 def check(rows: list[Table], wish: str, *expected: str) -> None:
-    """What the switch port `sw-out` announces, when it is asked to announce `wish`."""
+    """Assert the `nat_addresses` of the switch port `sw-out` when its `nat-addresses` option is `wish`."""
     asked = [_asked(row, wish) if isinstance(row, LogicalSwitchPort) and row.name == "sw-out" else row for row in rows]
     db = engine(asked)
     side = topology.switch_port(db, "sw-out")
@@ -28,7 +28,7 @@ def _asked(row: LogicalSwitchPort, wish: str) -> LogicalSwitchPort:
 
 
 def around() -> list[Table]:
-    """A switch on a physical network towards `out`."""
+    """A switch with a localnet port, connected to the router port `out`."""
     return switch(towards("sw-out", "out"), port("wire", "unknown", type="localnet"))
 
 

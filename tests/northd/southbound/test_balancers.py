@@ -1,4 +1,4 @@
-"""The groups of datapaths that load balancers are on."""
+"""Tests of the datapath groups of southbound Load_Balancer rows."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ SERVICES = tuple(f"lb-{number}" for number in range(3))
 
 
 def grouped(*others: nb.LogicalSwitch) -> Pair:
-    """A switch with a group of services."""
+    """A switch with a group of three load balancers, and the switches in `others`."""
     pair = Pair()
     pair.load([
         nb.NBGlobal("global"),
@@ -23,7 +23,7 @@ def grouped(*others: nb.LogicalSwitch) -> Pair:
 
 
 def groups(pair: Pair) -> set[str | None]:
-    """The groups of switches that load balancers name."""
+    """The distinct `ls_datapath_group` values of the load balancers."""
     return {row.ls_datapath_group for row in pair.southbound(sb.LoadBalancer)}
 
 

@@ -1,4 +1,4 @@
-"""Rows that are the same in every network."""
+"""Tests of the southbound rows that are the same in every network: DHCP options and RBAC."""
 
 from __future__ import annotations
 

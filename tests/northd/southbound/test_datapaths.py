@@ -1,4 +1,4 @@
-"""Bindings of switches and routers."""
+"""Tests of the Datapath_Binding rows of switches and routers."""
 
 from __future__ import annotations
 

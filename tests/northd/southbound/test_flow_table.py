@@ -1,4 +1,4 @@
-"""Flows as rows: shared where they are alike, kept where they fit."""
+"""Tests of the flow table: equal flows share a row with a datapath group, and matching rows are kept."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ def placed(*datapaths: str, flow: Flow = FLOW) -> tuple[Placed, ...]:
 
 
 def asked(table: FlowTable) -> list[Operation]:
-    """What the table wants to be done, row by row."""
+    """The table's pending operations, with bulk inserts split into single rows."""
     return [one for operation in table.operations() for one in (operation.inserts() if isinstance(operation, InsertRows) else (operation,))]
 
 
 def follow(table: FlowTable, operations: list[Operation]) -> None:
-    """Tell the table that its operations were committed."""
+    """Report the inserts among `operations` to the table as committed."""
     changes: list[Change] = []
     for operation in operations:
         if isinstance(operation, Insert):
@@ -36,12 +36,12 @@ def follow(table: FlowTable, operations: list[Operation]) -> None:
 
 
 def made(*datapaths: str) -> tuple[FlowTable, list[Operation]]:
-    """A table whose flow is wanted on these datapaths, and there."""
+    """A table with `FLOW` written for these datapaths, and the operations that wrote it."""
     table = FlowTable(Reconciler())
     table.want(Difference(placed(*datapaths), ()))
     operations = asked(table)
     follow(table, operations)
-    assert not list(table.operations()), "what was written is wanted"
+    assert not list(table.operations()), "nothing is left to write"
     return table, operations
 
 
@@ -65,7 +65,7 @@ OTHERS = tuple(FLOW._replace(priority=number) for number in range(1, 6))
 
 
 def grouped() -> tuple[FlowTable, str]:
-    """A table whose flows are all wanted on two datapaths, and there; and the group that these are."""
+    """A table with all of `OTHERS` written for two datapaths, and the UUID of their datapath group."""
     table = FlowTable(Reconciler())
     table.want(Difference(tuple(each for flow in OTHERS for each in placed("a", "b", flow=flow)), ()))
     operations = asked(table)
@@ -140,7 +140,7 @@ PLACE = FlowScope("group", ())
 
 
 def in_place(*datapaths: str) -> tuple[FlowTable, LogicalFlow]:
-    """A table whose flow is wanted in a place with these members, and the row that is there."""
+    """A table with `FLOW` written for a scope with these members, and the flow's row."""
     table = FlowTable(Reconciler())
     table.move(Difference(members(*datapaths), ()))
     table.want(Difference((Placed(PLACE, FLOW),), ()))

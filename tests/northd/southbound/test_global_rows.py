@@ -1,4 +1,4 @@
-"""The global rows."""
+"""Tests of the tunnel key limits and the generated MAC addresses in the global rows."""
 
 from __future__ import annotations
 

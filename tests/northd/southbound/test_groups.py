@@ -1,4 +1,4 @@
-"""Groups that flows name."""
+"""Tests of the multicast groups, port groups and address sets that flows refer to."""
 
 from __future__ import annotations
 

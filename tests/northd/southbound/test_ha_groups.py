@@ -1,4 +1,4 @@
-"""Groups of chassis, and the halves of gateway ports that move among them."""
+"""Tests of HA chassis groups and of the chassis-redirect ports that use them."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.northd.stores import Pair
 
 
 def groups(rows: list[Table]) -> dict[str, tuple[str, ...]]:
-    """The chassis of each group that is wanted."""
+    """The chassis names of each desired HA_Chassis_Group, by group name."""
     found: dict[str, tuple[str, ...]] = {}
     for row in engine(rows).items(ROWS):
         if row.table is sb.HAChassisGroup:

@@ -1,4 +1,4 @@
-"""What others learned is forgotten with what it was about."""
+"""Tests that rows learned by chassis are deleted together with their port or datapath."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def test_learned_rows_are_deleted_with_their_router() -> None:
     )
     assert [len(pair.southbound(table)) for table in (sb.MACBinding, sb.LearnedRoute, sb.AdvertisedRoute)] == [1, 1, 1]
     replacement = nb.LogicalRouterPort("out2", name="out", mac=MAC, networks=("10.0.0.1/24",))
-    # Another router takes the place of this one, with a port of the same name.
+    # Replace the router by another one that has a port with the same name.
     pair.load([nb.LogicalRouter("lr2", name="lr", ports=("out2",)), replacement])
     assert [row.nb_uuid for row in pair.southbound(sb.DatapathBinding)] == ["lr2"]
     assert [len(pair.southbound(table)) for table in (sb.MACBinding, sb.LearnedRoute, sb.AdvertisedRoute)] == [0, 0, 0]

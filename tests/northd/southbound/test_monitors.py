@@ -1,4 +1,4 @@
-"""Monitors that another zone asked for: who made them takes them away, and who asks for their source is answered."""
+"""Tests of Service_Monitor rows that ovn-ic creates for another availability zone."""
 
 from __future__ import annotations
 

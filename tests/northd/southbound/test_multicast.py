@@ -1,4 +1,4 @@
-"""Groups that packets are sent to."""
+"""Tests of Multicast_Group and IP_Multicast rows."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ SNOOPING = {"mcast_snoop": "true"}
 
 
 def groups(pair: Pair) -> dict[tuple[str, str], tuple[str, ...]]:
-    """Members by datapath and group."""
+    """The port names in each Multicast_Group, by (datapath name, group name)."""
     datapaths = {row.uuid: row.external_ids["name"] for row in pair.southbound(sb.DatapathBinding)}
     ports = {row.uuid: row.logical_port for row in pair.southbound(sb.PortBinding)}
     rows = pair.southbound(sb.MulticastGroup)
@@ -22,7 +22,7 @@ def groups(pair: Pair) -> dict[tuple[str, str], tuple[str, ...]]:
 
 
 def heard(pair: Pair, address: str, *names: str) -> None:
-    """A chassis has heard that somebody behind these ports asks for a group."""
+    """Insert the IGMP_Group row by which a chassis reports that these ports have joined a group."""
     (datapath,) = (row for row in pair.southbound(sb.DatapathBinding) if row.external_ids["name"] == "sw")
     ports = tuple(sorted(row.uuid for row in pair.southbound(sb.PortBinding) if row.logical_port in names))
     encap = Insert(sb.Encap, {"type": "geneve", "ip": "10.0.0.1", "chassis_name": "hv1"}, uuid_name="encap")
@@ -32,7 +32,7 @@ def heard(pair: Pair, address: str, *names: str) -> None:
 
 
 def relayed(**options: Any) -> Pair:
-    """A switch that snoops, beside a router that relays."""
+    """A switch with multicast snooping, attached to a router with `mcast_relay`."""
     pair = Pair()
     pair.load([
         nb.NBGlobal("global"), *switch(port("vm"), port("other", **options), towards("side", "end"), other_config=SNOOPING),

@@ -1,4 +1,4 @@
-"""Names and variables in the southbound."""
+"""Tests of the southbound DNS and Chassis_Template_Var rows."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Static_MAC_Binding and ECMP_Nexthop."""
+"""Tests of the southbound Static_MAC_Binding and ECMP_Nexthop rows."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ MAC = "00:00:00:00:ff:01"
 
 
 def compiled(**options: str) -> Pair:
-    """A router with a static neighbor, and a route whose answers go back by it."""
+    """A router with a static MAC binding and a route with `ecmp_symmetric_reply`, plus a binding on a missing port."""
     pair = Pair()
     symmetric = {"ecmp_symmetric_reply": "true"}
     pair.load([

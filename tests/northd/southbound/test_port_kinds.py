@@ -1,4 +1,4 @@
-"""Ports that become other ports by the same name."""
+"""Tests that a port's binding is replaced when the port changes its kind or its switch."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ def test_type_change_releases_the_binding(before: str, after: str, expected: boo
 
 
 def claimed() -> Pair:
-    """A port that is up."""
+    """A network in which the port `vm` is up."""
     pair = Pair()
     pair.load([nb.NBGlobal("global"), nb.LogicalSwitch("other", name="other"), *switch(port("vm"), port("last"))])
     pair.hear(Update(sb.PortBinding, by_uuid(binding(pair).uuid), {"up": True}))
@@ -33,7 +33,7 @@ def claimed() -> Pair:
 
 
 def binding(pair: Pair) -> sb.PortBinding:
-    """The binding of the port."""
+    """The Port_Binding of the port `vm`."""
     (row,) = (row for row in pair.southbound(sb.PortBinding) if row.logical_port == "vm")
     return row
 

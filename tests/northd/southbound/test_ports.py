@@ -1,4 +1,4 @@
-"""Bindings of ports."""
+"""Tests of Port_Binding rows."""
 
 from __future__ import annotations
 
@@ -45,7 +45,7 @@ def test_gateway_router_ports_are_bound_to_its_chassis() -> None:
     rows = bindings([*switch(towards("side", "end"), wire), *router(router_port("end", MAC, "10.0.0.1/24"), options={"chassis": "gw"})])
     assert rows["side"].type == rows["end"].type == "l3gateway"
     assert rows["side"].options == {"l3gateway-chassis": "gw", "peer": "end"}
-    assert rows["side"].nat_addresses == (f"{MAC} 10.0.0.1",), "the wire is told who has the address"
+    assert rows["side"].nat_addresses == (f"{MAC} 10.0.0.1",), "the address is announced on the physical network"
 
 
 def test_router_port_without_a_peer_has_no_peer_option() -> None:

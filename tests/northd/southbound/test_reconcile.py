@@ -1,4 +1,4 @@
-"""Rows wanted against rows there."""
+"""Tests of the reconciler, which compares the desired southbound rows with the existing ones."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""BFD: sessions in the southbound, and routes and policies that count on them."""
+"""Tests of BFD: the southbound session rows, and the routes and policies that depend on them."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ MAC = "00:00:00:00:ff:01"
 
 
 def rows(users: bool = True, **columns: Any) -> list[Table]:
-    """A router whose route and policy count on a session."""
+    """A router with a BFD session and, if `users` is set, a route and a policy that use it."""
     route = nb.LogicalRouterStaticRoute("route", ip_prefix="1.0.0.0/24", nexthop="172.16.0.9", bfd="bfd")
     policy = nb.LogicalRouterPolicy(
         "policy", priority=1, match="ip4", action="reroute", nexthops=("172.16.0.8", "172.16.0.9"), bfd_sessions=("bfd",)
@@ -30,19 +30,19 @@ def rows(users: bool = True, **columns: Any) -> list[Table]:
 
 
 def compiled(found: list[Table]) -> Pair:
-    """These rows, and the southbound that comes of them."""
+    """Compile the rows."""
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *found])
     return pair
 
 
 def says(pair: Pair, status: str) -> None:
-    """The chassis says what became of the session."""
+    """Set the session's southbound status, as its chassis would."""
     pair.hear(Update(sb.BFD, by_uuid(pair.southbound(sb.BFD)[0].uuid), {"status": status}), now=1.0)
 
 
 def ways(pair: Pair) -> tuple[bool, int]:
-    """Whether the route is there, and to how many next hops the policy leads."""
+    """Whether the route has a flow, and the number of next hops that the policy uses."""
     stages = [row.external_ids["stage-name"] for row in pair.southbound(sb.LogicalFlow) if "172.16.0." in row.actions]
     routes = [row for row in pair.southbound(sb.LogicalFlow) if "ip4.dst == 1.0.0.0/24" in row.match]
     return bool(routes), stages.count("lr_in_policy_ecmp")

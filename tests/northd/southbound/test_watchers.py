@@ -1,4 +1,4 @@
-"""Who watches the members of a group of chassis."""
+"""Tests of `ref_chassis`: the chassis that monitor the members of an HA chassis group by BFD."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ FAR = router_port("far", MAC, "10.1.0.1/24")
 
 
 def network() -> list[Table]:
-    """A gateway port's router with switch `near`, another router with `far` behind that, and `alone` apart."""
+    """A router with a gateway port and the switch `near-sw`, a second router that leads on to `far-sw`, and an unconnected `alone-sw`."""
     ports = [port("vm-near"), towards("a", "near"), towards("b", "far-side"), port("vm-far"), towards("c", "far"), port("vm-alone")]
     return [
         NBGlobal("global"),

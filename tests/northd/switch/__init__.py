@@ -1,1 +1,1 @@
-"""Tests of the flows of switches."""
+"""Tests of the switch flow generators, one module for each feature."""

@@ -1,4 +1,4 @@
-"""Ports that answer for networks behind a router."""
+"""Tests of `arp_proxy`, by which a switch port answers ARP and ND for networks behind its router."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Answers for known addresses."""
+"""Tests of the ARP and ND responder for the addresses of switch ports."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def test_neighbor_solicitation_for_a_port_is_answered() -> None:
     )
 
 
-def test_port_with_unknown_addresses_answers_for_itself() -> None:
+def test_no_responder_for_virtual_external_unknown_or_vlan_ports() -> None:
     for columns in ({"type": "virtual"}, {"type": "external"}):
         check(switch(port("vm", f"{MAC} 10.0.0.2", **columns)), Stage.LS_IN_ARP_RSP)
     check(switch(port("vm", f"{MAC} 10.0.0.2", "unknown")), Stage.LS_IN_ARP_RSP)

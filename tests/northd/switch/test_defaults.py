@@ -1,4 +1,4 @@
-"""What a switch does when nothing was asked of it."""
+"""Tests of the default flows of a switch."""
 
 from __future__ import annotations
 

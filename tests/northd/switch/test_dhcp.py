@@ -1,4 +1,4 @@
-"""DHCP from flows."""
+"""Tests of the flows of the built-in DHCP server."""
 
 from __future__ import annotations
 

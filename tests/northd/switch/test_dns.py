@@ -1,4 +1,4 @@
-"""Names that a switch answers for."""
+"""Tests of the flows that answer DNS queries."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Switches in an Ethernet VPN."""
+"""Tests of switches in an Ethernet VPN (EVPN)."""
 
 from __future__ import annotations
 

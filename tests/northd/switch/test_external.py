@@ -1,4 +1,4 @@
-"""Machines on a wire that a chassis speaks for."""
+"""Tests of external ports: hosts on a physical network that one chassis serves."""
 
 from __future__ import annotations
 

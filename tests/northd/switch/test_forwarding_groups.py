@@ -1,4 +1,4 @@
-"""Virtual addresses that several ports serve."""
+"""Tests of forwarding groups, whose virtual address is served by several ports."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""From a destination MAC to ports."""
+"""Tests of the L2 lookup, which maps a destination MAC address to output ports."""
 
 from __future__ import annotations
 

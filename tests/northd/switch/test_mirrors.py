@@ -1,4 +1,4 @@
-"""Copies of packets for other ports."""
+"""Tests of mirrors to logical ports."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Packets that pass network functions."""
+"""Tests of redirecting packets through network functions."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def redirecting(
     direction: str = "from-lport", *, action: str = "allow-related", checks: tuple[str, ...] = (), fallback: str | None = None,
     now: str | None = None, options: dict[str, str] | None = None,
 ) -> list[Table]:  # fmt: skip
-    """A switch whose ACL sends packets to a group of two functions, of which those named are checked and one may be in use."""
+    """A switch whose ACL redirects to a group of two functions. Those in `checks` have health checks, and `now` is the active one."""
     ends = [port(f"{name}-{end}") for name in ("f1", "f2") for end in ("in", "out")]
     functions = []
     for number, name in ((11, "f1"), (12, "f2")):
@@ -44,7 +44,7 @@ def redirecting(
 
 
 def found(**status: str) -> list[Table]:
-    """What chassis found of functions."""
+    """Service_Monitor rows with the given status for each named function."""
     monitor = {"ip": "169.254.0.2", "port": 0, "protocol": "icmp"}
     return [sb.ServiceMonitor(f"m-{name}", logical_port=f"{name}-out", status=said, **monitor) for name, said in status.items()]
 
@@ -141,7 +141,9 @@ def test_active_function_is_written_back_and_monitored() -> None:
         Update(sb.ServiceMonitor, by_uuid(monitor.uuid), {"status": "online"}),
         *(Update(sb.PortBinding, by_uuid(bindings[name]), {"up": True}) for name in ("f1-in", "f1-out")),
     )
-    assert [row.network_function_active for row in pair.northbound(nb.NetworkFunctionGroup)] == ["f2"], "it did not fail"
+    assert [row.network_function_active for row in pair.northbound(nb.NetworkFunctionGroup)] == ["f2"], (
+        "the active function stays, because it is still healthy"
+    )
     pair.hear(Update(sb.PortBinding, by_uuid(bindings["f1-in"]), {"up": False}))
     assert [row.status for row in pair.southbound(sb.ServiceMonitor)] == ["offline"]
 
@@ -158,5 +160,5 @@ def test_active_function_is_written_back_and_monitored() -> None:
     ],
 )
 def test_invalid_configuration_is_reported(rows: list[Table], row: str, fact: str) -> None:
-    told = [problem.fact for problem in engine(rows).items(PROBLEMS) if problem.row == row]
-    assert any(fact in text for text in told), told
+    facts = [problem.fact for problem in engine(rows).items(PROBLEMS) if problem.row == row]
+    assert any(fact in text for text in facts), facts

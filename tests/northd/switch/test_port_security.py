@@ -1,4 +1,4 @@
-"""Admission to a switch."""
+"""Tests of port security and of the other checks on frames that enter a switch."""
 
 from __future__ import annotations
 

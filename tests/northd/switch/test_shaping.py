@@ -1,4 +1,4 @@
-"""Ports with queues."""
+"""Tests of egress queues for ports with a bandwidth limit."""
 
 from __future__ import annotations
 

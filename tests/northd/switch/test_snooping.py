@@ -1,4 +1,4 @@
-"""Packets to groups, on switches."""
+"""Tests of multicast snooping on switches."""
 
 from __future__ import annotations
 

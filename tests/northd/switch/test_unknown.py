@@ -1,4 +1,4 @@
-"""Ports that take what nobody knows."""
+"""Tests of ports with the address `unknown`, and of MAC learning on them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Addresses that move between ports."""
+"""Tests of virtual ports, whose IP address moves between VMs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What comes from a VTEP gateway."""
+"""Tests of the flows for packets from a VTEP gateway."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The machine of ovn-ic and ovn-controller-vtep: it writes only on current copies, and a refused edit holds up no other."""
+"""Tests of `Editor`, the state machine of ovn-ic and ovn-controller-vtep: it writes only while connected, and isolates refused edits."""
 
 import logging
 
@@ -17,7 +17,7 @@ from tests.northd.differential import new_database
 
 
 def named(db, ref):
-    """An address set is to have the name that it asks for; names are unique."""
+    """Yields the edit that renames an address set to its `external_ids:asks`. A duplicate name makes the database refuse it."""
     row = db.get(nb.AddressSet, ref)
     yield from differing(row, name=row.external_ids.get("asks", row.name))
 

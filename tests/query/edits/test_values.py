@@ -1,4 +1,4 @@
-"""What is still to be done, as the operations that do it."""
+"""Tests of converting edits to OVSDB operations."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ HELD = nb.LogicalSwitch(SWITCH, name="sw", other_config={"a": "1"}, ports=(PORT,
 
 
 def after(*edits: Edit) -> tuple[list[nb.LogicalSwitch], list[str]]:
-    """The switches and the names of the ports of a northbound with one of each, once these edits are made."""
+    """Apply edits to a database with one switch and one port, and return the switches and the port names."""
     store = Local(new_database(nb))
     columns = {"name": "sw", "other_config": {"a": "1"}, "ports": (PORT,)}
     made = store.transact([Insert(nb.LogicalSwitchPort, {"name": "p"}, uuid=PORT), Insert(nb.LogicalSwitch, columns, uuid=SWITCH)])

@@ -1,4 +1,4 @@
-"""Transactions: what one row is refused for holds up no other."""
+"""Tests that the writer isolates refused rows, so that they delay no other rows."""
 
 import logging
 
@@ -18,7 +18,7 @@ def writer_of(store):
 
 
 def meter(name):
-    """A row of a table in which names are unique."""
+    """The operations that insert a meter. Meter names are unique, so tests can provoke refusals."""
     band = Insert(sb.MeterBand, {"action": "drop", "rate": 1}, uuid_name=f"band_{name}")
     return [Insert(sb.Meter, {"name": name, "unit": "pktps", "bands": (Named(band.uuid_name),)}), band]
 
@@ -31,7 +31,7 @@ def store():
 
 
 def missing(store, *names):
-    """What is to be written: the meters of these names that are not there, and one that has another's name."""
+    """The units to write: inserts for the missing meters in `names`, and a rename that is refused as a duplicate."""
     wrong = [[Update(sb.Meter, by_uuid(uuid_of(store, "gone")), {"name": "taken"})]] if store.find(sb.Meter, "name", "gone") else []
     return [*(meter(name) for name in names if not store.find(sb.Meter, "name", name)), *wrong]
 
@@ -41,7 +41,7 @@ def uuid_of(store, name):
 
 
 def run(writer, store, now, *names):
-    """Rounds until nothing more happens at once."""
+    """Let the writer send until it has nothing left to do at `now`."""
     for _ in range(40):
         if writer.ready(now):
             writer.send(missing(store, *names), now)
@@ -56,13 +56,13 @@ def test_other_rows_are_written_and_the_refusal_is_logged_once(store, caplog):
     run(writer, store, 0.0, *"abcdefgh")
     assert names_of(store) == {"taken", "gone", *"abcdefgh"}
     assert [text.partition(":")[0] for text in caplog.messages] == [f"OVNSB commit failed, Meter {uuid_of(store, 'gone')}"]
-    told = writer.count
-    assert told < 16
+    sent = writer.count
+    assert sent < 16
     assert writer.due(0.0) == 1.0
-    # It is tried again later, by itself, and holds up nothing then either.
+    # The refused row is retried later in its own transaction, and again delays no other row.
     run(writer, store, 1.0, *"abcdefghi")
     assert "i" in names_of(store)
-    assert writer.count == told + 2
+    assert writer.count == sent + 2
     assert len(caplog.messages) == 1
     assert writer.due(1.0) == 3.0
 
