@@ -15,7 +15,7 @@ THIS_TABLE = 0xFF
 """The value of `table` in `Resubmit` and `Ct` if none is given."""
 
 
-# Output.
+# Actions that output the packet or pass it to another table or group.
 
 
 class Output(Value, frozen=True):
@@ -74,12 +74,13 @@ class Bundle(Value, frozen=True):
     target: Subfield | None = None
 
 
-# Changes of fields.
+# Actions that modify header fields and metadata.
 
 
 class SetField(Value, frozen=True):
-    """Write `value` under `mask`, both as wide as the field. `load`: printed as `load:`, and encoded as NXAST_REG_LOAD before OpenFlow
-    1.5."""
+    """Write `value` under `mask`, both as wide as the field. If `load` is set, the action is printed as `load:` and, before OpenFlow 1.5,
+    encoded as NXAST_REG_LOAD.
+    """
 
     field: Field
     value: int
@@ -88,7 +89,7 @@ class SetField(Value, frozen=True):
 
 
 class ModField(SetField, frozen=True):
-    """An OpenFlow 1.0 or 1.1 action that sets one field, identified by its `word` in `MODIFIERS`.
+    """An OpenFlow 1.0 or 1.1 action that sets one field. `word` is the action's keyword, a key of `MODIFIERS`.
 
     `mod_tp_src` and `mod_tp_dst` apply to any transport protocol; `knows_protocol` is set if the flow's match determines the protocol.
     """
@@ -171,7 +172,9 @@ class Enqueue(Value, frozen=True):
 
 
 class SetVlanVid(Value, frozen=True):
-    """Set the VLAN id; with `pushes`, add a tag if there is none (`mod_vlan_vid`). `is_tagged`: the packets are known to have one."""
+    """Set the VLAN id. With `pushes`, add a tag if there is none (`mod_vlan_vid`). `is_tagged` means that the flow's packets are known to
+    have a tag.
+    """
 
     vid: int
     pushes: bool = True
@@ -193,7 +196,7 @@ class PushVlan(Value, frozen=True):
 
 
 class PopVlan(Value, frozen=True):
-    """Remove the outermost VLAN tag, if any; `strips`: it is called `strip_vlan`, as in OpenFlow 1.0."""
+    """Remove the outermost VLAN tag, if any. With `strips`, the action is printed under its OpenFlow 1.0 name, `strip_vlan`."""
 
     strips: bool = False
 
@@ -232,12 +235,13 @@ class DecMplsTtl(Value, frozen=True):
     """Decrement the MPLS TTL."""
 
 
-# Connection tracking.
+# Connection tracking actions.
 
 
 class Nat(Value, frozen=True):
-    """Within `Ct`: translate addresses. `kind` is "src", "dst", or "" to apply the connection's translation; a range without an end has 0
-    there."""
+    """Translate addresses; only valid within `Ct`. `kind` is "src", "dst", or "" to apply the connection's existing translation.
+    `last_address` and `last_port` are empty or 0 unless a range is given.
+    """
 
     kind: str = ""
     address: str = ""
@@ -250,7 +254,9 @@ class Nat(Value, frozen=True):
 
 
 class Ct(Value, frozen=True):
-    """Send the packet through connection tracking; the tracked copy continues in `table`. `actions` are those of `exec`, and `nat`."""
+    """Send the packet through connection tracking; the tracked copy continues in `table`. `actions` holds the `nat` action and the actions
+    within `exec(...)`.
+    """
 
     commit: bool = False
     force: bool = False
@@ -264,11 +270,11 @@ class CtClear(Value, frozen=True):
     """Clear the packet's connection tracking state."""
 
 
-# Everything else.
+# Actions for control flow, learning, sampling and debugging.
 
 
 class Note(Value, frozen=True):
-    """Bytes that the switch ignores; padded with zeros to 6 bytes, then to steps of 8."""
+    """Bytes that the switch ignores. On the wire they are padded with zeros to a length of 6 + 8n."""
 
     data: bytes
 
@@ -300,7 +306,7 @@ class LearnOutput(Value, frozen=True):
 
 
 DELETE_LEARNED = 2
-"""A flag of `Learn`: learned flows are deleted with the last flow that learns with their table and cookie."""
+"""A flag of `Learn`: delete the learned flows when the last flow whose `learn` action has the same table and cookie is removed."""
 
 
 class Learn(Value, frozen=True):
@@ -328,7 +334,7 @@ class Conjunction(Value, frozen=True):
 
 
 class Sample(Value, frozen=True):
-    """Sample a packet with `probability` in 65536 and send it to a collector set."""
+    """Send a sample of the packets to a collector set. Each packet is sampled with a probability of `probability` / 65536."""
 
     probability: int
     collector_set_id: int

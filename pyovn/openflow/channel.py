@@ -15,11 +15,11 @@ class Channel(Protocol):
 
     @property
     def connected(self) -> bool:
-        """Whether the session is up."""
+        """Whether the handshake is complete and the session is still open."""
 
     @property
     def epoch(self) -> int:
-        """Incremented for each new session."""
+        """A counter that is incremented for each new session, so that users can detect a reconnection."""
 
     @property
     def version(self) -> int:

@@ -35,7 +35,7 @@ RECEIVED, OPENED = counter("vconn_received"), counter("vconn_open")
 
 HELLO_S = 5.0
 READ_SIZE = 16 * 1024
-"""This many bytes of flows are decoded in a few milliseconds."""
+"""The most bytes to read at once: few enough that the flows in them are decoded in a few milliseconds."""
 
 _ERROR, _LAST_OF_ANY_VERSION = 1, 3
 """Message types. Hello, error and echo messages are accepted in any version."""
@@ -43,7 +43,7 @@ HEADER_SIZE = 8
 QUOTED = 1024
 """The number of bytes of a request that an error quotes."""
 _REMEMBERED = 256
-"""How many requests are remembered for quoting in errors, besides those that have not been taken yet."""
+"""The minimum number of recent requests that are kept for quoting in errors. Requests still in the inbox are always kept."""
 
 _MANY = 1024
 """The number of outgoing messages that are concatenated into one buffer."""
@@ -52,13 +52,14 @@ _PLAIN_FLOWS = "OFPT_FLOW_REMOVED"
 
 
 class Connection:
-    """A machine on one byte stream; `channel` is the session for its user. `receive` takes bytes, `Opened` and `Closed`; the effects are
-    bytes, `Open` and `Close`."""
+    """The state machine for one byte stream. Its user exchanges messages through `channel`. `receive` takes bytes, `Opened` and `Closed`;
+    the effects are bytes, `Open` and `Close`.
+    """
 
     def __init__(self, life: Reconnect, versions: Sequence[int] = VERSIONS) -> None:
         self.channel = StreamChannel(self)
         self.version = 0
-        """The negotiated version; 0 before that."""
+        """The negotiated OpenFlow version, or 0 until the handshake is complete."""
         self.peer = ""
         self._reconnect = life
         self._now = 0.0
@@ -71,9 +72,9 @@ class Connection:
         self._listening = False
         """False after this end has closed the session: later input is ignored."""
         self._hello_by = NEVER
-        """The deadline for the peer's Hello in a new session. Probes begin after that, and none are sent to a local peer."""
+        """The deadline for the peer's Hello in a session that this end opened, or `NEVER` if no Hello is awaited."""
         self.tap: Callable[[bytes], object] | None = None
-        """Gets every message that is sent or received after the handshake."""
+        """A callback that is passed every message sent or received after the handshake."""
         self._forms = {PACKET_IN_FORMS[0], _PLAIN_FLOWS}
         """The wire formats that the peer has requested."""
         self._names_tables = False
@@ -83,7 +84,7 @@ class Connection:
 
     @staticmethod
     def accepted(versions: Sequence[int] = VERSIONS) -> Connection:
-        """A session that the peer opened; it ends with its stream."""
+        """Create the connection for a stream that the peer opened. It does not reconnect."""
         return Connection(Reconnect((), 0.0), versions)
 
     @staticmethod
@@ -92,7 +93,8 @@ class Connection:
         return Connection(Reconnect((target,), probe_interval_s), versions)
 
     def set_remotes(self, remotes: Sequence[str]) -> None:
-        """Replace the remotes and disconnect from one that is not among them; does nothing if they are the same."""
+        """Replace the list of remotes, and close the current session if there were remotes before. Does nothing if the list is
+        unchanged."""
         life = self._reconnect
         if tuple(remotes) != tuple(life.remotes):
             self._reconnect = Reconnect(tuple(remotes), life.probe_interval_s, life.min_backoff_s, life.max_backoff_s)
@@ -148,7 +150,7 @@ class Connection:
             self._effects[-self._loose :] = [b"".join(messages)]
         self._loose = 0
 
-    # The session.
+    # Sending, receiving and the handshake.
 
     def send_message(self, message: Message, xid: int) -> None:
         """Send a message, split into parts if necessary. OpenFlowError if the version cannot express it."""
@@ -203,7 +205,7 @@ class Connection:
         self._effects.append(Close(reason))
 
     def _read(self) -> None:
-        """Take complete messages from the buffer."""
+        """Process the complete messages in the receive buffer, and keep any incomplete rest."""
         buffer, at = self._buffer, 0
         while len(buffer) - at >= HEADER_SIZE:
             size = buffer[at + 2] << 8 | buffer[at + 3]
@@ -219,7 +221,7 @@ class Connection:
         del buffer[:at]
 
     def _process(self, data: bytes) -> None:
-        """Process one message."""
+        """Decode and deliver one message. An invalid message ends the session during the handshake, and gets an error reply afterwards."""
         xid = int.from_bytes(data[4:8], "big")
         RECEIVED.count += 1
         self._show("received", data)
@@ -279,7 +281,7 @@ class Connection:
                 self.channel.inbox.append((xid, message))
 
     def _as_meant(self, message: FlowMod) -> FlowMod:
-        """A flow command of OpenFlow 1.0 or 1.1, with the defaults that these versions imply."""
+        """Fill in the table and flags that OpenFlow 1.0 or 1.1 implies for a flow_mod, and normalize its match."""
         table = message.table if self._names_tables or self.version == OF11 else ALL_TABLES
         if message.command is not FlowCommand.ADD:
             return replace(message, match=normalized(message.match), table=table)
@@ -288,7 +290,8 @@ class Connection:
 
 
 class SnoopConnection(Connection):
-    """A session whose peer only listens: it gets copies of the messages of other sessions, except while it reads too slowly."""
+    """The session of `ovs-ofctl snoop`: the peer receives copies of other sessions' messages. Copies are dropped while it reads
+    too slowly."""
 
     def __init__(self) -> None:
         super().__init__(Reconnect((), 0.0))
@@ -311,7 +314,7 @@ class SnoopConnection(Connection):
 
 
 class StreamChannel:
-    """The `Channel` of a connection."""
+    """The `Channel` that a `Connection` offers to its user."""
 
     def __init__(self, connection: Connection) -> None:
         self.connected = False

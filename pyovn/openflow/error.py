@@ -9,7 +9,9 @@ ONF, NICIRA = 0x4F4E4600, 0x2320
 
 
 class Fault(Enum):
-    """(type, code, experimenter) in OpenFlow 1.5, by the names that Open vSwitch prints. `error_numbers` has those of other versions."""
+    """An error's (type, code, experimenter) in OpenFlow 1.5, under the name that Open vSwitch prints. `error_numbers` maps to other
+    versions.
+    """
 
     OFPHFC_INCOMPATIBLE = (0, 0, 0)
     OFPHFC_EPERM = (0, 1, 0)
@@ -210,7 +212,7 @@ class Fault(Enum):
     NXBMC_CT_DATAPATH_SUPPORT = (43, 0, NICIRA)
     NXTFFC_DUP_TABLE = (44, 0, NICIRA)
 
-    # Other names for the same faults, from the first release.
+    # Aliases, kept for compatibility with earlier releases.
     HELLO_INCOMPATIBLE = OFPHFC_INCOMPATIBLE
     HELLO_EPERM = OFPHFC_EPERM
     BAD_VERSION = OFPBRC_BAD_VERSION
@@ -303,7 +305,9 @@ class Fault(Enum):
 
 
 class OpenFlowError(Exception):
-    """A message that is invalid or cannot be carried out: the fault, with details. `ovs-ofctl` logs them if a `module` is named."""
+    """A message is invalid or cannot be executed. `fault` is the error for the peer and `fact` has the details. If `module` is set,
+    `ovs-ofctl` logs the details under that module name.
+    """
 
     def __init__(self, fault: Fault, fact: str, module: str = "") -> None:
         super().__init__(f"{fault.name}: {fact}")

@@ -59,10 +59,10 @@ _CLASSES = {
     "NXM_OF": (0x0000, 0), "NXM_NX": (0x0001, 0), "OXM_OF": (0x8000, 0), "ERICOX": (0x1000, 0), "ONFOXM": (0xFFFF, 0x4F4E4600),
     "NXOXM_": (0xFFFF, 0x00002320),
 }  # fmt: skip
-"""Class and experimenter by the first six letters of a header's name. Packet registers have a class of their own."""
+"""The OXM class and experimenter id for the first six letters of a header's name. `OXM_OF_PKT_REG*` is the exception, with class 0x8001."""
 
 _STANDARD_SINCE = {"tun_id": OF13, "tcp_flags": OF15, "actset_output": OF15}
-"""Fields that came into the standard after OpenFlow 1.2."""
+"""The version in which a field was standardized, for fields added after OpenFlow 1.2."""
 
 
 class Header(Value, frozen=True):
@@ -132,7 +132,7 @@ class Field(Value, frozen=True, eq=False):
 
     @property
     def label(self) -> str:
-        """The name in bit ranges and moves: NXM's, or OXM's if there is none."""
+        """The name that is printed for the field in bit ranges and `move` actions: its NXM name, or else its OXM name."""
         header = self.nxm or self.oxm
         return header.name if header else self.name
 
@@ -221,14 +221,15 @@ def _field(
     names: str, bits: int, place: tuple[int, int, int] | int, headers: str = "", form: Format = Format.HEX,
     *, need: Need = Need.NONE, exact: bool = False, fixed: bool = False, full: int = 0,
 ) -> Field:  # fmt: skip
-    """A row of the table. `place` is a slot, or slot, shift and number of slots.
-    `headers` is like "NXM_OF_ETH_SRC:2 OXM_OF_ETH_SRC:4"; `exact`: cannot be masked; `fixed`: read-only."""
+    """Build one entry of the field table. `place` is a slot, or (slot, shift, number of slots). `headers` is like "NXM_OF_ETH_SRC:2
+    OXM_OF_ETH_SRC:4". `exact` means that the field cannot be masked, and `fixed` that it is read-only.
+    """
     name, _, alias = names.partition("/")
     at, shift, parts = place if isinstance(place, tuple) else (place, 0, 1)
     size = 1 if bits <= 8 else 2 if bits <= 16 else 4 if bits <= 32 else bits // 8
     known, nxm, oxm = [], None, None
-    for each in headers.split():
-        label, _, number = each.partition(":")
+    for spec in headers.split():
+        label, _, number = spec.partition(":")
         header = make_header(label, int(number), size)
         known.append(header)
         if header.oxm_class < 2:
@@ -348,7 +349,7 @@ FIELDS: dict[str, Field] = {name: field for field in _TABLE for name in (field.n
 """All fields under all their names: Open vSwitch's current and older ones, and those of their NXM and OXM headers."""
 
 ALL_FIELDS: tuple[Field, ...] = _TABLE
-"""Every field once."""
+"""All fields, without the duplicates that aliases cause in `FIELDS`."""
 
 BY_HEADER: dict[tuple[int, int, int], Field] = {
     (header.oxm_class, header.number, header.experimenter): entry for entry in _TABLE for header in entry.headers

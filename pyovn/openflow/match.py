@@ -26,7 +26,7 @@ class Match(Value, frozen=True, gc=False):
 
     @staticmethod
     def of(asked: Mapping[Field, Asked] | Mapping[str, Asked]) -> Match:
-        """The match of these fields; if some overlap, the later ones win. Prerequisites are not added."""
+        """Build a match from field values. Where fields overlap, the later one wins. Prerequisites are not added."""
         slots: dict[int, tuple[int, int]] = {}
         for key, want in asked.items():
             field = FIELDS[key] if isinstance(key, str) else key
@@ -84,7 +84,7 @@ ANY = Match()
 
 
 def ask_field(slots: dict[int, tuple[int, int]], field: Field, value: int, mask: int) -> None:
-    """Add a condition on `field` to those on slots."""
+    """Add a condition on `field` to `slots`, which maps each slot to (value, mask). It replaces earlier conditions on the same bits."""
     mask &= field.full
     value &= mask
     if field.slot == slot.VLAN_TCI and field.bits < 16 and mask:
@@ -139,7 +139,7 @@ _BY_PROTOCOL: dict[tuple[int, int], dict[int, tuple[Field, ...]]] = {
 
 
 def _names(match: Match) -> Mapping[int, tuple[Field, ...]]:
-    """The names of slots that several protocols share, for this packet type."""
+    """The fields that name the shared slots for this match's protocol, such as `udp_src` for the transport source port."""
     eth_type = match.at(slot.ETH_TYPE)
     if eth_type in (ETH_ARP, ETH_RARP):
         return _ARP
@@ -186,11 +186,11 @@ _NEEDS = {
     **dict.fromkeys((slot.ND_TARGET, slot.ND_RESERVED, slot.ND_OPTIONS_TYPE), (Need.ND,)), slot.MPLS_LSE: (Need.MPLS,),
     slot.ARP_SHA: (Need.ARP, Need.ND_SOLICIT), slot.ARP_THA: (Need.ARP, Need.ND_ADVERT),
 }  # fmt: skip
-"""The kinds of packets that have a slot."""
+"""For each header slot, the prerequisites of which a match must meet one in order to use the slot."""
 
 
 def normalized(match: Match) -> Match:
-    """The match without conditions on headers that it does not require."""
+    """Remove the conditions whose prerequisites the match does not meet, such as a TCP port without an IP protocol."""
     kept = [term for term in match.terms if term[0] not in _NEEDS or _meets_any(match, _NEEDS[term[0]])]
     return match if len(kept) == len(match.terms) else Match(tuple(kept))
 

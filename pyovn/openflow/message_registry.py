@@ -1,9 +1,9 @@
-"""Encodes and decodes messages by their declarations.
+"""Encodes and decodes messages according to their declarations.
 
     declare(CtFlushZone, lambda m, how: f" zone_id={m.zone}", WireForm("NXT_CT_FLUSH_ZONE", "1.0+", 29, "6x zone:H"))
 
-A declaration has the class, its text, and its forms on the wire. The name of a form is the one that is printed, and says which header it
-has: `OFPT_`, `NXT_` and `ONFT_` are messages of the standard, of Nicira and of the ONF; `…ST_` are their multipart requests and replies.
+A declaration gives the class, a function that formats it as text, and its wire forms. A form's name is printed, and also selects its
+header: `OFPT_`, `NXT_` and `ONFT_` are standard, Nicira and ONF messages; `…ST_` are their multipart requests and replies.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ FAMILIES = (
     "session", "errors", "flow_mods", "flow_stats", "ports", "switch", "packets", "bundles", "groups", "meters", "controllers", "tables",
     "table_features", "port_stats", "queues", "monitors", "tunnel_options", "conntrack", "ipfix",
 )  # fmt: skip
-"""The modules of `messages`. They are imported in this order until one has declared a message that is received."""
+"""The modules of `messages`. To decode an unknown message type, they are imported in this order until one declares it."""
 _not_imported = list(FAMILIES)
 
 
@@ -43,7 +43,9 @@ class Message(Value, frozen=True):
 
 
 class Printing(Value, frozen=True):
-    """How a message is printed. `log` takes module, level and text of remarks. The last three describe the message on the wire."""
+    """Options for printing a message. `log` is called with the module, level and text of each warning. `version`, `form` and `data`
+    describe how the message was encoded.
+    """
 
     verbosity: int = 1
     names: Names = None
@@ -95,7 +97,7 @@ class WireForm:
         return message
 
     def has_more(self, data: bytes) -> bool:
-        """Whether further parts follow this one."""
+        """Whether `data` is part of a multipart message and has the "more" flag set."""
         return bool(self.direction and data[11] & 1)
 
 
@@ -133,7 +135,7 @@ def _choose(message: Message, version: int, prefer: Collection[str]) -> WireForm
 
 
 def encode_parts(message: Message, version: int, xid: int, prefer: Collection[str] = ()) -> list[bytes]:
-    """The bytes of a message. A multipart message, whose first attribute has its entries, is split if it is too long."""
+    """Encode a message. An oversized multipart message is split into several; its entries must be its first attribute."""
     try:
         return [encode(message, version, xid, prefer)]
     except OpenFlowError as problem:
@@ -173,7 +175,7 @@ def _header(data: bytes) -> tuple[tuple[str, int, int], int]:
 
 
 def find_form(data: bytes) -> tuple[WireForm, int]:
-    """The form of a message that begins with these 8 or more bytes, and the size of its headers."""
+    """Identify a message from its headers. Returns its wire form and the size of the headers. `data` must have at least 8 bytes."""
     try:
         key, size = _header(data)
     except error:

@@ -13,11 +13,11 @@ _NUMBERS: dict[str, tuple[int | None, int | None, int | None]] = {
     "set_mpls_ttl": (None, 15, 15), "dec_mpls_ttl": (None, 16, 16), "push_mpls": (None, 19, 19), "pop_mpls": (None, 20, 20),
     "set_queue": (None, 21, 21),
 }  # fmt: skip
-"""The types of the standard's actions in OpenFlow 1.0, 1.1, and later, in the order in which they are printed."""
+"""Each standard action's type number in OpenFlow 1.0, 1.1 and 1.2+ (None if absent), in printing order."""
 
 
 def action_types(version: int) -> dict[str, int]:
-    """The standard actions of a version."""
+    """The type numbers of a version's standard actions, keyed by action name."""
     return {name: number for name, numbers in _NUMBERS.items() if (number := numbers[min(version, OF12) - 1]) is not None}
 
 

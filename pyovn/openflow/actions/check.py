@@ -44,22 +44,23 @@ def check_structure(actions: Actions, version: int = OF15, *, instructions: bool
         if other := next((action for action in actions if type(action) not in (act.Conjunction, act.Note)), None):
             fact = f'may be used along with "note" but not any other kind of action (such as the "{_word(other)}" action used here)'
             _refuse(Fault.NXBAC_BAD_CONJUNCTION, f'"conjunction" actions {fact}')
-    before = -1
+    previous_position = -1
     for action in actions:
         _check_nesting(action, outer)
-        place = _APPLY if type(action) is act.Meter and version >= OF15 else INSTRUCTION_ORDER.get(type(action), _APPLY)
-        name, why = _INSTRUCTIONS[place], "for OpenFlow 1.1+ compatibility"
-        if place == before != _APPLY:
+        position = _APPLY if type(action) is act.Meter and version >= OF15 else INSTRUCTION_ORDER.get(type(action), _APPLY)
+        name, why = _INSTRUCTIONS[position], "for OpenFlow 1.1+ compatibility"
+        if position == previous_position != _APPLY:
             _refuse(Fault.OFPBAC_UNSUPPORTED_ORDER, f"duplicate {name} instruction not allowed, {why}")
-        if place < before:
+        if position < previous_position:
             _refuse(
-                Fault.OFPBAC_UNSUPPORTED_ORDER, f"invalid instruction ordering: {name} must appear before {_INSTRUCTIONS[before]}, {why}"
+                Fault.OFPBAC_UNSUPPORTED_ORDER,
+                f"invalid instruction ordering: {name} must appear before {_INSTRUCTIONS[previous_position]}, {why}",
             )
-        if place != _APPLY and not instructions:
+        if position != _APPLY and not instructions:
             _refuse(Fault.OFPBIC_UNSUP_INST, f"{name} instruction not allowed here")
         if isinstance(action, act.Ct | act.Clone | act.WriteActions):
             check_structure(action.actions, version, instructions=False, outer=type(action))
-        before = place
+        previous_position = position
 
 
 def _check_nesting(action: Action, outer: type | None) -> None:
@@ -85,8 +86,9 @@ class Consistency:
         self._tags = 1 if match.at(slot.VLAN_TCI) & slot.VLAN_PRESENT else 0
 
     def checked(self, actions: Actions) -> Actions:
-        """Check the actions; raises `OpenFlowError` for one that cannot work. Actions of OpenFlow 1.0 get the details that later versions
-        need to express them."""
+        """Check the actions, and raise `OpenFlowError` for one that cannot work. Returns the actions with `is_tagged` and `knows_protocol`
+        filled in, which are needed to encode OpenFlow 1.0 actions in later versions.
+        """
         found = tuple([self._step(action) for action in actions])
         return actions if found == actions else found
 

@@ -36,7 +36,7 @@ _WORDS |= {"udp_src": "mod_tp_src", "udp_dst": "mod_tp_dst"}
 MAX_REMEMBERED = 4096
 _encoded: dict[tuple[Field, int, int, int], bytes] = {}
 _decoded: dict[bytes, SetField] = {}
-"""A cache of recent Set-Field actions. A flood has two for each port, and all are sent again when a port is added."""
+"""Caches of recent Set-Field actions. A flooding flow has two such actions per port, and is sent again whenever a port is added."""
 
 
 @encodes(SetField)
@@ -98,7 +98,7 @@ def _encode_modifier(action: ModField, version: int) -> bytes:
 
 
 def _value(data: bytes, field: Field) -> int:
-    """The only argument of an action: the first aligned number after its header."""
+    """Decode an action's only argument, which is the first aligned number after the action header."""
     at = 10 + -10 % field.size if data[0] == 0xFF else 4
     value = int.from_bytes(data[at : at + field.size])
     if not 0 <= len(data) - at - field.size < 8:

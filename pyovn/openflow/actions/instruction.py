@@ -22,7 +22,7 @@ _GOTO_TABLE, _WRITE_METADATA, _WRITE, _APPLY, _CLEAR, _METER_KIND = 1, 2, 3, 4, 
 
 
 INSTRUCTION_ORDER: dict[type, int] = {Meter: 0, ClearActions: 2, WriteActions: 3, WriteMetadata: 4, GotoTable: 5}
-"""The order of execution; the actions to apply come at position 1."""
+"""Each instruction's position in the order of execution. Apply-Actions has position 1."""
 
 
 _MAX_KEPT, _MAX_KEPT_BYTES = 1 << 14, 512
@@ -109,12 +109,12 @@ def _decode(data: bytes, version: int) -> Actions:
         kind, size = _HEAD.unpack_from(data, at)
         if size < 8 or size % 8 or at + size > len(data):
             raise OpenFlowError(Fault.OFPBIC_BAD_LEN, f"instruction of {size} bytes in {len(data) - at}")
-        place, actions = _decode_one(data[at : at + size], kind, version)
-        if place in parts:
+        position, actions = _decode_one(data[at : at + size], kind, version)
+        if position in parts:
             raise OpenFlowError(Fault.OFPBIC_DUP_INST, "the same instruction twice")
-        parts[place] = actions
+        parts[position] = actions
         at += size
-    return tuple(action for place in sorted(parts) for action in parts[place])
+    return tuple(action for position in sorted(parts) for action in parts[position])
 
 
 _SIZES = {_GOTO_TABLE: 8, _WRITE_METADATA: 24, _CLEAR: 8, _METER_KIND: 8}

@@ -54,7 +54,7 @@ def registered(table: Mapping[Key, Found], key: Key, modules: list[str] = _not_i
 
 
 def encodes(*kinds: type) -> Callable[[E], E]:
-    """Register an encoder for classes of actions."""
+    """A decorator that registers an encoder for the given action classes."""
 
     def register(encoder: E) -> E:
         ENCODERS.update(dict.fromkeys(kinds, encoder))
@@ -129,7 +129,7 @@ def decode_actions(data: bytes, version: int) -> Actions:
 
 
 def decode_action(data: bytes, version: int) -> Action:
-    """Decode one action from exactly its bytes."""
+    """Decode one action. `data` must hold that action and nothing else."""
     try:
         kind, size = _HEAD.unpack_from(data)
         if size % 8 or size != len(data):

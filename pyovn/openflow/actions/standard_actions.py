@@ -87,7 +87,7 @@ def _encode_meter(action: Meter, version: int) -> bytes:
 
 @encodes(WriteActions, ClearActions)
 def _encode_instruction(action: WriteActions | ClearActions, version: int) -> bytes:
-    """OpenFlow 1.0 has no instructions; those that it cannot express, such as meters, are left out."""
+    """OpenFlow 1.0 cannot express Write-Actions or Clear-Actions, so they are encoded as nothing."""
     if version != OF10:
         raise OpenFlowError(Fault.OFPBAC_BAD_TYPE, f"{type(action).__name__} is an instruction")
     return b""
@@ -141,12 +141,12 @@ def _decode_nicira_set_queue(data: bytes, version: int) -> Action:
     return SetQueue(int.from_bytes(data[12:16], "big"))
 
 
-# Tags and labels.
+# Actions on VLAN tags, MPLS labels and TTLs.
 
 
 @encodes(PushVlan)
 def _encode_push_vlan(action: PushVlan, version: int) -> bytes:
-    """OpenFlow 1.0 adds a tag when its id or priority is set."""
+    """OpenFlow 1.0 has no Push-VLAN and needs none: setting the VLAN id or priority adds a tag."""
     return b"" if version == OF10 else _SHORT.pack(17, 8, action.eth_type)
 
 

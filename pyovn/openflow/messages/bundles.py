@@ -25,7 +25,7 @@ _ADD_HEAD = Struct(">BBHII2xH")
 
 
 class BundleKind(IntEnum):
-    """The steps of a bundle; a reply has the request's number plus one."""
+    """The type of a bundle control message. A reply's number is that of its request plus one."""
 
     OPEN_REQUEST = 0
     OPEN_REPLY = 1
@@ -38,8 +38,6 @@ class BundleKind(IntEnum):
 
 
 class BundleFlag(IntFlag):
-    """Flags of a bundle."""
-
     ATOMIC = 1
     ORDERED = 2
 
@@ -61,7 +59,9 @@ class BundleAdd(Message, frozen=True, gc=False):
 
 
 class InnerMessage(WirePart):
-    """A whole message within the message `outer`; it is sent with the same transaction id."""
+    """A complete message nested in the message named `outer`. It is sent with the outer message's transaction id; with `same_xid`, decoding
+    requires that too.
+    """
 
     def __init__(self, allowed: tuple[type, ...], outer: str, *, same_xid: bool) -> None:
         self._allowed, self._outer, self._same_xid = allowed, outer, same_xid

@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from pyovn.openflow.wire.layout import Members
 
 _MAPPED = 0xFFFF << 32
-"""The prefix of an IPv4 address that is encoded as IPv6."""
+"""The prefix of an IPv4-mapped IPv6 address (::ffff:0:0/96)."""
 _MASKED = {"mark": ONES32, "labels": (1 << 128) - 1}
 _SIDES = ("original", "reply")
 
@@ -27,7 +27,7 @@ class CtFlushZone(Message, frozen=True):
 
 
 class CtTuple(Value, frozen=True):
-    """One direction of the connections to delete; None matches anything."""
+    """A filter on one direction of the connections to delete. None matches any value."""
 
     src: int | None = None
     dst: int | None = None
@@ -39,7 +39,9 @@ class CtTuple(Value, frozen=True):
 
 
 class CtFlush(Message, frozen=True):
-    """Delete matching connections; family 4, 6 or 0 for both, zone None for all, mark and labels as (value, mask)."""
+    """Delete the matching connections. `family` is 4, 6, or 0 for both; a `zone` of None means all zones; `mark` and `labels` are (value,
+    mask).
+    """
 
     family: int = 0
     protocol: int = 0

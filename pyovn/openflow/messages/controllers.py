@@ -1,4 +1,4 @@
-"""Several controllers of one switch: their roles and ids, and which asynchronous messages each receives."""
+"""Messages for switches with several controllers: roles, controller ids, and each controller's choice of asynchronous messages."""
 
 from __future__ import annotations
 
@@ -31,12 +31,10 @@ _KINDS: dict[str, tuple[str, ...]] = {
     "ROLE_STATUS": _ROLE_REASONS, "TABLE_STATUS": ("", "", "", "vacancy_down", "vacancy_up"),
     "REQUESTFORWARD": ("group_mod_request", "meter_mod_request"),
 }  # fmt: skip
-"""The attributes of `AsyncConfig` with their reasons."""
+"""The names of each asynchronous message's reasons, in the order of the attributes of `AsyncConfig`."""
 
 
 class Role(IntEnum):
-    """The role of a controller."""
-
     NOCHANGE = 0
     EQUAL = 1
     MASTER = 2
@@ -51,7 +49,7 @@ class RoleRequest(Message, frozen=True):
 
 
 class RoleReply(Message, frozen=True):
-    """The controller's role."""
+    """The reply to `RoleRequest`, with the controller's current role."""
 
     role: Role
     generation_id: int | None = None
@@ -72,7 +70,9 @@ class SetControllerId(Message, frozen=True):
 
 
 class AsyncConfig(Value, frozen=True):
-    """The asynchronous messages that a controller receives: bits by reason, as (master and equal, slave)."""
+    """The asynchronous messages that a controller receives. Each attribute is a pair of bitmaps of reasons: one for the primary and equal
+    roles, one for the secondary role.
+    """
 
     packet_in: tuple[int, int] = (0, 0)
     port_status: tuple[int, int] = (0, 0)
@@ -92,13 +92,13 @@ def _config(masks: Sequence[int]) -> AsyncConfig:
 
 
 class SetAsync(Message, frozen=True):
-    """Select the asynchronous messages; the masks at the positions `kept` stay as they are."""
+    """Select the asynchronous messages to receive. `kept` lists the indexes in `AsyncConfig.masks` that the message leaves unchanged."""
 
     config: AsyncConfig
     kept: tuple[int, ...] = ()
 
     def applied_to(self, old: AsyncConfig) -> AsyncConfig:
-        """The selection after this message."""
+        """The configuration that results from applying this message to `old`."""
         return _config([old.masks[at] if at in self.kept else mask for at, mask in enumerate(self.config.masks)])
 
 
@@ -107,7 +107,7 @@ class GetAsyncRequest(Message, frozen=True):
 
 
 class GetAsyncReply(Message, frozen=True):
-    """The selection of asynchronous messages."""
+    """The controller's current asynchronous message configuration."""
 
     config: AsyncConfig
 
@@ -119,12 +119,14 @@ class RequestForward(Message, frozen=True):
 
 
 def _allowed(at: int, version: int) -> int:
-    """The reasons that a version has for a mask."""
+    """The bitmap of reasons that a version defines for the mask at index `at` of `AsyncConfig.masks`."""
     return ((0x3F, 7, 0x3F) if version >= OF14 else (7, 7, 0xF if version == OF13 else 7))[at // 2] if at < 6 else (7, 0x18, 3)[at // 2 - 3]
 
 
 class _AsyncProperties(WirePart):
-    """A property for each mask, the secondary controller's first. Only the standard's request is `strict` about unknown bits."""
+    """Encodes `AsyncConfig` as one property per mask, with the secondary role's mask first. With `strict`, unknown properties and bits are
+    errors; otherwise they are ignored.
+    """
 
     def __init__(self, *, strict: bool = False) -> None:
         self._strict = strict

@@ -18,13 +18,13 @@ if TYPE_CHECKING:
     from pyovn.openflow.wire.layout import Members
 
 _VENDOR, _OLD_VENDOR = 0xFFFF, 0xB0C2
-"""The types of an experimenter's error: from OpenFlow 1.2 on, and Nicira's before that."""
+"""The error types that mark an experimenter's error: the standard type since OpenFlow 1.2, and Nicira's type for earlier versions."""
 _OLD_HEAD = Struct(">IHH")
 _WORD = Struct(">I")
 
 
 class Error(Message, frozen=True):
-    """An error reply to a request that begins with `data`. Type, code and experimenter are the value of a `Fault`."""
+    """An error reply. `data` quotes the start of the failed request. (`type`, `code`, `experimenter`) is the value of a `Fault`."""
 
     type: int
     code: int
@@ -33,13 +33,12 @@ class Error(Message, frozen=True):
 
     @staticmethod
     def of(fault: Fault, data: bytes = b"") -> Error:
-        """The message for a fault."""
         kind, code, experimenter = fault.value
         return Error(kind, code, data, experimenter)
 
     @property
     def name(self) -> str:
-        """The fault's name, or its numbers."""
+        """The name of the `Fault`, or a description with the numbers if the error is unknown."""
         try:
             return Fault((self.type, self.code, self.experimenter)).name
         except ValueError:
@@ -70,7 +69,7 @@ def _write(members: Members, version: int) -> None:
 def _text(m: Error, how: Printing) -> str:
     if m.name.startswith("OFPHFC"):
         return f" {m.name}\n" + "".join(chr(byte) if 32 <= byte < 127 and byte not in b'\\"' else f"\\{byte:03o}" for byte in m.data)
-    # An error never answers an error, so a quoted request that looks like one is only dumped.
+    # An error is never sent in reply to an error, so print a quoted request of that type in hexadecimal instead of decoding it.
     return f" {m.name}\n{hex_dump(m.data) if m.data[1:2] == how.data[1:2] else format_bytes(m.data, replace(how, verbosity=1))}"
 
 

@@ -29,14 +29,12 @@ if TYPE_CHECKING:
 
 _COMMANDS = ("ADD", "MOD", "MOD_STRICT", "DEL", "DEL_STRICT")
 _EMERGENCY = 4
-"""A flag of OpenFlow 1.0 for a table that Open vSwitch does not have."""
+"""OpenFlow 1.0's flag for the emergency flow table, which Open vSwitch does not have."""
 _FLAGS = {OF10: 3, OF11: 3, OF12: 7, OF13: 31, OF14: 31, OF15: 31}
 _QUICK = Struct(">BBHIQQBBHHHIIIHH")
 
 
 class FlowCommand(IntEnum):
-    """The command of a `FlowMod`."""
-
     ADD = 0
     MODIFY = 1
     MODIFY_STRICT = 2
@@ -45,8 +43,6 @@ class FlowCommand(IntEnum):
 
 
 class FlowFlag(IntFlag):
-    """Flags of a flow."""
-
     SEND_FLOW_REM = 1 << 0
     CHECK_OVERLAP = 1 << 1
     RESET_COUNTS = 1 << 2
@@ -55,7 +51,9 @@ class FlowFlag(IntFlag):
 
 
 class FlowMod(Message, frozen=True, gc=False):
-    """Add, modify or delete flows; times in seconds. A msgspec struct like `BundleAdd`, because there are hundreds of thousands."""
+    """Add, modify or delete flows. Timeouts are in seconds. Instances are not tracked by the garbage collector, because there can be
+    hundreds of thousands.
+    """
 
     match: Match = ANY
     actions: Actions = ()
@@ -157,7 +155,7 @@ def _words(m: FlowMod, how: Printing) -> Iterator[str]:
 
 
 def _literal_match(how: Printing) -> str:
-    """OpenFlow 1.0's match as it is on the wire."""
+    """Format an OpenFlow 1.0 flow_mod's match from its wire bytes, without normalizing it."""
     from pyovn.openflow.text import wire_text
 
     if how.form == "OFPT_FLOW_MOD":

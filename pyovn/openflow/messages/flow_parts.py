@@ -27,7 +27,7 @@ def format_flags(flags: int) -> str:
 
 
 class MatchPart(WirePart):
-    """The standard's match: a fixed structure in OpenFlow 1.0 and 1.1, OXM later. See `decode_fields` for `loose`."""
+    """A standard match: a fixed structure in OpenFlow 1.0 and 1.1, and OXM in later versions. See `decode_fields` for `loose`."""
 
     def __init__(self, name: str = "match", *, loose: bool = False) -> None:
         self.name, self._loose = name, loose
@@ -50,7 +50,7 @@ class MatchPart(WirePart):
 
 
 def nxm(name: str = "match", *, loose: bool = False) -> CodedPart:
-    """Nicira's match of `match_len` bytes."""
+    """The wire part for an NXM match, whose size in bytes is in the member `match_len`."""
     return CodedPart(
         name, lambda data, _: decode_fields(data, loose=loose), lambda match, _: encode_fields(match, oxm=False), "match_len", padded=True
     )
@@ -60,7 +60,7 @@ _COOKIE, _MASKED_COOKIE = bytes.fromhex("00013c08"), bytes.fromhex("00013d10")
 
 
 def split_cookie(data: bytes) -> tuple[bytes, int, int]:
-    """In NXM, a required cookie is an entry of the match. Returns the other entries, the cookie and its mask."""
+    """Extract the cookie filter, which NXM encodes as a match entry. Returns the remaining entries, the cookie and its mask."""
     at = 0
     while at + 4 <= len(data):
         end = at + 4 + data[at + 3]
@@ -102,11 +102,11 @@ class OxsCounters(WirePart):
         if size < 4 or at + size + -size % 8 > len(data):
             raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"counters of {size} bytes in {len(data) - at}")
         members.update(packets=ONES64, bytes=ONES64, flows=ONES32)
-        counters, place = data[at : at + size], 4
-        while place < size:
-            if part := self._parts.get(counters[place : place + 4]):
-                part.read(counters, place + 4, version, members)
-            place += 4 + counters[place + 3]
+        counters, offset = data[at : at + size], 4
+        while offset < size:
+            if part := self._parts.get(counters[offset : offset + 4]):
+                part.read(counters, offset + 4, version, members)
+            offset += 4 + counters[offset + 3]
         return at + size + -size % 8
 
     def write(self, members: Members, version: int) -> bytes:
@@ -119,4 +119,4 @@ NXM_WITH_COOKIE = (raw("entries", "match_len", padded=True), Derived(_read_selec
 INSTRUCTIONS = CodedPart("actions", decode_instructions, encode_instructions)
 COUNTERS = OxsCounters()
 USUAL_COUNTERS = (52, 0x80020008, 0x80020208, 0x80020808, 0x80020A08)
-"""The size of a flow's counters, and the headers of duration, idle time, packets and bytes."""
+"""For the usual OXS counters of a flow: their total size in bytes, then the headers of duration, idle time, packets and bytes."""

@@ -40,7 +40,7 @@ if TYPE_CHECKING:
 
 
 class FlowSelection(Message, frozen=True):
-    """The flows that a request is about."""
+    """The filter that selects the flows for a statistics request."""
 
     match: Match = ANY
     table: int = ALL_TABLES
@@ -49,7 +49,7 @@ class FlowSelection(Message, frozen=True):
     cookie: int = 0
     cookie_mask: int = 0
     is_plain: bool = False
-    """The request is in OpenFlow 1.0 without extensions, and is answered in the same way."""
+    """Whether the request used OpenFlow 1.0 without Nicira's extensions. The reply must then use the same format."""
 
 
 class FlowStatsRequest(FlowSelection, frozen=True):
@@ -61,7 +61,7 @@ class AggregateRequest(FlowSelection, frozen=True):
 
 
 class FlowStats(Value, frozen=True):
-    """A flow with its statistics; `idle_s` are the seconds since its last packet."""
+    """A flow with its statistics. `idle_s` is the time since its last packet, in seconds."""
 
     match: Match
     actions: Actions
@@ -99,13 +99,13 @@ class AggregateReply(Message, frozen=True):
 
 
 def format_rule(flow: FlowStats, names: Names = None) -> str:
-    """Table, match and actions of a flow."""
+    """Format a flow's table, match and actions, without its priority or statistics."""
     match = format_match(flow.match, DEFAULT_PRIORITY, names)
     return f"table={flow.table} {match}{' ' if match else ''}actions={format_actions(flow.actions, names)}"
 
 
 def format_settings(idle_timeout: int, hard_timeout: int, flags: int, importance: int) -> str:
-    """The text between a flow's counters and its ages."""
+    """Format a flow's timeouts, flags and importance, which `dump-flows` prints after the counters."""
     text = (f"idle_timeout={idle_timeout}, " if idle_timeout else "") + (f"hard_timeout={hard_timeout}, " if hard_timeout else "")
     return text + format_flags(flags) + (f"importance={importance}, " if importance else "")
 
@@ -136,7 +136,7 @@ def _plain(name: str, number: int, *parts: str | WirePart) -> WireForm:
 
 
 _IGNORED = CodedPart("is_plain", lambda data, version: False, lambda is_plain, version: b"")
-"""Some controllers append empty counters to a request."""
+"""Skips the rest of a request, because some controllers append an empty list of counters."""
 for _kind, _name, _number in ((FlowStatsRequest, "FLOW request", 1), (AggregateRequest, "AGGREGATE request", 2)):
     declare(
         _kind,

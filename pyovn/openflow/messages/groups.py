@@ -48,12 +48,10 @@ GROUP_TYPES = ("all", "select", "indirect", "ff")
 BUCKET_FIRST, BUCKET_LAST, BUCKET_ALL = 0xFFFFFFFD, 0xFFFFFFFE, 0xFFFFFFFF
 BUCKET_NAMES = {BUCKET_FIRST: "first", BUCKET_LAST: "last", BUCKET_ALL: "all"}
 _NETRONOME_SELECTION, _FORMER_SELECTION = bytes.fromhex("0000154d 00000001"), bytes.fromhex("00001540 00000001")
-"""Experimenter and type of the selection method; Open vSwitch 2.4 used the second."""
+"""The experimenter id and type of the selection method property. Open vSwitch 2.4 sent the second value."""
 
 
 class GroupCommand(IntEnum):
-    """The command of a `GroupMod`."""
-
     ADD = 0
     MODIFY = 1
     DELETE = 2
@@ -63,7 +61,7 @@ class GroupCommand(IntEnum):
 
 
 class GroupType(IntEnum):
-    """The type of a group: which buckets run."""
+    """The type of a group, which determines the buckets that a packet runs through."""
 
     ALL = 0
     SELECT = 1
@@ -72,7 +70,7 @@ class GroupType(IntEnum):
 
 
 class Bucket(Value, frozen=True):
-    """A bucket of a group; `bucket_id` None: numbered by position."""
+    """A bucket of a group. If `bucket_id` is None, the lowest free id is assigned when the bucket is encoded."""
 
     actions: Actions = ()
     weight: int = 0
@@ -82,7 +80,9 @@ class Bucket(Value, frozen=True):
 
 
 class GroupMod(Message, frozen=True):
-    """Add, modify or delete a group; the selection method is "", "hash" (of those `selection_fields` that the packet has) or "dp_hash"."""
+    """Add, modify or delete a group. `selection_method` is "" (the default), "dp_hash", or "hash", which hashes the `selection_fields` that
+    the packet has.
+    """
 
     command: GroupCommand
     group_id: int
@@ -95,7 +95,7 @@ class GroupMod(Message, frozen=True):
 
 
 class GroupDescRequest(Message, frozen=True):
-    """A request for groups."""
+    """A request for the type and buckets of one group or of all groups."""
 
     group_id: int = ALL_GROUPS
 
@@ -121,7 +121,7 @@ class GroupStatsRequest(Message, frozen=True):
 
 
 class GroupStats(Value, frozen=True):
-    """The statistics of a group; `buckets` as (packets, bytes)."""
+    """The statistics of a group. `buckets` has (packets, bytes) for each bucket."""
 
     group_id: int
     references: int = 0
@@ -133,8 +133,6 @@ class GroupStats(Value, frozen=True):
 
 
 class GroupStatsReply(Message, frozen=True):
-    """The statistics of groups."""
-
     groups: tuple[GroupStats, ...] = ()
     more: bool = False
 
@@ -177,7 +175,8 @@ def _write_buckets(members: Members, version: int) -> None:
 
 
 class _SelectionMethod(WirePart):
-    """Netronome's property. The mask of a hashed field is the value of a match entry."""
+    """Netronome's group property for the selection method. Each hashed field is encoded as a match entry whose value is the
+    field's mask."""
 
     name = "selection_method"
     _head = FixedPart("4x selection_method:16s selection_param:Q", {})
@@ -191,7 +190,7 @@ class _SelectionMethod(WirePart):
 
     def write(self, members: Members, version: int) -> bytes:
         chosen = members["selection_fields"]
-        if isinstance(chosen, Match):  # Accepted for compatibility with the first release.
+        if isinstance(chosen, Match):  # Earlier releases took a `Match` here, so it is still accepted.
             chosen = [(field, value) for field, value, _ in read_entries(encode_fields(chosen))]
         fields = b"".join(oxm_header(field).exact + bits.to_bytes(field.size) for field, bits in chosen)
         return _NETRONOME_SELECTION + self._head.write(members, version) + fields
@@ -207,7 +206,7 @@ def _write_features(members: Members, version: int) -> None:
 
 
 def format_group(group: GroupDesc | GroupMod, names: Names = None) -> str:
-    """A group as `add-group` takes it."""
+    """Format a group in the syntax of `ovs-ofctl add-group`."""
     parts = [f"group_id={group.group_id}"]
     if isinstance(group, GroupDesc) or group.command not in BUCKET_COMMANDS:
         parts.append(f"type={GROUP_TYPES[group.type]}")

@@ -11,7 +11,7 @@ _NAMES = ("flows", "current flows", "sampled pkts", "ipv4 ok", "ipv6 ok", "pkts 
 
 
 class IpfixStats(Value, frozen=True):
-    """The ten counters of an exporter."""
+    """The counters of an IPFIX exporter, in the order of `_NAMES`."""
 
     counters: tuple[int, ...]
     collector_set_id: int = 0
@@ -22,8 +22,6 @@ class IpfixBridgeRequest(Message, frozen=True):
 
 
 class IpfixBridgeReply(Message, frozen=True):
-    """The statistics of the bridge's exporter."""
-
     exporter: IpfixStats
 
 
@@ -32,7 +30,7 @@ class IpfixFlowRequest(Message, frozen=True):
 
 
 class IpfixFlowReply(Message, frozen=True):
-    """The statistics of collector sets."""
+    """The statistics of each collector set's exporter."""
 
     exporters: tuple[IpfixStats, ...] = ()
     more: bool = False

@@ -21,8 +21,6 @@ DROP_BAND, REMARK_BAND = 1, 2
 
 
 class MeterCommand(IntEnum):
-    """The command of a `MeterMod`."""
-
     ADD = 0
     MODIFY = 1
     DELETE = 2
@@ -38,7 +36,7 @@ class MeterFlag(IntFlag):
 
 
 class Band(Value, frozen=True):
-    """A band of a meter: `kind` 1 drops packets above the rate, 2 marks them by DSCP."""
+    """A band of a meter. Packets above `rate` are dropped (`kind` 1) or get a higher DSCP drop precedence (`kind` 2)."""
 
     rate: int
     burst: int = 0
@@ -56,7 +54,7 @@ class MeterMod(Message, frozen=True):
 
 
 class MeterConfigRequest(Message, frozen=True):
-    """A request for meters."""
+    """A request for the flags and bands of one meter or of all meters."""
 
     meter_id: int = 0xFFFFFFFF
 
@@ -79,7 +77,7 @@ class MeterStatsRequest(Message, frozen=True):
 
 
 class MeterStats(Value, frozen=True):
-    """The statistics of a meter; `bands` as (packets, bytes)."""
+    """The statistics of a meter. `bands` has (packets, bytes) for each band."""
 
     meter_id: int
     flows: int = 0
@@ -91,8 +89,6 @@ class MeterStats(Value, frozen=True):
 
 
 class MeterStatsReply(Message, frozen=True):
-    """The statistics of meters."""
-
     meters: tuple[MeterStats, ...] = ()
     more: bool = False
 
@@ -102,7 +98,7 @@ class MeterFeaturesRequest(Message, frozen=True):
 
 
 class MeterFeaturesReply(Message, frozen=True):
-    """The maximum number of meters, and the supported kinds as bits."""
+    """The switch's meter limits. `band_types` and `capabilities` are bitmaps of the supported band types and `MeterFlag`s."""
 
     max_meters: int = 0
     band_types: int = 0

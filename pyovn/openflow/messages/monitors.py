@@ -32,8 +32,6 @@ MONITOR_FLAGS = ("initial", "add", "delete", "modify", "actions", "no-abbrev", "
 
 
 class RemovedReason(IntEnum):
-    """Why a flow was removed."""
-
     IDLE_TIMEOUT = 0
     HARD_TIMEOUT = 1
     DELETE = 2
@@ -79,7 +77,7 @@ class MonitorCommand(IntEnum):
 
 
 class FlowMonitor(Value, frozen=True):
-    """The flows that a controller watches."""
+    """A flow monitor: a filter for flows, and the `MonitorFlag`s that select the changes to report."""
 
     monitor_id: int
     flags: int = 0x5F
@@ -109,7 +107,7 @@ class FlowEvent(IntEnum):
 
 
 class FlowUpdate(Value, frozen=True):
-    """An event with its flow; ABBREV has only the `xid` of the controller's own request."""
+    """One event of a flow monitor, with the flow concerned. An ABBREV event has only the `xid` of the controller's own request."""
 
     event: FlowEvent
     match: Match = ANY
@@ -137,18 +135,18 @@ class FlowMonitorCancel(Message, frozen=True):
 
 
 class FlowMonitorPaused(Message, frozen=True):
-    """The controller reads too slowly, so changes are held back; before OpenFlow 1.4."""
+    """The switch has paused flow updates, because the controller reads too slowly. Used before OpenFlow 1.4."""
 
 
 class FlowMonitorResumed(Message, frozen=True):
-    """The controller has caught up with all changes; before OpenFlow 1.4."""
+    """The switch has sent all pending flow updates and ended the pause. Used before OpenFlow 1.4."""
 
 
 _ACTIONS = CodedPart("actions", decode_actions, encode_actions)
 
 
 class _UpdateLayout(WireLayout):
-    """An update with a flow, or the short structure of the other events."""
+    """The layout of a flow update. ABBREV, PAUSED and RESUMED events have no flow and use a short layout."""
 
     def __init__(self, event: Conversion, *parts: str | WirePart, actions: WirePart = INSTRUCTIONS) -> None:
         super().__init__(FlowUpdate, "length:H event:H", *parts, actions, event=event)

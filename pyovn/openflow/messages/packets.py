@@ -1,4 +1,4 @@
-"""Packets between switch and controller."""
+"""The messages that carry packets between switch and controller: packet-in, packet-out and resume."""
 
 from __future__ import annotations
 
@@ -25,14 +25,12 @@ if TYPE_CHECKING:
     from pyovn.openflow.wire.layout import Members
 
 NO_COOKIE = ONES64
-"""The cookie of a packet-in that no flow has sent."""
+"""The cookie of a packet-in that was not caused by a flow."""
 PACKET_IN_FORMS = ("OFPT_PACKET_IN", "NXT_PACKET_IN", "NXT_PACKET_IN2")
 """The names of the wire forms, indexed by `PacketInFormat`."""
 
 
 class PacketInReason(IntEnum):
-    """The reason for a packet-in."""
-
     NO_MATCH = 0
     ACTION = 1
     INVALID_TTL = 2
@@ -42,8 +40,9 @@ class PacketInReason(IntEnum):
 
 
 class PacketIn(Message, frozen=True):
-    """A packet for the controller. `metadata` has the fields that describe it, such as `in_port`; `userdata` comes from the flow's
-    `Controller` action; `continuation` is opaque and returned in `Resume`."""
+    """A packet for the controller. `metadata` has its pipeline fields, such as `in_port`. `userdata` comes from the flow's `Controller`
+    action. `continuation` is the opaque state of a paused packet, which the controller returns in `Resume`.
+    """
 
     data: bytes
     reason: int = PacketInReason.ACTION

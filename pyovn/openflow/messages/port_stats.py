@@ -1,4 +1,4 @@
-"""The statistics of ports."""
+"""The request and reply for port statistics."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from pyovn.openflow.wire.layout import Members
 
 _RFC2819, _CUSTOM = bytes.fromhex("0000aa01 00000001"), bytes.fromhex("0000aa01 00000002")
-"""Intel's properties: experimenter and type."""
+"""The experimenter id and type of Intel's two port statistics properties."""
 _SIZES = ("1_to_64", "65_to_127", "128_to_255", "256_to_511", "512_to_1023", "1024_to_1522", "1523_to_max")
 _RFC2819_NAMES = (
     *(f"{side} {size}_packets" for side in ("rx", "tx") for size in _SIZES), "tx multicast_packets", "rx broadcast_packets",
@@ -30,14 +30,12 @@ _RFC2819_COUNTERS, _COUNTER = Struct(">12x21Q"), Struct(">Q")
 
 
 class PortStatsRequest(Message, frozen=True):
-    """A request for ports' statistics; NONE means every port."""
+    """A request for the statistics of one port, or of all ports if `port` is `ports.NONE`."""
 
     port: int = ports.NONE
 
 
 class PortStats(Value, frozen=True):
-    """The statistics of a port."""
-
     port: int
     rx_packets: int = 0
     tx_packets: int = 0
@@ -60,8 +58,6 @@ class PortStats(Value, frozen=True):
 
 
 class PortStatsReply(Message, frozen=True):
-    """The statistics of ports."""
-
     ports: tuple[PortStats, ...] = ()
     more: bool = False
 

@@ -1,4 +1,4 @@
-"""Ports: their descriptions, and changes of them."""
+"""Messages that describe ports, configure them and report their changes."""
 
 from __future__ import annotations
 
@@ -27,8 +27,6 @@ _FEATURES = (*_SPEEDS_MBPS, "OTHER", "COPPER", "FIBER", "AUTO_NEG", "AUTO_PAUSE"
 
 
 class PortConfig(IntFlag):
-    """The configuration of a port."""
-
     DOWN = 1 << 0
     NO_STP = 1 << 1
     NO_RECV = 1 << 2
@@ -39,15 +37,13 @@ class PortConfig(IntFlag):
 
 
 class PortState(IntFlag):
-    """The state of a port."""
-
     LINK_DOWN = 1 << 0
     BLOCKED = 1 << 1
     LIVE = 1 << 2
 
 
 class PortDesc(Value, frozen=True):
-    """A port; speeds in kbit/s, features as the bits of OpenFlow 1.1."""
+    """The description of a port. `current`, `advertised`, `supported` and `peer` are feature bitmaps as in OpenFlow 1.1."""
 
     number: int
     name: str
@@ -63,8 +59,6 @@ class PortDesc(Value, frozen=True):
 
 
 class PortReason(IntEnum):
-    """The kind of a port change."""
-
     ADD = 0
     DELETE = 1
     MODIFY = 2
@@ -78,7 +72,7 @@ class PortStatus(Message, frozen=True):
 
 
 class PortMod(Message, frozen=True):
-    """Change the bits `mask` of a port's configuration."""
+    """Set the `PortConfig` bits in `mask` to their values in `config`."""
 
     number: int
     hw_addr: int
@@ -94,14 +88,12 @@ class PortDescRequest(Message, frozen=True):
 
 
 class PortDescReply(Message, frozen=True):
-    """The descriptions of ports."""
-
     ports: tuple[PortDesc, ...] = ()
     more: bool = False
 
 
 _FEATURES10: Conversion = (lambda bits: bits & 0x7F | (bits & 0xF80) << 4, lambda bits: bits & 0x7F | bits >> 4 & 0xF80)
-"""OpenFlow 1.0 lacks the four bits after 10GB-FD."""
+"""Converts port feature bits between OpenFlow 1.0 and later versions, which inserted four bits after 10GB-FD."""
 _CONFIG11, _STATE11 = only(0x65), only(0x7)
 _FOUR = "current:I advertised:I supported:I peer:I"
 _ETHERNET = f"{_FOUR} current_speed_kbps:I max_speed_kbps:I"
@@ -138,7 +130,7 @@ def _port(port: PortDesc, version: int) -> Iterator[str]:
 
 
 def format_ports(found: Iterable[PortDesc], version: int) -> str:
-    """Ports in the order of their numbers."""
+    """Format port descriptions, sorted by port number."""
     return "".join(line for port in sorted(found, key=lambda port: port.number) for line in _port(port, version))
 
 

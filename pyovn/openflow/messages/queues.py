@@ -22,7 +22,7 @@ _ALL_FOR_ANY: Conversion = (lambda port: ports.NONE if port == ports.ALL else po
 
 
 class QueueSelection(Message, frozen=True):
-    """The queues that a request is about."""
+    """The filter that selects the queues for a request. The defaults select all queues of all ports."""
 
     port: int = ports.NONE
     queue_id: int = ALL_QUEUES
@@ -45,8 +45,6 @@ class QueueStats(Value, frozen=True):
 
 
 class QueueStatsReply(Message, frozen=True):
-    """The statistics of queues."""
-
     queues: tuple[QueueStats, ...] = ()
     more: bool = False
 

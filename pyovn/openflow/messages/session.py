@@ -18,26 +18,24 @@ _BITMAP = 1
 
 
 class Hello(Message, frozen=True):
-    """The versions that the sender supports; `is_understood` unless the message has other data, too."""
+    """The OpenFlow versions that the sender supports. `is_understood` is False if the message also had unknown or malformed elements."""
 
     versions: tuple[int, ...] = VERSIONS
     is_understood: bool = True
 
 
 class EchoRequest(Message, frozen=True):
-    """A request for an echo."""
-
     data: bytes = b""
 
 
 class EchoReply(Message, frozen=True):
-    """The reply, with the request's data."""
+    """The reply to an `EchoRequest`, which repeats its data."""
 
     data: bytes = b""
 
 
 class BarrierRequest(Message, frozen=True):
-    """A request for a reply when all earlier messages have been processed."""
+    """Asks the switch to reply once it has processed all earlier messages."""
 
 
 class BarrierReply(Message, frozen=True):
@@ -45,13 +43,13 @@ class BarrierReply(Message, frozen=True):
 
 
 class SetFlowFormat(Message, frozen=True):
-    """Select OpenFlow 1.0's match (0) or NXM (2)."""
+    """Select the match format of an OpenFlow 1.0 session: 0 for the standard format, 2 for NXM."""
 
     format: int
 
 
 class FlowModTableId(Message, frozen=True):
-    """OpenFlow 1.0: use the upper byte of flow commands as table number."""
+    """Enable or disable the OpenFlow 1.0 extension that puts a table number in the upper byte of a flow_mod's command."""
 
     enabled: bool
 

@@ -1,4 +1,4 @@
-"""The switch as a whole: its features, description and configuration."""
+"""Messages about the switch as a whole: its features, description and configuration."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from pyovn.openflow.wire.layout import Members, WirePart
 
 FRAGMENT_MODES = ("normal", "drop", "reassemble", "nx-match")
-"""The lowest two bits of the configuration's flags."""
+"""The fragment handling modes, indexed by the lowest two bits of the configuration's flags."""
 INVALID_TTL_TO_CONTROLLER = 4
 """A flag of the configuration before OpenFlow 1.3."""
 _CAPABILITIES = (
@@ -27,7 +27,8 @@ _CAPABILITIES = (
 _DEFINED = {OF10: 0xEF, OF11: 0xEF, OF12: 0x16F, OF13: 0x16F, OF14: 0x76F, OF15: 0x76F}
 _USUAL = {OF10: 0xC7, OF11: 0xCF, OF12: 0x4F, OF13: 0x4F, OF14: 0x24F, OF15: 0x24F}
 _MAX_PORTS = {OF10: 1364, OF11: 1023, OF12: 1023}
-"""The number of ports that fit into the features. A controller that gets this many requests the ports' descriptions."""
+"""The most ports that fit into a features reply. If a reply has this many, the controller must send a `PortDescRequest` to get all ports.
+"""
 
 
 class FeaturesRequest(Message, frozen=True):
@@ -47,7 +48,7 @@ class FeaturesReply(Message, frozen=True):
     ports: tuple[PortDesc, ...] = ()
 
     def has_all_ports(self, version: int) -> bool:
-        """Whether `ports` is complete."""
+        """Whether `ports` lists all of the switch's ports. It does not from OpenFlow 1.3 on, and may not if the message is full."""
         return len(self.ports) < _MAX_PORTS.get(version, 0)
 
 
@@ -56,14 +57,15 @@ class GetConfigRequest(Message, frozen=True):
 
 
 class GetConfigReply(Message, frozen=True):
-    """The treatment of fragments, and how many bytes of a packet are sent on a table miss."""
+    """The switch's configuration: `flags` has the fragment handling mode, and `miss_send_len` is the number of bytes sent on a
+    table miss."""
 
     flags: int = 0
     miss_send_len: int = 128
 
 
 class SetConfig(Message, frozen=True):
-    """Set the configuration."""
+    """Set the switch's configuration; see `GetConfigReply`."""
 
     flags: int = 0
     miss_send_len: int = 128

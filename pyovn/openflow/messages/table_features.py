@@ -43,8 +43,6 @@ class TableStatsRequest(Message, frozen=True):
 
 
 class TableStats(Value, frozen=True):
-    """The statistics of a table."""
-
     table: int
     active: int = 0
     lookups: int = 0
@@ -54,18 +52,16 @@ class TableStats(Value, frozen=True):
     miss: int = 0
     """A `TableMiss`, in OpenFlow 1.1 and 1.2."""
     abilities: tuple[int, ...] = ()
-    """The version's sets of fields, actions and instructions, as on the wire; none if the table supports everything."""
+    """The bitmaps of supported fields, actions and instructions, in the version's wire order. Empty if the table supports everything."""
 
 
 class TableStatsReply(Message, frozen=True):
-    """The statistics of all tables."""
-
     tables: tuple[TableStats, ...] = ()
     more: bool = False
 
 
 class TableFeatures(Value, frozen=True):
-    """The features of a table (OpenFlow 1.3 7.3.5.5); `properties` as (type, bytes)."""
+    """The features of a table (OpenFlow 1.3, 7.3.5.5). `properties` holds (type, payload) pairs."""
 
     table: int
     name: str = ""
@@ -79,14 +75,14 @@ class TableFeatures(Value, frozen=True):
 
 
 class TableFeaturesRequest(Message, frozen=True):
-    """A request for the tables' features, after changing them to `tables` if there are any."""
+    """A request for the tables' features. If `tables` is not empty, the switch first applies those features."""
 
     tables: tuple[TableFeatures, ...] = ()
     more: bool = False
 
 
 class TableFeaturesReply(Message, frozen=True):
-    """The features of all tables; one without properties is sent as supporting everything."""
+    """The features of all tables. A table without properties is encoded as supporting everything."""
 
     tables: tuple[TableFeatures, ...] = ()
     more: bool = False
@@ -117,7 +113,7 @@ def _ids(numbers: Iterable[int]) -> bytes:
 
 
 _shared: dict[int, dict[int, bytes]] = {}
-"""By version: the properties that are the same for all tables."""
+"""A cache of the properties that are the same for all tables, keyed by version and then by property type."""
 
 
 def full_properties(table: int, version: int) -> tuple[tuple[int, bytes], ...]:
@@ -166,7 +162,7 @@ def _of_stats(stats: TableStats, version: int) -> TableAbilities:
 
 
 def _bits(ids: bytes) -> int:
-    """A list of instruction or action ids as a set of bits."""
+    """Convert an encoded list of instruction or action ids to a bitmap."""
     bits = at = 0
     while at + 4 <= len(ids):
         bits |= 1 << min(int.from_bytes(ids[at : at + 2]), 63)
@@ -175,7 +171,7 @@ def _bits(ids: bytes) -> int:
 
 
 def _listed_fields(headers: bytes) -> tuple[frozenset[Field], frozenset[Field]]:
-    """The known fields in a list of headers, and those of them with a mask."""
+    """Decode a list of OXM headers. Returns the known fields, and the subset whose headers have a mask."""
     fields, at = {}, 0
     while at < len(headers):
         field, has_mask, _, at = read_header(headers, at)

@@ -28,7 +28,7 @@ class TableMiss(IntEnum):
 
 
 class TableDesc(Value, frozen=True):
-    """A table's configuration. `vacancy` has the lower and upper threshold and the free space, in percent."""
+    """A table's configuration. `vacancy` is (lower threshold, upper threshold, current free space), in percent."""
 
     table: int
     config: int = 0
@@ -51,8 +51,6 @@ class TableDescRequest(Message, frozen=True):
 
 
 class TableDescReply(Message, frozen=True):
-    """The configuration of all tables."""
-
     tables: tuple[TableDesc, ...] = ()
     more: bool = False
 
@@ -65,7 +63,7 @@ class TableReason(IntEnum):
 
 
 class TableStatus(Message, frozen=True):
-    """A vacancy event."""
+    """A vacancy event: a table's free space has crossed a threshold."""
 
     reason: TableReason
     table: TableDesc

@@ -20,8 +20,6 @@ if TYPE_CHECKING:
 
 
 class TlvCommand(IntEnum):
-    """The command of a `TlvTableMod`."""
-
     ADD = 0
     DELETE = 1
     CLEAR = 2
@@ -44,11 +42,11 @@ class TlvTableMod(Message, frozen=True):
 
 
 class TlvTableRequest(Message, frozen=True):
-    """A request for the mappings."""
+    """A request for the mappings from Geneve options to `tun_metadata` fields."""
 
 
 class TlvTableReply(Message, frozen=True):
-    """The mappings, of at most `max_space` bytes and `max_fields` options."""
+    """The current Geneve option mappings, and the switch's limits on their total bytes (`max_space`) and number (`max_fields`)."""
 
     mappings: tuple[TlvMapping, ...] = ()
     max_space: int = 256
