@@ -20,13 +20,13 @@ from tests.conntrack_oracle.trackers import Tracker
 _STATES = "new", "est", "rel", "rpl", "inv"
 _STATUS = Status.SEEN_REPLY | Status.ASSURED
 _SLACK_S = 4
-"""Linux tells a time-out in whole seconds, and so each pause adds an error."""
+"""The tolerance for comparing timeouts. Linux reports them in whole seconds, so each pause adds a rounding error."""
 _ATTEMPTS = 3
 _identifications = count(1)
 
 
 class Seen(NamedTuple):
-    """The result of a step."""
+    """A tracker's result for one step: the packet's `ct_state`, the forwarded packet, and all connections with their timeouts."""
 
     state: str
     packet: Parsed | None
@@ -39,7 +39,10 @@ def _ends_of(key: Key) -> Ends:
 
 
 def _play(tracker: Tracker, script: Script) -> Iterator[Seen]:
-    """A port that NAT has chosen at random is replaced by a negative number, which stands for the first connection that has it."""
+    """Run a script on a tracker, and yield the result of each step.
+
+    A port that NAT chose at random is replaced by a negative number derived from its connection, so that trackers can be compared.
+    """
     chosen: dict[tuple[int, int], int] = {}
     outside: dict[Ends, Ends] = {}
 
@@ -62,8 +65,8 @@ def _play(tracker: Tracker, script: Script) -> Iterator[Seen]:
                 outside[step.ends] = packet.ends
         else:
             tracker.pause(step)
-        found = [(_ends_of(each.original), _ends_of(each.reply), each) for each in tracker.connections()]
-        for original, reply, _ in sorted(found, key=itemgetter(0), reverse=True):
+        connections = [(_ends_of(each.original), _ends_of(each.reply), each) for each in tracker.connections()]
+        for original, reply, _ in sorted(connections, key=itemgetter(0), reverse=True):
             for port in {*reply[4 : 5 + (reply.protocol in (TCP, UDP))]} - {
                 original.sport,
                 original.dport or original.sport,
@@ -71,21 +74,24 @@ def _play(tracker: Tracker, script: Script) -> Iterator[Seen]:
                 *SERVER_PORTS,
             }:
                 chosen[reply.protocol, port] = -crc32(repr(original[:4]).encode()) % -1000
-        rows = sorted((named(one), named(other), each.tcp_states[:1], each.status & _STATUS, each.timeout_s) for one, other, each in found)
+        rows = sorted(
+            (named(one), named(other), each.tcp_states[:1], each.status & _STATUS, each.timeout_s) for one, other, each in connections
+        )
         words = "+".join(name for bit, name in enumerate(_STATES) if state >> bit & 1)
         yield Seen(words, comparable(packet), [row[:-1] for row in rows], [int(row[-1]) for row in rows])
 
 
 def difference(script: Script, oracle: Tracker, others: Sequence[Tracker]) -> tuple[Tracker, int, str] | None:
-    """A tracker that differs from the oracle, the number of the step, and both results.
+    """Find a tracker that differs from the oracle. Returns it with the step number and both results, or None.
 
-    A difference counts only if it comes again. A random port may happen to be in use, and a script that the machine has delayed by two
-    seconds makes streams of its UDP connections."""
-    found = None
+    A difference counts only if it is reproducible. A random port may happen to be in use, and if the machine stalls for two seconds, UDP
+    connections become streams.
+    """
+    mismatch = None
     for _ in range(_ATTEMPTS):
-        if (found := _first_difference(script, oracle, others)) is None:
+        if (mismatch := _first_difference(script, oracle, others)) is None:
             break
-    return found
+    return mismatch
 
 
 def _first_difference(script: Script, oracle: Tracker, others: Sequence[Tracker]) -> tuple[Tracker, int, str] | None:
@@ -101,7 +107,7 @@ def _first_difference(script: Script, oracle: Tracker, others: Sequence[Tracker]
 
 
 def shrunk(script: Script, oracle: Tracker, tracker: Tracker) -> Script:
-    """A script on which the two still differ, and from which no step can be left out."""
+    """Minimize a script: drop steps for as long as the tracker still differs from the oracle."""
     size = len(script.steps) // 2 or 1
     while size:
         before, at = len(script.steps), 0
@@ -116,7 +122,7 @@ def shrunk(script: Script, oracle: Tracker, tracker: Tracker) -> Script:
 
 
 def report(script: Script, oracle: Tracker, others: Sequence[Tracker]) -> str:
-    """Empty if all agree; otherwise a short script, and the difference at its end."""
+    """An empty string if all trackers agree; otherwise a minimal script, and the difference at its last step."""
     if (found := difference(script, oracle, others)) is None:
         return ""
     script = shrunk(script._replace(steps=script.steps[: found[1] + 1]), oracle, found[0])

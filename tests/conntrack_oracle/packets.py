@@ -14,7 +14,7 @@ NETWORK = {4: 0x0A000000, 6: 0xFD << 120}
 _CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
 _ECHOES, _ERRORS = {ICMP: (8, 0), ICMPV6: (128, 129)}, {4: (ICMP, 3), 6: (ICMPV6, 1)}
 _FRAGMENT, _FRAGMENT_SIZE = 44, 1248
-"""Linux drops IPv6 fragments that are much shorter than the least MTU."""
+"""The IPv6 fragment header's protocol number, and a fragment size near the minimum MTU, because Linux drops much shorter ones."""
 
 
 def inverse(ends: Ends) -> Ends:
@@ -24,7 +24,10 @@ def inverse(ends: Ends) -> Ends:
 
 
 def packets_of(step: Step, outside: Ends, identification: int) -> tuple[bool, list[bytes]]:
-    """Whether a step's packets come from outside, and these. `outside` is the connection's tuple as its server sees it."""
+    """Build a step's packet or fragments. Returns whether they come from outside, and the packets.
+
+    `outside` is the connection's tuple after NAT, as the server sees it.
+    """
     if step.fault.endswith("error"):
         ends = inverse(step.ends) if step.is_reply else outside
         protocol, kind = _ERRORS[ends.family]
@@ -94,7 +97,7 @@ class Parsed(NamedTuple):
 
 
 def parsed(fragments: list[bytes]) -> Parsed | None:
-    """The packet that consists of these; None if some are missing."""
+    """Reassemble and parse a packet from its fragments; None if some are missing."""
     parts, size = {}, None
     for each in fragments:
         ends, start, has_more, data = _read_ip(each)
@@ -113,7 +116,7 @@ def parsed(fragments: list[bytes]) -> Parsed | None:
 
 
 def _read_ip(packet: bytes) -> tuple[Ends, int, bool, bytes]:
-    """Its ends, its place in the datagram, whether more fragments follow, and its payload."""
+    """Parse an IP header: the endpoints, the fragment offset, the more-fragments flag, and the payload."""
     if packet[0] >> 4 == 4:
         assert not checksum(packet[:20])
         length, place = struct.unpack_from(">2xH2xH", packet)

@@ -14,9 +14,9 @@ CLIENTS, BACKEND, VIPS, REMOTES, GATEWAY, ROUTER = (1, 2), 10, (20, 21), (30, 31
 """The last bytes of addresses. Connections to VIPS are translated to BACKEND, and those to REMOTES come from GATEWAY."""
 CLIENT_PORTS, SERVER_PORTS = (5060, 40000), (80, 443)
 PIPELINES = 4
-"""The number of ways in which a switch's flows pass `ct`."""
+"""The number of pipelines, which differ in how often a packet passes `ct`; see `trackers.flows`."""
 PAUSE_S = 22
-"""No multiple of it is close to a time-out, so a connection does not expire on one tracker and live on another."""
+"""The unit of pauses. No multiple of it is close to a timeout, so a connection cannot expire on one tracker and survive on another."""
 _NUMBERS = 0xFFFFFFFF
 _TIMESTAMPS = bytes((1, 1, 8, 10)) + bytes(8)
 
@@ -33,7 +33,7 @@ class Ends(NamedTuple):
 
 
 class Step(NamedTuple):
-    """A packet."""
+    """One packet of a script. The flags, numbers, window and options apply to TCP."""
 
     ends: Ends
     is_reply: bool
@@ -48,26 +48,26 @@ class Step(NamedTuple):
 
 
 class Script(NamedTuple):
-    """Packets, and between them pauses in seconds."""
+    """A sequence of packets and pauses (in seconds), and the number of the pipeline to use."""
 
     steps: list[Step | int]
     pipeline: int = 0
 
 
 def script_of(seed: int) -> Script:
-    """Up to four conversations at once, from so few addresses and ports that their translations collide."""
+    """A random script of up to four interleaved conversations. They use so few addresses and ports that their translations collide."""
     dice = random.Random(seed)
     family = dice.choice([4, 6])
     usual = _protocol(dice, family)
     servers = dice.choice([(BACKEND,), (BACKEND, *VIPS), REMOTES, REMOTES, (BACKEND, *VIPS, *REMOTES)])
-    talks = []
+    conversations = []
     for _ in range(dice.choice([1, 1, 2, 3, 4])):
         protocol = usual if dice.random() < 0.85 else _protocol(dice, family)
         ports = dice.choices(CLIENT_PORTS, (6, 1))[0], dice.choices(SERVER_PORTS, (6, 1))[0] * (protocol in (TCP, UDP))
-        talks.append(_with_faults(dice, _talk(dice, Ends(family, protocol, dice.choice(CLIENTS), dice.choice(servers), *ports))))
+        conversations.append(_with_faults(dice, _talk(dice, Ends(family, protocol, dice.choice(CLIENTS), dice.choice(servers), *ports))))
     steps: list[Step | int] = []
-    while talks := [each for each in talks if each]:
-        steps.append(dice.choice(talks).pop(0))
+    while conversations := [each for each in conversations if each]:
+        steps.append(dice.choice(conversations).pop(0))
         if dice.random() < 0.06:
             steps.append(PAUSE_S * dice.choice([1, 1, 1, 2, 6, 15]))
     return Script(steps, dice.randrange(PIPELINES))
@@ -119,7 +119,7 @@ class _Connection:
         return _Endpoint(first, dice.choice([500, 1400, 29200, 65535]), dice.choice([None, 0, 2, 7, 15]), *dice.choices([False, True], k=2))
 
     def _send(self, side: int, flags: int, size: int = 0, *, times: int = 1, **changes: int | bytes) -> None:
-        """A segment that is changed does not advance the sender."""
+        """Append a segment from one side. With `changes` it is an irregular segment, and does not advance the sequence number."""
         sender, receiver = self._peers[side], self._peers[1 - side]
         options = _TIMESTAMPS * sender.has_timestamps
         if flags & SYN:
@@ -146,7 +146,7 @@ class _Connection:
         self._send(self._dice.randrange(2), ACK)
 
     def _meet_old_connection(self) -> None:
-        """RFC 9293, 3.5.1."""
+        """The server answers the SYN from an old half-open connection, which the client resets (RFC 9293, 3.5.1)."""
         client, old = self._peers[0], self._dice.getrandbits(32)
         self._send(0, SYN, sequence=client.next)
         self._send(1, ACK, acknowledgment=old)
@@ -175,7 +175,7 @@ class _Connection:
         self._send(side, ACK)
 
     def _select(self, side: int) -> None:
-        """One segment of two is lost."""
+        """Lose the first of two segments, and recover with a selective acknowledgment."""
         start = self._peers[side].next
         self._send(side, ACK, 200)
         self._send(side, ACK, 200)
@@ -189,7 +189,7 @@ class _Connection:
         self._send(1 - side, ACK)
 
     def _stray(self, side: int) -> None:
-        """A segment from an earlier connection, or from somebody who guesses."""
+        """Send a segment with unexpected flags or numbers, as from an earlier connection or a blind attacker."""
         dice = self._dice
         flags = dice.choice([ACK, ACK, RST, RST, RST | ACK, FIN | ACK, SYN, SYN, SYN | ACK, FIN, SYN | FIN, 0, RST | URG])
         distances = [0, 0, 0, 1, -1, 450, -450, 2000, -2000, 70_000, -70_000, 10_000_000, dice.getrandbits(32)]
@@ -224,7 +224,7 @@ class _Connection:
 
 
 def _with_faults(dice: random.Random, steps: list[Step]) -> list[Step]:
-    """Loss, duplicates, reordering, damage, fragments and ICMP errors."""
+    """Randomly inject loss, duplicates, reordering, corruption, fragmentation and ICMP errors into a conversation."""
     rate, arrived = dice.choice([0, 0.05, 0.15, 0.3]), []
     for step in steps:
         faults = ["loss", "loss", "duplicate", "late duplicate", "reordering", "checksum", "fragments", "error", "router's error"]

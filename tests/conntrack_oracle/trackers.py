@@ -38,17 +38,20 @@ PORTS = "in0", "in1", "out"
 MAC = "02:00:00:00:00:01"
 ADDRESS = {"ip": "10.0.0.{}".format, "ipv6": "fd00::{:x}".format}
 LOSS_S = 3.0
-"""After so long, a packet counts as dropped. No script has such packets, unless there is a fault."""
+"""The time after which a packet counts as dropped. A correct tracker drops no packet of any script."""
 _STATE = 0x1F
 _SLOTS = 256
 
 Arrival = tuple[int, Parsed] | None
-"""A packet's `ct_state`, and the packet."""
+"""A forwarded packet's `ct_state` and contents; None if it was dropped."""
 
 
 def flows(*, is_module: bool = False) -> Iterator[str]:
-    """The first byte of the Ethernet source chooses how a packet passes `ct`: once, twice as in OVN's ACLs, three times, or
-    first with another source address."""
+    """The OpenFlow flows of the switches under test.
+
+    The first byte of the Ethernet source selects how a packet passes `ct`: once, twice as in OVN's ACLs, three times, or first with
+    another source address.
+    """
     for kind, address in ADDRESS.items():
         field, bracketed = ("nw_dst", "{}") if kind == "ip" else ("ipv6_dst", "[{}]")
         rules = {
@@ -67,7 +70,7 @@ def flows(*, is_module: bool = False) -> Iterator[str]:
         yield f"{kind},dl_src=00:00:00:00:00:00 actions=resubmit(,1)"
         yield f"{kind},dl_src=02:00:00:00:00:00 actions=ct(zone=1,table=1)"
         yield f"{kind},dl_src=04:00:00:00:00:00 actions=ct(zone=1,nat,table=1)"
-        # In Linux, a second pass could call an invalid segment valid, because the first has left a note about it.
+        # Skip later passes for invalid segments: Linux could accept one the second time, because the first pass recorded it.
         for first in ("02", "04"):
             yield f"table=1,priority=3,{kind},dl_src={first}:00:00:00:00:00,ct_state=+trk+inv actions=resubmit(,2)"
         bit = "NXM_OF_IP_SRC[20]" if kind == "ip" else "NXM_NX_IPV6_SRC[20]"
@@ -79,17 +82,17 @@ def flows(*, is_module: bool = False) -> Iterator[str]:
 
 
 class Tracker:
-    """One of them. Its subclasses have the ways to a particular one."""
+    """The base class of the trackers under comparison. Subclasses implement the access to one implementation."""
 
     name: str
     _pipeline = 0
 
     def begin(self, script: Script) -> None:
-        """Forget all connections, and take the script's pipeline."""
+        """Delete all connections, and select the script's pipeline."""
         self._pipeline = script.pipeline
 
     def forward(self, is_from_outside: bool, packets: list[bytes]) -> Arrival:
-        """Send a packet, or its fragments by both links in turn."""
+        """Send a packet, or its fragments alternately over both links, and return the forwarded packet with its `ct_state`."""
         head = bytes.fromhex(MAC.replace(":", "")) + bytes((2 * self._pipeline, 0, 0, 0, 0, 0))
         kind = b"\x08\x00" if packets[0][0] >> 4 == 4 else b"\x86\xdd"
         sent = [("out" if is_from_outside else PORTS[number % 2], head + kind + each) for number, each in enumerate(packets)]
@@ -107,16 +110,16 @@ class Tracker:
         return frame[11]
 
     def connections(self) -> list[interface.Connection]:
-        """All that are alive."""
+        """The connections that have not expired."""
         raise NotImplementedError
 
     def pause(self, seconds: int) -> None:
-        """Bring every connection so much nearer to its expiry."""
+        """Simulate a pause, by moving every connection's expiry this many seconds closer."""
         raise NotImplementedError
 
 
 class PythonDatapath(Tracker):
-    """A switch in this process, whose clock stands still."""
+    """The Python datapath, in a switch in this process whose clock does not advance."""
 
     name = "Python"
 
@@ -141,7 +144,7 @@ class PythonDatapath(Tracker):
 
 
 class _Host(Tracker):
-    """A network namespace. The other ends of its links are in a second one."""
+    """A tracker in a network namespace. The peer ends of its links are in a second namespace."""
 
     def __init__(self, lab: Veths, host: str, opened: ExitStack) -> None:
         lab.namespace(host)
@@ -164,7 +167,7 @@ class _Host(Tracker):
                 frame = self._sockets[port].recv(2000)
             except TimeoutError:
                 return
-            # A router announces its multicast groups.
+            # Skip multicast frames, such as the router's own group membership reports.
             if not frame[0] & 1:
                 yield frame
 
@@ -216,7 +219,7 @@ class _LinuxTable(_Host):
 
 
 class Router(_LinuxTable):
-    """Linux with nftables. It writes the state into the DSCP."""
+    """A Linux router with nftables. It reports `ct_state` in each packet's DSCP field."""
 
     name = "nftables"
     _LIBERAL = 8
@@ -252,7 +255,7 @@ class Router(_LinuxTable):
         return frame[15] >> 2 if frame[14] >> 4 == 4 else int.from_bytes(frame[14:16]) >> 6
 
     def connections(self) -> list[interface.Connection]:
-        """This also makes established connections liberal, as the openvswitch module does after each packet."""
+        """The connections. As a side effect, make established ones liberal, as the openvswitch module does after each packet."""
         found = super().connections()
         flags = b"".join(attribute(direction, struct.pack("BB", self._LIBERAL, self._LIBERAL)) for direction in (4, 5))
         liberal = attribute(ctnetlink._PROTOINFO | self._NESTED, attribute(ctnetlink._PROTOINFO_TCP | self._NESTED, flags))
@@ -263,7 +266,7 @@ class Router(_LinuxTable):
 
 
 class _Switch(_Host):
-    """A real `ovs-vswitchd`."""
+    """A tracker in a real `ovs-vswitchd` process, with the datapath provider `name`."""
 
     def __init__(self, lab: Veths, host: str, opened: ExitStack) -> None:
         super().__init__(lab, host, opened)
@@ -286,7 +289,7 @@ class _Switch(_Host):
 
 
 class Module(_Switch, _LinuxTable):
-    """The openvswitch module."""
+    """The switch on the openvswitch kernel module."""
 
     name = "module"
 
@@ -296,7 +299,7 @@ class Module(_Switch, _LinuxTable):
 
 
 class EbpfDatapath(_Switch):
-    """Its connections are read and aged in the kernel's memory."""
+    """The switch on the eBPF datapath. Its connections are read and aged directly in the kernel's maps."""
 
     name = "eBPF"
 

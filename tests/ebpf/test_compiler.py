@@ -30,7 +30,7 @@ class Data(Struct):
 DATA = Array("data", Data, 1)
 """
 LINE = HEAD.count("\n") + 2
-"""The line after a function's head."""
+"""The line number of the first statement of a function that follows `HEAD`."""
 MAIN = """
 def compute(data):
     data.words[0] = f2(data, data.words[0], data.words[1], data.a, data.e)
@@ -43,7 +43,7 @@ FAILED = 2
 
 
 class Author:
-    """Writes function number `level`, which may call those before it."""
+    """Generates the source of the random function `f<level>`, which may call the function of the level below."""
 
     def __init__(self, dice: random.Random, level: int) -> None:
         self.dice, self.level, self.names = dice, level, ["p", "q", "r", "s"]
@@ -118,7 +118,7 @@ def test_random_programs_match_python(seed, maps, tmp_path):
 
 
 @pytest.mark.parametrize("element", ["DATA[frame.length].a", "DATA[0].words[frame.length]", "below(frame.length, 14)"])
-def test_an_index_out_of_range_ends_the_program(element, maps, tmp_path):
+def test_index_out_of_range_returns_the_failure_verdict(element, maps, tmp_path):
     module = module_of(f"def main(frame: Frame):\n    return {element} & 1", tmp_path)
     program = maps.load(compile_program(module["main"], FAILED))
     assert bpf.test_run(program, bytes(64)).verdict == FAILED
@@ -126,7 +126,7 @@ def test_an_index_out_of_range_ends_the_program(element, maps, tmp_path):
 
 
 @pytest.mark.parametrize(("count", "verdict"), [(4, 10), (5, FAILED)])
-def test_a_loop_ends_the_program_if_it_passes_the_end_of_an_array(count, verdict, maps, tmp_path):
+def test_loop_past_the_end_of_an_array_returns_the_failure_verdict(count, verdict, maps, tmp_path):
     loop = f"for at in range({count}):\n        DATA[0].words[at] = at + 1\n        total += DATA[0].words[at]"
     module = module_of(f"def main(frame: Frame):\n    total = 0\n    {loop}\n    return total", tmp_path)
     program = maps.load(compile_program(module["main"], FAILED))
@@ -142,7 +142,7 @@ def test_unsupported_syntax_is_refused_with_its_line(line, tmp_path):
         compile_program(module_of(f"def main(frame: Frame):\n    {line}", tmp_path)["main"], FAILED)
 
 
-def test_the_verifier_names_the_line(maps, tmp_path):
+def test_verifier_error_names_the_source_line(maps, tmp_path):
     source = "def main(frame: Frame):\n    return TABLE.get(Data()).a\nTABLE = Hash('table', Data, Data, 1)"
     with pytest.raises(bpf.BpfError, match=rf"source\.py:{LINE}"):
         maps.load(compile_program(module_of(source, tmp_path)["main"], FAILED))

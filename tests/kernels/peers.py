@@ -1,4 +1,4 @@
-"""Exchanges between guests that no small tool makes: `peers.py NAME ADDRESS`. Both ends are in this process."""
+"""Traffic between guests that no standard tool generates. Usage: `peers.py FUNCTION ADDRESS`. Both ends run in this process."""
 
 import ctypes
 import select
@@ -55,7 +55,7 @@ def echo_request(number):
 
 
 def keep_busy(network):
-    """Send on three connections and ping vm2, ten times a second. For each line of input, print whether all is well."""
+    """Send on three connections and ping vm2, ten times a second. For each line on stdin, check connectivity and print the result."""
     ends = (("admin", "host", 1), ("admin", "vm1", 11), ("vm1", "vm2", 12))
     pairs = [connection(client, server, f"{network}{number}", 22) for client, server, number in ends]
     forbidden, allowed = (socket_of(name, 0, socket.SOCK_RAW, socket.IPPROTO_ICMP) for name in ("admin", "vm1"))

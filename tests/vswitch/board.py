@@ -1,4 +1,4 @@
-"""A switch with in-memory ports on a table: rules go in as text, frames go in and come out by port name."""
+"""A test harness for a switch with in-memory ports: flows are given as text, and frames are sent and received by port name."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from pyovn.vswitch.effects import DeviceOpened, Effect, OpenDevice, Transmit, Ud
 from pyovn.vswitch.switch import Switch
 
 PortSpec = tuple[str, str, dict[str, str]]
-"""Name, type, options."""
+"""An interface's name, type and options."""
 
 
 def new_database() -> Local:
@@ -48,7 +48,7 @@ def bridge_operations(name: str, ports: Iterable[PortSpec], **columns: object) -
 
 @dataclass
 class Board:
-    """A switch, its database, a session to its first bridge, and the time."""
+    """A switch under test, with its database, its OpenFlow sessions and a simulated clock."""
 
     store: Local
     switch: Switch
@@ -57,7 +57,10 @@ class Board:
     other_effects: list[Effect] = field(default_factory=list)
 
     def settle(self) -> list[Effect]:
-        """Let the switch do everything it has to; devices open at once, by MAC 02:00:00:00:00:NN. What else it wanted."""
+        """Run the switch until it is idle, and return its effects other than `OpenDevice`.
+
+        Devices open immediately, with a MAC address derived from their name.
+        """
         wanted: list[Effect] = []
         for _ in range(10_000):
             self.switch.tick(self.now)
@@ -73,19 +76,19 @@ class Board:
         return wanted
 
     def transact(self, *operations: Operation) -> None:
-        """Change the database and let the switch follow."""
+        """Commit a transaction, and run the switch until it has applied the change."""
         pending = self.store.transact(operations)
         assert pending.error is None, pending.error
         self.other_effects += self.settle()
 
     def channel(self, bridge: str = "br0") -> LocalChannel:
-        """The session to a bridge."""
+        """The OpenFlow session with a bridge, opened on first use."""
         if bridge not in self.channels:
             self.channels[bridge] = self.switch.open_channel(bridge)
         return self.channels[bridge]
 
     def ask(self, *messages: Message, bridge: str = "br0") -> list[Message]:
-        """Send messages and a barrier; the answers before the barrier's."""
+        """Send OpenFlow messages followed by a barrier, and return all replies except the barrier's."""
         channel = self.channel(bridge)
         for message in (*messages, BarrierRequest()):
             channel.send(message)
@@ -93,12 +96,12 @@ class Board:
         return [message for _, message in channel.take() if not isinstance(message, BarrierReply)]
 
     def send(self, port: str, frame: bytes) -> list[tuple[str, bytes]]:
-        """Let a frame arrive; what leaves, by port."""
+        """Inject a frame at a port, and return the transmitted frames as (port, frame)."""
         self.switch.receive(port, frame, self.now)
         return [(effect.interface, effect.frame) for effect in self.switch.take() if isinstance(effect, Transmit)]
 
     def send_for_udp(self, port: str, frame: bytes) -> list[Udp]:
-        """Let a frame arrive; the datagrams that leave."""
+        """Inject a frame at a port, and return the tunnel datagrams that the switch sends."""
         self.switch.receive(port, frame, self.now)
         return [effect for effect in self.switch.take() if isinstance(effect, Udp)]
 
@@ -107,7 +110,7 @@ class Board:
         assert self.ask(*map(parse_rule, rules), bridge=bridge) == []
 
     def set(self, table: type[db.Bridge | db.Port | db.Interface], name: str, **columns: object) -> None:
-        """Change a row by its name."""
+        """Set columns of the row with this name."""
         self.transact(*(Update(table, by_uuid(row.uuid), columns) for row in self.store.rows(table).values() if row.name == name))
 
     def numbers(self) -> dict[str, int | None]:
@@ -125,7 +128,7 @@ def make_board(*ports: str | PortSpec, fail_mode: str | None = "secure") -> Boar
 
 
 def parse_rule(text: str) -> FlowMod:
-    """A rule as `ovs-ofctl add-flow` takes it: `table=N,priority=P,MATCH actions=ACTIONS`."""
+    """Parse a flow in the syntax of `ovs-ofctl add-flow`: `table=N,priority=P,MATCH actions=ACTIONS`."""
     head, _, actions = text.partition("actions=")
     numbers = {"table": 0, "priority": 0x8000, "cookie": 0, "idle_timeout": 0, "hard_timeout": 0}
     asked = []
@@ -138,11 +141,10 @@ def parse_rule(text: str) -> FlowMod:
     return FlowMod(parse_match(",".join(asked)), parse_actions(actions), **numbers)  # type: ignore[arg-type]
 
 
-# Frames.
+# Frame builders
 
 
 def ethernet(src: int, dst: int, eth_type: int, payload: bytes) -> bytes:
-    """An Ethernet frame."""
     return dst.to_bytes(6, "big") + src.to_bytes(6, "big") + eth_type.to_bytes(2, "big") + payload
 
 
@@ -160,24 +162,23 @@ def ipv6(src: str, dst: str, protocol: int, payload: bytes, *, hops: int = 64) -
 
 
 def address(text: str) -> bytes:
-    """An IPv4 address as bytes."""
     return bytes(int(part) for part in text.split("."))
 
 
 def udp(src: str, dst: str, sport: int, dport: int, payload: bytes = b"hello", *, ttl: int = 64) -> bytes:
-    """A UDP datagram."""
+    """An Ethernet frame with an IPv4 UDP datagram."""
     body = pack(">HHHH", sport, dport, 8 + len(payload), 0) + payload
     return ipv4(src, dst, 17, _with_checksum(body, 6, src, dst, 17), ttl=ttl)
 
 
 def tcp(src: str, dst: str, sport: int, dport: int, flags: int) -> bytes:
-    """A TCP segment."""
+    """An Ethernet frame with an IPv4 TCP segment without payload."""
     body = pack(">HHIIBBHHH", sport, dport, 1, 1, 0x50, flags, 1000, 0, 0)
     return ipv4(src, dst, 6, _with_checksum(body, 16, src, dst, 6))
 
 
 def icmp(src: str, dst: str, kind: int, code: int = 0, rest: bytes = b"\0\1\0\1ping") -> bytes:
-    """An ICMP message."""
+    """An Ethernet frame with an ICMP message."""
     body = bytearray(bytes((kind, code, 0, 0)) + rest)
     body[2:4] = checksum(bytes(body)).to_bytes(2, "big")
     return ipv4(src, dst, 1, bytes(body))

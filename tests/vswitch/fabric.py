@@ -1,4 +1,4 @@
-"""Bridges of one board joined by cables, in simulated time; a cable may also lead to a dummy port of Open vSwitch."""
+"""Connects the bridges of one `Board` with simulated cables, in simulated time. A cable may also lead to a dummy port of Open vSwitch."""
 
 import socket
 from collections import Counter, deque
@@ -18,9 +18,9 @@ class Fabric:
     def __init__(self):
         self.board = make_board()
         self.cables = {}
-        """Where a port's frames go; a cable with one entry works in one direction."""
+        """The peer port of each port. A cable with an entry for only one end is unidirectional."""
         self.outside = {}
-        """What the ports without a cable have sent."""
+        """The frames that ports without a cable have sent, by port."""
         self.carried = Counter()
 
     def bridge(self, name, *ports, **columns):
@@ -74,7 +74,7 @@ class Fabric:
         raise AssertionError("a frame goes round in a loop")
 
     def send(self, port, frame):
-        """The ports without a cable by which a frame leaves, each as often as it does."""
+        """Inject a frame, and return the uncabled ports through which it leaves, once per copy."""
         self._deliver(self.board.send(port, frame))
         found = sorted(name for name, frames in self.outside.items() for each in frames if each == frame)
         self.outside = {name: [each for each in frames if each != frame] for name, frames in self.outside.items()}
@@ -88,7 +88,7 @@ class Fabric:
 
 
 class Mixed:
-    """A fabric and the reference's switch, whose clock stands still and is moved with the fabric's."""
+    """A `Fabric` cabled to upstream's ovs-vswitchd, whose clock is stopped and advanced in step with the fabric's."""
 
     STEP_S = 0.25
 

@@ -1,4 +1,4 @@
-"""The switch of Open vSwitch with in-memory ports: the reference's where `PYOVN_REFERENCE` names it, else Debian's."""
+"""Runs upstream's ovs-vswitchd with dummy ports: the build that `PYOVN_REFERENCE` names, or else Debian's."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ PORTS = (1, 2, 3)
 
 @dataclass
 class Reference:
-    """The switch, in the folder that it runs in."""
+    """An upstream ovsdb-server and ovs-vswitchd that run in the directory `folder`."""
 
     folder: Path
     rounds: int = 0
 
     def run(self, program: str, *arguments: str) -> str:
-        """Run one of its programs to the end; what it printed."""
+        """Run an upstream program, which must succeed, and return its output."""
         folder = str(self.folder)
         environment = {**os.environ, "OVS_RUNDIR": folder, "OVS_LOGDIR": folder, "OVS_DBDIR": folder, "OVS_SYSCONFDIR": folder}
         done = subprocess.run([path_of(program), *arguments], env=environment, text=True, capture_output=True, timeout=PATIENCE_S)
@@ -32,7 +32,7 @@ class Reference:
         return done.stdout
 
     def appctl(self, *arguments: str) -> str:
-        """Ask the switch."""
+        """Run an ovs-appctl command on the switch, and return its output."""
         return self.run("ovs-appctl", "-t", f"{self.folder}/ovs-vswitchd.ctl", *arguments)
 
     def start(self) -> None:
@@ -49,7 +49,7 @@ class Reference:
         self.appctl("vlog/set", "off")
 
     def stop(self) -> None:
-        """End both."""
+        """Stop both daemons."""
         for name in reversed(DAEMONS):
             pidfile = self.folder / f"{name}.pid"
             if pidfile.exists():
@@ -58,7 +58,10 @@ class Reference:
     def course(
         self, rules: Sequence[str], arrivals: Sequence[tuple[int, bytes]], more: Sequence[str] = ()
     ) -> list[list[tuple[int, bytes]]]:
-        """What leaves a new bridge with these rules for each arrival, by port; `more` are words for ovs-vsctl with {bridge} and {port}."""
+        """Inject frames into a new bridge with these flows, and return the (port, frame) pairs sent for each arrival.
+
+        `more` holds extra ovs-vsctl arguments, in which {bridge} and {port} are substituted.
+        """
         self.rounds += 1
         bridge = f"br{self.rounds}"
         captures = {number: self.folder / f"{bridge}-{number}.pcap" for number in PORTS}
@@ -76,7 +79,7 @@ class Reference:
         before = dict.fromkeys(PORTS, 0)
         for number, frame in arrivals:
             self.appctl("netdev-dummy/receive", f"p{self.rounds}-{number}", frame.hex())
-            # A frame is forwarded in the turn of the main loop that follows the command, so before the next one is answered.
+            # The switch forwards the frame in its next main loop iteration, so it is done when a second command returns.
             self.appctl("revalidator/wait")
             frames = {port: read_pcap(file) for port, file in captures.items()}
             sent.append(sorted((port, out) for port in PORTS for out in frames[port][before[port] :]))
@@ -90,7 +93,7 @@ DAEMONS = ("ovsdb-server", "ovs-vswitchd")
 
 
 def read_pcap(file: Path) -> list[bytes]:
-    """The frames of a capture."""
+    """The frames in a pcap file."""
     data = file.read_bytes()
     order = "<" if data[:4] == b"\xd4\xc3\xb2\xa1" else ">"
     frames, at = [], 24
@@ -102,7 +105,7 @@ def read_pcap(file: Path) -> list[bytes]:
 
 
 def reference(folder: Path) -> Iterator[Reference]:
-    """The switch, started and in the end stopped; the caller is skipped without one."""
+    """Start upstream's switch, yield it, and stop it afterwards. The test is skipped if Open vSwitch is not installed."""
     peer = Reference(folder)
     try:
         peer.start()

@@ -1,4 +1,4 @@
-"""Every action has something that it does, and an action set has its order."""
+"""Every OpenFlow action has an implementation, and an action set runs in the specified order."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from pyovn.vswitch.xlate.pipeline import PERFORM
 
 def test_every_action_that_can_be_received_is_performed() -> None:
     assert actions.__name__
-    # `nat` only stands inside `ct`.
+    # `nat` needs no implementation of its own, because it appears only inside `ct`.
     assert {kind.__name__ for kind in ENCODERS.keys() - PERFORM.keys()} <= {Nat.__name__}
 
 

@@ -18,7 +18,7 @@ LOW, HIGH, OTHER = "3c:ec:ef:00:00:01", "3c:ec:ef:00:00:02", "02:00:00:00:00:07"
 
 
 class Host(Board):
-    """A board whose devices remember their addresses. `changes` lists those that the switch has set."""
+    """A `Board` whose devices keep their MAC addresses. `changes` lists the addresses that the switch has set."""
 
     def __init__(self, **cards):
         store = new_database()
@@ -46,7 +46,7 @@ class Host(Board):
         return next(row for row in self.store.rows(table).values() if row.name == name)
 
     def mac(self, name="br0"):
-        """The device's address, which the database must show, too."""
+        """The MAC address of a device, after checking that the database reports the same."""
         assert self.row(db.Interface, name).mac_in_use == format_mac(self.macs[name])
         assert name != "br0" or self.row(db.Bridge, name).datapath_id == f"{self.macs[name]:016x}"
         return format_mac(self.macs[name])

@@ -1,4 +1,4 @@
-"""OpenFlow sessions: rules, groups, meters and bundles as a controller sees them."""
+"""Tests of OpenFlow sessions: flows, groups, meters and bundles as a controller sees them."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ def rule(match: str, priority: int = 100, table: int = 0, cookie: int = 0, comma
 
 
 def rules(board: Board) -> list[str]:
-    """The tables as lines, by table and priority."""
+    """The dumped flows, one line each, sorted by table and priority."""
     lines = []
     for reply in board.ask(FlowStatsRequest()):
         assert isinstance(reply, FlowStatsReply)
@@ -77,7 +77,7 @@ START = [rule("tcp,tcp_dst=80", 30, cookie=1), rule("tcp", 20, cookie=2), rule("
 EVERYTHING = ["0 priority=30,tcp,tp_dst=80 1", "0 priority=20,tcp 1", "0 priority=10,ip 1", "1 priority=10,arp 1"]
 DELETE, DELETE_STRICT = FlowCommand.DELETE, FlowCommand.DELETE_STRICT
 COMMANDS = [
-    # command, what is left of START, by position
+    # Each case: a command, and the positions of the flows in START that remain after it.
     (rule("", command=DELETE, table=255), []),
     (rule("tcp", command=DELETE), [2, 3]),
     (rule("tcp", 20, command=DELETE_STRICT), [0, 2, 3]),
@@ -147,7 +147,7 @@ WRONG = FlowMod(actions=(Group(99),))
 
 
 def check_rollback(steps: list[FlowMod | GroupMod], at: int) -> None:
-    """A bundle whose message at a place fails changes nothing."""
+    """Check that a bundle changes nothing if a failing message is inserted at position `at`."""
     board = make_board("p1", "p2")
     board.ask(*START, GroupMod(GroupCommand.ADD, 3, buckets=(Bucket((Output(1),)),)), FlowMod(actions=(Group(3),), table=2))
     before, groups = rules(board), set(board.switch.ofproto.bridges["br0"].groups)
@@ -217,29 +217,29 @@ def test_unknown_continuation_is_refused() -> None:
 
 def test_packet_in_follows_each_sessions_configuration() -> None:
     board = make_board("p1")
-    ears = {name: board.switch.open_channel("br0") for name in ("silent", "default", "third")}
-    ears["default"].send(SetConfig(0, 128))
+    channels = {name: board.switch.open_channel("br0") for name in ("silent", "default", "third")}
+    channels["default"].send(SetConfig(0, 128))
     for message in (SetConfig(0, 128), SetControllerId(3)):
-        ears["third"].send(message)
+        channels["third"].send(message)
     board.ask(FlowMod(actions=(Controller(controller_id=3), Controller(controller_id=0, max_len=20))))
     board.send("p1", FRAME)
-    heard = {name: [m.data for _, m in ear.take() if isinstance(m, PacketIn)] for name, ear in ears.items()}
-    assert heard == {"silent": [], "default": [FRAME[:20]], "third": [FRAME]}
+    received = {name: [m.data for _, m in channel.take() if isinstance(m, PacketIn)] for name, channel in channels.items()}
+    assert received == {"silent": [], "default": [FRAME[:20]], "third": [FRAME]}
 
 
 def test_invalid_ttl_packets_go_to_sessions_that_enable_them() -> None:
     board = make_board("p1")
     board.ask(FlowMod(actions=(DecTtl(), Output(2))))
-    ear = board.switch.open_channel("br0")
-    for flags, heard in ((0, []), (4, [PacketInReason.INVALID_TTL]), (0, [])):
+    channel = board.switch.open_channel("br0")
+    for flags, expected in ((0, []), (4, [PacketInReason.INVALID_TTL]), (0, [])):
         for message in (SetConfig(flags, 128), GetConfigRequest()):
-            ear.send(message)
+            channel.send(message)
         board.ask()
         board.send("p1", udp("10.0.0.1", "10.0.0.2", 1000, 53, ttl=1))
         board.ask()
-        config, *punts = [message for _, message in ear.take()]
+        config, *punts = [message for _, message in channel.take()]
         assert config == GetConfigReply(flags, 128)
-        assert [punt.reason for punt in punts if isinstance(punt, PacketIn)] == heard
+        assert [punt.reason for punt in punts if isinstance(punt, PacketIn)] == expected
 
 
 def test_packet_out_creates_no_megaflow() -> None:

@@ -1,4 +1,4 @@
-"""Bonds: one port of several interfaces, without loops, doubles or black holes, whichever member fails."""
+"""A bond acts as one port, without loops, duplicates or black holes, whichever member fails."""
 
 from __future__ import annotations
 
@@ -37,12 +37,12 @@ def frame(src: int, dst: int = BROADCAST, payload: bytes = bytes(46)) -> bytes:
 
 
 def link(board: Board, member: str, up: bool) -> list[tuple[str, bytes]]:
-    """A member's cable is pulled or plugged in; what the switch says thereupon."""
+    """Set a member's link up or down, and return the frames that the switch sends as a result."""
     board.switch.receive(member, DeviceChanged(5, 1500, 7, True, up), board.now)
-    return said(board)
+    return transmitted(board)
 
 
-def said(board: Board) -> list[tuple[str, bytes]]:
+def transmitted(board: Board) -> list[tuple[str, bytes]]:
     return [(effect.interface, effect.frame) for effect in board.settle() if isinstance(effect, Transmit)]
 
 
@@ -52,7 +52,7 @@ def ask(board: Board, command: str, *words: str) -> str:
 
 
 def ports(sent: list[tuple[str, bytes]]) -> set[str]:
-    assert len({port for port, _ in sent}) == len(sent), "somebody is sent a frame twice"
+    assert len({port for port, _ in sent}) == len(sent), "a port got the frame twice"
     return {port for port, _ in sent}
 
 
@@ -64,7 +64,7 @@ def test_a_bond_is_one_port(mode: str) -> None:
     board = bonded(bond_mode=mode)
     sent = ports(board.send("p1", frame(GUEST)))
     assert len(sent & set(MEMBERS)) == 1 and "p2" in sent
-    # What comes from outside goes inside, once, and never back by another member.
+    # A broadcast from outside is accepted on exactly one member, and is never sent back out of another.
     arrived = [ports(board.send(member, frame(OUTSIDE))) for member in MEMBERS]
     assert sorted(arrived, key=len) == [set(), set(), {"p1", "p2"}]
     assert len(ports(board.send("p2", frame(0x02000000F033, OUTSIDE)))) == 1
@@ -73,14 +73,14 @@ def test_a_bond_is_one_port(mode: str) -> None:
 
 @pytest.mark.parametrize("mode", MODES)
 def test_reflected_floods_are_dropped(mode: str) -> None:
-    """Whoever is at the other end floods a frame to every member but the one it came by."""
+    """The upstream switch floods a frame back to every member except the one that it came from."""
     board = bonded(bond_mode=mode)
     for guest in range(GUEST, GUEST + 20):
         sent = board.send("p1", frame(guest))
         (way,) = ports(sent) & set(MEMBERS)
         for member in set(MEMBERS) - {way}:
             assert board.send(member, frame(guest)) == []
-    # The guests are still where they were.
+    # The reflected frames must not have moved the guests' MAC addresses to the bond.
     assert ports(board.send("p2", frame(OUTSIDE, GUEST))) == {"p1"}
 
 
@@ -98,16 +98,16 @@ def test_slb_spreads_addresses_and_keeps_each_to_one_member() -> None:
 def test_failover_sends_learning_packets_on_another_member(mode: str) -> None:
     board = bonded(bond_mode=mode)
     board.send("p1", frame(GUEST + 1)[:12] + b"\x81\0\0\5" + frame(GUEST + 1)[12:])
-    (way,) = ports(board.send("p1", frame(GUEST))) & set(MEMBERS)
-    told = link(board, way, False)
-    assert {(out[5:14].hex()) for _, out in told} == {"ff0200000000118035", "ff0200000000128100"}
-    (now,) = ports(board.send("p1", frame(GUEST))) & set(MEMBERS)
-    assert now != way and (now, GUEST) in {(port, int.from_bytes(out[6:12], "big")) for port, out in told}
-    for member in set(MEMBERS) - {way}:
+    (first_member,) = ports(board.send("p1", frame(GUEST))) & set(MEMBERS)
+    announcements = link(board, first_member, False)
+    assert {(out[5:14].hex()) for _, out in announcements} == {"ff0200000000118035", "ff0200000000128100"}
+    (new_member,) = ports(board.send("p1", frame(GUEST))) & set(MEMBERS)
+    assert new_member != first_member and (new_member, GUEST) in {(port, int.from_bytes(out[6:12], "big")) for port, out in announcements}
+    for member in set(MEMBERS) - {first_member}:
         link(board, member, False)
     assert ports(board.send("p1", frame(GUEST))) == {"p2"}
-    link(board, way, True)
-    assert ports(board.send("p1", frame(GUEST))) == {"p2", way}
+    link(board, first_member, True)
+    assert ports(board.send("p1", frame(GUEST))) == {"p2", first_member}
 
 
 def test_updelay_and_downdelay_are_obeyed() -> None:
@@ -117,13 +117,13 @@ def test_updelay_and_downdelay_are_obeyed() -> None:
     assert "  downdelay expires in 500 ms" in ask(board, "bond/show").splitlines()
     board.now = 0.5
     assert board.switch.due() <= 0.5
-    said(board)
+    transmitted(board)
     assert "m2" in ports(board.send("p1", frame(GUEST)))
     link(board, "m1", True)
     board.now = 1.0
     link(board, "m1", False)
     board.now = 3.0
-    said(board)
+    transmitted(board)
     assert "\nmember m1: disabled\n  may_enable: false\n" in ask(board, "bond/show")
 
 
@@ -139,7 +139,9 @@ def test_updelay_ends_when_the_last_enabled_member_fails() -> None:
 
 
 def test_moved_vm_is_relearned_and_reflected_garps_are_ignored() -> None:
-    """An ARP that tells everybody where a machine is comes back from the outside for a moment, or comes because it is there now."""
+    """A gratuitous ARP that arrives on the bond just after the guest sent it is a reflection. One that arrives later means that the VM has
+    moved.
+    """
 
     def announce(guest: int) -> bytes:
         body = bytes.fromhex("0001080006040002") + guest.to_bytes(6, "big") + bytes((10, 0, 0, 1)) + bytes(6) + bytes((10, 0, 0, 1))
@@ -187,10 +189,10 @@ def test_bond_commands_work() -> None:
     assert ask(board, "bond/show") == ask(board, "bond/show", "bond0") == SHOWN.format(mac=row.bond_active_slave)
     assert ask(board, "bond/list") == "bond\ttype\trecircID\tmembers\nbond0\tactive-backup\t0\tm1, m2, m3\n"
     assert ask(board, "bond/set-active-slave", "bond0", "m3") == "done"
-    assert {port for port, _ in said(board)} == {"m3"}
+    assert {port for port, _ in transmitted(board)} == {"m3"}
     assert ask(board, "bond/set-active-member", "bond0", "m3") == "no change"
     assert ask(board, "bond/disable-member", "bond0", "m3") == "disabled"
-    said(board)
+    transmitted(board)
     assert "m2" in ports(board.send("p1", frame(GUEST)))
     link(board, "m3", False)
     link(board, "m3", True)
@@ -208,7 +210,7 @@ def test_bond_migrate_moves_a_hash() -> None:
     number = ask(board, "bond/hash", GUEST.to_bytes(6, "big").hex(":"))
     for member in MEMBERS:
         assert ask(board, "bond/migrate", "bond0", number, member) == "migrated"
-        said(board)
+        transmitted(board)
         assert ports(board.send("p1", frame(GUEST, OUTSIDE))) == {"p2", member}
 
 

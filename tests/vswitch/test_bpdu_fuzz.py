@@ -1,4 +1,4 @@
-"""Seeded fuzz tests of BPDUs: any frame is either refused or yields a valid value, and none stops a bridge or keeps it busy."""
+"""Seeded fuzz tests of BPDUs: any frame is either rejected or parsed to a valid value, and none crashes or stalls a bridge."""
 
 import os
 import random
@@ -62,7 +62,7 @@ def test_a_bridge_forwards_again_after_damaged_bpdus(protocol, caplog):
         fabric.wait(dice.choice((0, 0, 0.1, 1)))
     members = fabric.board.switch.applied.bridges["A"].tree_members.values()
     assert all(member.rx_count and member.error_count for member in members)
-    # A BPDU can set each timer to 256 seconds: one for its own age, and two for the port's states.
+    # A BPDU can set each timer to 256 seconds. Wait for its max age, and then for two forward delays.
     fabric.wait(3 * 256)
     assert fabric.send("a", frame(2)) == ["b"]
     assert [record for record in caplog.records if record.exc_info] == []

@@ -1,4 +1,4 @@
-"""The database drives the switch: bridges, ports, numbers, errors, datapath ids, and what is written back."""
+"""The switch applies the database's bridges and ports, and writes back port numbers, errors and datapath ids."""
 
 from __future__ import annotations
 
@@ -88,7 +88,7 @@ def test_duplicate_tunnel_is_refused():
     refused = (-1, "could not add network device y to ofproto (File exists): x is the same tunnel")
     assert (interface(board, "y").ofport, interface(board, "y").error) == refused
     assert all(interface(board, name).error is None for name in "xzv")
-    # Once the other is something else the port is there; and the other way round.
+    # The refused port is created once the other tunnel changes, and is refused again when it becomes a duplicate.
     board.transact(Update(db.Interface, named("x"), {"options": {**REMOTE, "key": "7"}}))
     assert interface(board, "y").error is None
     board.transact(Update(db.Interface, named("y"), {"options": {**REMOTE, "key": "7"}}))
@@ -253,7 +253,7 @@ def test_internal_ports_have_the_lowest_mtu_of_the_others():
     mtus = {}
 
     def carry_out():
-        """The MTUs of internal ports, once every device has what it is to have."""
+        """Apply the requested MTU changes until none is left, and return the MTUs of the internal ports."""
         for wanted in (effect for effect in board.other_effects if isinstance(effect, SetDevice)):
             mtus[wanted.interface] = wanted.mtu
             board.switch.receive(wanted.interface, DeviceChanged(2, wanted.mtu, 7, True, True), 0.0)
@@ -265,7 +265,7 @@ def test_internal_ports_have_the_lowest_mtu_of_the_others():
     ):  # fmt: skip
         board.transact(Update(db.Interface, named(name), {"mtu_request": asked}))
         assert carry_out() == {"br0": br0, "i1": i1}
-    # A lower MTU that an administrator sets stays.
+    # The switch does not revert a lower MTU that an administrator has set.
     board.switch.receive("br0", DeviceChanged(2, 1250, 7, True, True), 0.0)
     assert board.settle() == []
     port = next(row for row in board.store.rows(db.Port).values() if row.name == "p1")

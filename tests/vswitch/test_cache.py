@@ -1,4 +1,4 @@
-"""A verdict from the cache is the verdict from the tables: random tables, any packet after any other, tables changing in between."""
+"""Cached megaflows must give the same result as the flow tables, for random tables, packet orders and table changes."""
 
 from __future__ import annotations
 
@@ -69,14 +69,14 @@ PLAIN: st.SearchStrategy[Action] = st.one_of(
 
 
 def actions(table: int) -> st.SearchStrategy[tuple[Action, ...]]:
-    """Lists that only go on to later tables, so that they end."""
+    """A strategy for action lists that only resubmit to later tables, so that they terminate."""
     later = [st.builds(Resubmit, table=st.just(number)) for number in range(table + 1, 3)]
     one = st.one_of(PLAIN.map(lambda action: _later(action, table)), *later)
     return st.lists(st.one_of(one, st.lists(one, max_size=2).map(lambda inner: Clone(tuple(inner)))), min_size=1, max_size=5).map(tuple)
 
 
 def _later(action: Action, table: int) -> Action:
-    """Recirculate only forward."""
+    """Remove the recirculation from a `ct` action unless it leads to a later table."""
     if isinstance(action, Ct) and action.table != 0xFF and action.table <= table:
         return replace(action, table=0xFF)
     return action
@@ -95,7 +95,7 @@ def rules(draw: st.DrawFn) -> FlowMod:
 
 
 class Arrival(NamedTuple):
-    """A frame on a port, by what may differ from the next one's."""
+    """A frame that arrives on a port, described by the fields in which test frames differ."""
 
     port: str
     kind: str
@@ -109,7 +109,6 @@ class Arrival(NamedTuple):
 
     @property
     def frame(self) -> bytes:
-        """The bytes."""
         if self.kind == "udp":
             frame = udp(self.src, self.dst, self.sport, self.dport, ttl=self.ttl)
         elif self.kind == "icmp":
@@ -137,7 +136,7 @@ PARTS: dict[str, st.SearchStrategy[object]] = {
 
 @st.composite
 def pools(draw: st.DrawFn) -> list[Arrival]:
-    """A frame, and others that differ from it in one thing each."""
+    """A random frame, and variants that differ from it in one field each."""
     first = Arrival(**{name: draw(part) for name, part in PARTS.items()})  # type: ignore[arg-type]
     variants = [first._replace(**{name: draw(part)}) for name, part in PARTS.items()]  # type: ignore[arg-type]
     return [first, *draw(st.permutations(variants))]
@@ -145,7 +144,7 @@ def pools(draw: st.DrawFn) -> list[Arrival]:
 
 @st.composite
 def histories(draw: st.DrawFn) -> list[object]:
-    """Few frames, each several times, and now and then a change of the tables."""
+    """A sequence in which a few frames each arrive several times, with table changes in between."""
     pool = draw(pools())
     changes = st.one_of(rules(), rules().map(lambda rule: replace(rule, command=FlowCommand.DELETE, actions=())))
     arrival = st.integers(0, len(pool) - 1).map(lambda at: pool[at])
@@ -157,7 +156,7 @@ EVERYTHING = [
     FlowMod(actions=(Output(3), Move(whole("eth_src"), whole("eth_dst")), Resubmit(table=2)), table=1, priority=1),
     FlowMod(actions=(Output(1), set_field("eth_dst", 9), Output(3)), table=2, priority=1),
 ]
-"""What happens to packets that no other rule wants."""
+"""The default flows, for packets that no random flow matches."""
 
 
 def check(tables: list[FlowMod], steps: list[object]) -> None:
@@ -186,7 +185,7 @@ def counts(board: Board) -> list[tuple[int, ...]]:
 
 BASE = Arrival("p1", "udp", "10.0.0.1", "10.0.0.2", 53, 80, 64, (2, 4), 0)
 PAIRS: list[tuple[str, dict[str, object]]] = [
-    # what is done, and in what the second packet differs
+    # Each case: the actions, and the fields in which the second packet differs from the first.
     ("dec_ttl,output:2", {"ttl": 63}),
     ("dec_ttl,output:2", {"ttl": 1}),
     ("dec_ttl,output:2", {"kind": "arp"}),
@@ -208,8 +207,8 @@ PAIRS: list[tuple[str, dict[str, object]]] = [
 
 @pytest.mark.parametrize(("actions", "difference"), PAIRS)
 def test_megaflow_of_one_packet_does_not_capture_another(actions: str, difference: dict[str, object]) -> None:
-    told = "table=1,priority=1,actions=move:NXM_NX_REG0[0..7]->NXM_OF_ETH_DST[0..7],output:3"
-    rules = [parse_rule(f"actions={actions}"), parse_rule(told)]
+    report_reg0 = "table=1,priority=1,actions=move:NXM_NX_REG0[0..7]->NXM_OF_ETH_DST[0..7],output:3"
+    rules = [parse_rule(f"actions={actions}"), parse_rule(report_reg0)]
     other = BASE._replace(**difference)  # type: ignore[arg-type]
     check(rules, [BASE, other, BASE, other])
     check(rules, [other, BASE, other])

@@ -1,4 +1,4 @@
-"""Looking rules up: the best one is found, and what was read to find it decides the answer."""
+"""A classifier lookup finds the highest-priority flow, and the bits that it reports as read determine that result."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ def table(*rules: Rule) -> Classifier:
 
 
 def find(made: Classifier, packet: str) -> tuple[Rule | None, dict[int, int]]:
-    """The rule for a packet, and the bits read."""
+    """Look up a packet given as a match. Returns the flow, and the bits read by slot."""
     flow = empty_flow()
     for at, value, _ in parse_match(packet).terms:
         flow[at] = value
@@ -39,7 +39,7 @@ def find(made: Classifier, packet: str) -> tuple[Rule | None, dict[int, int]]:
 def look_up(made: Classifier, flow: list[int]) -> tuple[Rule | None, dict[int, int]]:
     partition = classifier.partition_of(made, flow)
     found, bits = classifier.lookup(partition, flow)
-    # The last searches are those of the generated code.
+    # Search often enough that the partition switches to generated code, which must give the same result.
     assert {partition.search(partition, flow) for _ in range(classifier.BUSY_SEARCHES + 1)} == {(found, bits)}
     assert partition.search.__code__.co_filename == "<search>"
     return found, dict(unpacked(bits))
@@ -70,7 +70,7 @@ def test_the_highest_priority_wins(packet: str, expected: str) -> None:
 
 
 def test_staged_lookup_reads_no_fields_after_a_failed_stage() -> None:
-    # No rule of this network: its layer 4 is of no interest.
+    # No flow has this metadata, so the lookup must not read layer 4.
     _, wildcards = find(table(rule("tcp,metadata=7,tcp_dst=80", 30)), "tcp,metadata=8,tcp_dst=80")
     assert slot.TP_DST not in wildcards
     _, wildcards = find(table(rule("tcp,metadata=7,tcp_dst=80", 30)), "tcp,metadata=7,tcp_dst=80")
@@ -82,7 +82,7 @@ def test_pipeline_state_is_not_read_from_the_packet() -> None:
 
 
 PREFIXES = [
-    # the flows' addresses, the packet's, the length of the prefix that is read
+    # Each case: the flows' addresses, the packet's address, and the length of the prefix that the lookup reads.
     (["10.0.0.1"], "192.0.2.1", 1),
     (["10.0.0.1"], "10.0.0.0", 32),
     (["10.0.0.1"], "10.0.0.1", 32),
@@ -110,7 +110,7 @@ def test_flows_of_other_networks_are_not_probed() -> None:
 
 
 CONJUNCTIVE = [
-    # packet, name of the rule found
+    # Each case: a packet, and the name of the flow that it must match.
     ("tcp,ip_src=10.0.0.1,tcp_dst=80", "both"),
     ("tcp,ip_src=10.0.0.2,tcp_dst=443", "both"),
     ("tcp,ip_src=10.0.0.3,tcp_dst=80", "else"),
@@ -175,7 +175,7 @@ def test_lookup_equals_a_linear_scan(entries: list[tuple[Match, int]], values: l
     found, read = look_up(made, flow)
     best = max((r.priority for r in unique.values() if r.match.matches(flow)), default=None)
     assert (found.priority if found else None) == best and (found is None or found.match.matches(flow))
-    # A packet that agrees in what was read gets the same answer.
+    # A packet that agrees in all bits that were read must get the same result.
     other = flow.copy()
     for at in SLOTS[1:]:
         other[at] = flow[at] & read.get(at, 0) | data.draw(st.integers(0, 3)) & ~read.get(at, 0)

@@ -1,4 +1,4 @@
-"""Management commands; what they print is what Open vSwitch 3.7 prints."""
+"""Tests of the management commands. The expected output is that of Open vSwitch 3.7."""
 
 from __future__ import annotations
 

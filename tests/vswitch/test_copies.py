@@ -1,4 +1,4 @@
-"""What a packet does does not depend on who else is sent a copy: each target gets what it would get alone."""
+"""Copies of a packet are independent: each output gets the same frames as it would if it were the only one."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ BEHIND = ("red", "blue")
 
 NUMBERS = {"to-blue": 1, "to-red": 2, "p1": 3, "p2": 4, "p3": 5}
 OUTPUTS = ["output:1", "output:2", "output:4", "output:5"]
-"""One for each port of br0 but p1, where packets come from."""
+"""An output action for each port of br0 except p1, the input port."""
 
 CHANGES = [
     "mod_dl_src:02:00:00:00:00:77", "mod_dl_dst:02:00:00:00:00:78", "dec_ttl", "mod_vlan_vid:9", "strip_vlan", "push_vlan:0x8100",
@@ -28,11 +28,11 @@ CHANGES = [
     "ct(commit,zone={zone},nat(src=192.0.2.{zone}))", "ct(commit,zone={zone},nat(dst=198.51.100.{zone}))", "ct(commit,zone={zone})",
     "check_pkt_larger(200)->NXM_NX_REG1[0]",
 ]  # fmt: skip
-"""What may happen to a packet on its way, `zone` being a connection tracking zone that nobody else has."""
+"""Actions that modify a packet. `zone` is replaced by a conntrack zone that no other branch uses."""
 
 
 def way(chance: random.Random, zone: int, ports: list[str]) -> str:
-    """Actions that change a packet and, in between, let it leave by these ports."""
+    """A random list of packet modifications, with outputs to these ports inserted among them."""
     steps = [step.format(zone=zone) for step in chance.choices(CHANGES, k=4)]
     for port in ports:
         steps.insert(chance.randint(1, len(steps)), f"output:{port}")
@@ -40,7 +40,7 @@ def way(chance: random.Random, zone: int, ports: list[str]) -> str:
 
 
 def board_of(seed: int) -> Board:
-    """br0 with ports and two bridges behind it, which do something else to each packet for every seed."""
+    """A switch with br0 and two bridges behind patch ports, whose flows modify packets at random according to `seed`."""
     chance = random.Random(seed)
     patches = [(f"to-{name}", "patch", {"peer": f"from-{name}"}) for name in BEHIND]
     board = make_board("p1", "p2", "p3", *patches)
@@ -54,13 +54,13 @@ def board_of(seed: int) -> Board:
 
 
 def sent(board: Board, actions: str) -> list[list[tuple[str, bytes]]]:
-    """What leaves for each frame."""
+    """Install a flow with these actions, and return the frames sent for each of `FRAMES`."""
     assert board.ask(parse_rule(f"actions={actions}")) == []
     return [sorted(board.send("p1", frame)) for frame in FRAMES]
 
 
 def together(seed: int, branches: list[str]) -> list[list[tuple[str, bytes]]]:
-    """What leaves for each frame if each branch has a switch of its own."""
+    """The combined output for each of `FRAMES` when each branch runs alone on a separate switch."""
     alone = [sent(board_of(seed), branch) for branch in branches]
     return [sorted(out for one in each for out in one) for each in zip(*alone)]
 
@@ -74,14 +74,14 @@ def test_each_output_is_independent_of_the_others(port: str, seed: int) -> None:
 @pytest.mark.parametrize("seed", range(8))
 def test_each_clone_is_independent_of_the_others(seed: int) -> None:
     chance = random.Random(seed)
-    # Each port once: two packets of one connection are not alone.
+    # Use each port only once, because two copies through the same bridge would share a connection.
     ports = chance.sample("1245", 4)
     branches = [chance.choice([f"clone({way(chance, 10 + at, [port])})", f"output:{port}"]) for at, port in enumerate(ports)]
     assert sent(board_of(seed), ",".join(branches)) == together(seed, branches)
 
 
 def with_buckets(seed: int, *buckets: str) -> list[list[tuple[str, bytes]]]:
-    """What leaves for each frame that is sent to a group of all these buckets."""
+    """The frames sent for each of `FRAMES` by a group of type `all` with these buckets."""
     board = board_of(seed)
     numbered = tuple(Bucket(parse_actions(actions), bucket_id=at) for at, actions in enumerate(buckets))
     assert board.ask(GroupMod(GroupCommand.ADD, 1, GroupType.ALL, numbered)) == []
@@ -98,7 +98,7 @@ def test_each_bucket_is_independent_of_the_others(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(2))
 def test_mirror_does_not_change_forwarding(seed: int) -> None:
-    """A mirror whose copies go to another bridge, beside a port whose packets do as well."""
+    """Both the mirror's output and one of the regular outputs lead to other bridges through patch ports."""
     board = board_of(seed)
     ports = {row.name: row.uuid for row in board.store.rows(db.Port).values()}
     mirror = Insert(db.Mirror, {"name": "watch", "select_all": True, "output_port": ports["to-red"]}, "watch")

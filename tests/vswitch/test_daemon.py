@@ -1,4 +1,4 @@
-"""The real daemon: two hosts in network namespaces, machines behind ordinary bridges, a Geneve tunnel between the hosts."""
+"""Runs real daemons on two hosts in network namespaces, with guests on standalone bridges and a tunnel between the hosts."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ HOSTS = ("a", "b")
 
 
 def our(module: str) -> list[str]:
-    """The command that runs one of our programs."""
+    """The command line that runs a pyovn program."""
     return [sys.executable, "-c", f"import sys; from pyovn.programs.{module} import main; sys.exit(main())"]
 
 
 class Lab:
-    """Namespaces `ID-a` and `ID-b` joined by a wire, each with a database and a switch, and machines in namespaces of their own."""
+    """Network namespaces for hosts, each with a database and a switch, and for their guests."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -35,7 +35,7 @@ class Lab:
         self.daemons: list[tuple[str, str]] = []
 
     def run(self, *words: str, host: str = "", check: bool = True) -> str:
-        """Run a command, on a host if one is named; what it printed."""
+        """Run a command, in the namespace of `host` if given, and return its output."""
         inside = ["ip", "netns", "exec", f"{self.name}-{host}"] if host else []
         folder = str(self.folder / host)
         environment = {**os.environ, "OVS_RUNDIR": folder, "OVS_LOGDIR": folder, "OVS_DBDIR": folder, "OVS_SYSCONFDIR": folder}
@@ -44,11 +44,11 @@ class Lab:
         return done.stdout
 
     def program(self, module: str, *words: str, host: str) -> str:
-        """Run one of our programs on a host."""
+        """Run a pyovn program on a host, and return its output."""
         return self.run(*our(module), *words, host=host)
 
     def namespace(self, name: str) -> None:
-        """Make a namespace."""
+        """Create a network namespace with its loopback device up."""
         self.run("ip", "netns", "add", f"{self.name}-{name}")
         self.namespaces.append(name)
         self.run("ip", "link", "set", "lo", "up", host=name)
@@ -63,23 +63,23 @@ class Lab:
         self.start_switch(host)
 
     def start_switch(self, host: str) -> None:
-        """Start a host's switch, perhaps again."""
+        """Start or restart a host's ovs-vswitchd."""
         self.daemon(host, "ovs_vswitchd", "ovs-vswitchd", f"unix:{self.folder}/{host}/db.sock")
 
     def daemon(self, host: str, module: str, name: str, *words: str) -> None:
-        """Start one of our daemons on a host."""
-        place = f"{self.folder}/{host}/{name}"
-        if (host, f"{place}.ctl") not in self.daemons:
-            self.daemons.append((host, f"{place}.ctl"))
-        files = [f"--pidfile={place}.pid", f"--unixctl={place}.ctl", f"--log-file={place}.log"]
+        """Start a pyovn daemon on a host, and register it for `stop`."""
+        stem = f"{self.folder}/{host}/{name}"
+        if (host, f"{stem}.ctl") not in self.daemons:
+            self.daemons.append((host, f"{stem}.ctl"))
+        files = [f"--pidfile={stem}.pid", f"--unixctl={stem}.ctl", f"--log-file={stem}.log"]
         self.program(module, "--detach", "--no-chdir", *files, *words, host=host)
 
     def vsctl(self, host: str, *words: str) -> str:
-        """Edit a host's configuration."""
+        """Run ovs-vsctl on a host."""
         return self.program("ovs_vsctl", f"--timeout={PATIENCE_S}", *words, host=host)
 
     def machine(self, host: str, name: str, address: str) -> None:
-        """A machine on a host's br0."""
+        """Create a guest in its own namespace, attached to the host's br0 through an internal port."""
         self.namespace(name)
         self.vsctl(host, "add-port", "br0", name, "--", "set", "interface", name, "type=internal")
         self.run("ip", "link", "set", name, "netns", f"{self.name}-{name}", host=host)
@@ -88,15 +88,15 @@ class Lab:
         self.patient_arp(name, name)
 
     def patient_arp(self, name: str, device: str) -> None:
-        """Linux would drop what waits for an address after three seconds."""
+        """Allow more ARP retries on a device, because Linux would drop packets that wait for resolution after three seconds."""
         self.run("ip", "ntable", "change", "name", "arp_cache", "dev", device, "mcast_probes", str(PATIENCE_S), host=name)
 
     def ping(self, name: str, address: str) -> str:
-        """Ping three times from a machine; each must be answered."""
+        """Ping three times from a guest. Each ping must be answered."""
         return self.run("sh", PINGS, "3", "-i", "0.2", address, host=name)
 
     def stop(self) -> None:
-        """End the daemons and take the namespaces away."""
+        """Stop the daemons and delete the namespaces."""
         for host, socket in reversed(self.daemons):
             self.run(*our("ovs_appctl"), "-t", socket, "exit", host=host, check=False)
         for name in reversed(self.namespaces):
@@ -129,7 +129,7 @@ def test_two_daemons_connect_their_hosts(lab: Lab) -> None:
     lab.machine("a", "m1", "10.0.0.1")
     lab.machine("a", "m2", "10.0.0.2")
     lab.machine("b", "m3", "10.0.0.3")
-    # Through an ordinary bridge, and through it and the tunnel.
+    # The first ping stays on one bridge, and the second also crosses the tunnel.
     assert "3 received" in lab.ping("m1", "10.0.0.2")
     assert "3 received" in lab.ping("m1", "10.0.0.3")
     for kind in ("gre", "erspan"):
@@ -138,6 +138,6 @@ def test_two_daemons_connect_their_hosts(lab: Lab) -> None:
         assert "3 received" in lab.ping("m1", "10.0.0.3")
     shown = lab.program("ovs_appctl", "-t", f"{lab.folder}/a/ovs-vswitchd.ctl", "fdb/show", "br0", host="a")
     assert len(shown.splitlines()) >= 4
-    # A device that its owner took away is no port any more; one that is not there has an error.
+    # Deleting an internal port deletes its device, even in another namespace.
     lab.vsctl("a", "del-port", "br0", "m2")
     assert "m2" not in lab.run("ip", "-o", "link", host="m2")

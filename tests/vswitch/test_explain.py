@@ -1,4 +1,4 @@
-"""A packet's fate in words."""
+"""Tests of `ofproto/trace` and of the commands that dump the switch's state."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ ANSWERS = {command.name: command.answer for command in COMMANDS}
 
 
 def ask(board: Board, name: str, *words: str) -> str:
-    """What a management command prints."""
+    """Run a management command, and return its output."""
     return "".join(ANSWERS[name](board.switch, list(words), board.now))
 
 
@@ -89,7 +89,7 @@ KEY = "in_port(1),eth(src=02:00:00:00:00:02,dst=02:00:00:00:00:04),eth_type(0x08
 
 
 def test_a_flow_of_the_datapath_is_traced(board: Board) -> None:
-    """The values are those of Open vSwitch 3.7."""
+    """The expected output is that of Open vSwitch 3.7."""
     board.ask(
         parse_rule("table=0,priority=9,in_port=1,udp actions=dec_ttl,set_field:1.2.3.4->ip_src,output:2,mod_vlan_vid:7,output:2"),
         parse_rule("table=0,priority=9,in_port=2 actions=set_field:02:00:00:00:00:09->eth_dst,output:1"),
@@ -110,7 +110,7 @@ def test_bridges_learn_from_a_packet_that_is_traced(board: Board) -> None:
     assert ask(board, "fdb/show", "br0").splitlines()[1].split() == ["1", "0", "02:00:00:00:00:02", "0"]
 
 
-def test_a_megaflow_has_the_congestion_bits_that_a_tunnel_copies_and_no_tag_of_an_untagged_packet() -> None:
+def test_traced_megaflow_matches_ecn_for_tunnels_and_omits_an_absent_vlan_tag() -> None:
     board = make_board("p1", ("t", "geneve", {"remote_ip": "192.0.2.2"}))
     board.ask(parse_rule("priority=9,vlan_tci=0x1000/0x1000 actions=drop"), parse_rule("priority=8 actions=output:1"))
     lines = ask(board, "ofproto/trace", "br0", "in_port=2,udp").splitlines()

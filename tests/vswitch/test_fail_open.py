@@ -1,4 +1,4 @@
-"""A bridge whose controllers are silent."""
+"""Tests of fail-open mode, in which a bridge forwards on its own because its controllers do not answer."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ PROBE_MS = 2000
 
 
 def controlled(fail_mode: str | None) -> Board:
-    """A board whose bridge has a controller, which has not come yet, and a rule."""
+    """A switch whose bridge has one flow, and a configured controller that has not connected."""
     board = make_board("p1", "p2", "p3", fail_mode=fail_mode)
     row = {"target": TARGET, "inactivity_probe": PROBE_MS}
     board.transact(Insert(db.Controller, row, "c"), Update(db.Bridge, [Condition("name", "==", "br0")], {"controller": (Named("c"),)}))
@@ -28,7 +28,7 @@ def later(board: Board, seconds: float) -> None:
 
 
 def ports(board: Board) -> list[str]:
-    """Where a frame from the first port leaves."""
+    """The ports through which a frame from p1 leaves."""
     return sorted(port for port, _ in board.send("p1", FRAME))
 
 
@@ -70,7 +70,7 @@ def test_bridge_without_a_controller_forwards_normally() -> None:
     board = controlled("standalone")
     board.transact(Update(db.Bridge, EVERY, {"controller": ()}), Delete(db.Controller, EVERY))
     later(board, 60.0)
-    assert ports(board) == ["p2", "p3"], "the controller's flows went with it"
+    assert ports(board) == ["p2", "p3"], "removing the controller must delete its flows"
     board.ask(parse_rule("priority=40000,actions=drop"))
     assert ports(board) == []
 

@@ -1,4 +1,4 @@
-"""Malformed packets: one must not decide for another, none is believed to have what it has not, and none costs others their way."""
+"""Malformed packets must not create megaflows that capture other packets, match fields that they lack, or multiply masks."""
 
 from __future__ import annotations
 
@@ -21,18 +21,18 @@ SECRET = pack(">HHHH", 5000, 80, 8, 0)
 
 
 def with_length(frame: bytes, total: int) -> bytes:
-    """An IPv4 packet that says that it has so many bytes."""
+    """The frame with its IPv4 total length field set to `total`."""
     return frame[:TOTAL_LENGTH] + total.to_bytes(2, "big") + frame[TOTAL_LENGTH + 2 :]
 
 
 def stack(labels: int) -> bytes:
-    """A packet under so many labels."""
+    """A frame with a UDP packet under this many MPLS labels."""
     entries = b"".join((label << 12 | (label == labels - 1) << 8 | 64).to_bytes(4, "big") for label in range(labels))
     return ethernet(0x8847, entries + ipv4(17, UDP)[FRAME_HEADER:])
 
 
 def neighbor(kind: int, option: bytes) -> bytes:
-    """A neighbor message with an option."""
+    """A frame with an IPv6 neighbor discovery message of this type, with one option."""
     return ipv6(58, bytes((kind, 0, 0, 0, 0, 0, 0, 0)) + bytes(15) + b"\5" + option)
 
 
@@ -57,11 +57,11 @@ def handling() -> Board:
 
 @pytest.mark.parametrize("seed", range(2))
 def test_megaflow_of_one_packet_does_not_capture_another(seed: int) -> None:
-    """What the cache says after any packets is what the tables say."""
+    """After any sequence of packets, the cached megaflows must give the same result as a fresh translation."""
     warm, cold = handling(), handling()
     frames = random.Random(seed).sample(VARIED * 2, 2 * len(VARIED))
     for frame in frames:
-        # Connections of earlier packets are not what is asked about.
+        # Reset conntrack, so that connections from earlier packets do not affect the result.
         for board in (warm, cold):
             board.switch.userspace.conntrack = Conntrack()
         purge(cold.switch.ofproto)
@@ -107,7 +107,7 @@ def test_nd_option_with_a_wrong_length_is_ignored(size: int) -> None:
 
 
 def test_control_protocol_frames_have_no_effect_on_a_plain_bridge() -> None:
-    """What looks like LLDP, spanning tree, BFD or a tunnel's datagram changes nothing on a port where nobody listens."""
+    """LLDP, STP, BFD and tunnel frames are forwarded like any others on a port that runs none of these protocols."""
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
     frames = [
@@ -121,7 +121,7 @@ def test_control_protocol_frames_have_no_effect_on_a_plain_bridge() -> None:
 
 
 def ladder() -> list[str]:
-    """Rules that part every address and port from a packet's at another bit, as whoever wants many masks would have them."""
+    """Flows whose prefixes each differ from one address or port in a different bit, to provoke as many masks as possible."""
     address, port = 0x0A000001, 80
     addresses = (str(IPv4Address(address ^ 1 << 31 - bit)) for bit in range(32))
     rules = [f"priority={100 + bit},udp,nw_src={text}/{bit + 1} actions=output:2" for bit, text in enumerate(addresses)]
@@ -131,7 +131,7 @@ def ladder() -> list[str]:
 
 
 def test_hostile_packets_do_not_multiply_masks() -> None:
-    """A packet is looked up once for each set of bits that some verdict was reached by: those stay few."""
+    """Each distinct mask costs one lookup per packet, so their number must stay small."""
     board = make_board("p1", "p2")
     assert board.ask(*map(parse_rule, ladder())) == []
     chance = random.Random(1)

@@ -55,7 +55,7 @@ def test_changes_in_buckets_are_undone_without_clones():
     assert not clones(board)
 
 
-def test_an_address_that_nat_may_have_changed_is_not_set_back():
+def test_address_that_nat_may_have_changed_is_not_restored_after_a_clone():
     board = make_board("p1", "p2", "p3")
     board.add("ip actions=ct(commit,nat(dst=10.0.0.9)),clone(mod_nw_dst:10.0.0.5,2),3")
     assert [frame[33] for _, frame in board.send("p1", FRAME)] == [5, 9]

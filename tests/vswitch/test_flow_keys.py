@@ -1,4 +1,4 @@
-"""Flow keys as the datapath has them."""
+"""Parsing and formatting of flow keys in the datapath's syntax."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def test_keys_round_trip_through_text(text: str) -> None:
     assert format_key(text.partition("(")[0], key.values, key.masks) == text
 
 
-def test_a_tagged_packet_is_read_whole() -> None:
+def test_vlan_encap_key_is_parsed() -> None:
     text = "in_port(p1), eth_type(0x8100),vlan(vid=7,pcp=0),encap(eth_type(0x0806),arp(op=2))"
     key = parse_flow_key(text, {"p1": 3})
     assert key.values[slot.IN_PORT] == 3

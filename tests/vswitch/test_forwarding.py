@@ -1,4 +1,4 @@
-"""Rules as text, frames in, frames out: what the switch does with packets, and what the reference does with the same."""
+"""Table-driven forwarding tests: flows and input frames, with the expected output, also compared with upstream's switch."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ SIX = ethernet(2, 4, 0x86DD, bytes.fromhex("6bc0000000081140") + bytes(15) + b"\
 
 
 def labelled(frame: bytes, *entries: int) -> bytes:
-    """The frame with label stack entries below its Ethernet header."""
+    """The frame with MPLS label stack entries inserted after its Ethernet header."""
     return frame[:12] + b"\x88\x47" + b"".join(entry.to_bytes(4, "big") for entry in entries) + frame[14:]
 
 
@@ -36,7 +36,7 @@ FULL_TRACKING = """
     ct_state=+trk+inv,ip actions=load:5->NXM_NX_REG0[],resubmit(,1)
     table=1,actions=move:NXM_NX_REG0[0..15]->NXM_OF_ETH_DST[0..15],output:3
 """
-"""Each packet leaves port 3 with what it is to its connection in its destination address."""
+"""Flows that send each packet out of port 3, with its ct_state encoded in the Ethernet destination."""
 
 TRANSLATED_TWICE = """ct_state=-trk,ip actions=ct(table=1,zone=7,nat)
     table=1,ct_state=+new,ip,nw_dst=192.0.2.9 actions=ct(commit,table=2,zone=7,nat(dst=10.0.0.2))
@@ -60,7 +60,7 @@ TWO_TRANSLATIONS = """in_port=1,ct_state=-trk,ip actions=ct(table=1,zone=7,nat)
     table=4,ct_state=+est+rpl,ip actions=output:1
     table=4,priority=1,ip actions=output:3
 """
-"""Both ends are to be translated in one zone, one after the other."""
+"""Flows that apply two NAT actions, one after the other, in the same zone."""
 
 TO_SERVER, FROM_ROUTER = "dst=10.0.0.2", "src=10.0.0.254"
 ABOUT_PING = icmp("10.0.0.254", A, 3, 1, bytes(4) + icmp(A, B, 8)[14:])
@@ -68,12 +68,12 @@ ABOUT_UDP = icmp("10.0.0.254", A, 3, 1, bytes(4) + udp(A, B, 1000, 53)[14:])
 
 
 class Case(NamedTuple):
-    """Rules, arrivals as (port number, frame), and what is expected to leave: (port number, frame) for each arrival."""
+    """A test case: flows, input frames as (port number, frame), and the expected (port number, frame) outputs for each input."""
 
     rules: str
     arrivals: list[tuple[int, bytes]]
     expected: list[list[tuple[int, bytes]]] | None = None
-    """None: whatever the reference does is right; only compared there."""
+    """If None, the output is only compared with upstream's."""
 
 
 def to(frame: bytes, dst: int = 4, src: int = 2) -> bytes:
@@ -217,7 +217,7 @@ def lines(case: Case) -> list[str]:
 
 
 def ours(case: Case) -> list[list[tuple[int, bytes]]]:
-    """What leaves for each arrival, by port."""
+    """Run a case on pyovn's switch, and return the (port number, frame) outputs for each input."""
     board = make_board("p1", "p2", "p3")
     assert board.ask(*(parse_rule(line) for line in lines(case))) == []
     return [sorted((int(port[1:]), out) for port, out in board.send(f"p{number}", frame)) for number, frame in case.arrivals]

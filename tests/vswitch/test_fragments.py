@@ -1,4 +1,4 @@
-"""Fragments wait before the connection tracker until their datagram is complete, but not for ever, and not many."""
+"""Conntrack holds fragments until their datagram is complete, within limits on time and number."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ STATEFUL = (
 
 
 def fragment(frame: bytes, start: int, end: int | None, *, ident: int = 7) -> bytes:
-    """The part of an IP packet from byte `start` of its payload (a multiple of 8)."""
+    """The IPv4 fragment with the payload bytes from `start` (a multiple of 8) to `end`. None makes it the last fragment."""
     part, more = frame[34 + start : None if end is None else 34 + end], 0 if end is None else 0x2000
     header = bytearray(frame[14:34])
     header[2:4] = (20 + len(part)).to_bytes(2, "big")
@@ -44,7 +44,9 @@ DATAGRAM_6 = pack(">HHHH", 1000, 53, 208, checksum(HOSTS, UDP + 208 + 1000 + 53 
 
 
 def fragment6(start: int, end: int | None, *before: int, behind: tuple[int, ...] = ()) -> bytes:
-    """The same of an IPv6 datagram, with empty extension headers before the fragment header, and others that are cut up with the rest."""
+    """A fragment of an IPv6 datagram. The extension headers in `before` precede the fragment header.
+    Those in `behind` are fragmented.
+    """
     payload = b"".join(_extension(following) for following in (*behind, UDP)[1:]) + DATAGRAM_6
     part = payload[start:end]
     chain = (*before, FRAGMENT)
@@ -54,7 +56,7 @@ def fragment6(start: int, end: int | None, *before: int, behind: tuple[int, ...]
 
 
 def _extension(following: int) -> bytes:
-    """Six bytes of padding (RFC 8200, 4.2)."""
+    """An IPv6 extension header that holds only padding (RFC 8200, 4.2)."""
     return bytes((following, 0, 1, 4, 0, 0, 0, 0))
 
 
@@ -65,12 +67,12 @@ def stateful(*rules: str) -> Board:
 
 
 def whole(frames: list[bytes]) -> bytes | None:
-    """The packet of these fragments."""
+    """Reassemble fragments into one frame."""
     return reassemble(sorted(map(Packet, set(frames)), key=lambda packet: _part_of(packet).start))
 
 
 def joined(sent: list[tuple[str, bytes]]) -> tuple[str, bytes | None]:
-    """The one port by which fragments left, and their packet."""
+    """The single port through which the fragments left, and the reassembled frame."""
     (port,) = {port for port, _ in sent}
     return port, whole([frame for _, frame in sent])
 
@@ -125,7 +127,7 @@ def test_invalid_fragment_is_dropped() -> None:
 
 
 def test_later_tables_see_the_whole_packet() -> None:
-    """It is no fragment there, and has the TCP header that was cut up."""
+    """After `ct`, the packet no longer matches as a fragment, and its TCP header, which spanned two fragments, is parsed."""
     segment = samples.tcp(4, 1, 2, (1000, 80), SYN, size=60)
     board = stateful("ip,nw_frag=yes actions=ct(table=0,zone=5)", "tcp,nw_frag=no,tp_dst=80,ct_state=+new actions=output:2")
     parts = [fragment(segment, 0, 8), fragment(segment, 8, None)]
@@ -134,7 +136,7 @@ def test_later_tables_see_the_whole_packet() -> None:
 
 
 def test_all_fragments_are_translated() -> None:
-    """As a load balancer does it: the port decides, which only the first fragment has."""
+    """As in a load balancer, NAT depends on the destination port, which only the first fragment has."""
     board = stateful(
         "ip,ct_state=-trk actions=ct(table=1,zone=5)",
         f"table=1,ip,ct_state=+new,nw_proto=17,nw_dst={VIP},udp_dst=53 actions=ct(commit,table=2,zone=5,nat(dst={B}:54))",
@@ -147,7 +149,7 @@ def test_all_fragments_are_translated() -> None:
 
 
 def test_a_second_translation_in_the_zone_changes_nothing() -> None:
-    """As a router's load balancer with source NAT asks for it."""
+    """A router's load balancer with forced SNAT requests two translations in one zone."""
     board = stateful(
         f"ip,ct_state=-trk actions=ct(commit,table=1,zone=5,nat(dst={B}:54))",
         "table=1,ip actions=ct(commit,table=2,zone=5,nat(src=10.0.0.7))",
@@ -184,7 +186,7 @@ def test_fragment_flood_is_bounded() -> None:
     fragments = board.switch.userspace.conntrack.fragments
     assert fragments.seen[4, "purged"] == 2 * MAX_WAITING + 1
     assert sum(len(gathering.parts) for gathering in fragments.gatherings.values()) == MAX_WAITING
-    # The ones that came last are still there, and so is who has nothing to do with it.
+    # The flood's newest fragments are still held, and so is the fragment in the other zone.
     last = 3 * MAX_WAITING - 1
     assert len(board.send("p1", fragment(LONG, 0, 64, ident=last))) == 2
     assert len(board.send("p1", fragment(LONG, 0, 64, ident=0))) == 0

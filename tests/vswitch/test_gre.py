@@ -1,4 +1,4 @@
-"""Frames in GRE and ERSPAN, to and from bytes, and through a switch's ports."""
+"""Tests of GRE and ERSPAN: encoding, decoding, and forwarding through tunnel ports."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`other_config:enable-statistics`."""
+"""Tests of `other_config:enable-statistics`, which fills `Open_vSwitch.statistics`."""
 
 import re
 from contextlib import closing

@@ -1,4 +1,4 @@
-"""Whatever a device hands over is forwarded or dropped, and counted either way; it never costs more than itself."""
+"""Any frame from a device is forwarded or dropped, and counted in either case. A bad frame never affects other frames."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ TAGGED = [frame[:12] + b"\x81\0\0\5" + frame[12:] for frame in FRAMES]
 
 
 def spoiled(chance: random.Random) -> bytes:
-    """What a device may hand over: a header that says what is left to do, and a frame, neither of them as it should be."""
+    """Random device input: a virtio-net header followed by a frame, both possibly corrupted."""
     header = bytearray(HEADER_SIZE)
     if chance.random() < 0.7:
         sizes = [chance.choice((0, 1, 8, 20, 536, 1448, 0xFFFF)).to_bytes(2, "little") for _ in range(2)]
@@ -66,7 +66,7 @@ def test_no_frame_crashes_the_switch(seed, rules):
 
 
 def counted(board: Board) -> int:
-    """Frames that came, were dropped, or were none."""
+    """The total of p3's received, dropped and invalid frames."""
     at = port(board, "p3")
     return at.rx_packets + at.rx_dropped + at.rx_errors
 
@@ -83,7 +83,7 @@ def test_runt_frames_count_as_receive_errors():
 
 @pytest.mark.parametrize(("long", "size"), [(0, 1), (0, 7), (1, 1), (1, 20)])
 def test_tiny_segment_size_is_refused(long, size):
-    """Each would cost as much as a packet."""
+    """Each tiny segment would cost as much as a whole packet, so one frame could stall the switch."""
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
     offload = Offload(34, 16, TCP_V4, size) if long == 0 else Offload(34, 6, UDP_SEGMENTS, size)

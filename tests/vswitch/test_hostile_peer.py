@@ -1,4 +1,4 @@
-"""What a hostile or broken controller may send over its stream: it gets errors, the switch goes on."""
+"""A hostile or broken controller gets error replies, and the switch keeps running."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from tests.vswitch.board import Board, make_board, parse_rule
 
 
 def session(version: int) -> tuple[Board, Connection]:
-    """A switch and a session with it, as its management socket makes one."""
+    """A switch, and an OpenFlow connection to it as its management socket would create."""
     board, connection = make_board("p1", "p2"), Connection.accepted((version,))
     connection.receive(None, Opened("peer"), 0.0)
     connection.receive(None, pack(">BBHI", version, 0, 8, 1), 0.0)
@@ -33,7 +33,7 @@ def session(version: int) -> tuple[Board, Connection]:
 
 
 def answers(board: Board, connection: Connection, data: bytes) -> Sequence[object]:
-    """What the switch answers to bytes."""
+    """Send raw bytes to the switch, and return its replies."""
     connection.receive(None, data, 0.0)
     for _ in range(2):
         board.settle()
@@ -42,8 +42,8 @@ def answers(board: Board, connection: Connection, data: bytes) -> Sequence[objec
 
 
 UNSPEAKABLE = {
-    "a bundle, in a version without": "01040018000000074f4e4600000008fc0000000500000003",
-    "which messages it gets unasked, in a version without": "011a000800000007",
+    "a bundle in OpenFlow 1.0": "01040018000000074f4e4600000008fc0000000500000003",
+    "a get-async request in OpenFlow 1.0": "011a000800000007",
 }
 
 

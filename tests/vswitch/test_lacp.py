@@ -23,7 +23,7 @@ BROADCAST = ethernet(2, 0xFFFFFFFFFFFF, 0x88B5, bytes(46))
 
 
 def two_bridges(far="active", mode="balance-tcp", near="active", **other):
-    """x, the bridge A, three cables, the bridge B, y."""
+    """Two bridges A and B, joined by a bond of three cables, with the edge ports x on A and y on B."""
     fabric = Fabric()
     fabric.bridge("A", "x", other_config={"hwaddr": "02:00:00:00:00:0a"})
     fabric.bridge("B", "y", other_config={"hwaddr": "02:00:00:00:00:0b"})
@@ -39,7 +39,7 @@ def enabled(fabric, bond="a"):
 
 
 def spread(fabric, connections=120):
-    """How many connections each cable carries; all arrive, once."""
+    """Send connections from x, check that each arrives exactly once, and return how many each cable carried."""
     fabric.carried.clear()
     for port in range(1, connections + 1):
         assert fabric.send("x", udp("10.0.0.1", "10.0.0.2", port, 53)) == ["y"]

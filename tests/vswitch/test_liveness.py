@@ -1,4 +1,4 @@
-"""BFD on interfaces: two switches joined by a tunnel that can be cut, or one switch and frames by hand."""
+"""Tests of BFD, with two switches joined by a tunnel that can be cut, or with one switch and crafted frames."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ ADDRESSES = (0xC0000201, 0xC0000202)
 
 
 def end(number: int, **bfd_column: str) -> Board:
-    """A switch with a tunnel to the other one, monitored."""
+    """One of the two switches, with BFD enabled on its tunnel to the other."""
     options = {"remote_ip": f"192.0.2.{2 - number}", "local_ip": f"192.0.2.{number + 1}", "key": "flow"}
     board = make_board(("g1", "geneve", options), "p1", "p2")
     configure(board, {**ENABLED, **bfd_column})
@@ -37,7 +37,7 @@ def configure(board: Board, column: dict[str, str], interface: str = "g1") -> No
 
 @dataclass
 class Pair:
-    """Both ends, and the time they share; `cut` loses every datagram."""
+    """Two switches that share a simulated clock. While `cut` is set, all datagrams between them are lost."""
 
     ends: tuple[Board, Board] = field(default_factory=lambda: (end(0), end(1)))
     now: float = 0.0
@@ -45,7 +45,7 @@ class Pair:
     sent: list[Udp] = field(default_factory=list)
 
     def run(self, seconds: float) -> None:
-        """Let time pass."""
+        """Advance the clock, running both switches and delivering their datagrams."""
         until = self.now + seconds
         while True:
             busy = [self._carry(number) for number in (0, 1)]
@@ -72,7 +72,7 @@ class Pair:
         return bool(datagrams)
 
     def status(self, number: int) -> dict[str, str]:
-        """What the database of an end says."""
+        """The `bfd_status` of one switch's tunnel interface."""
         (row,) = (row for row in self.ends[number].store.rows(db.Interface).values() if row.name == "g1")
         return row.bfd_status
 
@@ -129,13 +129,13 @@ def test_control_packet_has_the_expected_fields() -> None:
 
 
 def control(state: int = bfd.DOWN, *, port: int = bfd.PORT, mac: int = 0x002320000001, ttl: int = 255) -> bytes:
-    """A frame with a control packet of some peer."""
+    """A frame with a BFD control packet from an arbitrary peer."""
     datagram = udp.build(udp.Udp(49152, port, bfd.build(Bfd(state, 3, 7, 0, 1_000_000, 1_000_000))), 1, 2)
     return ethernet.build(ethernet.Ethernet(mac, 5, ethernet.TYPE_IPV4, ipv4.build(ipv4.Ipv4(1, 2, ipv4.UDP, datagram, ttl))))
 
 
 TAKEN = [
-    # the bfd column of an ordinary port, the frame, taken by the monitor?
+    # Each case: the port's `bfd` column, a frame, and whether the BFD session consumes it.
     ({}, control(), True),
     ({}, control(port=3785), False),
     ({"bfd_remote_dst_mac": "00:23:20:00:00:01"}, control(), True),
@@ -234,7 +234,7 @@ def test_traffic_fails_over_to_the_next_live_port() -> None:
         effects = board.switch.take()
         return [type(effect).__name__ for effect in effects]
 
-    assert ways() == ["Transmit"]  # nobody has answered yet
+    assert ways() == ["Transmit"]  # BFD is not up yet, so the backup port is used.
     pair.run(5)
     assert ways() == ["Udp"]
     pair.cut = True

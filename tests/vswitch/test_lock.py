@@ -1,4 +1,4 @@
-"""Two switches on one database: one has the host's bridges, the other none until the first lets go of the lock."""
+"""Of two switches on one database, only the one that holds the lock runs the bridges."""
 
 from __future__ import annotations
 

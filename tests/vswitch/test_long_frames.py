@@ -1,4 +1,4 @@
-"""Long frames travel whole, and are cut only where somebody wants the packets themselves."""
+"""GSO frames pass through the switch unsegmented, and are segmented only for outputs that need individual packets."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ TUNNEL = ("tun", "geneve", {"remote_ip": "192.0.2.2", "key": "5"})
 
 
 def effects_of(rules, frame=LONG, offload=OFFLOAD):
-    """A switch with rules that name its ports, and what it does with a frame that comes in by the first."""
+    """Inject an offloaded frame at p1 of a switch with these flows, and return the switch and its effects."""
     board = make_board("p1", "p2", "p3", TUNNEL)
     board.ask(SetConfig(0, 0xFFFF), *(parse_rule(rule.format(**board.numbers())) for rule in rules.splitlines()))
     board.switch.receive("p1", OffloadedFrame(frame, offload), board.now)
@@ -47,7 +47,7 @@ def test_gso_frames_pass_conntrack_and_nat_unsegmented():
 
 def test_tunnels_carry_segments():
     board, effects = effects_of("actions=output:{tun}")
-    # Together, for the kernel to cut: datagrams of one size, but for the last.
+    # One effect holds all datagrams, for the kernel to segment. All but the last have the same size.
     (datagrams,) = (effect for effect in effects if isinstance(effect, Udp))
     parts = [datagrams.payload[at : at + datagrams.size] for at in range(0, len(datagrams.payload), datagrams.size)]
     assert [decode_geneve(part).frame for part in parts] == SEGMENTS
@@ -77,6 +77,6 @@ def test_mpls_frames_are_segmented():
 
 
 def test_unusual_checksum_offset_is_completed_before_the_lookup():
-    # Summed late, from the Ethernet type on into the address that the packet is for.
+    # This bogus offload writes its checksum into the destination address, which must happen before the flow lookup.
     _, effects = effects_of("ip,nw_dst=10.0.0.2,actions=output:{p2}\npriority=1,actions=output:{p3}", offload=Offload(14, 16))
     assert [effect.interface for effect in effects] == ["p3"]

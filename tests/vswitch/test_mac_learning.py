@@ -1,4 +1,4 @@
-"""Which port an address is behind: learned, moved, forgotten."""
+"""Tests of the MAC learning table: addresses are learned, moved, evicted and expired."""
 
 from __future__ import annotations
 

@@ -65,7 +65,7 @@ def random_actions(random: Random, table: int, match: str) -> str:
 
 
 def random_flow(random: Random) -> FlowMod:
-    """Priorities are all different, except among the parts of a conjunction: the choice among equal ones is undefined."""
+    """A random flow. Priorities are almost always distinct, except within a conjunction, because ties have no defined winner."""
     table, match, kind = random.randint(0, LAST_TABLE), random_match(random), random.random()
     if kind < 0.15:
         return parse_rule(f"table={table},priority=40000,{match} actions=conjunction(1,{random.randint(1, 2)}/2)")
@@ -73,7 +73,7 @@ def random_flow(random: Random) -> FlowMod:
 
 
 def near_a_boundary(random: Random, family: int) -> str:
-    """An address of the flows, or one that leaves it just before or behind the end of a prefix."""
+    """An address that the flows use, possibly with one bit flipped near the end of one of their prefixes."""
     address, width = ip_address(random.choice(ADDRESSES[family])), 32 if family == 4 else 128
     bit = min(width - 1, max(0, width - random.choice(LENGTHS[family]) + random.randint(-1, 1)))
     return str(type(address)(int(address) ^ (random.random() < 0.6) << bit))
@@ -113,7 +113,7 @@ def check_megaflows(board: Board, random: Random) -> None:
 
 
 class ScannedClassifier:
-    """The classifier, with each result compared with a scan."""
+    """A stand-in for the `classifier` module that checks each lookup against a linear scan."""
 
     def __getattr__(self, name):
         return getattr(classifier, name)
@@ -143,7 +143,7 @@ def test_cached_megaflows_agree_with_the_tables(seed, monkeypatch):
             else:
                 added.append((random.choice(("br0", "br1")), random_flow(random)))
                 bridge, flow = added[-1]
-            # Packets and further changes come while the revalidator is at work.
+            # Send packets and further changes while the revalidator is still running.
             board.channel(bridge).send(flow)
             board.switch.tick(board.now)
             frame, port = random_frame(random), random.choice(PORTS)

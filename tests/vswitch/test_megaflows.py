@@ -1,4 +1,4 @@
-"""Megaflows for operators: dumps, and what is pasted from them into other commands, ours and the reference's."""
+"""Megaflow dumps, and pasting their lines into other commands of this switch and of upstream's."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ def test_actions_are_normalized() -> None:
     assert forms == ["input flow: in_port(1)\nno vlan: no mpls: 2,3\nvlan(vid=1,pcp=0): no mpls: 4\n"] * 2
 
 
-def test_a_pasted_line_has_the_tunnel_key_from_before_its_recirculation(board: Board) -> None:
+def test_tracing_a_dumped_megaflow_restores_the_tunnel_key_set_before_recirculation(board: Board) -> None:
     board.add("in_port=2,udp actions=set_tunnel:6,ct(table=4)", "table=4,tun_id=6 actions=3")
     board.send("p2", FRAME)
     assert first_actions(ask(board, "ofproto/trace", ask(board, "dpctl/dump-flows")[-1])) == "3"

@@ -9,7 +9,7 @@ from pyovn.vswitch.model.meters import admits, make
 
 PKTPS, KBPS, BURST = MeterFlag.PKTPS, MeterFlag.KBPS, MeterFlag.BURST
 CASES = [
-    # flags, bands, size of a packet, packets a second, seconds: how many pass
+    # Each case: flags, bands, packet size, packets per second, duration in seconds, and the number of packets that pass.
     (PKTPS, (Band(10),), 100, 100, 1, 20),
     (PKTPS | BURST, (Band(10, 3),), 100, 100, 1, 13),
     (PKTPS, (Band(10),), 100, 5, 4, 20),

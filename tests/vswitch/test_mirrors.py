@@ -1,4 +1,4 @@
-"""Copies of packets for those who watch, and what the reference copies of the same."""
+"""Port mirroring, tested against expected frames and compared with upstream's switch."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ THERE = ethernet(2, 4, 0x88CC, bytes(46))
 
 
 class Case(NamedTuple):
-    """Mirrors by column and value (ports by number), rules, arrivals, and what leaves for each."""
+    """A test case: `Mirror` columns (with ports as numbers), flows, input frames, and the expected outputs for each input."""
 
     mirrors: list[dict[str, object]]
     rules: str
@@ -29,14 +29,14 @@ class Case(NamedTuple):
 
 
 CASES = {
-    "what comes": Case([{"select_src_port": [1], "output_port": 3}], "actions=output:2", [(1, OUT), (2, OUT)], [[(2, OUT), (3, OUT)], []]),
-    "what goes": Case(
+    "ingress": Case([{"select_src_port": [1], "output_port": 3}], "actions=output:2", [(1, OUT), (2, OUT)], [[(2, OUT), (3, OUT)], []]),
+    "egress": Case(
         [{"select_dst_port": [2], "output_port": 3}], "in_port=1 actions=mod_dl_dst:00:00:00:00:00:09,output:2\nin_port=2 actions=output:1",
         [(1, OUT), (2, OUT)],
         [[(2, bytes(5) + b"\x09" + OUT[6:]), (3, bytes(5) + b"\x09" + OUT[6:])], [(1, OUT)]],
     ),
     "everything, once": Case([{"select_all": True, "output_port": 3}], "actions=output:2", [(1, OUT)], [[(2, OUT), (3, OUT)]]),
-    "what is dropped": Case([{"select_all": True, "output_port": 3}], "actions=drop", [(1, OUT)], [[(3, OUT)]]),
+    "dropped packets": Case([{"select_all": True, "output_port": 3}], "actions=drop", [(1, OUT)], [[(3, OUT)]]),
     "a VLAN": Case(
         [{"select_all": True, "select_vlan": [5], "output_port": 3}], "actions=drop", [(1, OUT), (1, TAGGED)], [[], [(3, TAGGED)]],
     ),
@@ -50,7 +50,7 @@ CASES = {
     "a filter that cannot be read": Case(
         [{"select_all": True, "output_port": 3, "filter": "nonsense"}], "actions=output:2", [(1, OUT)], [[(2, OUT)]],
     ),
-    "a filter on where it came from": Case(
+    "a filter on the input port": Case(
         [{"select_all": True, "output_port": 3, "filter": "in_port=1"}], "actions=output:2", [(1, OUT)], [[(2, OUT)]],
     ),
     "on a VLAN of its own": Case(
@@ -58,7 +58,7 @@ CASES = {
         [[(1, OUT[:12] + b"\x81\0\0\7" + OUT[12:]), (2, OUT), (3, OUT[:12] + b"\x81\0\0\7" + OUT[12:])]],
         {2: 7},
     ),
-    "an ordinary switch leaves the watcher alone": Case(
+    "NORMAL does not use the mirror's output port": Case(
         [{"select_src_port": [2], "output_port": 3}], "actions=NORMAL", [(1, THERE), (3, THERE), (2, OUT)],
         [[(2, THERE)], [], [(1, OUT), (3, OUT)]],
     ),
@@ -70,7 +70,7 @@ CASES = {
 
 
 def operations(board: Board, case: Case) -> list[Operation]:
-    """Make the mirrors."""
+    """The database operations that create a case's mirrors and VLAN tags."""
     ports = {row.name: row.uuid for row in board.store.rows(db.Port).values()}
     made: list[Operation] = []
     for number, tag in case.tags.items():
@@ -97,7 +97,7 @@ def watched(case: Case) -> Board:
 
 
 def ours(case: Case) -> list[list[tuple[int, bytes]]]:
-    """What leaves for each arrival, by port."""
+    """Run a case on pyovn's switch, and return the (port number, frame) outputs for each input."""
     board = watched(case)
     return [sorted((int(port[1:]), out) for port, out in board.send(f"p{number}", frame)) for number, frame in case.arrivals]
 
@@ -124,18 +124,18 @@ def peer(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reference]:
 
 
 def words(case: Case) -> list[str]:
-    """The same for ovs-vsctl."""
-    found = [word for number, tag in case.tags.items() for word in ("--", "set", "port", "{port}" + str(number), f"tag={tag}")]
+    """The ovs-vsctl arguments that create a case's mirrors and VLAN tags."""
+    arguments = [word for number, tag in case.tags.items() for word in ("--", "set", "port", "{port}" + str(number), f"tag={tag}")]
     for number in (1, 2, 3):
-        found += ["--", f"--id=@p{number}", "get", "port", "{port}" + str(number)]
+        arguments += ["--", f"--id=@p{number}", "get", "port", "{port}" + str(number)]
     for index, mirror in enumerate(case.mirrors):
-        found += ["--", f"--id=@m{index}", "create", "mirror", f"name=m{index}"]
+        arguments += ["--", f"--id=@m{index}", "create", "mirror", f"name=m{index}"]
         for column, value in mirror.items():
             refs = [f"@p{number}" for number in (value if isinstance(value, list) else [value])]
             text = ",".join(refs if "port" in column else map(str, value if isinstance(value, list) else [value]))
-            found.append(f"{column}={text.lower()}" if column != "filter" else f'filter="{text}"')
+            arguments.append(f"{column}={text.lower()}" if column != "filter" else f'filter="{text}"')
     names = ",".join(f"@m{index}" for index in range(len(case.mirrors)))
-    return [*found[1:], "--", "set", "bridge", "{bridge}", f"mirrors={names}"]
+    return [*arguments[1:], "--", "set", "bridge", "{bridge}", f"mirrors={names}"]
 
 
 @pytest.mark.parametrize("name", CASES)

@@ -1,4 +1,4 @@
-"""Where the switch itself has the network below its tunnels, the datapath's actions show outer headers as Open vSwitch 3.7 does."""
+"""With the switch's own underlay (native tunneling), datapath actions show outer headers as in Open vSwitch 3.7."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def actions(board: Board, rule: str) -> str:
     return lines[-1].removeprefix("Datapath actions: ")
 
 
-def test_a_packet_is_shown_with_its_outer_headers_and_the_port_that_it_leaves_by(board: Board) -> None:
+def test_trace_shows_outer_headers_and_output_port(board: Board) -> None:
     assert actions(board, "output:{t5}") == PUSHED
     assert actions(board, "output:{t5},output:{p2}") == f"clone({PUSHED}),p2"
 

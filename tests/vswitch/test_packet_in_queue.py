@@ -1,4 +1,4 @@
-"""Packet-ins for a controller that is behind."""
+"""Packet-ins are queued fairly while a controller is slow to read them."""
 
 from __future__ import annotations
 

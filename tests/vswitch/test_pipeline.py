@@ -1,4 +1,4 @@
-"""Tags, labels, fragments, patch ports and limits in the pipeline: what leaves, and what a trace says of it."""
+"""VLAN tags, MPLS labels, fragments, patch ports and limits in the pipeline, checked by output frames and by traces."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_first_fragment_follows_the_fragment_mode(board: Board, mode: int, ports
     assert [port for port, _ in board.send("p1", FRAME[:20] + b"\x20" + FRAME[21:])] == ports
 
 
-def test_learn_tells_whether_its_limit_is_reached(board: Board) -> None:
+def test_learn_result_dst_reports_whether_the_limit_is_reached(board: Board) -> None:
     board.add("actions=learn(table=2,limit=1,result_dst=reg0[0],NXM_OF_ETH_SRC[]),resubmit(,1)", "table=1,reg0=1 actions=2")
     frames = [ethernet(source, 8, 0x1234, b"") for source in (2, 4, 2)]
     assert [len(board.send("p1", frame)) for frame in frames] == [1, 0, 1]
@@ -122,7 +122,7 @@ def test_patch_ports_count_and_carry_bfd(board: Board) -> None:
     board.add("actions=4")
     board.send("p1", FRAME)
     assert board.ask(of.PortStatsRequest(4))[0].ports[0].tx_bytes == len(FRAME)
-    # A session across br0, between y and a third bridge.
+    # Run a BFD session through br0, between y and the port z of a third bridge.
     board.transact(*bridge_operations("br2", [("z", "patch", {"peer": "p3"})]))
     board.set(db.Interface, "p3", type="patch", options={"peer": "z"})
     board.add("actions=3,4")

@@ -1,4 +1,4 @@
-"""New ports get numbers that no port had before, for as long as there are any."""
+"""New ports get OpenFlow port numbers that were never used before, until those run out."""
 
 from __future__ import annotations
 

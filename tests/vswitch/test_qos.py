@@ -1,4 +1,4 @@
-"""Queues, marks and policing, as a switch without devices says them."""
+"""Queues, DSCP marking and policing, checked through the effects of a switch without devices."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def test_packets_use_the_queue_of_their_flow(actions: str, left: list[tuple[str,
     board = make_board("p1", "p2", "p3")
     assert board.ask(parse_rule(f"actions={actions}")) == []
     assert queues(board) == left
-    # As shortcuts, too.
+    # The cached megaflow gives the same result.
     assert queues(board) == left
 
 
@@ -92,7 +92,7 @@ def test_policing_drops_excess_packets() -> None:
     board = make_board("p1", "p2")
     assert board.ask(parse_rule("actions=output:2")) == []
     frame = ethernet(2, 4, 0x88B5, bytes(486))
-    # 1,000 bytes a second and a burst of 5,000; 1,000 packets a second and a burst of 2,000: for ten seconds.
+    # Each runs for ten seconds: 1,000 bytes/s with a burst of 5,000, then 1,000 packets/s with a burst of 2,000.
     for columns, passed in (
         ({"ingress_policing_rate": 8, "ingress_policing_burst": 40}, 30),
         ({"ingress_policing_rate": 0, "ingress_policing_kpkts_rate": 1, "ingress_policing_kpkts_burst": 2}, 12_000),

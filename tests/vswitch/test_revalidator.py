@@ -1,4 +1,4 @@
-"""Megaflows follow changes exactly, expire, and stay few for select groups."""
+"""Revalidation updates only the affected megaflows, idle megaflows expire, and select groups need few megaflows."""
 
 from __future__ import annotations
 
@@ -133,7 +133,7 @@ def test_many_device_events_translate_a_flood_once():
 
 
 def board_with_megaflows(count):
-    """One for each source port of packets from p1, which leave by p2."""
+    """A switch with `count` megaflows, one for each UDP source port, that forward from p1 to p2."""
     board = make_board("p1", "p2", "p3")
     board.add("in_port=1 actions=load:1->reg14,load:7->metadata,resubmit(,1)", "table=1,metadata=7,udp actions=move:udp_src->reg0[0..15],2")
     for port in range(count):

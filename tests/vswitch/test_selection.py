@@ -1,4 +1,4 @@
-"""Groups and bundles share connections evenly."""
+"""Select groups and the `bundle` and `multipath` actions spread connections evenly."""
 
 from __future__ import annotations
 

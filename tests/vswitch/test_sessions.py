@@ -1,4 +1,4 @@
-"""What controllers ask for and are told: monitors, table limits, table misses, bundles, queues and ports."""
+"""Controller requests and asynchronous messages: monitors, table limits, table misses, bundles, queues and ports."""
 
 from __future__ import annotations
 
@@ -34,17 +34,17 @@ def listener(board: Board, *messages: of.Message, version: int = OF14) -> LocalC
     board.switch.attach("br0", ours, service=False)
     for message in messages:
         theirs.send(message)
-    assert not any(isinstance(message, of.Error) for message in heard(board, theirs))
+    assert not any(isinstance(message, of.Error) for message in received(board, theirs))
     return theirs
 
 
-def heard(board: Board, channel: LocalChannel) -> list[Any]:
+def received(board: Board, channel: LocalChannel) -> list[Any]:
     board.settle()
     return [message for _, message in channel.take()]
 
 
 def events(board: Board, channel: LocalChannel) -> list[tuple[of.FlowEvent, int]]:
-    return [(update.event, update.cookie) for reply in heard(board, channel) for update in reply.updates]
+    return [(update.event, update.cookie) for reply in received(board, channel) for update in reply.updates]
 
 
 def command(kind: of.FlowCommand, text: str) -> of.FlowMod:
@@ -52,7 +52,7 @@ def command(kind: of.FlowCommand, text: str) -> of.FlowMod:
 
 
 def flows(board: Board) -> dict[int, of.FlowStats]:
-    """By cookie."""
+    """The bridge's flows, by cookie."""
     return {flow.cookie: flow for flow in board.ask(of.FlowStatsRequest())[0].flows}
 
 
@@ -103,7 +103,10 @@ def test_vacancy_events_alternate(board: Board) -> None:
     controller = listener(board, of.SetAsync(of.AsyncConfig(table_status=(0x18, 0))), of.TableMod(0, config=8, vacancy=(30, 80, 0)))
     board.add(*(f"in_port={number} actions=" for number in range(1, 5)))
     board.ask(of.FlowMod(command=of.FlowCommand.DELETE))
-    assert [(each.reason.name, each.table.vacancy[2]) for each in heard(board, controller)] == [("VACANCY_DOWN", 25), ("VACANCY_UP", 100)]
+    assert [(each.reason.name, each.table.vacancy[2]) for each in received(board, controller)] == [
+        ("VACANCY_DOWN", 25),
+        ("VACANCY_UP", 100),
+    ]
 
 
 def test_table_name_in_the_database_takes_precedence(board: Board) -> None:
@@ -129,7 +132,7 @@ def test_the_reason_of_a_packet_in_depends_on_the_version(board: Board, version:
     board.send("p1", FRAME)
     controller = listener(board, version=version)
     board.send("p1", FRAME)
-    assert [of.PacketInReason(message.reason).name for message in heard(board, controller)] == reasons
+    assert [of.PacketInReason(message.reason).name for message in received(board, controller)] == reasons
 
 
 def test_a_miss_continues_in_the_next_table_and_is_counted(board: Board) -> None:
@@ -146,7 +149,7 @@ def test_groups_count_by_bucket_and_other_controllers_see_them(board: Board) -> 
     board.send("p1", FRAME)
     (told,) = board.ask(of.GroupStatsRequest())[0].groups
     assert (told.references, told.packets, told.buckets) == (1, 1, ((0, 0), (1, len(FRAME))))
-    assert heard(board, controller) == [of.RequestForward(group)]
+    assert received(board, controller) == [of.RequestForward(group)]
 
 
 def test_packet_out_in_a_bundle_sees_earlier_flow_mods(board: Board) -> None:
@@ -161,13 +164,13 @@ def test_packet_out_in_a_bundle_sees_earlier_flow_mods(board: Board) -> None:
 def test_an_idle_bundle_is_discarded(board: Board) -> None:
     board.ask(of.BundleAdd(1, parse_rule("actions=2")))
     board.now += 9
-    assert heard(board, board.channel()) == []
+    assert received(board, board.channel()) == []
     board.now += 1
-    assert heard(board, board.channel()) == [of.Error.of(Fault.OFPBFC_TIMEOUT)]
+    assert received(board, board.channel()) == [of.Error.of(Fault.OFPBFC_TIMEOUT)]
     assert commit(board) == [of.Error.of(Fault.OFPBFC_BAD_ID)]
 
 
-def test_modifying_keeps_cookie_and_counters_unless_told_otherwise(board: Board) -> None:
+def test_modify_keeps_cookie_and_counters_by_default(board: Board) -> None:
     change = command(of.FlowCommand.MODIFY, "actions=2")
     board.ask(replace(change, may_add=True, new_cookie=5))
     board.send("p1", FRAME)
@@ -213,7 +216,7 @@ def test_a_requested_number_is_taken_from_a_port_that_did_not_request_it(board: 
     controller = listener(board, version=OF10)
     board.set(db.Interface, "p2", ofport_request=1)
     assert board.numbers() == {"p2": 1, "p1": 3}
-    told = [(status.reason.name, status.port.number) for status in heard(board, controller)]
+    told = [(status.reason.name, status.port.number) for status in received(board, controller)]
     assert told == [("DELETE", 1), ("DELETE", 2), ("ADD", 1), ("ADD", 3)]
     board.set(db.Interface, "p1", ofport_request=1)
     assert board.numbers() == {"p2": 1, "p1": 3}
@@ -236,6 +239,6 @@ def test_long_dump_is_a_snapshot_and_does_not_block_other_sessions(board: Board)
     assert board.switch.due() == 0
     board.ask(of.FlowMod(command=of.FlowCommand.DELETE))
     board.settle()
-    *parts, last = heard(board, reader)
+    *parts, last = received(board, reader)
     assert [flow.priority for part in parts for flow in part.flows] == list(range(2000))[::-1]
     assert ([part.more for part in parts], last) == ([True] * 19 + [False], of.BarrierReply())

@@ -1,4 +1,4 @@
-"""A verdict holds for every packet that agrees in the bits read to reach it: random tables, packets with any single bit turned round."""
+"""A megaflow must be correct for every packet that it matches. Tested with random flow tables and single-bit changes to packets."""
 
 from __future__ import annotations
 
@@ -26,10 +26,10 @@ from tests.vswitch.board import Board, icmp, make_board, tcp
 LAST_TABLE, RULES = 3, 16
 SEEDS, BITS = 4, 60
 LONGEST = 100
-"""Bytes of a frame that are turned round."""
+"""Bits are flipped only within this many leading bytes of a frame."""
 
 CARRIED = (*range(slot.TUN_ID, slot.CT_TP_DST + 1), slot.TUN_METADATA0)
-"""What a packet carries beside its frame: by which tunnel it came, and what the connection tracker said."""
+"""The slots of the packet's metadata: its tunnel and conntrack fields."""
 
 READ = [field for field in ALL_FIELDS if not is_pipeline(field.slot)]
 SLOTS = sorted({field.slot + part for field in READ for part in range(field.parts)})
@@ -52,7 +52,7 @@ DONE = (
 
 
 def is_of(flow: Flow) -> dict[int, tuple[int, int]]:
-    """What has to be asked about a packet for its fields to exist."""
+    """The prerequisites that a match needs in order to use this packet's fields."""
     asked = {slot.ETH_TYPE: (flow[slot.ETH_TYPE], 0xFFFF), slot.NW_PROTO: (flow[slot.NW_PROTO], 0xFF)}
     if flow[slot.ETH_TYPE] == 0x86DD and flow[slot.NW_PROTO] == 58:
         asked |= {at: (flow[at], 0xFFFF) for at in (slot.TP_SRC, slot.TP_DST)}
@@ -60,7 +60,7 @@ def is_of(flow: Flow) -> dict[int, tuple[int, int]]:
 
 
 def random_match(random: Random, flow: Flow) -> Match:
-    """A question that the packet mostly answers with yes."""
+    """A random match that this packet usually satisfies."""
     asked: dict[int, tuple[int, int]] = {}
     for at in random.sample(SLOTS, random.choice((0, 1, 2, 6))):
         mask = WIDTHS[at] & (random.getrandbits(992) if random.random() < 0.5 else -1)
@@ -71,7 +71,7 @@ def random_match(random: Random, flow: Flow) -> Match:
 
 
 def random_actions(random: Random, table: int, packet: Match) -> tuple[Action, ...]:
-    """Something that reads of the packet, writes to it, or sends it on, to later tables only."""
+    """Random actions that read, modify or output the packet, or resubmit it to a later table."""
     kind = random.random()
     if kind < 0.3:
         return (Resubmit(table=random.randint(table + 1, LAST_TABLE)),) if table < LAST_TABLE else ()
@@ -88,7 +88,7 @@ def random_actions(random: Random, table: int, packet: Match) -> tuple[Action, .
 
 
 def random_board(random: Random, flow: Flow) -> Board:
-    """Tables that ask about what the packet has."""
+    """A switch with random flows that match on this packet's fields."""
     board, packet = make_board("p1", "p2", "p3"), from_slots(is_of(flow))
     board.ask(*GROUPS)
     for number in range(RULES):
@@ -99,7 +99,7 @@ def random_board(random: Random, flow: Flow) -> Board:
 
 
 def arriving(point: RecircPoint, frame: bytes, carried: Flow) -> Flow:
-    """A packet as it comes to a recirculation point, with what it may carry there beside its frame."""
+    """The packet's fields at a recirculation point, including the metadata that is valid there."""
     flow = Packet(frame).flow
     for at in CARRIED:
         if point.state.tracked if slot.CT_STATE <= at <= slot.CT_TP_DST else point.state.tunnelled:
@@ -108,7 +108,7 @@ def arriving(point: RecircPoint, frame: bytes, carried: Flow) -> Flow:
 
 
 def neighbors(random: Random, frame: bytes, carried: Flow) -> Iterator[tuple[bytes, Flow]]:
-    """Packets that differ from one in a single bit, of the frame or beside it."""
+    """Yield packets that differ from this one in a single bit of the frame or its metadata."""
     for at in random.sample(range(8 * min(len(frame), LONGEST)), BITS):
         turned = bytearray(frame)
         turned[at // 8] ^= 0x80 >> at % 8
@@ -123,7 +123,7 @@ RESULT = attrgetter("actions", "learning", "rules")
 
 
 def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, carried: Flow) -> int:
-    """Compare the verdict about a packet with what the tables say of its neighbors for which it would hold; how many these are."""
+    """Check that each neighbor that matches the packet's megaflow translates to the same result. Return how many matched."""
     flow, count = arriving(point, frame, carried), 0
     megaflow, xlate = translate(ofproto, point, flow)
     read = [(at, mask & WIDTHS[at]) for at, mask in enumerate(xlate.wildcards) if mask & WIDTHS[at]]
@@ -147,7 +147,7 @@ def test_bits_outside_the_mask_never_change_the_result(seed: int) -> None:
         board = random_board(random, flow)
         ofproto = board.switch.ofproto
         for _ in range(3):
-            # Each look finds places where packets go on.
+            # Each pass may discover new recirculation points.
             for point in (ofproto.ingress_ports["p1"].point, *ofproto.recirc_points.values())[:8]:
                 count += check(random, ofproto, point, frame, carried)
     assert count > 1000

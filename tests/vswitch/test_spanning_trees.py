@@ -1,4 +1,4 @@
-"""STP and RSTP: never a loop, in the end a spanning tree, and what the database, controllers and commands say of it."""
+"""STP and RSTP never form a loop, converge to a spanning tree, and report it to the database, controllers and commands."""
 
 from contextlib import closing
 
@@ -67,7 +67,7 @@ def test_ring_is_loop_free_and_reconverges_after_a_link_failure(protocol):
     fabric.wait(SETTLED_S[protocol] + 40)
     assert (blocked(fabric), fabric.send("b", frame(4)), fabric.send("c", frame(6, 4))) == (["cb"], ["a", "c"], ["b"])
     fabric.link(False, "ab", "ba")
-    # RSTP needs no timer; with STP, C's port waits until B's old offer has aged. C must forget that b was behind A.
+    # RSTP needs no timer. With STP, C's port waits until B's old BPDU ages out. C must forget that b was behind A.
     fabric.wait(51 if protocol == "stp" else 0)
     assert (blocked(fabric), fabric.send("c", frame(6, 4)).count("b")) == (["ab", "ba"], 1)
     fabric.wait(5)
@@ -226,7 +226,7 @@ def their_bridge(mixed, name, protocol, *ports):
 
 @pytest.mark.parametrize(("ours", "other"), [("stp", "stp"), ("rstp", "rstp"), ("rstp", "stp"), ("stp", "rstp")])
 def test_ring_with_open_vswitch_blocks_one_port(theirs, ours, other):
-    """A and C are ours, B is theirs. First C blocks a port, then B as the worst bridge, and then none."""
+    """A and C run on pyovn, and B on upstream's switch. First C blocks a port, then B (at the worst priority), then neither."""
     fabric = Fabric()
     fabric.join(("ca", "ac"))
     add_bridge(fabric, "A", ours, "ab", "ac", **QUICK)

@@ -1,4 +1,4 @@
-"""Frames inside UDP, to and from bytes."""
+"""Tests of Geneve and VXLAN: encoding, decoding, and the outer headers of tunnel ports."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ def test_invalid_geneve_is_refused(payload: bytes) -> None:
 
 
 PORTS = [
-    # options of the port, (remote, key) of the datagram, taken?
+    # Each case: the port's options, the datagram's (remote address, key), and whether the port accepts it.
     ({"remote_ip": "192.0.2.2", "key": "flow"}, ("192.0.2.2", 9), True),
     ({"remote_ip": "192.0.2.2", "key": "flow"}, ("192.0.2.3", 9), False),
     ({"remote_ip": "192.0.2.2", "key": "9"}, ("192.0.2.2", 9), True),
@@ -83,7 +83,7 @@ def test_datagram_is_delivered_to_the_matching_tunnel_port(options: dict[str, st
 
 
 NOT_CAPABLE, CAPABLE_1, CAPABLE_0, CONGESTED = range(4)
-ARRIVES = {  # inner: what it is for each outer one, in the order above (RFC 6040, figure 4); None: dropped
+ARRIVES = {  # For each inner ECN: the result for each outer ECN, in the order above (RFC 6040, figure 4). None means dropped.
     NOT_CAPABLE: [NOT_CAPABLE, NOT_CAPABLE, NOT_CAPABLE, None],
     CAPABLE_0: [CAPABLE_0, CAPABLE_1, CAPABLE_0, CONGESTED],
     CAPABLE_1: [CAPABLE_1, CAPABLE_1, CAPABLE_1, CONGESTED],

@@ -1,4 +1,4 @@
-"""Much work is spread over turns, between which packets see none or all of a change."""
+"""Large changes are spread over several main loop iterations, but packets see each change atomically."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ PORTS = range(1, 31)
 
 @pytest.fixture
 def board(monkeypatch):
-    """Thirty flows lead from a to b. A turn has ten steps."""
+    """A switch with thirty flows from a to b, limited to ten steps per iteration."""
     made = make_board("a", "b", "c")
     made.add(*flows("output:2"))
     monkeypatch.setattr(dispatch, "MAX_STEPS", 10)
@@ -43,7 +43,7 @@ def commit(board, *messages):
 
 
 def turns(board):
-    """Pauses after each turn of the switch, until it rests."""
+    """Run the switch until it is idle, yielding after each iteration."""
     board.switch.tick(board.now)
     while board.switch.due() <= board.now:
         yield
@@ -56,7 +56,7 @@ def until_committing(board):
 
 
 def exits(board):
-    """Where the packets of the thirty flows leave."""
+    """The names of the ports through which the thirty flows' packets leave, with `-` for a drop."""
     return "".join(sorted({port for number in PORTS for port, _ in board.send("a", datagram(number)) or [("-", b"")]}))
 
 
@@ -238,7 +238,7 @@ def test_overwritten_status_column_is_written_again():
 
 
 def calls_of(work):
-    """How many functions, also built-in ones, it calls."""
+    """Run `work` and count its function calls, including calls of built-in functions."""
     events = []
     sys.setprofile(lambda frame, event, argument: events.append(event))
     try:

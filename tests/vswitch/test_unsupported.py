@@ -1,4 +1,4 @@
-"""What the switch lacks is refused with a sentence, and traffic goes on."""
+"""Unsupported features are reported with an error message, and forwarding continues."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The port and the destination of the module's upcalls."""
+"""Upcalls from the kernel module are classified by input port and destination."""
 
 from __future__ import annotations
 

@@ -1,6 +1,7 @@
-"""Seeded histories of bridges that speak STP or RSTP, whose cables fail and are repaired, in simulated time.
+"""Seeded simulations of STP and RSTP bridges whose cables fail and are repaired.
 
-`python -m tests.vswitch.topologies FIRST:LAST` runs more seeds than the tests do."""
+`python -m tests.vswitch.topologies FIRST:LAST` runs more seeds than the tests do.
+"""
 
 import sys
 from contextlib import suppress
@@ -18,7 +19,7 @@ KINDS = {"stp": (Stp,), "rstp": (Rstp,), "mixed": (Stp, Rstp)}
 
 
 class Lan:
-    """Bridges by number. Cable N joins the ports `Na` and `Nb`, and keeps the order of its frames."""
+    """A network of numbered bridges. Cable N joins the ports `Na` and `Nb`, and delivers frames in order."""
 
     def __init__(self, bridges, cables):
         """`bridges` has (class, settings), `cables` (bridge, bridge, cost, delay)."""
@@ -52,7 +53,7 @@ class Lan:
                 self.trees[number].tick(self.now)
             else:
                 _, _, number, port, frame = heappop(self._frames)
-                with suppress(Malformed):  # It is too old.
+                with suppress(Malformed):  # The BPDU has exceeded its maximum age.
                     self.trees[number].receive(port, bpdu.parse(frame), self.now)
             self._follow(number)
             due[number] = self.trees[number].due()
@@ -77,7 +78,7 @@ class Lan:
         return [at for at in range(len(self.cables)) if at not in self.down]
 
     def parts(self, cables):
-        """For each bridge the lowest one that these cables join it with, and whether they make a loop."""
+        """Return each bridge's connected component (as its lowest bridge number), and whether these cables form a loop."""
         part, has_loop = list(range(len(self.trees))), False
         for at in cables:
             low, high = sorted(part[end] for end in self.cables[at][:2])
@@ -86,7 +87,7 @@ class Lan:
         return part, has_loop
 
     def check_tree(self):
-        """Each part has its best bridge for the root, the cheapest paths to it, and one designated port on each cable."""
+        """Check that each component has its best bridge as root, least-cost paths to it, and one designated port per cable."""
         part = self.parts(self.up())[0]
         assert self.parts(self.forwarding()) == (part, False), "no spanning tree"
         for number, tree in enumerate(self.trees):

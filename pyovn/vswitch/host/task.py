@@ -121,7 +121,7 @@ class SwitchTask:
         return min(self.switch.due(), self._intake.due(), self._sessions.due(), NEVER if self._provider is None else self._provider.due())
 
     def close(self) -> None:
-        """Close the provider and all sockets. Unless the exit is final, created devices stay, with their addresses, for the next process."""
+        """Close the provider and all sockets. Unless the exit is final, created devices and their addresses stay for the next process."""
         if self._provider is not None:
             self._provider.close(is_final=self.is_final)
         self._intake.close()
@@ -310,7 +310,7 @@ class SwitchTask:
 
 
 def _missing(state: LinkState, wanted: OpenDevice) -> SetDevice:
-    """The requested settings that a device does not have yet. Others are omitted, because a device in another namespace cannot be changed."""
+    """The requested settings that a device does not have yet. Others are omitted, as a device in another namespace cannot be changed."""
     mac = wanted.mac if wanted.mac != mac_number(state.mac) else 0
     return SetDevice(wanted.interface, mac, wanted.mtu if wanted.mtu != state.mtu else 0)
 

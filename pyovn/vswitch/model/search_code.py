@@ -57,7 +57,7 @@ def _code(subtables: tuple[tuple[tuple[Stage, ...], int], ...]) -> CodeType:
 
 
 def _probe(number: int, stages: Sequence[Stage]) -> Iterator[str]:
-    """Generate one `if`/`elif` chain for a subtable. Each condition rules the packet out, and the `else` branch handles the matching flows."""
+    """Generate one `if`/`elif` chain for a subtable. Each condition rules the packet out, and `else` handles the matching flows."""
     keyword, bits = "if", 0
     terms: Terms = ()
     for place, stage in enumerate(stages):

@@ -1,4 +1,4 @@
-"""Frames in and out of the switch: NAT finds a free tuple if there is one, and a packet whose commit fails is dropped and counted."""
+"""Conntrack commits in the switch: NAT finds a free tuple if one exists, and a packet whose commit fails is dropped and counted."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def command(board, name, *words):
 
 
 def sources(board, frames):
-    """Source address and port of what leaves."""
+    """Send frames in on p1, and return the source host number and port of each frame that leaves."""
     flows = [parse_flow(out) for frame in frames for _, out in board.send("p1", frame)]
     return [(flow[slot.NW_SRC] & 0xFF, flow[slot.TP_SRC]) for flow in flows]
 
@@ -53,7 +53,7 @@ def test_packets_beyond_a_zones_limit_are_dropped_until_there_is_room(rules):
     board, before = make(*rules), coverage.ALL["conntrack_zone_full"].count
     command(board, "dpctl/ct-set-limits", "zone=1,limit=10")
     assert [port for _, port in sources(board, datagrams(range(2000, 2030)))] == list(range(2000, 2010))
-    # New flows make the switch forget what it has cached, so that it meets the limit first.
+    # Add a flow to invalidate the caches, so that the next packet hits the limit without a cached entry.
     board.add("priority=40000,udp,tp_dst=7 actions=drop")
     assert sources(board, datagrams([3000] * 20)) == []
     assert coverage.ALL["conntrack_zone_full"].count - before == 40

@@ -1,4 +1,4 @@
-"""Whoever sent a packet finds it in an ICMP error as it was sent, whatever translated its addresses on the way."""
+"""NAT translates the packet quoted in an ICMP error back, so that its sender sees it as it was sent."""
 
 from __future__ import annotations
 
@@ -23,12 +23,13 @@ L3 = 14
 
 
 def translating(kind: str) -> Board:
-    """A switch that tells with each packet's destination address what the connection tracker said."""
-    board, told = make_board("p1", "p2"), "move:NXM_NX_CT_STATE[0..15]->NXM_OF_ETH_DST[0..15],output:2"
+    """A switch that applies one kind of NAT, and writes `ct_state` into each packet's Ethernet destination."""
+    board, report_state = make_board("p1", "p2"), "move:NXM_NX_CT_STATE[0..15]->NXM_OF_ETH_DST[0..15],output:2"
     for family, nat in zip(("ip", "ipv6"), TRANSLATIONS[kind]):
         rules = (
-            f"{family},ct_state=-trk actions=ct(table=1,zone=5,nat)", f"table=1,priority=1,{family} actions={told}",
-            f"table=1,priority=2,{family},ct_state=+new actions=ct(commit,zone=5,{nat},table=2)", f"table=2,{family} actions={told}",
+            f"{family},ct_state=-trk actions=ct(table=1,zone=5,nat)", f"table=1,priority=1,{family} actions={report_state}",
+            f"table=1,priority=2,{family},ct_state=+new actions=ct(commit,zone=5,{nat},table=2)",
+            f"table=2,{family} actions={report_state}",
         )  # fmt: skip
         assert board.ask(*map(parse_rule, rules)) == []
     return board
@@ -41,7 +42,7 @@ def begin(family: int, protocol: str, client: int = CLIENT) -> bytes:
 
 
 def answer(family: int, out: bytes) -> bytes:
-    """What the server says to a packet as that reached it."""
+    """The server's reply to the frame `out`, as the server received it."""
     flow, payload = parse_flow(out), out[L3 + HEADER[family] :]
     size = ADDRESS[family]
     client, server = out[L3 + HEADER[family] - size - 1], out[L3 + HEADER[family] - 1]
@@ -59,7 +60,7 @@ def answer(family: int, out: bytes) -> bytes:
 @pytest.mark.parametrize("kind", TRANSLATIONS)
 @pytest.mark.parametrize("is_second", [False, True])
 def test_icmp_error_payload_is_translated_back(is_second: bool, kind: str, family: int, protocol: str, quoted: int) -> None:
-    """`is_second`: another client has the same port or identifier, and perhaps the same address after translation."""
+    """With `is_second`, another client has first used the same port or identifier, and may have the same address after NAT."""
     board, header = translating(kind), HEADER[family]
     if is_second:
         board.send("p1", begin(family, protocol, OTHER))
@@ -68,9 +69,9 @@ def test_icmp_error_payload_is_translated_back(is_second: bool, kind: str, famil
         ((_, out),) = board.send("p1", sent)
         sender = out[L3 + header - ADDRESS[family] - 1]
         error = icmp(family, ROUTER, sender, UNREACHABLE[family], bytes(4) + out[L3 : L3 + header + quoted])
-        ((_, heard),) = board.send("p1", error)
-        assert heard[L3 + header + 8 :] == sent[L3 : L3 + header + quoted]
-        assert int.from_bytes(heard[4:6], "big") & (RELATED | REPLY) == RELATED | (REPLY - way)
-        covered = 0 if family == 4 else int.from_bytes(heard[L3 + 8 : L3 + header], "big") + 58 + len(heard) - L3 - header
-        assert checksum(heard[L3 + header :], covered) in (0, 0xFFFF)
+        ((_, delivered),) = board.send("p1", error)
+        assert delivered[L3 + header + 8 :] == sent[L3 : L3 + header + quoted]
+        assert int.from_bytes(delivered[4:6], "big") & (RELATED | REPLY) == RELATED | (REPLY - way)
+        covered = 0 if family == 4 else int.from_bytes(delivered[L3 + 8 : L3 + header], "big") + 58 + len(delivered) - L3 - header
+        assert checksum(delivered[L3 + header :], covered) in (0, 0xFFFF)
         sent = answer(family, out)

@@ -1,4 +1,4 @@
-"""The connection tracker, as tables of packets and of what it says to each."""
+"""Tests the connection tracker with sequences of packets and the `ct_state` expected for each."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ BITS = {"new": NEW, "est": ESTABLISHED, "rel": RELATED, "rpl": REPLY, "inv": INV
 
 
 class Step(NamedTuple):
-    """A packet at a time, and the state that it gets; it is committed unless it says otherwise."""
+    """A packet, its expected `ct_state`, its arrival time, and whether to commit it."""
 
     frame: bytes
     state: str
@@ -32,7 +32,7 @@ class Step(NamedTuple):
 
 
 def names(state: int) -> str:
-    """The bits of a state as words, without `trk`."""
+    """The names of the flags in a `ct_state`, without `trk`."""
     assert state & TRACKED
     return " ".join(name for name, bit in BITS.items() if state & bit and name != "trk")
 
@@ -43,7 +43,7 @@ PING, PONG = icmp(A, B, 8), icmp(B, A, 0)
 
 
 def segment(flags: int, size: int = 0) -> bytes:
-    """Both ends begin at sequence number 1."""
+    """A TCP segment from the client. Both ends use the initial sequence number 1."""
     return frames.tcp(4, 1, 2, (1000, 80), flags, seq=1 if flags & SYN else 2, ack=2, size=size)
 
 
@@ -56,13 +56,13 @@ SEQUENCES: dict[str, list[Step]] = {
     "udp": [Step(OUT, "new"), Step(OUT, "new"), Step(BACK, "est rpl"), Step(OUT, "est"), Step(BACK, "est rpl")],
     "nothing is remembered without a commit": [Step(OUT, "new", commit=False), Step(BACK, "new", commit=False)],
     "an unanswered connection ends": [Step(OUT, "new"), Step(BACK, "new", at=30.0)],
-    "an answered one is kept by each packet": [
+    "each packet renews an answered connection": [
         Step(OUT, "new"), Step(BACK, "est rpl", at=1.0), Step(OUT, "est", at=30.0), Step(OUT, "est", at=149.0), Step(OUT, "new", at=269.0),
     ],
     "a query and its answer are no stream": [Step(OUT, "new"), Step(BACK, "est rpl", at=1.0), Step(BACK, "new", at=31.0)],
     "other protocols stay for ten minutes": [Step(TUNNEL, "new"), Step(TUNNEL_BACK, "est rpl", at=599.0), Step(TUNNEL, "new", at=1199.0)],
     "ping": [Step(PING, "new"), Step(PONG, "est rpl"), Step(PING, "est")],
-    "an answer begins nothing": [Step(PONG, "inv")],
+    "an echo reply starts no connection": [Step(PONG, "inv")],
     "tcp": [
         Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(answer(ACK), "est rpl"),
         Step(segment(FIN | ACK), "est"), Step(answer(FIN | ACK), "est rpl"), Step(segment(ACK), "est"),
@@ -70,15 +70,15 @@ SEQUENCES: dict[str, list[Step]] = {
     "a connection stays for five days": [
         Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(answer(ACK), "est rpl", at=431000.0),
     ],
-    "addresses are used again": [
+    "a tuple is reused after a close": [
         Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(FIN | ACK), "est"),
         Step(answer(FIN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(segment(SYN), "new"),
     ],
     "a refused connection ends at once": [Step(segment(SYN), "new"), Step(answer(RST | ACK), "est rpl"), Step(answer(RST | ACK), "inv")],
     "picked up in the middle": [Step(segment(ACK), "new"), Step(answer(ACK), "est rpl")],
-    "a beginning is said again": [Step(segment(SYN), "new"), Step(segment(SYN), "new"), Step(segment(ACK), "inv")],
-    "both begin": [Step(segment(SYN), "new"), Step(answer(SYN), "est rpl"), Step(segment(SYN | ACK), "est")],
-    "an answer to a SYN nobody saw": [Step(answer(SYN | ACK), "inv")],
+    "a retransmitted SYN": [Step(segment(SYN), "new"), Step(segment(SYN), "new"), Step(segment(ACK), "inv")],
+    "simultaneous open": [Step(segment(SYN), "new"), Step(answer(SYN), "est rpl"), Step(segment(SYN | ACK), "est")],
+    "a SYN-ACK without a SYN": [Step(answer(SYN | ACK), "inv")],
     "impossible flags": [Step(segment(SYN | FIN), "inv"), Step(segment(0), "inv")],
     "a protocol without ports": [Step(TUNNEL, "new"), Step(ipv4(B, A, 50, b""), "new"), Step(TUNNEL_BACK, "est rpl"), Step(TUNNEL, "est")],
     "not IP": [Step(b"\2" * 12 + b"\x08\x06" + bytes(28), "inv")],
@@ -86,7 +86,7 @@ SEQUENCES: dict[str, list[Step]] = {
     "a stray reset is forgotten": [
         *HANDSHAKE, Step(answer(RST, seq=999), "est rpl"), Step(answer(ACK), "est rpl", at=200.0), Step(segment(ACK), "est", at=450.0),
     ],
-    "a reset with the right number is not": [*HANDSHAKE, Step(answer(RST), "est rpl"), Step(segment(ACK), "new", at=10.0)],
+    "a reset with the right number ends the connection": [*HANDSHAKE, Step(answer(RST), "est rpl"), Step(segment(ACK), "new", at=10.0)],
     "a reset with an old number is invalid": [*HANDSHAKE, Step(answer(RST, seq=1), "inv")],
     "a handshake after a half close": [
         *HANDSHAKE, Step(segment(FIN | ACK), "est"), Step(answer(ACK), "est rpl"), Step(segment(SYN), "est"), *HANDSHAKE[1:],
@@ -117,7 +117,7 @@ def number(text: str) -> int:
 
 
 def ends(packet: Packet) -> tuple[str, int, str, int]:
-    """Source and destination of a packet as its frame has them."""
+    """The source address and port and the destination address and port in a packet's frame."""
     flow = Packet(packet.frame).flow
     source, target = (".".join(str(byte) for byte in flow[at].to_bytes(4, "big")) for at in (slot.NW_SRC, slot.NW_DST))
     return source, flow[slot.TP_SRC], target, flow[slot.TP_DST]
@@ -130,7 +130,7 @@ def pass_through(tracker: Conntrack, frame: bytes, want: Nat | None, *, commit: 
 
 
 TRANSLATIONS = [
-    # what is asked, packet out, answer in, and answer out
+    # Each case: the NAT action, the translated request, the reply, the translated reply, and the reply's ct_state.
     (Nat("src", number(C)), (C, 1000, B, 53), udp(B, C, 53, 1000), (B, 53, A, 1000), "est rpl dnat"),
     (Nat("src", number(C), 0, 4000, 4010), (C, 4000, B, 53), udp(B, C, 53, 4000), (B, 53, A, 1000), "est rpl dnat"),
     (Nat("dst", number(C)), (A, 1000, C, 53), udp(C, A, 53, 1000), (B, 53, A, 1000), "est rpl snat"),
@@ -148,18 +148,18 @@ def test_nat_translates_both_directions(
     returned = pass_through(tracker, reply, Nat(""))
     assert ends(returned) == back
     assert names(returned.flow[slot.CT_STATE]) == state
-    # What the connection began with is told as it began.
+    # The ct original tuple holds the values from before NAT.
     assert returned.flow[slot.CT_NW_SRC] == number(A) and returned.flow[slot.CT_TP_DST] == 53
 
 
 @pytest.mark.parametrize("want", [Nat("src", number(C)), Nat("dst", number(C)), Nat("src", number(C), 0, 4000, 4010)])
-def test_a_protocol_without_ports_has_its_addresses_translated_and_nothing_else(want: Nat) -> None:
+def test_nat_of_a_protocol_without_ports_changes_only_addresses(want: Nat) -> None:
     tracker = Conntrack()
     out = pass_through(tracker, TUNNEL, want).frame
     there = (C, B) if want.kind == "src" else (A, C)
     assert out == ipv4(*there, 47, bytes(12))
     assert pass_through(tracker, ipv4(*there[::-1], 47, bytes(4)), Nat("")).frame == TUNNEL_BACK
-    # Nobody else can have the same translation: their answers could not be told apart.
+    # Without ports, a second client cannot share the source address, because the replies would be ambiguous.
     other = ipv4("10.0.0.7", B, 47, bytes(12))
     if want.kind == "src":
         with pytest.raises(CommitError):
@@ -192,7 +192,7 @@ def test_icmp_error_is_related_to_the_quoted_connection() -> None:
     assert names(pass_through(tracker, stranger, None, commit=False).flow[slot.CT_STATE]) == "inv"
 
 
-def test_marks_are_written_under_masks_and_found_again() -> None:
+def test_masked_marks_and_labels_persist() -> None:
     tracker = Conntrack()
     for how in (Ct(5, True, mark=(0xFF, 0xFF)), Ct(5, True, mark=(0, 0x0F), label=(1 << 100, 1 << 100))):
         ct.track(tracker, Packet(OUT), how, 0.0)
@@ -262,7 +262,7 @@ def test_idle_connections_expire() -> None:
     assert not tracker.by_key and tracker.sweep_at == float("inf")
 
 
-def test_a_sweep_takes_several_turns(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_sweep_is_spread_over_several_ticks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(entry, "SWEPT_AT_ONCE", 4)
     tracker, left = Conntrack(), []
     for port in range(10):

@@ -1,4 +1,4 @@
-"""TCP windows. tests/conntrack_oracle compares many more cases with Linux."""
+"""Tests of TCP window tracking. tests/conntrack_oracle compares many more cases with Linux."""
 
 from __future__ import annotations
 
@@ -15,22 +15,22 @@ from tests.vswitch.conntrack.frames import tcp
 FIN, SYN, RST, ACK = 1, 2, 4, 16
 PORTS, BACK = (1000, 80), (80, 1000)
 ISN, THEIRS = 0xFFFFFFF0, 5000
-"""The client's numbers soon begin anew."""
+"""The initial sequence numbers of client and server. The client's wraps around almost at once."""
 
 
-def say(tracker: Conntrack, frame: bytes) -> int:
-    """What a packet is to its connection."""
+def ct_state_of(tracker: Conntrack, frame: bytes) -> int:
+    """Track and commit a frame, and return its `ct_state`."""
     packet = Packet(frame)
     conntrack.track(tracker, packet, Ct(5, True), 0.0)
     return packet.flow[slot.CT_STATE]
 
 
 def connected(family: int, **how: bool) -> Conntrack:
-    """A connection whose ends have opened 60,000 bytes to each other, and over which a thousand went."""
+    """A tracker with an established connection: both windows are 60,000 bytes, and the client has sent 1,000."""
     tracker = Conntrack(**how)
-    say(tracker, tcp(family, 1, 2, PORTS, SYN, seq=ISN, ack=0))
-    say(tracker, tcp(family, 2, 1, BACK, SYN | ACK, seq=THEIRS, ack=ISN + 1 & 0xFFFFFFFF))
-    assert say(tracker, tcp(family, 1, 2, PORTS, ACK, seq=ISN + 1, ack=THEIRS + 1, size=1000)) & ESTABLISHED
+    ct_state_of(tracker, tcp(family, 1, 2, PORTS, SYN, seq=ISN, ack=0))
+    ct_state_of(tracker, tcp(family, 2, 1, BACK, SYN | ACK, seq=THEIRS, ack=ISN + 1 & 0xFFFFFFFF))
+    assert ct_state_of(tracker, tcp(family, 1, 2, PORTS, ACK, seq=ISN + 1, ack=THEIRS + 1, size=1000)) & ESTABLISHED
     return tracker
 
 
@@ -50,26 +50,26 @@ def test_only_a_strict_connection_rejects_segments_outside_its_windows(family: i
     flags, seq, ack, size = WRONG[what]
     wrong = tcp(family, 1, 2, PORTS, flags, seq=seq, ack=ack, size=size)
     tracker = connected(family, checks_sequence=True)
-    assert say(tracker, wrong) & INVALID
-    assert say(tracker, tcp(family, 2, 1, BACK, ACK, seq=THEIRS + 1, ack=NEXT)) & ESTABLISHED
+    assert ct_state_of(tracker, wrong) & INVALID
+    assert ct_state_of(tracker, tcp(family, 2, 1, BACK, ACK, seq=THEIRS + 1, ack=NEXT)) & ESTABLISHED
     assert [each.expires for each in connections(tracker)] == [432000]
-    assert say(connected(family), wrong) & ESTABLISHED
+    assert ct_state_of(connected(family), wrong) & ESTABLISHED
 
 
-def test_a_strict_connection_accepts_an_acknowledgment_of_some_data_that_it_has_not_seen() -> None:
-    assert say(connected(4, checks_sequence=True), tcp(4, 1, 2, PORTS, ACK, seq=NEXT, ack=THEIRS + 9)) & ESTABLISHED
+def test_strict_connection_accepts_an_ack_slightly_ahead_of_the_data() -> None:
+    assert ct_state_of(connected(4, checks_sequence=True), tcp(4, 1, 2, PORTS, ACK, seq=NEXT, ack=THEIRS + 9)) & ESTABLISHED
 
 
-def test_a_handshake_is_always_checked() -> None:
+def test_handshake_numbers_are_checked_even_when_not_strict() -> None:
     tracker = Conntrack()
-    say(tracker, tcp(4, 1, 2, PORTS, SYN, seq=1000, ack=0))
-    assert say(tracker, tcp(4, 2, 1, BACK, SYN | ACK, seq=THEIRS, ack=2000)) & INVALID
-    assert say(tracker, tcp(4, 2, 1, BACK, SYN | ACK, seq=THEIRS, ack=1001)) & ESTABLISHED
+    ct_state_of(tracker, tcp(4, 1, 2, PORTS, SYN, seq=1000, ack=0))
+    assert ct_state_of(tracker, tcp(4, 2, 1, BACK, SYN | ACK, seq=THEIRS, ack=2000)) & INVALID
+    assert ct_state_of(tracker, tcp(4, 2, 1, BACK, SYN | ACK, seq=THEIRS, ack=1001)) & ESTABLISHED
 
 
 def test_a_connection_that_is_picked_up_in_midstream_may_have_any_window() -> None:
-    """The window scale is unknown."""
+    """The window scale is unknown without the handshake, so no segment may be rejected for its sequence number."""
     tracker = Conntrack(checks_sequence=True)
-    say(tracker, tcp(4, 1, 2, PORTS, ACK, seq=1000, ack=THEIRS))
+    ct_state_of(tracker, tcp(4, 1, 2, PORTS, ACK, seq=1000, ack=THEIRS))
     for start in range(0, 10_000_000, 1_000_000):
-        assert say(tracker, tcp(4, 2, 1, BACK, ACK, seq=THEIRS + start, ack=1000, size=1400)) & ESTABLISHED
+        assert ct_state_of(tracker, tcp(4, 2, 1, BACK, ACK, seq=THEIRS + start, ack=1000, size=1400)) & ESTABLISHED

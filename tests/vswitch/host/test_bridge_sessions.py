@@ -1,4 +1,4 @@
-"""Who speaks OpenFlow to a bridge hears when it is deleted, and finds the one that is made in its place."""
+"""OpenFlow sessions close when their bridge is deleted, and a new bridge with the same name accepts connections."""
 
 from __future__ import annotations
 
@@ -13,12 +13,12 @@ pytestmark = pytest.mark.slow
 
 
 def session(host):
-    """A connection to a bridge's management socket, after the switch's greeting."""
-    made = socket.socket(socket.AF_UNIX)
-    made.settimeout(PATIENCE_S)
-    made.connect(str(host.folder / "br0.mgmt"))
-    assert made.recv(4)[1] == 0
-    return made
+    """Connect to the management socket of br0, and read the header of the switch's hello message."""
+    connection = socket.socket(socket.AF_UNIX)
+    connection.settimeout(PATIENCE_S)
+    connection.connect(str(host.folder / "br0.mgmt"))
+    assert connection.recv(4)[1] == 0
+    return connection
 
 
 def test_sessions_end_with_their_bridge(tmp_path):
@@ -45,7 +45,7 @@ def test_incoming_controllers_get_the_versions_of_the_bridge(tmp_path):
         with socket.socket(socket.AF_UNIX) as made:
             made.settimeout(PATIENCE_S)
             made.connect(str(host.folder / "br0.controller"))
-            # A greeting of version 4 alone.
+            # A hello message whose version bitmap has only wire version 4 (OpenFlow 1.3).
             assert made.recv(100) == bytes.fromhex("04000010000000010001000800000010")
     finally:
         host.end()

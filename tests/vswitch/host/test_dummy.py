@@ -1,4 +1,4 @@
-"""`ovs-vswitchd --enable-dummy`: whole hosts without root, made of devices that are not there."""
+"""Tests of `ovs-vswitchd --enable-dummy`, which simulates hosts with dummy devices and needs no root."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ class Host(Place):
     """A database and a switch with dummy devices."""
 
     def boot(self) -> None:
-        """Start both."""
+        """Start ovsdb-server and ovs-vswitchd."""
         self.folder.mkdir()
         write(self.folder)
         assert self.run("ovsdb-tool", "create", "conf.db", "vswitch.ovsschema").returncode == 0
@@ -31,17 +31,17 @@ class Host(Place):
         assert self.start(SWITCH, "--enable-dummy=system").returncode == 0
 
     def vsctl(self, *words: str) -> str:
-        """Edit the database; the switch has followed when this returns."""
+        """Run ovs-vsctl, which returns after the switch has applied the change."""
         done = self.run("ovs-vsctl", "--timeout=120", *words)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
     def ask(self, *words: str) -> str:
-        """Have the switch do a command."""
+        """Run an ovs-appctl command on the switch, and return its output."""
         return self.appctl(*words, target=SWITCH)
 
     def seen(self, capture: str) -> list[str]:
-        """The frames in a capture file."""
+        """The frames in a capture file, as hexadecimal strings."""
         return [each.frame.hex() for each in pcap.parse((self.folder / capture).read_bytes())]
 
 
@@ -66,7 +66,7 @@ def test_tunnel_connects_dummy_hosts(hosts: list[Host]) -> None:
         host.vsctl("add-br", "inner", "--", "add-port", "inner", "tunnel", "--", "set", "Interface", "tunnel", *tunnel)
         host.vsctl("add-port", "inner", "vm", "--", "set", "Interface", "vm", "options:tx_pcap=vm.pcap", "options:rxq_pcap=sent.pcap")
     eventually(lambda: hosts[1].ask("netdev-dummy/conn-state", "wire") == "wire: connected\n")
-    # Nobody knows the other host's Ethernet address: the first packet asks for it, the next ones go through.
+    # The other host's MAC address is unknown, so the first packet only triggers ARP, and later ones go through.
     hosts[0].ask("netdev-dummy/receive", "vm", FRAME)
     eventually(lambda: "192.0.2.2" in hosts[0].ask("tnl/neigh/show"))
     hosts[0].ask("netdev-dummy/receive", "vm", FRAME)

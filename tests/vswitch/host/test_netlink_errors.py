@@ -1,4 +1,4 @@
-"""Errors of netlink sockets end no daemon, and a temporary refusal has no lasting effect. A mock socket stands in for the module."""
+"""Netlink errors do not crash the daemon, and temporary ones have no lasting effect. A mock socket replaces the kernel module."""
 
 import errno
 import os
@@ -14,7 +14,7 @@ from pyovn.vswitch.datapath.module.key_shapes import KernelMask
 
 
 class Socket:
-    """Sending fails with `error`, if there is one. `replies` are datagrams or errors."""
+    """A mock netlink socket. `send` fails with the errno in `error`, if set; `recv` returns or raises the items of `replies`."""
 
     def __init__(self):
         self.error, self.sent, self.replies = 0, [], []

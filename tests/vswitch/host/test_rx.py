@@ -1,4 +1,4 @@
-"""Ports that always have frames share the daemon, in simulated time."""
+"""Tests in simulated time that the slow path's scheduler shares the daemon fairly between busy ports."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from tests.vswitch.board import make_board, parse_rule, tcp
 from tests.waiting import eventually
 
 FRAME_S = {"scanner": 0.002, "stream": 0.00001, "other": 0.0001}
-"""The time that a frame of each port takes."""
+"""The simulated processing time of one frame from each port."""
 
 
 class Sender:
@@ -53,7 +53,7 @@ def test_ports_that_compete_get_equal_time_and_one_alone_gets_all():
         senders = {name: stack.enter_context(closing(Sender())) for name in FRAME_S}
 
         def shares():
-            """Of 0.5 s, in which each turn of the loop costs a little, too."""
+            """Run the scheduler for 0.5 s, and return each port's share of that time. Each loop iteration also costs a little time."""
             before, began = {name: port.rx_packets for name, port in ports.items()}, loop.now()
             while loop.now() < began + 0.5:
                 board.now += 0.00001
@@ -62,7 +62,7 @@ def test_ports_that_compete_get_equal_time_and_one_alone_gets_all():
                 board.switch.tick(loop.now())
             return [(port.rx_packets - before[name]) * FRAME_S[name] / (loop.now() - began) for name, port in ports.items()]
 
-        # Who comes late has saved up nothing.
+        # A port that starts sending later gets no credit for its idle time.
         for name, expected in (("scanner", [1, 0, 0]), ("stream", [1 / 2, 1 / 2, 0]), ("other", [1 / 3] * 3)):
             intake.add(senders[name], name)
             assert shares() == pytest.approx(expected, abs=0.03)
@@ -72,7 +72,7 @@ def test_ports_that_compete_get_equal_time_and_one_alone_gets_all():
 
 
 class Backlog(Sender):
-    """A socket with a number of frames that have all arrived at one time."""
+    """A socket with `count` frames that all arrived at the same time."""
 
     def __init__(self, count):
         super().__init__()
@@ -115,7 +115,7 @@ def test_a_socket_reports_the_age_of_its_last_packet():
         assert packet_age(sock.fileno()) == 0
 
         def is_stamped_on_arrival():
-            """The kernel begins to note the times a moment after the first call."""
+            """Whether a new packet has an arrival timestamp. Timestamping starts only shortly after the first `packet_age` call."""
             began = time.time()
             sock.sendto(b"", sock.getsockname())
             select.select([sock], [], [], 30)
@@ -127,7 +127,7 @@ def test_a_socket_reports_the_age_of_its_last_packet():
 
 
 class Host:
-    """A scheduler whose upcalls are names, each of which takes a millisecond."""
+    """An `Intake` whose upcalls are plain labels, each of which takes one millisecond to serve."""
 
     def __init__(self, stack):
         self.board, self.served = make_board("p1"), []

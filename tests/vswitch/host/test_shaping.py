@@ -1,4 +1,4 @@
-"""Queues of the kernel's devices: needs the right to make them."""
+"""Tests of HTB queues on kernel devices. The integration test needs the privilege to create a device."""
 
 import subprocess
 
@@ -11,7 +11,7 @@ from pyovn.vswitch.model.qos import Qos, Queue
 NAME = "tap0"
 
 
-def test_a_queue_s_rates_are_within_those_of_its_device():
+def test_queue_rates_are_clamped_to_the_device_rate():
     mbit = 125_000
     assert class_of(Queue(), 10 * mbit, 1500) == Class(1500, 10 * mbit, 1564)
     assert class_of(Queue(16 * 10**6, 8 * 10**6, 10**6, 3), mbit, 1500) == Class(mbit, mbit, 125_000, 3)
@@ -29,18 +29,18 @@ def device(own_namespace):
     tap.close()
 
 
-def said_by_tc(what, device):
-    return subprocess.run(["tc", what, "show", "dev", device], text=True, capture_output=True, check=True).stdout
+def tc_show(kind, device):
+    return subprocess.run(["tc", kind, "show", "dev", device], text=True, capture_output=True, check=True).stdout
 
 
 @pytest.mark.integration
-def test_a_device_has_the_queues_asked_for_and_no_others(device):
+def test_shape_creates_exactly_the_requested_queues(device):
     first = Qos(max_rate=10**9, queues=((0, Queue()), (1, Queue(200_000, 300_000, 3_000_000)), (9, Queue(5 * 10**8))))
     assert shape(device, first) == ""
-    assert "qdisc htb 1: root" in said_by_tc("qdisc", device)
-    assert "class htb 1:2 parent 1:fffe prio 0 rate 200Kbit ceil 300Kbit burst 375000b cburst 375000b" in said_by_tc("class", device)
+    assert "qdisc htb 1: root" in tc_show("qdisc", device)
+    assert "class htb 1:2 parent 1:fffe prio 0 rate 200Kbit ceil 300Kbit burst 375000b cburst 375000b" in tc_show("class", device)
     assert {number: limits.min_rate * 8 for number, (limits, _) in queues_of(device)[1].items()} == {0: 12_000, 1: 200_000, 9: 5 * 10**8}
-    # A rate that does not fit into 32 bits of bytes a second.
+    # These rates exceed 32 bits in bytes per second, and so need the 64-bit attributes.
     assert shape(device, Qos(max_rate=10**11, queues=((0, Queue()), (2, Queue(5 * 10**10, 6 * 10**10, 10**6, 1))))) == ""
     most, queues = queues_of(device)
     assert (most * 8, list(queues)) == (10**11, [0, 2])

@@ -1,4 +1,4 @@
-"""The kernel sorts link protocols and the guests behind a tunnel into sockets of their own."""
+"""Socket filters steer link protocols, and the guests behind a tunnel, to separate sockets."""
 
 from __future__ import annotations
 
@@ -31,9 +31,9 @@ def test_link_protocols_get_their_own_packet_socket(own_namespace):
         closing(port.split(link_protocols(are_wanted=False), link_protocols(are_wanted=True))) as urgent,
     ):
         assert all(map(peer.write, (lacp, bpdu, BFD, lldp, DATA)))
-        heard = {urgent: [], port: []}
-        eventually(lambda: [frames.extend(each.read()) for each, frames in heard.items()] and sum(map(len, heard.values())) == 5)
-    assert list(heard.values()) == [[lacp, bpdu, BFD], [lldp, DATA]]
+        received = {urgent: [], port: []}
+        eventually(lambda: [frames.extend(each.read()) for each, frames in received.items()] and sum(map(len, received.values())) == 5)
+    assert list(received.values()) == [[lacp, bpdu, BFD], [lldp, DATA]]
 
 
 def test_bfd_and_logical_ports_get_their_own_tunnel_sockets(own_namespace):
@@ -45,10 +45,10 @@ def test_bfd_and_logical_ports_get_their_own_tunnel_sockets(own_namespace):
     with socket.socket(type=socket.SOCK_DGRAM) as sender:
         for payload in (*bfd, *data):
             sender.sendto(payload, ("127.0.0.1", 6081))
-    heard = {receiver: [] for receiver in receivers}
-    eventually(lambda: [got.extend(each.read()) for each, got in heard.items()] and sum(map(len, heard.values())) == 43)
-    assert [datagram.payload for each, got in heard.items() if each.is_urgent for datagram in got] == bfd
-    assert sum(map(bool, heard.values())) == GUEST_QUEUES + 1
+    received = {receiver: [] for receiver in receivers}
+    eventually(lambda: [got.extend(each.read()) for each, got in received.items()] and sum(map(len, received.values())) == 43)
+    assert [datagram.payload for each, got in received.items() if each.is_urgent for datagram in got] == bfd
+    assert sum(map(bool, received.values())) == GUEST_QUEUES + 1
     with pytest.raises(UdpError):
         open_udp(6081)
     sockets.close(receivers.copy().remove)

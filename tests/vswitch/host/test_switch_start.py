@@ -1,4 +1,4 @@
-"""How `ovs-vswitchd` starts: who started it finds its bridges there, and of two on one database only one forwards."""
+"""Startup of `ovs-vswitchd`: its bridges exist when `--detach` returns, and of two switches on one database only one forwards."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def host(tmp_path: Path) -> Iterator[Host]:
 
 
 def kill(host: Host, pidfile: str) -> None:
-    """End a daemon without a chance to say good-bye, and wait until it is gone."""
+    """Kill a daemon without letting it clean up, and wait until it has exited."""
     with Processes([int((host.folder / pidfile).read_text())]) as daemon:
         daemon.kill()
 
@@ -49,7 +49,7 @@ def test_a_second_switch_waits_until_the_first_is_gone(host: Host) -> None:
     assert started.returncode == 0
     assert "another ovs-vswitchd process is running, disabling this process (pid " in started.stderr
     assert "br0" not in host.appctl("dpif/show", target=control)
-    # The first one's bridges are still its own.
+    # The second switch must leave the first one's bridges alone.
     assert (host.folder / "br0.mgmt").exists()
     assert host.ask("netdev-dummy/receive", "p1", FRAME) == ""
     kill(host, f"{SWITCH}.pid")

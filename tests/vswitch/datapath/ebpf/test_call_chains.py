@@ -13,7 +13,7 @@ MAX_FRAMES, MAX_STACK, FRAME_UNIT = 8, 512, 32
 
 @cache
 def chains(function):
-    """The chain with the most frames and the one with the most stack, as names with their bytes."""
+    """The deepest call chain from a function, and the chain with the most stack, each as (function name, stack bytes) pairs."""
     size = max(function.stack, -min(allocate(function).values()), 1)
     frame = function.name, -(-size // FRAME_UNIT) * FRAME_UNIT
     below = [chain for op in function.ops if isinstance(op.label, Function) for chain in chains(op.label)] or [()]

@@ -1,4 +1,4 @@
-"""The eBPF datapath's choice of a bucket, run by CPython, beside the daemon's."""
+"""Compares the eBPF program's bucket choice, run under CPython, with the daemon's."""
 
 from __future__ import annotations
 

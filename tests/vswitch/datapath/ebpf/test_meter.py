@@ -10,7 +10,7 @@ MS = 1_000_000
 
 
 def flood(monkeypatch, step_ns):
-    """The milliseconds at which packets pass, of one each millisecond for four seconds, at 50 a second with a burst of 50."""
+    """Offer one packet per millisecond for four seconds to a meter of 50 packets/s, and return the times in ms of those that pass."""
     state, passed = meter.Meter(is_by_packets=True, count=1, step_ns=step_ns), []
     state.bands[0].rate, state.bands[0].burst_ns = 50, 1000 * MS
     for now in range(4000):

@@ -1,4 +1,4 @@
-"""Datagrams that are forwarded together leave as they would one by one, and are counted alike."""
+"""Batch forwarding of UDP datagrams must give the same output and counters as forwarding them one by one."""
 
 from random import Random
 from struct import pack, unpack_from
@@ -19,7 +19,7 @@ REMOTE = 0xC0000202
 
 
 def one_by_one(effects):
-    """Frames and datagrams as they are on the wire."""
+    """Split segmented `Udp` effects into single datagrams, as they appear on the wire."""
     for effect in effects:
         if isinstance(effect, Udp) and effect.size:
             payload, size = effect.payload, effect.size
@@ -90,13 +90,13 @@ def test_no_invalid_datagram_joins_a_tracked_burst(family, size):
     for bit in range(8 * (size + 4)):
         damaged = (int.from_bytes(other) ^ 1 << bit).to_bytes(len(other))
         assert board.switch.receive_alike("p1", [frame, damaged], 0) == 1
-    # The length is too large, and the sum is the same.
+    # Make the UDP length too large while keeping the checksum sum unchanged.
     length, checksum, word = unpack_from(">HHH", other, at)
     too_long = other[:at] + pack(">HHH", length + 1, checksum, word - 1) + other[at + 6 :]
     assert board.switch.receive_alike("p1", [frame, too_long], 0) == 1
 
 
-def test_a_vms_segments_are_never_read_as_tunnel_headers():
+def test_inner_udp_segments_are_not_parsed_as_tunnel_headers():
     board, size = make_board("p1", ("p2", "geneve", {"remote_ip": "192.0.2.2", "key": "flow"})), 100
     board.ask(parse_rule("actions=output:{p1}".format(**board.numbers())))
     forged = encode_geneve(9, (), udp("10.0.0.1", "10.0.0.2", 1000, 53))

@@ -1,4 +1,4 @@
-"""Whatever goes by the exact-match cache must come out as it would by the tables, however tables, connections and packets change."""
+"""The exact-match cache must give the same result as the megaflows, however the tables, connections and packets change."""
 
 from ipaddress import ip_address
 from random import Random
@@ -25,7 +25,7 @@ def make_pair() -> tuple[Board, Board]:
 
 
 def random_rules(random: Random) -> list[str]:
-    """A pipeline through the connection tracker, with rewriting, address translation and lengths on the way."""
+    """A random pipeline with conntrack, header rewrites, NAT and `check_pkt_larger`."""
     extras = ("", "dec_ttl,", "mod_dl_src:02:00:00:00:00:99,", "mod_nw_tos:32,", "mod_vlan_vid:7,", "strip_vlan,", "ct_clear,")
     extras += ("mod_nw_dst:10.0.0.2,", "mod_tp_dst:80,")
     rules = [
@@ -48,7 +48,7 @@ def random_rules(random: Random) -> list[str]:
 
 
 def random_frame(random: Random) -> bytes:
-    """One of few connections, so that most come again."""
+    """A frame from a small set of connections, so that most frames hit the cache."""
     src, dst = random.choice(HOSTS), random.choice((*HOSTS, "10.9.0.1"))
     sport, dport = random.choice((1000, 1001)), random.choice((53, 80, 81))
     if random.random() < 0.3:
@@ -105,7 +105,7 @@ class PatternRecorder:
 
 @pytest.mark.parametrize("seed", range(30))
 def test_reused_entries_give_the_same_result(seed):
-    """Many short connections between two hosts, in both directions, through two zones; some go wrong, and some are marked or refused."""
+    """Run many short connections between two hosts through two zones, with occasional bad flags, marks and a full table."""
     random, pair, repeated = Random(seed), make_pair(), []
     for board in pair:
         board.switch.userspace.cache = PatternRecorder(board.switch.userspace.cache, repeated)
@@ -139,7 +139,7 @@ def test_reused_entries_give_the_same_result(seed):
 
 
 def translating(nat: str) -> list[str]:
-    """A firewall and a router that translates the connections from the first port."""
+    """The flows of a firewall and a router that applies this NAT to connections from the first port."""
     return [
         "ip actions=ct(zone=1,nat,table=1)",
         f"table=1,priority=2,ip,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=2),ct(commit,zone=1,nat({nat}),table=2)",
@@ -162,7 +162,7 @@ TRANSLATIONS = (
 @pytest.mark.parametrize("nat", TRANSLATIONS)
 @pytest.mark.parametrize("seed", range(3))
 def test_reused_entries_give_the_same_result_with_nat(nat, seed):
-    """Two clients and two servers have few ports, so that translations collide."""
+    """Two clients and two servers use only a few ports, so that translations collide."""
     random, pair = Random(seed), make_pair()
     for board in pair:
         board.add(*translating(nat))
@@ -208,13 +208,13 @@ def test_a_wrong_checksum_is_counted_once():
 
 
 def counters(board: Board) -> list[tuple[int, int, int]]:
-    """What the rules counted, by table, priority and match."""
+    """The packet and byte counters of all flows, with their table, priority and match."""
     (reply,) = board.ask(FlowStatsRequest())
     return sorted((flow.table, flow.priority, str(flow.match), flow.packets, flow.bytes) for flow in reply.flows)
 
 
 def test_mac_flood_keeps_the_cache_entries_of_others():
-    """A learning switch: a flood of new addresses, more than it remembers, costs two machines that talk nothing."""
+    """On a learning switch, a flood of more new MAC addresses than the table holds must not evict two other hosts' cache entries."""
     board = make_board(*PORTS)
     board.ask(parse_rule("actions=NORMAL"))
     there, back = udp("10.0.0.1", "10.0.0.2", 1, 2), udp("10.0.0.2", "10.0.0.1", 2, 1)
@@ -229,4 +229,4 @@ def test_mac_flood_keeps_the_cache_entries_of_others():
     assert all(chain.exit for chain in kept)
     board.send("p3", back)
     board.settle()
-    assert not any(chain.exit for chain in kept), "one that moves takes its ways along"
+    assert not any(chain.exit for chain in kept), "a moved MAC address must invalidate its cache entries"

@@ -1,4 +1,4 @@
-"""Connections through two stateful firewalls must come out of the exact-match cache as by the megaflows, and leave the same entries."""
+"""With two stateful firewalls, the exact-match cache must give the same output and conntrack entries as the megaflows."""
 
 from random import Random
 
@@ -30,11 +30,11 @@ FIREWALL = (
     "table=4,priority=1,in_port=1 actions=dec_ttl,mod_dl_src:02:00:00:00:00:99,output:2",
     "table=4,priority=1,in_port=2 actions=dec_ttl,output:1",
 )
-"""Two stateful firewalls in a row, as between two machines on one host, each with a zone of its own."""
+"""Two stateful firewalls in a row, each with its own zone, as between two VMs on one host."""
 
 
 def beginning(commit: str = "") -> tuple[str, str]:
-    """The second firewall lets a new connection in."""
+    """The flows by which the second firewall commits new connections, with extra `ct` arguments from `commit`."""
     return (
         f"table=3,priority=4,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=2{commit}),resubmit(,4)",
         f"table=3,priority=4,ct_state=+new+trk,in_port=2 actions=ct(commit,zone=1{commit}),resubmit(,4)",
@@ -42,7 +42,7 @@ def beginning(commit: str = "") -> tuple[str, str]:
 
 
 def random_rules(random: Random) -> list[str]:
-    """What a new connection meets."""
+    """Random flows that decide how new connections are treated: dropped, marked, labeled or translated."""
     commit = random.choice(("", ",exec(set_field:0x1/0x1->ct_mark)", ",exec(set_field:5->ct_label)", ",nat(src=0.0.0.0)"))
     port = random.choice(("tp_dst=80", "tp_dst=0x50/0xfff0", "tp_src=1001"))
     original = random.choice(("ct_tp_dst=80", "ct_tp_src=1001", "ct_nw_src=10.0.0.2"))
@@ -55,7 +55,7 @@ def random_rules(random: Random) -> list[str]:
 
 
 def random_frame(random: Random) -> tuple[str, bytes]:
-    """A packet between the first two hosts, of one of many connections."""
+    """A random frame between the first two hosts, from one of many connections, and its input port."""
     src, dst = random.choice(((1, 2), (2, 1)))
     client, server = random.randrange(1000, 1000 + random.choice((2, 40))), random.choice((80, 81, 443))
     ports = (client, server) if src == 1 else (server, client)
@@ -69,7 +69,7 @@ def random_frame(random: Random) -> tuple[str, bytes]:
 
 
 def tracked(board: Board) -> list[tuple[object, ...]]:
-    """All connections with everything that is known of them."""
+    """The state of all connections, in a form that can be compared between switches."""
     refresh(board.switch.ofproto, board.now)
     found = connections(board.switch.userspace.conntrack)
     return sorted((each.original, each.reply, each.replied, each.mark, each.label, each.expires, each.state) for each in found)
@@ -99,7 +99,7 @@ def test_cache_gives_the_same_result_as_the_megaflows(seed):
 
 
 def test_cache_gives_the_same_result_in_faulty_conversations():
-    """Here the two zones mostly have one state of the TCP windows."""
+    """In these scripts, the connections of the two zones are mostly twins that share one TCP window state."""
     pair, twins = make_pair(), set()
     for board in pair:
         board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))

@@ -42,7 +42,8 @@ def test_only_the_first_packets_pass_the_megaflows(feature, monkeypatch):
     net.must("outside", "ip addr add 198.51.100.2/24 dev eth0")
     for server in ("near", "db", "outside"):
         net.must(server, "iperf3 -s -D")
-    # It is asked about each packet that megaflows have sent. The outside is a hub, so the second host also gets frames that it drops.
+    # `follow` is called for each packet that went through the megaflows. The outside is a hub, so the second host also gets frames that it
+    # drops.
     monkeypatch.setattr(ExactMatchCache, "follow", lambda *arguments: (slow.append(1), enter(*arguments))[1])
     counts = {}
     for address in ("10.0.1.3", "fd01::3", "10.0.2.2", "fd02::2", "198.51.100.1", *more):

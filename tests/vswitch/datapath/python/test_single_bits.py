@@ -1,4 +1,4 @@
-"""A packet that differs in any single bit from those that go the short way is treated as by the tables, and leaves the same connections."""
+"""Flipping any single bit of a cached packet must give the same output and connections as without the exact-match cache."""
 
 import pytest
 
@@ -24,16 +24,16 @@ def test_cache_key_covers_every_deciding_bit(family, protocol):
     warm, cold = pair = make_pair()
     for board in pair:
         board.ask(*map(parse_rule, (*FIREWALL, *beginning())))
-    talk = TALKS[protocol](family)
-    size = len(talk[0][1])
-    for step in (*talk, *talk[-2:], *talk[-2:]):
+    conversation = TALKS[protocol](family)
+    size = len(conversation[0][1])
+    for step in (*conversation, *conversation[-2:], *conversation[-2:]):
         assert warm.send(*step) == cold.send(*step) != []
     assert warm.switch.userspace.ports["p1"].entries
     for at in range(8 * size):
-        port, frame = talk[-1 - at % 2]
-        turned = bytearray(frame)
-        turned[at // 8] ^= 0x80 >> at % 8
-        # In between comes one that goes the short way, or makes it anew.
-        for step in ((port, bytes(turned)), *talk[-2:]):
+        port, frame = conversation[-1 - at % 2]
+        flipped = bytearray(frame)
+        flipped[at // 8] ^= 0x80 >> at % 8
+        # After each damaged packet, send intact ones that use the cache entry or recreate it.
+        for step in ((port, bytes(flipped)), *conversation[-2:]):
             assert warm.send(*step) == cold.send(*step), f"bit {at}"
     assert tracked(warm) == tracked(cold)

@@ -315,7 +315,7 @@ def _nd_option(skb: Skb, cursor: Cursor, neighbor: Neighbor) -> int:
 
 @separate
 def _quote(skb: Skb, packet: Packet) -> bool:
-    """Parse the packet quoted in an ICMP error. Returns False if the first 8 bytes of its transport header are missing (RFC 1122, 3.2.2)."""
+    """Parse the packet quoted in an ICMP error. Returns False if it lacks the first 8 transport bytes (RFC 1122, 3.2.2)."""
     quote = packet.current.quote
     l3 = l3_of(packet.layers)
     cursor = Cursor(l3 + packet.layers.payload, l3 + packet.layers.end)
