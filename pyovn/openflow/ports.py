@@ -8,12 +8,12 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     Names = Mapping[int, str] | None
-    """The names of ports by number, and those of tables by number plus `TABLE_NAMES`."""
+    """Names for printing and parsing. A port's key is its number; a table's key is its number plus `TABLE_NAMES`."""
 
 TABLE_NAMES = 1 << 16
 
 MAX = 0xFF00
-"""The first number that is not an ordinary port."""
+"""The start of the reserved range: ordinary ports have lower numbers."""
 
 UNSET = 0xFFF7
 IN_PORT = 0xFFF8
@@ -69,7 +69,7 @@ def _quoted(name: str) -> str:
 
 
 def _named(text: str, names: Names, first: int) -> int | None:
-    """The number of the only port or table with this name, which may be quoted."""
+    """The number of the port or table with this name, which may be quoted. None if the name is unknown or ambiguous."""
     found = [number - first for number, name in (names or {}).items() if text in (name, f'"{name}"', _quoted(name))]
     found = [number for number in found if 0 <= number < TABLE_NAMES]
     return found[0] if len(found) == 1 else None

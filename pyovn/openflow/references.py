@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 
 def nested(actions: Iterable[Action]) -> Iterator[Action]:
-    """The actions, including nested ones."""
+    """Yield each action, followed by the actions nested in it."""
     for action in actions:
         yield action
         if isinstance(action, WriteActions | Clone | Ct):
@@ -28,7 +28,7 @@ def nested(actions: Iterable[Action]) -> Iterator[Action]:
 
 
 def options_of(match: Match, actions: Actions) -> list[tuple[int, int]]:
-    """The numbers of the tunnel options that a flow uses, with the number of bits that each must have."""
+    """For each use of a tunnel option in a flow: the option's index, and the minimum number of bits that it must have."""
     matched = [(at, 0) for at, _, _ in match.terms if at >= slot.TUN_METADATA0]
     return [(at - slot.TUN_METADATA0, bits) for at, bits in (*matched, *_named(actions))]
 
@@ -55,7 +55,7 @@ def _operands(kind: type[Value]) -> tuple[str, ...]:
 
 
 def check_option(mappings: Mapping[int, TlvMapping], index: int, bits: int) -> None:
-    """Refuse a tunnel option that is not mapped, or has fewer bits."""
+    """Raise `OpenFlowError` if `tun_metadata<index>` is not mapped to an option, or the option is shorter than `bits`."""
     if index not in mappings:
         raise OpenFlowError(Fault.NXFMFC_INVALID_TLV_FIELD, f"tun_metadata{index} has no option")
     if bits > 8 * mappings[index].length:

@@ -1,5 +1,7 @@
-"""Bulk work with Python's cyclic garbage collector switched off. The collector would scan all rows again and again, though rows contain no
-cycles. Objects made in bulk are then frozen (`gc.freeze`), so later collections skip them; reference counts still free them."""
+"""Pauses Python's cyclic garbage collector during bulk work, where it would repeatedly scan all rows although rows contain no cycles.
+
+The objects are then frozen (`gc.freeze`) so that later collections skip them. Reference counting still frees them.
+"""
 
 from __future__ import annotations
 
@@ -8,15 +10,15 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 BULK = 2_000
-"""Number of rows from which switching the collector off pays."""
+"""The number of rows above which pausing the garbage collector is worthwhile."""
 
 LARGE = 1024 * 1024
-"""Bytes of JSON from which switching the collector off pays."""
+"""The size of a JSON text, in bytes, above which pausing the garbage collector is worthwhile."""
 
 
 @contextmanager
 def gc_paused(bulk: bool = True) -> Iterator[None]:
-    """Switch the collector off for the block if the work is bulk work, and restore it afterwards."""
+    """If `bulk` is true, disable the garbage collector within the block and freeze all objects afterwards."""
     was_enabled = gc.isenabled()
     if bulk:
         gc.disable()

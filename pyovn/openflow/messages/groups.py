@@ -138,7 +138,7 @@ class GroupStatsReply(Message, frozen=True):
 
 
 class GroupFeaturesRequest(Message, frozen=True):
-    """A request for the features of groups."""
+    """A request for the group types, capabilities and limits that the switch supports."""
 
 
 class GroupFeaturesReply(Message, frozen=True):

@@ -94,7 +94,7 @@ class MeterStatsReply(Message, frozen=True):
 
 
 class MeterFeaturesRequest(Message, frozen=True):
-    """A request for the features of meters."""
+    """A request for the switch's meter limits and band types."""
 
 
 class MeterFeaturesReply(Message, frozen=True):

@@ -29,7 +29,7 @@ class QueueSelection(Message, frozen=True):
 
 
 class QueueStatsRequest(QueueSelection, frozen=True):
-    """A request for the statistics of queues."""
+    """A request for the transmit counters of the selected queues."""
 
 
 class QueueStats(Value, frozen=True):

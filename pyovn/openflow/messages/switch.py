@@ -32,7 +32,7 @@ _MAX_PORTS = {OF10: 1364, OF11: 1023, OF12: 1023}
 
 
 class FeaturesRequest(Message, frozen=True):
-    """A request for the switch's features."""
+    """A request for the switch's datapath id, number of tables and capabilities."""
 
 
 class FeaturesReply(Message, frozen=True):
@@ -53,7 +53,7 @@ class FeaturesReply(Message, frozen=True):
 
 
 class GetConfigRequest(Message, frozen=True):
-    """A request for the switch's configuration."""
+    """A request for the switch's fragment handling mode and `miss_send_len`."""
 
 
 class GetConfigReply(Message, frozen=True):
@@ -72,7 +72,7 @@ class SetConfig(Message, frozen=True):
 
 
 class DescRequest(Message, frozen=True):
-    """A request for the switch's description."""
+    """A request for the switch's manufacturer, hardware, software and serial number."""
 
 
 class DescReply(Message, frozen=True):

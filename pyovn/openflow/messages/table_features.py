@@ -39,7 +39,7 @@ _FIELDS12 = {number: field.name for (oxm_class, number, _), field in BY_HEADER.i
 
 
 class TableStatsRequest(Message, frozen=True):
-    """A request for the tables' statistics."""
+    """A request for each table's number of flows, lookups and matches."""
 
 
 class TableStats(Value, frozen=True):

@@ -47,7 +47,7 @@ class TableMod(Message, frozen=True):
 
 
 class TableDescRequest(Message, frozen=True):
-    """A request for the tables' configuration."""
+    """A request for each table's eviction and vacancy settings."""
 
 
 class TableDescReply(Message, frozen=True):

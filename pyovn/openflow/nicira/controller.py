@@ -51,7 +51,7 @@ def _decode(data: bytes, version: int) -> Action:
 
 
 _WIDTHS = {MAX_LEN: 4, CONTROLLER_ID: 4, REASON: 1, METER_ID: 4}
-"""The sizes of the numbers; 16-bit ones have two more bytes of padding."""
+"""The payload size in bytes of each numeric property. The 16-bit values are followed by two bytes of padding."""
 
 
 @decodes_nicira(CONTROLLER2)

@@ -20,7 +20,7 @@ CT, NAT, CT_CLEAR = 35, 36, 43
 _COMMIT, _FORCE = 1, 2
 _SRC, _DST, _PERSISTENT, _HASH, _RANDOM = 1, 2, 4, 8, 16
 _PRESENT = ((1, 4), (2, 4), (4, 16), (8, 16), (16, 2), (32, 2))
-"""The optional parts of a translation in order: their presence bits and sizes."""
+"""The presence bit and size in bytes of each optional NAT field, in wire order: first and last IPv4 address, IPv6 address and port."""
 
 _CT = Struct(">HIHB3xH")
 _NAT = Struct(">2xHH")
@@ -70,7 +70,7 @@ def _encode_nat(action: Nat, version: int) -> bytes:
 
 
 def _range(action: Nat) -> Iterator[tuple[int, bytes]]:
-    """The presence bits and bytes of a range."""
+    """Yield (presence bit, bytes) for each address and port of the NAT range."""
     for place, address in enumerate((action.address, action.last_address)):
         if ":" in address:
             yield 4 << place, parse_ipv6(address).to_bytes(16, "big")

@@ -12,7 +12,7 @@ from pyovn.openflow.wire.subfield import header_of_32_bits, make_subfield, nxm_h
 
 LEARN, LEARN2 = 16, 45
 WRITE_RESULT = 4
-"""The flag of `Learn` for writing a result."""
+"""The flag of `Learn` that makes the switch write a success bit to the `result` field."""
 
 _HEAD = Struct(">HHHQHBxHH")
 _HEAD2 = Struct(">IH2x")

@@ -49,7 +49,7 @@ MEMBER_ALGORITHMS = ("active_backup", "hrw")
 
 
 def encode_move(action: Move) -> bytes:
-    """NXAST_REG_MOVE."""
+    """Encode a `Move` as NXAST_REG_MOVE."""
     body = _THREE.pack(action.source.bits, action.source.offset, action.target.offset)
     return nicira(MOVE, body + nxm_header(action.source.field).exact + nxm_header(action.target.field).exact)
 
@@ -91,7 +91,7 @@ def encode_entry(field: Field, header: Header, value: int, mask: int) -> bytes:
 
 
 def decode_written_entry(data: bytes, at: int) -> SetField:
-    """The inverse of `encode_entry`, for an entry that only padding follows."""
+    """Decode the entry at offset `at`; the inverse of `encode_entry`. Only zero padding may follow the entry."""
     try:
         entry = read_entry(data, at)
     except OpenFlowError as problem:

@@ -33,7 +33,7 @@ def _encode(action: Sample, version: int) -> bytes:
 
 
 def _source(value: int | Subfield) -> tuple[int, int]:
-    """The header (0 for a constant) with the constant, or with the bit range in the upper half."""
+    """Encode an observation id as two 32-bit words: (0, constant), or (field header, bit range in the upper 16 bits)."""
     if isinstance(value, Subfield):
         return int.from_bytes(header_of_32_bits(value.field), "big"), pack_range(value) << 16
     return 0, value

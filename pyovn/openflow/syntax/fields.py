@@ -1,4 +1,4 @@
-"""Actions that change fields, tags and labels."""
+"""The syntax of actions that modify fields, VLAN tags and MPLS labels."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def _show_set_field(action: act.SetField, names: Names) -> str:
     if action.load:
         runs = load_runs(field, action.mask)
         return ",".join([f"load:{hexadecimal(action.value >> run.offset & ((1 << run.bits) - 1))}->{run}" for run in runs])
-    # The thirteenth bit of OpenFlow's vlan_vid says that there is a tag.
+    # In OpenFlow's vlan_vid, bit 0x1000 (OFPVID_PRESENT) means that the packet has a tag.
     value = action.value | 0x1000 if field.name == "vlan_vid" and action.mask == field.full else action.value
     return f"set_field:{format_value(field, value, action.mask, names)}->{field.name}"
 

@@ -1,4 +1,4 @@
-"""Actions that change flows: `learn` and `fin_timeout`."""
+"""The syntax of the actions that add or modify flows: `learn` and `fin_timeout`."""
 
 from __future__ import annotations
 

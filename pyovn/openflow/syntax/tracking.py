@@ -1,4 +1,4 @@
-"""Actions of connection tracking."""
+"""The syntax of the connection tracking actions: `ct`, `nat` and `ct_clear`."""
 
 from __future__ import annotations
 
@@ -92,7 +92,8 @@ def _nat(text: str, names: Names) -> Action:
 
 
 def _with_range(action: Nat, text: str) -> Nat:
-    """`A` or `A-B`, optionally with `:p` or `:p-q`; IPv6 addresses are in brackets if ports follow."""
+    """Parse a NAT range into `action`: `A` or `A-B`, optionally followed by `:p` or `:p-q`. IPv6 addresses are in brackets if
+    ports follow."""
     is_ipv6 = text.count(":") > 1
     head, _, tail = text.partition("]:" if is_ipv6 else ":")
     parse, show = (parse_ipv6, format_ipv6) if is_ipv6 else (parse_ipv4, format_ipv4)

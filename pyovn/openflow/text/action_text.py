@@ -22,7 +22,7 @@ if TYPE_CHECKING:
 
     ActionPrinter = Callable[[Any, Names], str]
     ActionParser = Callable[[str, Names], Action]
-    """Takes the text in parentheses or after the colon."""
+    """Parses an action from its argument: the text in parentheses or after the colon."""
 
 PACKET_IN_REASONS = ("no_match", "action", "invalid_ttl", "action_set", "group", "packet_out")
 MAX_NESTED = 99
@@ -37,7 +37,7 @@ _not_imported = ["syntax.forwarding", "syntax.fields", "syntax.tracking", "synta
 
 
 def syntax(kind: type, show: ActionPrinter, **parsers: ActionParser) -> None:
-    """Declare how a class of actions is printed, and the words by which it is parsed."""
+    """Register the printer of an action class, and a parser for each of its keywords."""
     _PRINTERS[kind] = show
     _PARSERS.update(parsers)
 
@@ -57,7 +57,7 @@ def with_number(kind: type, word: str, parse: Callable[[str], int] = parse_numbe
 
 
 class Keyword(Value, frozen=True):
-    """An argument `word=value` for an attribute. Without `parse` it is a flag, which stands for the bit `bit`."""
+    """An action argument `word=value` that sets `attribute`. Without `parse`, it is a bare flag that sets `bit` in the attribute."""
 
     word: str
     attribute: str
@@ -67,7 +67,7 @@ class Keyword(Value, frozen=True):
 
 
 def numeric(word: str, bits: int, attribute: str = "") -> Keyword:
-    """An argument with a decimal number."""
+    """Declare an argument whose value is a number of at most `bits` bits."""
     return Keyword(word, attribute or word, lambda text, names: parse_number(text, bits, word if bits < 32 else ""))
 
 
@@ -88,7 +88,7 @@ class Keywords:
                 yield f"{word}={keyword.show(value, names) if keyword.show else value}"
 
     def parse(self, given: Iterable[tuple[str, str]], names: Names) -> Any:
-        """The action with these arguments."""
+        """Build the action from (keyword, value) pairs. Omitted arguments keep their defaults."""
         values: dict[str, Any] = {}
         for word, text in given:
             require(word in self.by_word, self._error.format(word))
@@ -103,23 +103,22 @@ def format_actions(actions: Actions, names: Names = None) -> str:
 
 
 def format_action(action: Action, names: Names = None) -> str:
-    """One action or instruction."""
     show = _PRINTERS.get(type(action)) or registered(_PRINTERS, type(action), _not_imported)
     assert show, action
     return show(action, names)
 
 
 def parse_actions(text: str, names: Names = None) -> Actions:
-    """Parse an action list; `drop` is the empty one. ValueError names the part that is wrong."""
+    """Parse an action list; `drop` means no actions. Raises ValueError, which names the invalid part."""
     depth = 0
     for piece in text.split("(")[1:]:
         require(depth < MAX_NESTED, "Action nested too deeply")
         depth += 1 - piece.count(")")
     require(not depth, f"{text}: unbalanced parentheses")
-    found: list[Action] = []
+    actions: list[Action] = []
     if text.strip(", \t\r\n").lower() != "drop":
-        each_pair(text, lambda word, argument: found.append(_parse_action(word, argument, names)))
-    return tuple(found)
+        each_pair(text, lambda word, argument: actions.append(_parse_action(word, argument, names)))
+    return tuple(actions)
 
 
 def _parse_action(word: str, argument: str, names: Names) -> Action:

@@ -7,7 +7,7 @@ import re
 from pyovn.openflow.text.match_text import PROTOCOLS
 
 _USUAL = {"ac": "1;31", "dr": "34", "le": "31", "pm": "36", "pr": "35", "sp": "33", "vl": "32"}
-"""Actions, drop, learn, parameters, parentheses, special words and values, by their names in OVS_COLORS."""
+"""The default colors of actions, drop, learn, parameters, parentheses, special words and values, keyed as in OVS_COLORS."""
 _SPECIAL = ("table", "priority", "output", "load", "move", "set_field", "resubmit", "group", "->", "exit")
 _VALUES = (
     *PROTOCOLS, "commit", "force", "hash", "random", "persistent", "pause", "ct_clear", "clear_actions", "pop_queue", "pop_vlan",
@@ -21,7 +21,7 @@ _TOKEN = re.compile(r'"(?:[^"\\]|\\.)*"|(->)|(?:(?<=[ ,(])|(?<=actions=))([A-Za-
 
 
 def colored(text: str, setting: str = "") -> str:
-    """Lines of flows with escape sequences. `setting` changes the colors, as in `ac=01;31:dr=34`."""
+    """Add ANSI color codes to printed flows. `setting` overrides the default colors, as in `ac=01;31:dr=34`."""
     colors = _USUAL | dict(re.findall(r"(\w\w)=([\d;]+)", setting))
     opened: list[str] = []
 

@@ -1,6 +1,7 @@
-"""Prints a reply with flows straight from its bytes, as `format_flow_stats` would, but many times faster.
+"""Prints a flow statistics reply directly from its bytes. The text equals that of `format_flow_stats`, but is produced many times faster.
 
-A host has hundreds of thousands of flows, made of few different match entries and actions. Each of these is decoded and printed once.
+A host can have hundreds of thousands of flows, but they share few distinct match entries and actions. Each distinct entry and action is
+decoded and formatted once, then cached.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ if TYPE_CHECKING:
     from pyovn.openflow.ports import Names
 
     Conditions = tuple[tuple[int, str], ...]
-    """Parts of a match's text with their ranks."""
+    """The formatted conditions of a match, each with the rank that determines its position in the text."""
 
 _MAX_KEPT = 1 << 13
 _NICIRA, _STANDARD = Struct(">HBx8sH4sHHHQQQ"), Struct(">HBx8sH8s2xQQQ2xH")
@@ -48,7 +49,7 @@ class _Unusual(Exception):
 
 
 class _Memo(dict):  # type: ignore[type-arg]
-    """The results of a function by argument."""
+    """A bounded cache of a function's results: `memo[x]` calls the function if `x` is missing."""
 
     def __init__(self, make: Callable[[Any], object]) -> None:
         super().__init__()
@@ -62,7 +63,7 @@ class _Memo(dict):  # type: ignore[type-arg]
 
 
 def _reader(header: bytes) -> Callable[[bytes], Conditions]:
-    """The function that formats match entries with this header. It returns nothing for entries that must be printed together."""
+    """Return a function that formats match entries with this header. That function returns () for entries that cannot be printed alone."""
     field, has_mask, size, start = read_header(header, 0)
     if field is None:
         raise _Unusual
@@ -88,7 +89,7 @@ def _reader(header: bytes) -> Callable[[bytes], Conditions]:
 
 
 class FlowPrinter:
-    """Prints the parts of a reply in one version."""
+    """Prints the messages of a flow statistics reply for one OpenFlow version, with caches that last across messages."""
 
     def __init__(self, version: int, names: Names = None, *, stats: bool = True) -> None:
         self._version, self._names, self._stats = version, names, stats
@@ -161,11 +162,11 @@ class FlowPrinter:
         parts: list[tuple[int, str]] = []
         while at < last:
             entry = data[at : (at := at + 4 + data[at + 3])]
-            found = known.get(entry)
-            if found is None:
-                found = known[entry] = self._readers[entry[: 8 if entry[0] == 0xFF else 4]](entry)
-            if found:
-                parts += found
+            conditions = known.get(entry)
+            if conditions is None:
+                conditions = known[entry] = self._readers[entry[: 8 if entry[0] == 0xFF else 4]](entry)
+            if conditions:
+                parts += conditions
             else:
                 together += entry
         parts += self._together[priority, together]

@@ -1,4 +1,4 @@
-"""Flow formats, as in `ovs-ofctl -F`: the versions, and four variants of OpenFlow 1.0. A set of formats is a number with a bit for each."""
+"""Flow formats, as in `ovs-ofctl -F`: one per OpenFlow version, but four for OpenFlow 1.0. A set of formats is a bitmap."""
 
 from __future__ import annotations
 

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from pyovn.openflow.ports import Names
 
 FLOW_COMMANDS = {command.name.lower(): command for command in FlowCommand}
-"""The words with which a line of a file can begin."""
+"""The command keywords that can start a line in a file of flows."""
 _IGNORED = ("duration", "n_packets", "n_bytes", "idle_age", "hard_age", "no_readonly_table", "allow_hidden_fields")
 _CHANGING, _SELECTING = ("priority", "idle_timeout", "hard_timeout", *FLOW_FLAGS), ("out_port", "out_group")
 _KEYS = {
@@ -79,7 +79,7 @@ def action_formats(actions: Actions, *, instructions: bool = True) -> int:
 
 
 def parse_checked_actions(text: str, names: Names, *, instructions: bool = False, offset: int = 0) -> Actions:
-    """Parse actions and check their structure. They begin at `offset` of their line."""
+    """Parse actions and check their structure. `offset` is the position of `text` in its line, for error positions."""
     try:
         actions = parse_actions(text, names)
         check_structure(actions, instructions=instructions)
@@ -91,7 +91,7 @@ def parse_checked_actions(text: str, names: Names, *, instructions: bool = False
 
 
 def split_actions(text: str) -> tuple[str, str | None]:
-    """The text before `actions=`, and the text after it; None if there is no such word."""
+    """Split a flow's text at `actions=`. The second part is None if there is no `actions=`."""
     at = text.find("action")
     while at >= 0:
         rest = text[at + len("action") :].removeprefix("s").lstrip()
@@ -102,7 +102,7 @@ def split_actions(text: str) -> tuple[str, str | None]:
 
 
 def parse_group_id(text: str) -> int:
-    """A group's number, `all` or `any`."""
+    """Parse a group id: a number, `all` or `any`."""
     number = {"all": ALL_GROUPS, "any": ANY_GROUP}.get(text.lower(), integer(text))
     if number is None or number >> 32:
         raise ValueError(f"{text} is not a valid OpenFlow group")
@@ -151,8 +151,10 @@ class _FlowReader:
 
 
 def parse_flow(text: str, command: FlowCommand = FlowCommand.ADD, names: Names = None) -> tuple[FlowMod, int]:
-    """A flow and its formats; its table is `ALL_TABLES` if it names none. ValueError names the part that is wrong; its cause is an
-    OpenFlowError if the actions do not fit the match."""
+    """Parse a flow. Returns the `FlowMod` and the flow formats that can express it. The table is `ALL_TABLES` if the text has none.
+
+    Raises ValueError, which names the invalid part. Its cause is an `OpenFlowError` if the actions are inconsistent with the match.
+    """
     head, tail = split_actions(text) if command < FlowCommand.DELETE else (text, "")
     if tail is None:
         raise PlacedError(ValueError("must specify an action"), len(text))

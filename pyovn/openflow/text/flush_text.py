@@ -1,4 +1,4 @@
-"""Parses which tracked connections to delete, in the syntax of `ovs-ofctl ct-flush` and `dpctl/flush-conntrack`."""
+"""Parses the connection filter of `ovs-ofctl ct-flush` and `dpctl/flush-conntrack`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _NUMBERS = {
     "ct_tp_src": "src_port", "ct_tp_dst": "dst_port", "icmp_id": "icmp_id", "icmp_type": "icmp_type", "icmp_code": "icmp_code",
 }  # fmt: skip
 _BITS = {"mark": 32, "labels": 128, "ct_nw_proto": 8, "icmp_type": 8, "icmp_code": 8}
-"""The sizes of the numbers that do not have 16 bits."""
+"""The width in bits of each numeric argument; the default is 16."""
 
 
 def parse_flush(words: Sequence[str]) -> CtFlush:
@@ -28,19 +28,19 @@ def parse_flush(words: Sequence[str]) -> CtFlush:
             zone = _parse_number(name, value)
         elif name in ("mark", "labels") and "," not in word:
             full = (1 << _BITS[name]) - 1
-            found, _, mask = value.partition("/")
-            marks[name] = (_parse_number(name, found), _parse_number(name, mask) if mask else full)
+            bits, _, mask = value.partition("/")
+            marks[name] = (_parse_number(name, bits), _parse_number(name, mask) if mask else full)
         else:
             tuples.append(_parse_tuple(word))
     if len(tuples) > 2:
         raise ValueError("invalid arguments")
     tuples += [{}] * (2 - len(tuples))
-    families = {each.pop("family") for each in tuples if "family" in each}
-    protocols = {each.pop("protocol") for each in tuples if "protocol" in each}
-    original, reply = (CtTuple(**each) for each in tuples)
+    families = {direction.pop("family") for direction in tuples if "family" in direction}
+    protocols = {direction.pop("protocol") for direction in tuples if "protocol" in direction}
+    original, reply = (CtTuple(**direction) for direction in tuples)
     family, protocol = max(families, default=0), max(protocols, default=0)
     require(len(families) <= 1 and len(protocols) <= 1, "the two directions have different protocols")
-    require(protocol in (1, 58) or not any(key.startswith("icmp") for each in tuples for key in each), "invalid L4 fields")
+    require(protocol in (1, 58) or not any(key.startswith("icmp") for direction in tuples for key in direction), "invalid L4 fields")
     return CtFlush(family, protocol, zone, original, reply, marks.get("mark"), marks.get("labels"))
 
 

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from pyovn.openflow.ports import Names
 
 GROUP_COMMANDS = {command.name.lower().replace("or_modify", "or_mod"): command for command in GroupCommand}
-"""The words with which a line of a file can begin."""
+"""The command keywords that can start a line in a file of groups."""
 _LAST_ID = 0xFFFFFF00
 _WITH_BUCKET_IDS = formats_of((OF10, OF15))
 _WHOLE = (GroupCommand.ADD, GroupCommand.MODIFY, GroupCommand.ADD_OR_MODIFY)
@@ -91,15 +91,15 @@ def _bucket(text: str, group: GroupMod, names: Names) -> Bucket:
 
 
 def parse_group(text: str, command: GroupCommand = GroupCommand.ADD, names: Names = None) -> tuple[GroupMod, int]:
-    """A group and the flow formats that can express it. ValueError names the part that is wrong."""
+    """Parse a group. Returns the `GroupMod` and the flow formats that can express it. Raises ValueError, which names the invalid part."""
     head, *texts = text.split("bucket=")
     require(not texts or command in (*_WHOLE, GroupCommand.INSERT_BUCKET), "bucket is not needed")
-    found: dict[str, Any] = {"group_id": ALL_GROUPS} if command is GroupCommand.DELETE and not text.strip() else {}
-    each_pair(head, lambda key, value: found.update(_setting(key, value, command, names)))
-    require("group_id" in found, "must specify a group_id")
-    require("type" in found or command not in _WHOLE, "must specify a type")
-    require("command_bucket_id" in found or command is not GroupCommand.INSERT_BUCKET, "must specify a command bucket id")
-    group = GroupMod(command, **found)
+    settings: dict[str, Any] = {"group_id": ALL_GROUPS} if command is GroupCommand.DELETE and not text.strip() else {}
+    each_pair(head, lambda key, value: settings.update(_setting(key, value, command, names)))
+    require("group_id" in settings, "must specify a group_id")
+    require("type" in settings or command not in _WHOLE, "must specify a type")
+    require("command_bucket_id" in settings or command is not GroupCommand.INSERT_BUCKET, "must specify a command bucket id")
+    group = GroupMod(command, **settings)
     require(group.selection_method == "hash" or not group.selection_fields, 'fields may only be specified with "selection_method=hash"')
     require(group.selection_method or not group.selection_param, 'selection_method_param is only allowed with "selection_method"')
     require(group.type is not GroupType.INDIRECT or len(texts) <= 1, "Indirect groups can have at most one bucket.")

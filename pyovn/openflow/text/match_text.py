@@ -43,7 +43,7 @@ _ORDER = (
     " arp_spa arp_tpa nw_src nw_dst arp_op nw_proto arp_sha arp_tha nw_tos nw_ecn nw_ttl mpls_label mpls_tc mpls_ttl mpls_bos mpls_lse"
     " nw_frag icmp_type icmp_code tp_src tp_dst nd_target nd_sll nd_tll nd_reserved nd_options_type tcp_flags "
 )
-"""The printed names in their order."""
+"""The names of the match fields, in the order in which they are printed."""
 _LABELS = {
     "eth_src": "dl_src", "eth_dst": "dl_dst", "eth_type": "dl_type", "ip_src": "nw_src", "ip_dst": "nw_dst", "ip_dscp": "nw_tos",
     "ip_frag": "nw_frag", "icmpv6_type": "icmp_type", "icmpv6_code": "icmp_code", "in_port_oxm": "in_port",
@@ -71,7 +71,7 @@ def _rank(label: str, at: int = 0) -> int:
 
 
 def condition_style(field: Field) -> tuple[int, str, ValuePrinter | None]:
-    """For a field that is printed by itself: its rank among the others, `name=`, and how its value is printed unless it is a port."""
+    """How to print a field's condition: (rank in the printing order, `name=`, value printer). The printer is None for port numbers."""
     if field not in _styles:
         label = _LABELS.get(field.name, field.name)
         _styles[field] = _rank(label, field.slot), f"{label}=", _PRINTERS.get(field.name) or VALUE_PRINTERS.get(field.format)
@@ -102,7 +102,7 @@ def format_conditions(match: Match, names: Names) -> list[tuple[int, str]]:
 
 
 def _vlan(value: int, mask: int, suffix: str) -> str:
-    """`dl_vlan` and `dl_vlan_pcp` if a tag and whole parts of it are matched, else `vlan_tci`."""
+    """Format a VLAN match as `dl_vlan` and `dl_vlan_pcp` if it requires a tag and has no partial masks, otherwise as `vlan_tci`."""
     vid, pcp = mask & 0xFFF, mask & 0xE000
     if value & mask & slot.VLAN_PRESENT and vid in (0, 0xFFF) and pcp in (0, 0xE000) and vid | pcp:
         parts = (f"dl_vlan{suffix}={value & 0xFFF}" if vid else "", f"dl_vlan_pcp{suffix}={value >> 13}" if pcp else "")
@@ -118,7 +118,7 @@ def format_match(match: Match, priority: int = DEFAULT_PRIORITY, names: Names = 
 
 _CT_PORTS = (slot.CT_NW_PROTO, slot.CT_TP_SRC, slot.CT_TP_DST)
 _ORIGINAL = {ETH_IPV4: (slot.CT_NW_SRC, slot.CT_NW_DST, *_CT_PORTS), ETH_IPV6: (slot.CT_IPV6_SRC, slot.CT_IPV6_DST, *_CT_PORTS)}
-"""The fields with the original direction of a connection, by packet type."""
+"""The slots that hold a connection's original 5-tuple, keyed by Ethernet type."""
 _TUNNEL = range(slot.TUN_SRC, slot.TUN_GBP_FLAGS + 1)
 _WIDTHS = {slot.VLAN_TCI: 0xFFFF, slot.VLAN_TCI1: 0xFFFF, slot.MPLS_LSE1: 0xFFFFFFFF, slot.MPLS_LSE2: 0xFFFFFFFF}
 
@@ -135,7 +135,7 @@ def format_flow(flow: Flow, names: Names = None) -> str:
 
 
 def _headers(flow: Flow) -> Iterator[int]:
-    """The slots of a packet's headers."""
+    """Yield the slots of the header fields that this packet's protocols have."""
     eth_type, protocol = flow[slot.ETH_TYPE], flow[slot.NW_PROTO]
     yield from (slot.VLAN_TCI, slot.ETH_SRC, slot.ETH_DST, slot.ETH_TYPE, *([slot.VLAN_TCI1] if flow[slot.VLAN_TCI] else []))
     if eth_type in (ETH_ARP, ETH_RARP):
@@ -153,7 +153,9 @@ def _headers(flow: Flow) -> Iterator[int]:
 
 
 def add_condition(slots: dict[int, tuple[int, int]], key: str, text: str, names: Names) -> bool:
-    """Add a part of a match to values and masks by slot; False if `key` is neither a protocol nor a field."""
+    """Parse the condition `key=text` into `slots`, which maps each slot to (value, mask). Returns False if `key` is neither a protocol nor
+    a field.
+    """
     if key in PROTOCOLS:
         eth_type, protocol = PROTOCOLS[key]
         slots[slot.ETH_TYPE] = (eth_type, 0xFFFF)
@@ -180,7 +182,7 @@ def add_condition(slots: dict[int, tuple[int, int]], key: str, text: str, names:
 
 
 def _forget_field(slots: dict[int, tuple[int, int]], field: Field) -> None:
-    """Remove earlier conditions on a field, because the last one counts."""
+    """Remove earlier conditions on a field, because a later condition overrides them."""
     whole: dict[int, tuple[int, int]] = {}
     ask_field(whole, field, 0, field.full)
     for at in whole.keys() & slots.keys():
@@ -189,7 +191,9 @@ def _forget_field(slots: dict[int, tuple[int, int]], field: Field) -> None:
 
 
 def parse_match(text: str, names: Names = None) -> Match:
-    """Parse a match: words and `field=value[/mask]`, separated by commas or spaces. ValueError names the part that is wrong."""
+    """Parse a match: protocol names and `field=value[/mask]`, separated by commas or spaces. Raises ValueError, which names the invalid
+    part.
+    """
     slots: dict[int, tuple[int, int]] = {}
     for _, part in split_list(text):
         key, value = split_pair(part)

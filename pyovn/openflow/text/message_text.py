@@ -1,4 +1,4 @@
-"""Prints messages as `ovs-ofctl ofp-print` does, and has the pieces that the texts of many messages share."""
+"""Prints messages as `ovs-ofctl ofp-print` does, and provides formatting functions that the message families share."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _WITH_BYTES = 5
 
 
 def format_bytes(data: bytes, how: Printing = _USUAL) -> str:
-    """A message as lines of text. A message that cannot be decoded is named and dumped."""
+    """Format an encoded message. If it cannot be decoded, the text has the error and a hex dump."""
     if not data:
         return "OpenFlow message is empty\n"
     if len(data) < HEAD.size:
@@ -76,17 +76,17 @@ def format_bits(bits: int, names: Sequence[str], separator: str = " ") -> str:
 
 
 def name_or_number(number: int, names: Sequence[str]) -> str:
-    """The name at this position, or the number."""
+    """`names[number]`, or the number as text if it is out of range."""
     return names[number] if number < len(names) else str(number)
 
 
 def format_counters(**counters: int) -> str:
-    """`pkts=5, errs=?`; a counter of all ones is unknown."""
+    """Format counters as in `pkts=5, errs=?`. A value of all ones means unknown and is printed as `?`."""
     return ", ".join(f"{name}={'?' if count == ONES64 else count}" for name, count in counters.items())
 
 
 def format_duration(seconds: int, nanoseconds: int) -> str:
-    """`3s`, `3.020s`: three decimals, or more if needed."""
+    """Format a duration as `3s` or `3.020s`, with more than three decimals only if needed."""
     if not nanoseconds:
         return f"{seconds}s"
     whole, rest = divmod(nanoseconds, 1_000_000)

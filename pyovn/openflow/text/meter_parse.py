@@ -11,7 +11,7 @@ _LAST_METER = 0xFFFF0000
 
 
 def parse_meter(text: str, command: MeterCommand = MeterCommand.ADD) -> MeterMod:
-    """Parse a meter; its unit is kbps unless it says otherwise. ValueError names the part that is wrong."""
+    """Parse a meter. The default unit is kbps. Raises ValueError, which names the invalid part."""
     is_whole = command is not MeterCommand.DELETE
     head, _, rest = text.partition("band") if is_whole else (text, "", "")
     require("=" in rest or not is_whole, "must specify bands")

@@ -15,7 +15,9 @@ if TYPE_CHECKING:
 
 
 class FlowAbilities(Value, frozen=True):
-    """The abilities of a table's flows. `write` and `apply` are the names of actions, with the fields that they can set."""
+    """The features available to a table's flows. `write` and `apply` hold the action names and settable fields for Write-Actions and
+    Apply-Actions.
+    """
 
     next_tables: frozenset[int] = frozenset()
     instructions: str = ""
@@ -24,7 +26,9 @@ class FlowAbilities(Value, frozen=True):
 
 
 class TableAbilities(Value, frozen=True):
-    """The features of a table: lines about itself, the abilities of ordinary flows and of the table-miss flow, and the fields to match."""
+    """The features of a table: preformatted `lines` of general settings, the features of ordinary flows (`hit`) and of the table-miss flow
+    (`miss`), and the fields that can be matched, wildcarded and masked.
+    """
 
     lines: tuple[str, ...] = ()
     hit: FlowAbilities = FlowAbilities()
@@ -111,7 +115,7 @@ def _ditto(tables: list[int]) -> str:
 
 
 def format_tables(tables: Iterable[tuple[int, str, str, TableAbilities]]) -> str:
-    """Tables, each given with its number, name, line of counters (or none) and abilities."""
+    """Format tables, each given as (number, name, line of counters or "", abilities). Runs of identical tables are printed as "ditto"."""
     text, old_counters, old = "", None, TableAbilities()
     alike: list[int] = []
     for number, name, counters, new in tables:

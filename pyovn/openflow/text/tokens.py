@@ -18,7 +18,7 @@ class PlacedError(ValueError):
 
 
 def split_list(text: str) -> list[tuple[int, str]]:
-    """The parts between commas and spaces, with their offsets. Parentheses and quotation marks keep a part together."""
+    """Split at commas and white space, except within parentheses or quotation marks. Returns (offset, part) pairs."""
     parts, start, at, depth, is_quoted = [], 0, 0, 0, False
     blanked = text.replace(",", " ")
     for word in (blanked if blanked.isprintable() else blanked.translate(_BLANKS)).split(" "):
@@ -46,12 +46,12 @@ def split_pair(part: str) -> tuple[str, str]:
 
 
 def pairs(text: str) -> list[tuple[str, str]]:
-    """The keys and values of a list."""
+    """Split a list such as `a=1,b` into (key, value) pairs."""
     return [split_pair(part) for _, part in split_list(text)]
 
 
 def each_pair(text: str, take: Callable[[str, str], object]) -> None:
-    """Call a function with each key and value of a list; its ValueError becomes a `PlacedError`."""
+    """Call `take` with each key and value of a list. A ValueError from `take` is raised as a `PlacedError` with the item's offset."""
     for offset, part in split_list(text):
         try:
             take(*split_pair(part))
@@ -68,7 +68,7 @@ def integer(text: str) -> int | None:
 
 
 def parse_number(text: str, bits: int = 32, name: str = "") -> int:
-    """A number of at most `bits` bits; for 32 and more, -1 is all ones. `name` is for the error."""
+    """Parse a number of at most `bits` bits. If `bits` is 32 or more, -1 means all ones. `name` appears in the error message."""
     number = (1 << bits) - 1 if text == "-1" and bits >= 32 else integer(text)
     if number is None or number >> bits:
         raise ValueError(

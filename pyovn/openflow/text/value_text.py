@@ -55,12 +55,12 @@ def masked_hex(value: int, mask: int, full: int) -> str:
 
 
 def masked_decimal(value: int, mask: int, full: int) -> str:
-    """A decimal number, or two hexadecimal ones if there is a mask."""
+    """Format a value in decimal, or as hexadecimal `value/mask` if the mask is partial."""
     return str(value) if mask == full else f"{value:#x}/{mask:#x}"
 
 
 def masked_flags(value: int, mask: int, names: Mapping[int, str], full: int) -> str:
-    """`+est-new`, or `est|trk` if all flags are matched."""
+    """Format flags as `+est-new`, or as `est|trk` if the mask covers all flags."""
     if mask == full:
         return "|".join(_flag_names(value, names)) or "0"
     if not mask:
@@ -103,16 +103,16 @@ VALUE_PRINTERS: dict[Format, Callable[[int, int, int], str]] = {
     Format.FRAG: _fragment,
     Format.PACKET_TYPE: lambda value, mask, full: f"({value >> 16},{hexadecimal(value & 0xFFFF)})",
 }
-"""Each takes a value, its mask, and the mask of the whole field."""
+"""The printer for each value format. It takes the value, its mask, and the mask of the whole field."""
 
 
 def parse_mac(text: str) -> int:
-    """Six bytes in hexadecimal with colons; ValueError otherwise."""
+    """Parse a MAC address such as `00:11:22:33:44:55`. Raises ValueError if it is invalid."""
     return _valid(address.parse_mac(text), f"{text}: invalid Ethernet address")
 
 
 def parse_ipv4(text: str) -> int:
-    """Dotted decimal, also with leading zeros; ValueError otherwise."""
+    """Parse a dotted-decimal IPv4 address, allowing leading zeros. Raises ValueError if it is invalid."""
     if (number := address.parse_ipv4(text)) is not None:
         return number
     unpadded = ".".join(part.lstrip("0") or "0" if 1 < len(part) <= 3 else part for part in text.split("."))
@@ -120,7 +120,7 @@ def parse_ipv4(text: str) -> int:
 
 
 def parse_ipv6(text: str) -> int:
-    """An IPv6 address; ValueError otherwise."""
+    """Parse an IPv6 address. Raises ValueError if it is invalid."""
     return _valid(address.parse_ipv6(text), f"{text}: invalid IPv6 address")
 
 
@@ -131,7 +131,7 @@ def _valid(number: int | None, otherwise: str) -> int:
 
 
 def _parse_address(text: str, bits: int, address: Callable[[str], int]) -> tuple[int, int]:
-    """An address, optionally with a prefix length or a mask."""
+    """Parse an address with an optional `/length` or `/mask` into (value, mask)."""
     value, slash, mask = text.partition("/")
     if slash and (bits == 48 or not mask.isdecimal()):
         return address(value), address(mask)
@@ -159,7 +159,7 @@ def _parse_numbers(text: str, field: Field) -> tuple[int, int]:
 
 
 def _parse_flags(text: str, names: Mapping[int, str], full: int, kind: str) -> tuple[int, int]:
-    """`+a-b` (value and mask), `a|b` (full mask), or a number with or without a mask."""
+    """Parse flags into (value, mask): `+a-b`, `a|b` (with a full mask), or a number with an optional mask."""
     bits = {name: bit for bit, name in names.items()}
 
     def flag(word: str) -> int:
@@ -206,7 +206,7 @@ def parse_value(field: Field, text: str, names: Names = None) -> tuple[int, int]
 
 
 def parse_bits(target: Subfield, text: str, context: str) -> int:
-    """A number for some bits of a field; `context` begins the error."""
+    """Parse a number that must fit into the subfield `target`. `context` is the prefix of error messages."""
     value = integer(text)
     if value is None or value >> 8 * target.field.size:
         raise ValueError(f"{context}: cannot parse integer value")

@@ -1,4 +1,4 @@
-"""Matches as they are on the wire, in text: `NXM_OF_ETH_TYPE(0800), NXM_OF_IP_SRC_W(0a000000/ff000000)`."""
+"""Prints and parses the raw entries of a match, as in `NXM_OF_ETH_TYPE(0800), NXM_OF_IP_SRC_W(0a000000/ff000000)`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _NAMES = {(header.oxm_class, header.number, header.experimenter): name for name,
 
 
 def format_entries(data: bytes) -> str:
-    """The valid entries of an NXM or OXM match."""
+    """Format the entries of an encoded NXM or OXM match, which must be valid."""
     texts, at = [], 0
     while at < len(data):
         _, has_mask, size, start = read_header(data, at)
@@ -47,7 +47,7 @@ def parse_entries(text: str) -> bytes:
 
 
 def format_match10(data: bytes, names: Names) -> str:
-    """The members of OpenFlow 1.0's match that are not wildcards."""
+    """Format the fields of an encoded OpenFlow 1.0 match that are not wildcarded."""
     asked = read_fixed(data, 0, OF10)
     kind = (asked.get("dl_type", (0, 0))[0], asked.get("nw_proto", (None, 0))[0])
     word = next((word for each in (kind, (kind[0], None)) for word, known in PROTOCOLS.items() if known == each), "")

@@ -6,7 +6,7 @@ from pyovn.openflow.error import NICIRA, ONF, Fault
 from pyovn.openflow.versions import OF10, OF11, OF12, OF13, OF14, OF15, VERSIONS, version_range
 
 ErrorNumbers = tuple[int, int, int]
-"""Type, code, experimenter."""
+"""An error's (type, code, experimenter id)."""
 
 _NEVER = OF15 + 1
 _SINCE = {
@@ -20,7 +20,9 @@ _SINCE = {
     "OFPBPC_BAD_TYPE": OF14, "OFPBFC_SCHED_NOT_SUPPORTED": OF15, "NXBRC_NXM_INVALID": OF12, "OFPBFC_BAD_VERSION": OF14,
     "NXR_NOT_SUPPORTED": OF12, "NXBAC_BAD_HEADER_TYPE": OF13, "NXBAC_CT_DATAPATH_SUPPORT": OF12, "NXTFFC_DUP_TABLE": OF13,
 }  # fmt: skip
-"""The first version in which a fault has its latest numbers. An entry also holds for the faults after it, up to the next entry."""
+"""The first version in which a fault has its latest numbers. Each entry also applies to the following members of `Fault`, up to the next
+entry.
+"""
 
 _EARLIER: dict[Fault, dict[str, ErrorNumbers]] = {
     Fault.OFPBRC_BAD_TABLE_ID: {"1.0": (1, 512, NICIRA)},
@@ -144,7 +146,9 @@ _TABLES = {version: _table(version) for version in VERSIONS}
 
 
 def numbers_in(latest: ErrorNumbers, version: int) -> ErrorNumbers | None:
-    """An error's numbers in a version; None if it has no such error. Unknown numbers stay as they are."""
+    """Translate an error's latest numbers to those of `version`, or None if that version lacks the error. Unknown numbers are returned
+    unchanged.
+    """
     return _TABLES[min(version, OF15)].get(latest, latest)
 
 

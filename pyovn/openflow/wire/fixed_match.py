@@ -25,7 +25,7 @@ STRUCTURES = {
         "nw_proto:B nw_src:I ~nw_src:I nw_dst:I ~nw_dst:I tp_src:H tp_dst:H mpls_label:I mpls_tc:B 3x metadata:Q ~metadata:Q", {},
     ),
 }  # fmt: skip
-"""`~name` has the bits of a field that are not matched."""
+"""The match structure of each version. A member `~name` is the inverted mask of the field `name`."""
 WILDCARD_BITS = {
     OF10: {
         "in_port": 0, "dl_vlan": 1, "dl_src": 2, "dl_dst": 3, "dl_type": 4, "nw_proto": 5, "tp_src": 6, "tp_dst": 7, "dl_vlan_pcp": 20,
@@ -61,7 +61,7 @@ def encode_fixed(match: Match, version: int) -> bytes:
 
 
 def read_fixed(data: bytes, at: int, version: int) -> dict[str, tuple[int, int]]:
-    """Value and mask of the members that are not wildcards."""
+    """Read a fixed match structure. Returns (value, mask) for each field that is not wildcarded, keyed by name."""
     members: Members = {}
     structure = STRUCTURES[version]
     structure.read(data, at, version, members)

@@ -1,10 +1,10 @@
-"""Structures on the wire, declared once for reading and writing.
+"""Declares a wire structure once, for both reading and writing.
 
     WireLayout(MeterConfig, "length:H flags:H meter_id:I", entries("bands", BAND))
 
-A string lists members of fixed size as `name:code`, with the codes of `struct` or of `CODES`, and padding as `4x`. Names are attributes of
-the class, or serve other parts: `length` is the size of the whole structure. Parts are read from first to last and written from last to
-first, so a part can use, and supply, a size that stands before it.
+A string lists fixed-size members as `name:code`, with the codes of `struct` or of `CODES`, and padding as `4x`. A name is either an
+attribute of the class or an auxiliary value for other parts; `length` is the size of the whole structure. Parts are read from first to
+last but written from last to first, so a variable part can read its size from an earlier member, and set that member when writing.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ ONES32, ONES64 = 0xFFFFFFFF, 0xFFFFFFFFFFFFFFFF
 
 
 def narrow(port: int, fault: Fault = Fault.OFPBRC_BAD_PORT) -> int:
-    """A 16-bit port number; OpenFlowError if the port has none."""
+    """Convert a 32-bit port number to 16 bits. Raises `OpenFlowError` with `fault` if it is out of range."""
     try:
         return ports.from_wide(port)
     except ValueError as problem:
@@ -39,7 +39,7 @@ def narrow(port: int, fault: Fault = Fault.OFPBRC_BAD_PORT) -> int:
 
 
 def optional(absent: int) -> Conversion:
-    """The conversion for an optional number, where the wire value `absent` stands for None."""
+    """The conversion for an optional number, where the wire value `absent` means None."""
     return lambda number: None if number == absent else number, lambda value: absent if value is None else value
 
 
@@ -80,7 +80,7 @@ def _member(code: str) -> tuple[str, Conversion | None]:
 
 
 class WirePart:
-    """A part of a structure; `name` is its first member."""
+    """One part of a wire structure, which reads and writes some members. `name` is the name of its first member."""
 
     name = ""
 
@@ -89,12 +89,12 @@ class WirePart:
         raise NotImplementedError
 
     def write(self, members: Members, version: int) -> bytes:
-        """The bytes of this part."""
+        """Encode this part from `members`."""
         raise NotImplementedError
 
 
 class FixedPart(WirePart):
-    """Members of fixed size."""
+    """A sequence of fixed-size members, declared as a string such as `flags:H 2x meter_id:I`."""
 
     def __init__(self, text: str, conversions: Mapping[str, Conversion]) -> None:
         codes, self._names, self._conversions = ">", [], []
@@ -159,7 +159,9 @@ def rows(name: str, codes: str) -> CodedPart:
 
 
 class Derived(WirePart):
-    """A part without bytes. Its functions check or compute members after the earlier parts are read, and before these are written."""
+    """A part that occupies no bytes. Its `read` hook runs after the earlier parts are read and its `write` hook before they are written, to
+    check or compute members.
+    """
 
     def __init__(self, read: Callable[[Members, int], object] | None = None, write: Callable[[Members, int], object] | None = None) -> None:
         self._read, self._write = read, write
@@ -232,7 +234,7 @@ class WireLayout:
         return self.kind(**{name: members[name] for name in self.kind.__struct_fields__ if name in members}), end or at
 
     def write(self, value: Value, version: int, **members: Any) -> bytes:
-        """The bytes of a value."""
+        """Encode `value`. `members` supplies values that are not its attributes, such as `xid`."""
         for name in value.__struct_fields__:
             members[name] = getattr(value, name)
         data = b""

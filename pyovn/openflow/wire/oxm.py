@@ -27,7 +27,7 @@ _WORD = Struct(">I")
 _OXM_MATCH = 1
 _PORTS = (slot.IN_PORT, slot.ACTSET_OUTPUT)
 _DECIDING = {slot.ETH_TYPE: 0xFFFF, slot.NW_PROTO: 0xFF, slot.VLAN_TCI: slot.VLAN_PRESENT}
-"""Slots whose values affect the layout, with the bits that do."""
+"""The slots whose values affect a match's layout, each with a mask of the relevant bits."""
 _MAX_PLANS = 4096
 _WHOLE_OPTION = (1 << 992) - 1
 _ORDER = (
@@ -44,13 +44,13 @@ class _Plan(Value, frozen=True):
     """The layout of matches with the same fields and masks."""
 
     constant: int
-    """The entries with headers and masks, but values of zero."""
+    """The encoded entries as one big integer, with headers and masks filled in and all values zero."""
     moves: tuple[tuple[int, int, int, int], ...]
-    """For each value: the term, right shift, mask, and left shift from the end."""
+    """How to move each value into `constant`: (index of the term, right shift, mask, left shift)."""
     size: int
-    """The size in bytes."""
+    """The size of the encoded entries in bytes."""
     ports: tuple[tuple[int, int], ...]
-    """The terms that are 32-bit ports, with their left shifts: reserved ports have other numbers there."""
+    """(Index of the term, left shift) for each port that is encoded in 32 bits, because reserved port numbers must then be translated."""
 
 
 _METADATA = FIELDS["metadata"]
@@ -88,7 +88,9 @@ def encode_fields(match: Match, version: int = OF15, *, oxm: bool = True) -> byt
 
 
 def _deciding_bits(match: Match) -> tuple[tuple[int, int], ...]:
-    """The terms whose values affect the layout, with the bits that do. A tunnel option without a mask is as long as its value."""
+    """(Index, mask of the relevant bits) for each term whose value affects the layout. That includes unmasked tunnel options, whose encoded
+    length depends on the value.
+    """
     return tuple((n, _DECIDING.get(at, mask)) for n, (at, _, mask) in enumerate(match.terms) if at in _DECIDING or mask == _WHOLE_OPTION)
 
 
@@ -111,7 +113,6 @@ class _Entry(Value, frozen=True):
 
 
 def _plan(match: Match, version: int) -> _Plan:
-    """Compute the layout for a match."""
     constant, moves, size = 0, [], 0
     for entry in _entries(match, version):
         header = entry.header
@@ -223,7 +224,7 @@ def decode_match(data: bytes, at: int = 0, *, loose: bool = False) -> tuple[Matc
 
 
 def decode_fields(data: bytes, *, loose: bool = False) -> Match:
-    """Decode entries; `loose` ignores unknown ones and missing prerequisites."""
+    """Decode match entries. With `loose`, unknown or duplicate fields and missing prerequisites are not errors."""
     terms: list[Term] = []
     needs: list[str] = []
     at, data, size = 0, bytes(data), len(data)
@@ -300,7 +301,9 @@ def read_entries(data: bytes, *, loose: bool = False) -> Iterator[tuple[Field, i
 
 
 class ReadEntry(Value, frozen=True):
-    """A decoded entry: its field (None: unknown), value size, next position, value, mask."""
+    """A decoded match entry. `field` is None if it is unknown, `size` is the value's size in bytes, and `end` is the offset of the next
+    entry.
+    """
 
     field: Field | None
     size: int
@@ -310,7 +313,7 @@ class ReadEntry(Value, frozen=True):
 
 
 def read_header(data: bytes, at: int) -> tuple[Field | None, bool, int, int]:
-    """Decode a header: field (None: unknown), whether a mask follows, value size, and position of the value."""
+    """Decode an entry's header. Returns the field (None if unknown), whether there is a mask, and the payload's size and offset."""
     if len(data) < at + 4:
         raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"{len(data) - at} bytes where a header has 4")
     word = _WORD.unpack_from(data, at)[0]

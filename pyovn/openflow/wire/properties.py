@@ -15,18 +15,18 @@ _HEAD = Struct(">HH")
 
 
 def encode_property(kind: int, payload: bytes) -> bytes:
-    """A property padded with zeros to a multiple of 8 bytes, which its length does not count."""
+    """Encode a property, padded with zeros to a multiple of 8 bytes. Its length field excludes the padding."""
     size = 4 + len(payload)
     return _HEAD.pack(kind, size) + payload + bytes(-size % 8)
 
 
 def encode_short(kind: int, value: int) -> bytes:
-    """A 16-bit property followed by two bytes of padding, which its length counts."""
+    """Encode a 16-bit property with two bytes of padding, which its length field includes."""
     return encode_property(kind, value.to_bytes(2, "big") + b"\0\0")
 
 
 def read_properties(data: bytes) -> Iterator[tuple[int, bytes]]:
-    """Type and payload of each property; the padding of the last may be missing."""
+    """Yield (type, payload) for each property. The last property may lack its padding."""
     at = 0
     while at < len(data):
         if len(data) < at + 4:

@@ -22,7 +22,7 @@ def nxm_header(field: Field) -> Header:
 
 
 def oxm_header(field: Field, version: int = OF15) -> Header:
-    """The header of a field in OpenFlow's own actions."""
+    """The header of a field in standard OpenFlow actions."""
     header = field.header_in(version)
     if header is None:
         raise OpenFlowError(Fault.OFPBAC_BAD_SET_TYPE, f"{field.name} cannot be sent")

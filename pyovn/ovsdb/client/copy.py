@@ -1,5 +1,6 @@
-"""The client's copy of a database: takes a server's updates, yields row changes. Columns that are not monitored, or that the server does
-not have, hold their defaults."""
+"""The client's copy of a database. It applies a server's updates and returns the resulting row changes. Columns that are not monitored, or
+that the server lacks, hold their default values.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +46,7 @@ EVERYTHING = Interest()
 
 @dataclass(frozen=True, slots=True)
 class CopiedColumn:
-    """How a column is read from an update and how a difference is applied; values of a `plain` column need no conversion."""
+    """How to read a column's value and its difference from an update. JSON values of the Python type `plain` need no conversion."""
 
     type: Type
     plain: Any
@@ -58,27 +59,28 @@ Updates = Mapping[str, Mapping[str, Any]]
 
 
 class Copying(Protocol):
-    """The target of a replica: a client's `Copy`, or a database that is served in turn (`Followed`). An update that fails changes
-    nothing."""
+    """The storage that a replica writes to: a client's `Copy`, or the database of a backup or relay server (`Followed`). A failed update
+    changes nothing.
+    """
 
     name: str
     interests: dict[str, Interest]
 
     @property
     def tables(self) -> Mapping[str, TableData]:
-        """The rows by table."""
+        """The data of each table, keyed by table name."""
 
     def requests(self, schema: DatabaseSchema, *, conditional: bool) -> dict[str, list[dict[str, Any]]]:
         """The <monitor-requests> for the tables and columns that are wanted and that the server has."""
 
     def conditions(self, name: str, where: Sequence[Condition]) -> list[Any]:
-        """The conditions as JSON."""
+        """Encode the conditions on the table `name` as the JSON of a monitor request's `where`."""
 
     def replace_all(self, updates: Updates | msgspec.Raw, *, form: str, transaction_id: str) -> list[Change]:
         """Make the copy equal to a complete set of initial rows, which may still be encoded."""
 
     def apply(self, updates: Updates, *, form: str, transaction_id: str) -> list[Change]:
-        """Apply an update in the given format."""
+        """Apply an update. `form` is the notification's method: `update`, `update2` or `update3`."""
 
 
 ReadRow = Callable[[str, Mapping[str, Any]], Table]
@@ -86,8 +88,7 @@ ReadRow = Callable[[str, Mapping[str, Any]], Table]
 
 
 class Copy:
-    """The tables that a replica holds. `seen` has the rows the server has sent, so that rows missing from a later full copy can be
-    removed."""
+    """The in-memory tables of a client's replica, with the `Interest` that selects the monitored columns and rows of each."""
 
     def __init__(self, name: str, classes: Mapping[str, type[Table]], interests: Mapping[str, Interest]) -> None:
         self.name = name
@@ -96,7 +97,7 @@ class Copy:
         self._columns: dict[str, dict[str, CopiedColumn]] = {}
         self._read_row: dict[str, ReadRow] = {}
         for name, data in self.tables.items():
-            # The server guarantees integrity, so no references are counted; the schema's indexes exist from the start.
+            # The server guarantees referential integrity, so the copy counts no references. It does maintain the schema's indexes.
             data.links.clear()
             data.indexes[:] = data.unique.values()
             columns = self._columns[name] = _copied_columns(data.table)
@@ -148,7 +149,9 @@ class Copy:
                     yield _put(data, uuid, row)
 
     def _read_table(self, name: str, encoded: Any, event: str) -> tuple[Mapping[str, Any], Iterable[tuple[str, Table]]]:
-        """A table's updates by uuid and the rows they make. The fast reader is used where the JSON has the usual form."""
+        """Returns a table's updates keyed by uuid, and the (uuid, row) pairs built from them. Uses the fast reader if the JSON has the
+        usual form.
+        """
         if isinstance(encoded, msgspec.Raw) and event == "initial":
             with contextlib.suppress(msgspec.DecodeError):
                 initial = self._initial_rows(name)
@@ -164,26 +167,29 @@ class Copy:
         return InitialRows(data.table, how)
 
     def apply(self, updates: Updates, *, form: str, transaction_id: str = "") -> list[Change]:
-        """Apply an `update` or `update2`. Where it contradicts the copy, the server is right; a difference to an unknown row is an
-        error."""
+        """Apply an `update` or `update2`. If it contradicts the copy, the update wins, except that an `update2` that modifies an unknown
+        row is an error.
+        """
         return self._all_or_none(self._applying(updates, form))
 
     def apply_encoded(self, updates: msgspec.Raw, inserting: Sequence[InsertRows]) -> list[Change]:
-        """Like `apply`, for a long `update2`. It may omit the rows that this client is `inserting` (see `own_rows`)."""
+        """Like `apply`, for an `update2` that is still encoded. The update may omit the contents of rows that this client is `inserting`;
+        see `own_rows`.
+        """
         return self._all_or_none(self._applying_encoded(_of_tables(updates), inserting))
 
     def _applying_encoded(self, tables: Mapping[str, msgspec.Raw], inserting: Sequence[InsertRows]) -> Iterator[Change]:
         for name in [name for name in tables if name in self.tables]:
             data, encoded = self.tables[name], _decode_updates(tables[name])
             new = {uuid: update.insert for uuid, update in encoded.items() if update.insert and uuid not in data.rows}
-            made: dict[str, Table] = {}
+            inserted: dict[str, Table] = {}
             for operation in inserting:
-                made.update(omitted_rows(operation, new) if operation.table is data.table else ())
+                inserted.update(omitted_rows(operation, new) if operation.table is data.table else ())
             with contextlib.suppress(msgspec.DecodeError):
-                made |= self._initial_rows(name).inserted({uuid: text for uuid, text in new.items() if uuid not in made})
-            data.add(made)
-            yield from [Change(data.table, uuid, None, row) for uuid, row in made.items()]
-            for uuid in [uuid for uuid in encoded if uuid not in made]:
+                inserted |= self._initial_rows(name).inserted({uuid: text for uuid, text in new.items() if uuid not in inserted})
+            data.add(inserted)
+            yield from [Change(data.table, uuid, None, row) for uuid, row in inserted.items()]
+            for uuid in [uuid for uuid in encoded if uuid not in inserted]:
                 yield from self._new_form(name, uuid, encoded[uuid].decoded())
 
     def _applying(self, updates: Updates, form: str) -> Iterator[Change]:
@@ -264,7 +270,7 @@ REMEMBERED = 1024
 
 
 def _row_reader(data: TableData, columns: Mapping[str, CopiedColumn]) -> ReadRow:
-    """A function that makes rows from updates. It is specialised once for each combination of columns in the updates."""
+    """Return a function that builds a row from its uuid and update. That function caches a plan for each combination of columns."""
     table, defaults = data.table, tuple(data.defaults.values())
     places = {name: place for place, name in enumerate(data.defaults)}
     nowhere = (len(defaults), None, lambda value, resolve: None)

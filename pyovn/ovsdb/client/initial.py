@@ -1,4 +1,5 @@
-"""A fast reader for initial rows: the first copy of a southbound database is hundreds of thousands of rows of a few tables."""
+"""A fast reader for initial rows, because the first copy of a southbound database can have hundreds of thousands of rows in a few
+tables."""
 
 from __future__ import annotations
 
@@ -25,12 +26,12 @@ class InitialRows:
         """Decodes a table's updates by uuid, for `rows`; raises `msgspec.DecodeError` if they have another form."""
 
     def rows(self, told: Mapping[str, Any]) -> Iterator[tuple[str, Table]]:
-        """The rows by uuid."""
+        """Build (uuid, row) pairs from the result of `decode`."""
         for uuids in in_batches(list(told)):
             yield from self._made(uuids, self._reader.values([told[uuid].initial for uuid in uuids]))
 
     def inserted(self, told: Mapping[str, msgspec.Raw]) -> dict[str, Table]:
-        """Like `rows`, for the still encoded rows of later insertions."""
+        """Build rows, keyed by uuid, from the still encoded `insert` members of an update."""
         return dict(self._made(list(told), iter(self._reader.read(list(told.values())))))
 
     def _made(self, uuids: Sequence[str], values: Iterator[tuple[Any, ...]]) -> list[tuple[str, Table]]:

@@ -18,8 +18,9 @@ T = TypeVar("T", bound=Table)
 
 
 class Local:
-    """One user of a database. Its changes are queued until it takes them. A transaction whose `Wait` does not hold is retried after each
-    commit. This store has no clock, so only a time-out of 0 expires."""
+    """A `Store` for one user of a database. Changes are queued until `take_changes`. A transaction whose `Wait` is not satisfied is retried
+    after each commit. This store has no clock, so only a timeout of 0 expires.
+    """
 
     synced = True
     connected = True
@@ -40,7 +41,7 @@ class Local:
         return self.lock is None or self.locks.owner(self.lock) is self
 
     def close(self) -> None:
-        """Unsubscribe and release locks."""
+        """Stop receiving the database's changes, and release this store's locks."""
         self.database.listeners.remove(self._committed)
         self.locks.forget(self)
 
@@ -49,16 +50,14 @@ class Local:
         return self.database.schema
 
     def rows(self, table: type[T]) -> Mapping[Ref[T], T]:
-        """All rows of the table by uuid."""
         return cast("Mapping[Ref[T], T]", self.database.tables[table.__table__].rows)
 
     def find(self, table: type[T], column: str, value: Any) -> Iterable[T]:
-        """The rows whose column equals the value."""
         data = self.database.tables[table.__table__]
         return cast("list[T]", [data.rows[uuid] for uuid in data.find(column, value)])
 
     def take_changes(self) -> list[Change]:
-        """The commits since the last call."""
+        """Return the row changes committed since the last call."""
         taken, self._changes = self._changes, []
         return taken
 
@@ -70,7 +69,7 @@ class Local:
         return pending
 
     def set_conditions(self, table: type[Table], where: Sequence[Condition] | None) -> None:
-        """See `Store`: has no effect, since all rows are here."""
+        """Does nothing, because a local store always has all rows."""
 
     @property
     def conditions_applied(self) -> bool:

@@ -1,8 +1,8 @@
-"""A client's live copy of a database (ovsdb-server(7), 4.1.12 to 4.1.16): a machine on a byte stream that is also a `Store`.
+"""A client's live copy of a database (ovsdb-server(7), 4.1.12 to 4.1.16): a state machine on a byte stream that is also a `Store`.
 
-It connects to its remotes in turn, gets the schema, and monitors its tables with the best of `monitor_cond_since`, `monitor_cond` and
-`monitor` that the server supports. After a reconnect it gets only the changes it missed. While disconnected, the copy keeps its rows and
-transactions fail.
+It tries its remotes in turn, gets the schema, and monitors its tables with the best of `monitor_cond_since`, `monitor_cond` and
+`monitor` that the server supports. After a reconnection it fetches only the changes it missed, if the server still has them. While
+disconnected, the copy keeps its rows and transactions fail.
 """
 
 from __future__ import annotations
@@ -55,12 +55,12 @@ FORM = {"monitor_cond_since": "update3", "monitor_cond": "update2", "monitor": "
 
 
 class Replica:
-    """A copy of the database that the module `schema` declares, or of the one that a `Copying` holds.
+    """A copy of the database that the module `schema` declares, or of the database that a `Copying` holds.
 
-    `tables` selects what is copied (None: everything). `lock` is requested on every connection and asserted by every transaction. With
-    `leader_only`, servers that are not the cluster's leader are skipped; servers that are cut off from their cluster, or whose data is
-    older than this copy, are always skipped. The server with id `not_server` is not copied from. `refusal` says why no copy can be made:
-    it was that server, or the schema does not fit.
+    `tables` selects the tables, columns and rows to copy (None: everything). `lock` is requested on every connection and asserted by
+    every transaction. With `leader_only`, servers that are not the cluster's leader are skipped; servers that are cut off from their
+    cluster, or whose data is older than this copy, are always skipped. `not_server` is a server id to refuse, so that a server does not
+    replicate itself. `refusal` explains why copying is impossible: the server has that id, or its schema is incompatible.
     """
 
     def __init__(
@@ -71,7 +71,9 @@ class Replica:
         self.name = self._copy.name
         self._monitor: list[Any] = ["monid", self.name]
         self._former_monitor: list[Any] | None = None
-        """Each change of conditions renames the monitor. This is its old id, until the first update under the new conditions."""
+        """The monitor's previous id. Each change of conditions renames the monitor, and the old id stays valid until the first update under
+        the new id.
+        """
         self.refusal = ""
         self.synced = False
         self.lock = lock
@@ -88,7 +90,9 @@ class Replica:
         self._schema: DatabaseSchema | None = None
         self._method = 0
         self._last_transaction = NO_TRANSACTION
-        """The transaction to resume from: after it, the copy has exactly the rows that meet the server's current conditions."""
+        """The id of the transaction to resume from after a reconnection. The copy has exactly the rows that met the current conditions at
+        that transaction.
+        """
         self._watching = False
         self._known_index = 0
         self._offers: dict[str, dict[str, Any]] = {}
@@ -96,9 +100,11 @@ class Replica:
         self._conditions_in_flight = False
         self._replies: dict[int, Then] = {}
         self._in_flight: dict[int, tuple[Pending, list[Operation], int]] = {}
-        """By request id: the transaction, and the number of operations that were added before the user's."""
+        """The transactions in flight, keyed by request id: the pending result, the operations, and the number of operations prepended to
+        the user's.
+        """
         self._omitting = -1
-        """The id of the latest transaction whose update may omit rows."""
+        """The request id of the latest transaction whose inserted rows the server may omit from its update; see `own_rows`."""
         self._forwarded: dict[int, Then] = {}
         self._next_id = 0
         self._now = 0.0
@@ -169,8 +175,9 @@ class Replica:
             self._send(Notify("cancel", [ident]))
 
     def set_conditions(self, table: type[Table], where: Sequence[Condition] | None) -> None:
-        """Restrict the copy to rows of `table` that meet any of these conditions (None: all rows, empty: none). The changes of
-        all tables until the next `take` are one request."""
+        """Restrict the copy to the rows of `table` that meet any of these conditions (None: all rows; empty: no rows). All changes before
+        the next `take` are sent as one request.
+        """
         name = table.__table__
         interest = self._copy.interests[name]
         wanted = None if where is None else tuple(where)
@@ -179,7 +186,7 @@ class Replica:
             self._unapplied_conditions.add(name)
 
     def want_lock(self, lock: str | None) -> None:
-        """Request this lock from now on (None: none), and release any other."""
+        """Request this lock from now on, and release any other lock. None requests no lock."""
         self.lock = lock
         if self.reconnect.connected:
             self._sync_lock()
@@ -224,7 +231,9 @@ class Replica:
                 self._fail(error)
 
     def _fail(self, error: Exception) -> None:
-        """A message could not be handled. The copy is unchanged, but may be the cause, so reconnect and request all rows."""
+        """Recover from a message that could not be handled by reconnecting. Unless the cause was a disk error, the copy may be wrong, so
+        all rows are requested again.
+        """
         is_foreseen = isinstance(error, (ProtocolError, OvsdbError))
         log.warning("%s: cannot follow %s: %s", self.reconnect.remote, self.name, error, exc_info=not is_foreseen)
         is_disk = isinstance(error, OvsdbError) and error.tag == "I/O error"
@@ -277,7 +286,7 @@ class Replica:
             self._ask("get_schema", [self.name], self._on_schema)
 
     def _apply_server_updates(self, updates: Mapping[str, Mapping[str, Any]]) -> None:
-        """Go on to the next remote if this server is not suitable, or no longer is."""
+        """Apply an update of `_Server`'s Database table, and move to the next remote if it shows that this server is unsuitable."""
         for uuid, update in updates.get("Database", {}).items():
             if "delete" in update:
                 self._offers.pop(uuid, None)
@@ -290,7 +299,7 @@ class Replica:
             self._disconnect(problem, skip=True)
 
     def _problem_of(self, server: Mapping[str, Any]) -> str:
-        """Why a cluster's server is not suitable: not the leader, cut off, or with older data than this copy."""
+        """Why the server is unsuitable (disconnected, not the leader, or older than this copy), or "" if it is suitable."""
         if not server.get("connected"):
             return NOT_CONNECTED.get(server.get("model", ""), "cut off from its cluster")
         if self.leader_only and not server.get("leader"):
@@ -329,7 +338,7 @@ class Replica:
             return
         params: list[Any] = [self.name, self._monitor, requests]
         if self._unapplied_conditions:
-            # The last transaction id belongs to other conditions, so everything must be fetched.
+            # The last transaction id refers to the rows under the old conditions, so all rows must be fetched.
             self._last_transaction = NO_TRANSACTION
         self._unapplied_conditions.clear()
         if method == "monitor_cond_since":
@@ -403,7 +412,7 @@ class Replica:
         else:
             self.reconnect.closed(self._now)
 
-    # Messages
+    # Sending and receiving JSON-RPC messages
 
     def _ask(self, method: str, params: list[Any], then: Then) -> None:
         self._replies[self._next_id] = then

@@ -1,5 +1,6 @@
-"""Atoms as command lines write them, and the constraints of their types. JSON goes through the same checks (`atom.py`), so every stored
-atom satisfies its column's type."""
+"""Prints and parses atoms in command-line syntax, and checks the constraints of their types. JSON goes through the same checks (`atom.py`),
+so every stored atom satisfies its column's type.
+"""
 
 from __future__ import annotations
 
@@ -19,9 +20,11 @@ if TYPE_CHECKING:
 
 LETTERS = "_abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 BARE = LETTERS + "0123456789.-"
-"""Strings of these, which begin with a letter, are printed without quotes, unless they look like a boolean or a uuid."""
+"""The characters of strings that are printed without quotes. Such a string must also begin with a letter and not look like a boolean or a
+uuid.
+"""
 CONTROLS = {code: f"\\u{code:04x}" for code in range(32)}
-"""Command lines may have these characters within quotes; JSON may not."""
+"""JSON escapes for control characters, which are allowed in a quoted command-line string but not in JSON."""
 
 
 def violation(details: str) -> OvsdbError:
@@ -30,7 +33,7 @@ def violation(details: str) -> OvsdbError:
 
 
 def check_atom(base: BaseType, atom: Any) -> None:
-    """Raise unless the atom, whose kind is right, satisfies the enumeration, range or length of its type."""
+    """Raise `OvsdbError` unless the atom satisfies its type's enumeration, range or length. The caller has already checked its kind."""
     if base.enum is not None:
         if atom not in base.enum:
             allowed = ", ".join(format_atom(base.kind, value) for value in base.enum)
@@ -130,7 +133,7 @@ def _parse_string(text: str) -> str:
 
 
 def _fault_in(inside: str) -> str:
-    """Why the text between quotes is no JSON string."""
+    """Explain why the text between the quotes is not a valid JSON string."""
     chars = iter(inside)
     for char in chars:
         if char == '"':

@@ -1,6 +1,7 @@
-"""Many new rows of a table to JSON and back, column by column: the loops are then those of C, at a fifth of the cost of row by row.
+"""Converts many new rows of a table to and from JSON, column by column. The loops then run in C, at a fifth of the cost of converting row
+by row.
 
-A row is an object without the columns that hold their defaults, as in an `insert`, an `update2` and a file's record.
+In JSON, a row is an object that omits columns with default values, as in an `insert`, an `update2` and a record of a database file.
 """
 
 from __future__ import annotations
@@ -37,17 +38,17 @@ ColumnWriter = Callable[[Iterable[Any]], Iterable[Any]]
 
 
 def in_batches(items: Sequence[Any]) -> Iterator[Sequence[Any]]:
-    """The items, `MAX_ROWS` at a time."""
+    """Split `items` into slices of at most `MAX_ROWS`."""
     return (items[first : first + MAX_ROWS] for first in range(0, len(items), MAX_ROWS))
 
 
 def encoded_values(table: type[Table], values: Sequence[Sequence[Any]]) -> list[bytes]:
-    """The JSON of rows, each given by its values in the order of the class."""
+    """Encode rows as JSON. Each row is a sequence of values in the order of the table's columns."""
     return [text for some in in_batches(values) for text in _encoded(table, table.__columns__, zip(*some))]
 
 
 def encoded_rows(rows: Sequence[Table], names: tuple[str, ...]) -> list[bytes]:
-    """The JSON of some columns of rows of one table."""
+    """Encode the columns `names` of each row as JSON. All rows must belong to one table."""
     if not names:
         return [b"{}"] * len(rows)
     getters = [attrgetter(ATTRIBUTE.get(name, name)) for name in names]
@@ -75,13 +76,17 @@ def _is_as_is(type_: Type) -> bool:
 
 
 def _struct(names: Sequence[str], kinds: Sequence[tuple[Any, Any]], **how: Any) -> Any:
-    """A struct with a field of some type and default for each column. The fields are numbered, as a column may have any name."""
+    """Define a msgspec struct with one field per column; `kinds` has each field's type and default. Fields are numbered, because column
+    names need not be valid identifiers.
+    """
     fields = [(f"c{place}", *kind) for place, kind in enumerate(kinds)]
     return msgspec.defstruct("Row", fields, rename={f"c{place}": name for place, name in enumerate(names)}, gc=False, **how)
 
 
 def _column_writer(type_: Type) -> ColumnWriter:
-    """Like `value.writer`, with a loop of its own for each common type. The struct omits a default as it is, or as `UNSET`."""
+    """Like `value.writer`, but for a whole column, with a specialized loop for each common type. Default values become `UNSET`, or stay as
+    they are if the struct omits them itself.
+    """
     default, kind, write = default_of(type_), type_.key.kind, writer(type_)
     if type_.value is not None:
         if kind in AS_IS and type_.value.kind in AS_IS:
@@ -94,7 +99,7 @@ def _column_writer(type_: Type) -> ColumnWriter:
 
 
 def plain_type(type_: Type) -> Any:
-    """The type with which msgspec checks a column's JSON, if that is the value itself; otherwise None."""
+    """The msgspec type that validates a column's JSON, for columns whose JSON needs no conversion. None for other columns."""
     base = type_.key
     if not (type_.is_scalar and base.kind in AS_IS):
         return None
@@ -108,8 +113,9 @@ def plain_type(type_: Type) -> Any:
 
 @dataclass(frozen=True, slots=True)
 class ReadColumn:
-    """How a column is read: values of the type `plain` as they are, others by `read`. If it is missing, it holds its `default`, unless that
-    is `msgspec.NODEFAULT`."""
+    """How to read a column. If `plain` is a type, values of that type are used unchanged; otherwise `read` converts them. A missing column
+    gets `default`, or is an error if that is `msgspec.NODEFAULT`.
+    """
 
     name: str
     plain: Any
@@ -130,12 +136,14 @@ class _ValueCache(dict[bytes, Any]):
         return value
 
     def values_of(self, texts: Sequence[msgspec.Raw]) -> Iterable[Any]:
-        """The values of a column, which is often missing from all rows."""
+        """Decode a column's values, with a shortcut for the common case that no row has the column."""
         return map(self.__getitem__, map(bytes, texts)) if any(texts) else [self._default] * len(texts)
 
 
 class RowsReader:
-    """Reads rows with these columns; others are ignored, unless it is `strict`. See `UNUSUAL`."""
+    """Decodes rows with the given columns in batches. Unknown columns are ignored, or rejected if `strict`. Raises one of `UNUSUAL` for
+    rows that it cannot read.
+    """
 
     def __init__(self, columns: Sequence[ReadColumn], *, strict: bool = False) -> None:
         kinds = [
@@ -148,11 +156,11 @@ class RowsReader:
         self._known = [None if column.plain else _ValueCache(column) for column in columns]
 
     def read(self, texts: Sequence[msgspec.Raw]) -> list[tuple[Any, ...]]:
-        """The values of each row."""
+        """Decode each row's JSON into a tuple of column values."""
         return [values for some in in_batches(texts) for values in self.values([*map(self._decode, some)])]
 
     def values(self, structs: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
-        """Like `read`, for decoded rows. Equal values of a column become one object."""
+        """Like `read`, for rows already decoded to `struct`. Equal values in a column share one object, to save memory."""
         columns = zip(*map(msgspec.structs.astuple, structs))
         return zip(*[
             map({}.setdefault, column, column) if known is None else known.values_of(column)

@@ -24,7 +24,7 @@ EVERYWHERE = {"_uuid": UUID_COLUMN, "_version": VERSION_COLUMN}
 """The columns that every table has."""
 
 ATTRIBUTE = {"_uuid": "uuid", "_version": "row_version"}
-"""The row attributes that hold those two columns."""
+"""The row attributes that hold `_uuid` and `_version`."""
 
 ORDERED: dict[str, Callable[[Any, Any], bool]] = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
 FUNCTIONS = ("==", "!=", *ORDERED, "includes", "excludes")
@@ -82,7 +82,7 @@ def compared_type(column: Column, function: str) -> Type:
 
 
 def settle_condition(table: type[Table], condition: Condition, resolve: Resolve) -> Condition:
-    """A condition written by a user of this process, with its value checked and names resolved."""
+    """Validate a condition that was built in Python instead of parsed from JSON, and resolve its named uuids."""
     if condition.column == "":
         return condition
     if condition.column == "_uuid" and type(condition.value) is str:
@@ -98,7 +98,7 @@ def settle_condition(table: type[Table], condition: Condition, resolve: Resolve)
 
 
 def test_of(table: type[Table], condition: Condition) -> Test:
-    """The condition as a function of a row."""
+    """Compile a condition to a predicate on rows."""
     if condition.column == "":
         always = condition.function == "true"
         return lambda row: always
