@@ -241,9 +241,9 @@ class Connection:
         if self.version:
             self._deliver(xid, message, data)
         else:
-            self._agree(message)
+            self._negotiate(message)
 
-    def _agree(self, message: Message) -> None:
+    def _negotiate(self, message: Message) -> None:
         """Negotiate the highest version that both ends support (OpenFlow 1.5.1, 6.3.1)."""
         theirs = message.versions if isinstance(message, Hello) else ()
         common = set(theirs) & set(self._versions)
@@ -277,10 +277,10 @@ class Connection:
                     self._recent, self._earlier = {}, self._recent
                 self._recent[xid] = data[:QUOTED]
                 if isinstance(message, FlowMod) and self.version < OF12:
-                    message = self._as_meant(message)
+                    message = self._with_implied_defaults(message)
                 self.channel.inbox.append((xid, message))
 
-    def _as_meant(self, message: FlowMod) -> FlowMod:
+    def _with_implied_defaults(self, message: FlowMod) -> FlowMod:
         """Fill in the table and flags that OpenFlow 1.0 or 1.1 implies for a flow_mod, and normalize its match."""
         table = message.table if self._names_tables or self.version == OF11 else ALL_TABLES
         if message.command is not FlowCommand.ADD:

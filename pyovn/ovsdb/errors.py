@@ -8,8 +8,9 @@ if TYPE_CHECKING:
 
 
 class OvsdbError(Exception):
-    """A request, file or value that the database refuses. `tag` is the RFC's error string, `details` the sentence, `syntax` the offending
-    JSON, `io_error` the operating system's message."""
+    """The database rejected a request, file or value. `tag` is the RFC's error string, `details` the explanation, `syntax` the offending
+    JSON, and `io_error` the operating system's message.
+    """
 
     def __init__(self, tag: str, details: str = "", *, syntax: str | None = None, io_error: str | None = None) -> None:
         super().__init__(tag, details, syntax, io_error)

@@ -1,4 +1,4 @@
-"""Reads the sentences below declared tables and columns from their source, for the manual pages."""
+"""Extracts the docstrings of table columns and other class attributes from the source, for the manual pages."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ def column_docs(table: type[Table]) -> dict[str, str]:
 
 
 def attribute_docs(declared: type) -> dict[str, str]:
-    """The sentence below each attribute of a class."""
+    """The docstring of each attribute of a class, keyed by attribute name."""
     (node,) = ast.parse(inspect.getsource(declared)).body
     assert isinstance(node, ast.ClassDef)
     docs: dict[str, str] = {}

@@ -4,7 +4,7 @@
 `Named("x")` refers to a row inserted by the same transaction. A dict given here may become part of a row, so it must not be changed
 afterwards.
 
-Operations that are made by the thousand are NamedTuples, which are created in a third of the time of a frozen dataclass.
+The frequent operations are NamedTuples, which are created in a third of the time of a frozen dataclass.
 """
 
 from __future__ import annotations
@@ -51,16 +51,17 @@ class Insert(NamedTuple):
 
 
 class InsertRows(NamedTuple):
-    """Insert many rows whose values are known to be valid: typed, sorted, within the schema's limits, without names. A database in this
-    process stores them as they are, at a quarter of the cost; references and unique indexes are still checked. Over the network each row
-    is an `Insert` with a result of its own."""
+    """Insert many rows whose values are known to be valid: typed, sorted, within the schema's limits, and without named uuids. A database
+    in this process stores them unchecked, at a quarter of the cost; references and unique indexes are still checked. Over the network
+    each row is an `Insert` with its own result.
+    """
 
     table: type[Table]
     rows: Sequence[tuple[str, tuple[Any, ...]]]
-    """The rows by uuid: their values in the order of the class's columns."""
+    """(uuid, values) for each row, with the values in the order of the table's columns."""
 
     def inserts(self) -> list[Insert]:
-        """The same as single insertions, without columns that hold their defaults."""
+        """Convert to one `Insert` per row, omitting columns that hold their defaults."""
         defaults = defaults_of(self.table)
         return [
             Insert(self.table, {name: value for (name, default), value in zip(defaults.items(), values) if value != default}, uuid=uuid)
@@ -120,12 +121,12 @@ class Commit:
 
 @dataclass(frozen=True, slots=True)
 class Abort:
-    """Roll back."""
+    """Fail the transaction, which rolls back all its changes."""
 
 
 @dataclass(frozen=True, slots=True)
 class Comment:
-    """A comment for the log."""
+    """A comment that is stored with the transaction in the database file."""
 
     comment: str
 

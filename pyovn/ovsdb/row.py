@@ -26,7 +26,7 @@ from pyovn.ovsdb.data.schema import BaseType, Column, DatabaseSchema, TableSchem
 from pyovn.ovsdb.errors import OvsdbError
 
 if TYPE_CHECKING:
-    # Type checkers would take a struct's fields for the parameters of its class.
+    # Hide msgspec from type checkers, which would derive each table's constructor from its fields.
     Struct = object
     _StructMeta = type
     HOW: dict[str, Any] = {}
@@ -59,7 +59,7 @@ def fetcher(columns: Sequence[str]) -> Callable[[Any], tuple[Any, ...]]:
 
 
 class TableType(_StructMeta):
-    """The metaclass of tables: makes a slot for each column and keeps what the class statement declares."""
+    """The metaclass of tables. It creates a slot for each column and stores the keyword arguments of the class statement."""
 
     __table__: str
     __indexes__: tuple[tuple[str, ...], ...]
@@ -95,7 +95,7 @@ class TableType(_StructMeta):
 
 
 class Table(Struct, metaclass=TableType):
-    """The columns of every table: `uuid`, and `version`, which changes with every change of the row."""
+    """The base class of all tables. Every row has a `uuid`, and a `version` that changes whenever the row does."""
 
     __table__: ClassVar[str]
     __indexes__: ClassVar[tuple[tuple[str, ...], ...]]
@@ -191,7 +191,7 @@ class Size:
 
 
 class OneOf:
-    """One of these atoms."""
+    """An annotation that restricts a column to the given atoms (an OVSDB enum)."""
 
     __slots__ = ("atoms",)
 
@@ -237,7 +237,7 @@ def tables_of(module: ModuleType) -> dict[str, type[Table]]:
 
 
 def tables_for(schema: DatabaseSchema) -> dict[str, type[Table]]:
-    """Classes made for a schema that is known only at run time."""
+    """Create a row class for each table of a schema that is known only at run time."""
     return {name: _class_for(table) for name, table in schema.tables.items()}
 
 
@@ -252,7 +252,7 @@ def table_schema(table: type[Table]) -> TableSchema:
 
 
 def class_name(table: str) -> str:
-    """The class of a table: its name without underscores."""
+    """The name of a table's class: the table name without underscores."""
     return table.replace("_", "")
 
 
@@ -291,8 +291,9 @@ def _class_for(schema: TableSchema) -> type[Table]:
 
 @cache
 def _declared(module: str, annotation: Any) -> tuple[Type, bool, bool]:
-    """A column's type, whether it is mutable, and whether it is ephemeral. The annotation is evaluated in the module of the class (not in
-    the class, whose columns may be called `type`), and once for all columns that have it."""
+    """Parse a column's annotation into (type, is mutable, is ephemeral). It is evaluated in the module's namespace rather than the class's,
+    where a column named `type` would shadow the built-in.
+    """
     hint = eval(annotation, vars(sys.modules[module])) if isinstance(annotation, str) else annotation
     marks: tuple[Any, ...] = ()
     if typing.get_origin(hint) is Annotated:

@@ -118,7 +118,7 @@ def test_of(table: type[Table], condition: Condition) -> Test:
 
 
 def _containment(type_: Type, get: Callable[[Table], Any], wanted: Any, function: str) -> Test:
-    """`includes`: all wanted elements are there; `excludes`: none of them is."""
+    """The predicate for `includes` (the column has all of the wanted elements) or `excludes` (it has none of them)."""
     if type_.is_map:
         if function == "includes":
             return lambda row: wanted.items() <= get(row).items()

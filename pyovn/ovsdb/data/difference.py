@@ -22,9 +22,9 @@ def difference(type_: Type, old: Any, new: Any) -> Any:
     if type_.max == 1:
         return new
     if type_.is_map:
-        gone = {key: value for key, value in old.items() if key not in new}
-        come = {key: value for key, value in new.items() if key not in old or old[key] != value}
-        return dict(sorted((gone | come).items()))
+        removed = {key: value for key, value in old.items() if key not in new}
+        added = {key: value for key, value in new.items() if key not in old or old[key] != value}
+        return dict(sorted((removed | added).items()))
     return tuple(sorted(set(old) ^ set(new)))
 
 
@@ -34,6 +34,6 @@ def patched(type_: Type, old: Any, diff: Any) -> Any:
         return diff
     if type_.is_map:
         kept = {key: value for key, value in old.items() if key not in diff}
-        come = {key: value for key, value in diff.items() if key not in old or old[key] != value}
-        return dict(sorted((kept | come).items()))
+        added = {key: value for key, value in diff.items() if key not in old or old[key] != value}
+        return dict(sorted((kept | added).items()))
     return tuple(sorted(set(old) ^ set(diff)))

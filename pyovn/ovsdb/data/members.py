@@ -1,4 +1,4 @@
-"""Checks the members of JSON objects, for operations, schemas and requests alike; errors are worded as ovsdb-server words them."""
+"""Checks the members of JSON objects in operations, schemas and requests. The error messages match upstream's ovsdb-server."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ FITS: dict[str, Callable[[Any], bool]] = {
     "type": lambda value: type(value) in (str, dict),
     "any": lambda value: True,
 }
-"""The JSON types that a member can be declared with."""
+"""A predicate for each JSON type that a member can be declared with."""
 
 Members = Mapping[str, str]
 

@@ -21,11 +21,11 @@ ARITHMETIC = ("+=", "-=", "*=", "/=", "%=")
 MUTATORS = (*ARITHMETIC, "insert", "delete")
 
 FEW = 8
-"""Up to this many atoms are inserted into a set one by one; more are added and sorted together."""
+"""Up to this many atoms are inserted into a sorted set by binary search. For more, the set is sorted again."""
 
 
 def mutation_from_json(table: type[Table], given: Any, resolve: Resolve = None) -> Mutation:
-    """One <mutation>: `[column, mutator, value]`."""
+    """Parse a <mutation>: `[column, mutator, value]`."""
     if type(given) is not list or len(given) != 3 or type(given[0]) is not str:
         raise syntax_error(given, "Parse error in mutation.")
     name, mutator, value = given
@@ -73,7 +73,7 @@ def operand_type(column: Column, mutator: str) -> Type:
 
 
 def settle_mutation(table: type[Table], mutation: Mutation, resolve: Resolve) -> Mutation:
-    """A mutation written by a user of this process, with its value checked and its names resolved."""
+    """Validate a mutation that was built in Python instead of parsed from JSON, and resolve its named uuids."""
     column = mutable_column(table, mutation.column)
     type_ = operand_type(column, mutation.mutator)
     if isinstance(mutation.value, dict):
@@ -111,7 +111,7 @@ def _members(held: Any) -> set[Any]:
 
 
 def _with(held: tuple[Any, ...], atoms: Iterable[Any]) -> tuple[Any, ...]:
-    """A set with a few more atoms, each inserted at its place: ports are added one by one to switches that have thousands."""
+    """Insert a few atoms into a sorted set without sorting it again, because ports are added one by one to switches that have thousands."""
     for atom in atoms:
         place = bisect_left(held, atom)
         if held[place : place + 1] != (atom,):
@@ -120,7 +120,7 @@ def _with(held: tuple[Any, ...], atoms: Iterable[Any]) -> tuple[Any, ...]:
 
 
 def _without(held: tuple[Any, ...], atoms: Iterable[Any]) -> tuple[Any, ...]:
-    """A set without a few atoms."""
+    """Remove a few atoms from a sorted set by binary search."""
     for atom in atoms:
         place = bisect_left(held, atom)
         if held[place : place + 1] == (atom,):

@@ -1,4 +1,4 @@
-"""Values in replies of servers, for short commands that read them without a schema."""
+"""Reads the values in a server's reply without a schema, for command-line tools that must start quickly."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ if TYPE_CHECKING:
 
 
 def plain(value: Any) -> Any:
-    """A value without the protocol's tags: lists, dicts and strings."""
+    """Convert a JSON <value> to plain lists, dicts and strings by removing the tags `uuid`, `set` and `map`."""
     if isinstance(value, list) and len(value) == 2:
         kind, inner = value
         if kind == "uuid":
@@ -21,6 +21,6 @@ def plain(value: Any) -> Any:
 
 
 def elements(value: Any) -> list[Any]:
-    """The atoms of a set, which servers write without a list if there is one."""
+    """The atoms of a JSON set as a list. Servers send a set with one element as that element alone."""
     found = plain(value)
     return found if isinstance(found, list) else [found]

@@ -18,7 +18,7 @@ __all__ = ["UNLIMITED", "BaseType", "Column", "DatabaseSchema", "TableSchema", "
 
 @dataclass(frozen=True, slots=True)
 class TableSchema:
-    """One table; rows of a table that is not `is_root` exist only while a strong reference leads to them."""
+    """The schema of one table. Unless it `is_root`, a row is garbage-collected when no strong reference to it remains."""
 
     name: str
     columns: Mapping[str, Column]

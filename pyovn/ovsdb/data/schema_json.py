@@ -21,7 +21,7 @@ VERSION = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+\Z")
 
 
 def schema_from_json(given: Any) -> DatabaseSchema:
-    """A <database-schema>. The latest ones are remembered, because every connection and every file begins with one."""
+    """Parse and check a <database-schema>. Recent results are cached, because every connection and every file begins with a schema."""
     return _parsed(msgspec.json.encode(given))
 
 
@@ -40,12 +40,13 @@ def _parsed(text: bytes) -> DatabaseSchema:
         tables = {name: _as_root(table) for name, table in tables.items()}
     schema = DatabaseSchema(given["name"], version, given.get("cksum", ""), tables)
     _check_references(schema)
-    return with_fields(schema, tables={name: _with_due_marks(table, tables) for name, table in tables.items()})
+    return with_fields(schema, tables={name: _with_corrected_flags(table, tables) for name, table in tables.items()})
 
 
-def _with_due_marks(table: TableSchema, tables: dict[str, TableSchema]) -> TableSchema:
-    """Correct columns whose flags cannot work: a column with strong references is stored on disk, or the rows would be lost; one with weak
-    references is mutable, because references vanish."""
+def _with_corrected_flags(table: TableSchema, tables: dict[str, TableSchema]) -> TableSchema:
+    """Override column flags that cannot work. A column with strong references to a non-root table cannot be ephemeral, or those rows would
+    be lost on restart. A column with weak references must be mutable, because references to deleted rows are removed.
+    """
     columns = {}
     for name, column in table.columns.items():
         bases = [base for base in (column.type.key, column.type.value) if base is not None and base.ref_table is not None]
@@ -63,7 +64,7 @@ def _check_name(name: str, given: Any, what: str) -> None:
 
 
 def _as_root(table: TableSchema) -> TableSchema:
-    """If no table is a root, all are."""
+    """Mark a table as a root. RFC 7047 treats all tables as roots if the schema marks none."""
     return with_fields(table, is_root=True)
 
 
@@ -116,7 +117,7 @@ def _type(text: bytes) -> Type:
 
 
 def type_from_json(given: Any) -> Type:
-    """A <type>."""
+    """Parse and check a <type>."""
     if type(given) is str:
         _check_base(given)
     else:
@@ -139,7 +140,7 @@ def _check_type(given: Any) -> None:
 
 
 def _check_base(given: Any) -> None:
-    """A <base-type>."""
+    """Raise `OvsdbError` unless `given` is a valid <base-type>."""
     kind = given if type(given) is str else given.get("type")
     if type(given) is dict and "type" not in given:
         check_members(given, "ovsdb type", {"type": "string"}, {})
@@ -157,7 +158,7 @@ def _check_base(given: Any) -> None:
 
 
 def _check_limits(kind: str, given: dict[str, Any]) -> None:
-    """A number with a range, or a string with a length."""
+    """Check the range of a numeric base type, or the length limits of a string type."""
     word = LIMITS.get(kind)
     number = "number" if kind == "real" else "integer"
     check_members(given, "ovsdb type", {"type": "string"}, {f"min{word}": number, f"max{word}": number} if word else {})

@@ -69,8 +69,9 @@ def parse_text(type_: Type, text: str, resolve: Resolve = None) -> Any:
 
 
 def next_token(text: str, start: int, whole: str = "") -> tuple[str, int]:
-    """The token at `start` (which may be empty) and its end. Within quotes nothing is a delimiter, and escapes are kept for JSON; outside,
-    a backslash stands for the next character."""
+    """Return the token at `start`, which may be empty, and its end offset. Within quotes there are no delimiters, and escapes are kept for
+    the JSON parser. Outside quotes, a backslash escapes the next character.
+    """
     token, quoted, at = "", False, start
     while at < len(text) and (quoted or text[at] not in DELIMITERS):
         if text[at] != "\\":
@@ -86,7 +87,9 @@ def next_token(text: str, start: int, whole: str = "") -> tuple[str, int]:
 
 
 def _member(type_: Type, text: str, start: int, resolve: Resolve) -> tuple[list[tuple[Any, Any]], int]:
-    """The keys of one element, each with its value or None, and the element's end."""
+    """Parse one element of a set or map. Returns its (key, value) pairs, several for an integer range, and its end offset. A set's values
+    are None.
+    """
     if text[start] in DELIMITERS:
         raise OvsdbError("", f'{text}: unexpected "{text[start]}" parsing {describe(type_)}')
     token, at = next_token(text, start)

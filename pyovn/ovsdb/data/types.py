@@ -1,6 +1,6 @@
 """Columns and their types (RFC 7047 3.2), to and from JSON.
 
-Short commands use this module, `atom_text.py`, `text.py` and `plain.py`, so these import nothing that slows a start.
+Command-line tools import this module, `atom_text.py`, `text.py` and `plain.py`, so these avoid imports that would slow startup.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ HEX = "0123456789abcdefABCDEF"
 
 
 def is_uuid(text: str) -> bool:
-    """Whether the text is a whole uuid."""
+    """Whether the text is a complete uuid, in the form 8-4-4-4-12."""
     return len(text) == 36 and text[8:24:5] == "----" and not text.replace("-", "", 4).strip(HEX)
 
 
@@ -72,7 +72,7 @@ def _json_of(kind: str, atom: Atom) -> Any:
 
 
 class Type(Value, frozen=True):
-    """The type of a column: from `min` to `max` keys (`UNLIMITED`), each with a value if it is a map."""
+    """The type of a column: between `min` and `max` keys, each with a value if it is a map. `max` may be `UNLIMITED`."""
 
     key: BaseType
     value: BaseType | None = None
@@ -148,12 +148,12 @@ class Column(Value, frozen=True):
 
 
 def column_of_json(name: str, given: Any) -> Column:
-    """A <column-schema> that is known to be valid: a server's, or one that `schema_json.py` has checked."""
+    """Parse a <column-schema> without checking it. It must come from a server or have been checked by `schema_json.py`."""
     return Column(name, type_of_json(given["type"]), given.get("mutable", True), given.get("ephemeral", False))
 
 
 def type_of_json(given: Any) -> Type:
-    """A <type> that is known to be valid."""
+    """Parse a <type> without checking it; see `column_of_json`."""
     if type(given) is str:
         return Type(BaseType(given))
     high = given.get("max", 1)
@@ -173,7 +173,7 @@ def _base(given: Any) -> BaseType:
 
 
 def atoms_of(type_: Type, value: Any) -> Iterable[Any]:
-    """The value's keys, whatever its shape."""
+    """The atoms of a scalar, optional or set value, or the keys of a map."""
     if type_.is_optional:
         return () if value is None else (value,)
     if type_.is_scalar:

@@ -21,7 +21,7 @@ __all__ = [
 Reader = Callable[[Any, Resolve], Any]
 
 NO_LIMIT = 2**32 - 1
-"""How ovsdb-server's errors write "unlimited"."""
+"""The number that ovsdb-server's error messages print for an unlimited maximum."""
 
 REMEMBERED = 1024
 """How many decoded values of a column are cached."""
@@ -71,7 +71,7 @@ def _set_reader(type_: Type, read_key: Reader) -> Reader:
 def _map_reader(type_: Type, read_key: Reader, read_value: Reader) -> Reader:
     if type_.key == type_.value == BaseType("string") and type_.min == 0 and type_.max is None:
         return _read_strings
-    # All rows of a table have the same few keys, so these are stored once.
+    # Intern string keys, because most rows of a table have the same few keys.
     keep: Callable[[Any], Any] = sys.intern if type_.key.kind == "string" else lambda key: key
 
     def read(given: Any, resolve: Resolve) -> Any:
@@ -89,20 +89,20 @@ def _map_reader(type_: Type, read_key: Reader, read_value: Reader) -> Reader:
 
 
 def _read_strings(given: Any, resolve: Resolve) -> dict[str, str]:
-    """Read a map from strings to strings without limits, the most common kind; fast if it is valid."""
+    """A fast reader for the most common map type: strings to strings, without limits."""
     members = _members(_ANY_STRINGS, "map", given)
     taken: dict[str, str] = {}
     for member in members:
         if type(member) is not list or len(member) != 2 or type(member[0]) is not str or type(member[1]) is not str:
-            return _read_odd_strings(members)
+            return _read_strings_slowly(members)
         taken[_intern(member[0])] = member[1]
     if len(taken) != len(members):
-        return _read_odd_strings(members)
+        return _read_strings_slowly(members)
     return taken if len(taken) < 2 or list(taken) == sorted(taken) else dict(sorted(taken.items()))
 
 
-def _read_odd_strings(members: list[Any]) -> dict[str, str]:
-    """Like `_read_strings`, with every check, to report the error."""
+def _read_strings_slowly(members: list[Any]) -> dict[str, str]:
+    """The slow path of `_read_strings`, which finds and reports the error in an invalid map."""
     pairs: dict[str, str] = {}
     for member in members:
         if type(member) is not list or len(member) != 2:
@@ -132,7 +132,7 @@ def _members(type_: Type, word: str, given: Any) -> list[Any]:
 
 
 def _how_many(type_: Type) -> str:
-    """The number of elements a type allows, as ovsdb-server words it."""
+    """Describe the number of elements that a type allows, for an error message."""
     if type_.min == 1 and type_.max == 1:
         return "exactly one member"
     return f"{type_.min} to {NO_LIMIT if type_.max is None else type_.max} members"
@@ -228,7 +228,7 @@ def to_json(type_: Type, value: Any) -> Any:
 
 
 def settler(type_: Type) -> Reader:
-    """A function that turns a value from a user of this process into one that the column can store: names resolved, sorted, checked."""
+    """Return a function that validates a Python value for a column of this type, resolves its named uuids, and sorts it."""
     atom = _atom_settler(type_.key, type_)
     if type_.value is not None:
         return _map_settler(type_, type_.value, atom)
@@ -267,7 +267,7 @@ def is_free(base: BaseType) -> bool:
 
 
 def _atom_settler(base: BaseType, type_: Type) -> Reader:
-    """A function that checks an atom; atoms of the right Python type within simple limits, the usual case, pass at once."""
+    """Return a function that validates an atom. It has a fast path for the usual case: the right Python type, within the limits."""
     wanted: Any = PYTHON_TYPES[base.kind]
     free, enum = is_free(base), base.enum or ()
     ranged = base.enum is None and base.kind in ("integer", "real")

@@ -19,7 +19,7 @@ from pyovn.ovsdb.row import Table
 
 
 class Committed(NamedTuple):
-    """A commit: its changes, its id and its comments."""
+    """A committed transaction: its row changes, its id, its comments, and whether it asked to be durable."""
 
     changes: list[Change]
     transaction_id: str
@@ -42,8 +42,10 @@ Parse = Callable[[Transaction, Any, int], Operation]
 
 @dataclass(slots=True, eq=False)
 class Database:
-    """`new_uuid` generates uuids. `journal` makes a commit durable, or raises `OvsdbError`. All rows that a transaction touches get the
-    same `_version`, which is also the transaction's id."""
+    """The tables of one database. `new_uuid` generates uuids. `journal` makes a commit durable, or raises `OvsdbError`. All rows that a
+    transaction touches get the same `_version`, which is also the transaction's id. `untold` queues the commits that listeners have not
+    received yet, and `telling` is set while listeners are being called.
+    """
 
     schema: DatabaseSchema
     classes: Mapping[str, type[Table]]
@@ -62,8 +64,9 @@ class Database:
         self, operations: Sequence[Any], *, parse: Parse | None = None,
         elapsed_ms: float = float("inf"), holds_lock: Callable[[str], bool] = lambda name: False,
     ) -> Outcome | None:  # fmt: skip
-        """Run operations as one transaction. Returns None if a `Wait` in it has to wait; `elapsed_ms` is the time since the first attempt.
-        `parse` converts each operation, given its position, when its turn comes; without it operations are typed already."""
+        """Run operations as one transaction. Returns None if a `Wait` must block; `elapsed_ms` is the time since the first attempt. `parse`
+        converts each operation just before it runs; without `parse`, the operations must be `Operation` objects.
+        """
         transaction = Transaction(
             self.tables, self.new_uuid, self.new_uuid(), elapsed_ms=elapsed_ms, holds_lock=holds_lock, from_json=parse is not None
         )
@@ -103,7 +106,9 @@ class Database:
             raise
 
     def fill(self, tables: Mapping[str, dict[str, Table]]) -> None:
-        """Store the rows of a file, by table and uuid, in an empty database; raises like `apply`, and leaves it useless then."""
+        """Load a file's rows, keyed by table and uuid, into an empty database. Raises like `apply`, but does not roll back, so the database
+        must then be discarded.
+        """
         transaction = Transaction(self.tables, self.new_uuid, self.new_uuid())
         for name, rows in tables.items():
             transaction.add(self.tables[name], rows)

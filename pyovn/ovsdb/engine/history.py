@@ -1,7 +1,8 @@
-"""The latest commits by position, so that a slow or reconnecting client gets only what it missed (`monitor_cond_since`).
+"""The most recent commits, so that a slow or reconnecting client gets only the changes that it missed (`monitor_cond_since`).
 
-The history is bounded: a client that comes back later gets a complete copy, and a slow one the sum of what it missed.
-A history with `kept` false serves slow clients only: it reports `NO_TRANSACTION` as every commit's id and is dropped when no client lags.
+The history is bounded. A client that reconnects too late gets a complete copy, and a client that lags too far gets the net changes.
+A history with `kept` false serves slow clients only: it reports `NO_TRANSACTION` as every commit's id and is dropped when no client
+lags.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ NetChanges = dict[tuple[str, str], Change]
 
 @dataclass(slots=True, eq=False)
 class History:
-    """Commits `start` to `end` (exclusive); a position is the number of commits before it."""
+    """The commits at positions `start` to `end` (exclusive). A commit's position is the number of commits before it."""
 
     kept: bool = True
     """Whether reconnecting clients may resume from it (`monitor_cond_since`)."""
@@ -38,7 +39,7 @@ class History:
         return self.start + len(self.commits)
 
     def append(self, committed: Committed, *, trim: bool = True) -> None:
-        """Append a commit, and `trim` the history unless the caller does."""
+        """Append a commit. With `trim=False`, the caller must call `trim` itself."""
         self.commits.append(committed)
         self.positions[committed.transaction_id] = self.end
         self.changes += len(committed.changes)
@@ -57,7 +58,7 @@ class History:
         return dropped
 
     def forget(self) -> None:
-        """Drop commits that no client needs; called when none lags."""
+        """Drop all commits, unless they are kept for reconnecting clients. Call this only when no client lags."""
         if not self.kept:
             self.start = self.end
             self.commits.clear()
@@ -79,7 +80,7 @@ class History:
 
 
 def merged(commits: Iterable[Committed]) -> list[Change]:
-    """Several commits as one: each row once, from its first to its last state."""
+    """The net changes of several commits: one per row, from its first to its last state."""
     net: NetChanges = {}
     merge(net, commits)
     return list(net.values())

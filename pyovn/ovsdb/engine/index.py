@@ -10,13 +10,14 @@ from typing import Any
 Keys = Callable[[Any], Collection[Any]]
 
 FEW = 8
-"""Up to this many keys, removing and adding all is faster than comparing."""
+"""If a changed row has at most this many old and new keys, re-indexing all of them is faster than computing the difference."""
 
 
 @dataclass(slots=True)
 class Index:
-    """`keys` returns the keys of a row. A bucket with one row is its bare uuid, which halves the memory. `shared` counts keys with more
-    than one row."""
+    """A hash index on one table. `keys` returns a row's keys. A bucket with one row holds just its uuid instead of a dict, which halves the
+    memory. `shared` counts the keys that have more than one row.
+    """
 
     keys: Keys
     buckets: dict[Any, Any] = field(default_factory=dict)
@@ -87,7 +88,7 @@ def hashable(value: Any) -> Any:
 
 
 def keys_of_columns(columns: tuple[str, ...]) -> Keys:
-    """One key for each row: the tuple of these columns' values."""
+    """A key function that gives each row one key: the value of the column, or a tuple of values for several columns."""
     get: Callable[[Any], Any] = attrgetter(*columns)
     if len(columns) == 1:
         return lambda row: (hashable(get(row)),)

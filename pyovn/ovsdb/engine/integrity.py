@@ -18,7 +18,8 @@ from pyovn.ovsdb.row import NO_UUID, Table, columns_of, replaced
 
 
 def settle(transaction: Transaction) -> None:
-    """Make the transaction consistent, or raise; the caller rolls back."""
+    """Collect garbage, remove dangling weak references and check all constraints. Raises `OvsdbError`, after which the caller
+    rolls back."""
     touched = _touched(transaction)
     for data, rows in touched:
         _check_targets(data, rows)
@@ -36,12 +37,12 @@ def settle(transaction: Transaction) -> None:
 
 
 def _touched(transaction: Transaction) -> list[tuple[TableData, dict[str, Table | None]]]:
-    """The touched tables with the touched rows as they were before."""
+    """Each touched table, with the original versions of its touched rows (None for inserted rows)."""
     return [(transaction.tables[name], rows) for name, rows in transaction.before.items()]
 
 
 def _drop_unchanged(data: TableData, rows: dict[str, Table | None]) -> None:
-    """Drop rows that ended as they began. A row that was replaced once by a different one need not be compared."""
+    """Remove from `rows` each row whose final state equals its original state, so that it is not reported as a change."""
     for uuid, old in list(rows.items()):
         new = data.rows.get(uuid)
         if old is None:
@@ -53,7 +54,7 @@ def _drop_unchanged(data: TableData, rows: dict[str, Table | None]) -> None:
 
 
 def _check_targets(data: TableData, rows: dict[str, Table | None]) -> None:
-    """Every strong reference must lead to a row."""
+    """Raise `OvsdbError` if a touched row has a strong reference to a row that does not exist."""
     now = [(old, new) for uuid, old in rows.items() if (new := data.rows.get(uuid)) is not None] if data.links else []
     for link in data.links:
         column, there = link.column, link.target.rows
@@ -72,7 +73,7 @@ def _no_such_row(link: Link, uuid: str, ref: str) -> OvsdbError:
 
 
 def _check_deleted(data: TableData, rows: dict[str, Table | None]) -> None:
-    """No strong reference may lead to a deleted row."""
+    """Raise `OvsdbError` if a deleted row is still the target of a strong reference."""
     for uuid in rows if data.references else ():
         if uuid not in data.rows and uuid in data.references:
             left = data.references[uuid]
@@ -81,15 +82,15 @@ def _check_deleted(data: TableData, rows: dict[str, Table | None]) -> None:
 
 
 def _collect_garbage(transaction: Transaction, touched: Iterable[tuple[TableData, dict[str, Table | None]]]) -> None:
-    """Delete rows of non-root tables whose last strong reference went."""
+    """Delete the rows of non-root tables that no longer have a strong reference."""
     for data, rows in touched:
         for uuid in () if data.schema.is_root else tuple(rows):
-            _drop_if_loose(transaction, data, uuid)
+            _drop_if_unreferenced(transaction, data, uuid)
         while data.loosened:
-            _drop_if_loose(transaction, *data.loosened.pop())
+            _drop_if_unreferenced(transaction, *data.loosened.pop())
 
 
-def _drop_if_loose(transaction: Transaction, data: TableData, uuid: str) -> None:
+def _drop_if_unreferenced(transaction: Transaction, data: TableData, uuid: str) -> None:
     if uuid in data.rows and uuid not in data.references:
         transaction.put(data, uuid, None)
 
@@ -105,7 +106,7 @@ def _drop_dead_references(transaction: Transaction, data: TableData, rows: dict[
     for link in data.weak_links:
         for uuid, old in list(rows.items()):
             new = data.rows.get(uuid)
-            # A row referred to earlier can only be missing if this transaction deleted it, and its own table handles that.
+            # Skip unchanged columns: if their target was deleted, the loop above handles that for the target's table.
             if new is None or (old is not None and getattr(old, link.column) is getattr(new, link.column)):
                 continue
             if not all(map(link.target.rows.__contains__, link.refs(new))):
@@ -181,7 +182,7 @@ def _key_text(data: TableData, row: Table, columns: tuple[str, ...]) -> str:
 
 
 def _history(data: TableData, touched: dict[str, Table | None], columns: tuple[str, ...], uuid: str) -> str:
-    """Where a colliding row comes from: this transaction or before."""
+    """Describe for an error message whether a row that violates an index was inserted, modified or already present."""
     if uuid not in touched:
         return "existed in the database before this transaction and was not modified by the transaction."
     old = touched[uuid]

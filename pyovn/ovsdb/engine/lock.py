@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 
 @dataclass(slots=True)
 class Locks:
-    """Owner and queue of each lock; the caller notifies the sessions."""
+    """The queue of sessions for each lock; the first session in a queue is the owner. The caller notifies the sessions of changes."""
 
     lines: dict[str, list[Hashable]] = field(default_factory=dict)
 

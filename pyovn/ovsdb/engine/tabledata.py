@@ -1,6 +1,6 @@
-"""The rows of one table in memory with everything derived from them: indexes, reference counts, weak references.
+"""The rows of one table in memory, with their indexes, strong reference counts and weak references.
 
-`put` replaces one row and `add` inserts many; both update the rest. Putting the old row back undoes a change exactly.
+`put` replaces one row and `add` inserts many; both update the indexes and counts. Putting the old row back undoes a change exactly.
 """
 
 from __future__ import annotations
@@ -23,14 +23,15 @@ from pyovn.ovsdb.operation import Condition
 from pyovn.ovsdb.row import Table, default_of, fetcher, table_schema
 
 WORTH_AN_INDEX = 32
-"""Smaller tables are scanned; larger ones get an index on a column at its first look-up."""
+"""The number of rows from which a table gets an index on a column at its first lookup. Smaller tables are scanned."""
 
 
 @dataclass(slots=True, eq=False)
 class TableData:
-    """One table. `references` counts the strong references to each uuid, except a row's own to itself. `kept` are the columns stored on
-    disk, `fetch_kept` reads them. `plain` has the Python types of columns that need no other check. `loosened`, shared by all tables,
-    collects rows of non-root tables that lost a reference."""
+    """One table. `references` counts the strong references to each uuid, except a row's references to itself. `kept` lists the columns that
+    are stored on disk, and `fetch_kept` gets their values from a row. `plain` has the Python types of the columns that need no other
+    check. `loosened`, shared by all tables, collects the rows of non-root tables that lost their last strong reference.
+    """
 
     table: type[Table]
     schema: TableSchema
@@ -128,7 +129,9 @@ class TableData:
 
 
 class KeptColumn(NamedTuple):
-    """How a column's value, or a difference, is encoded for the file; None if the value is valid JSON as it is."""
+    """A column that is stored on disk. `write` and `write_difference` convert a value or a difference to JSON, and are None if no
+    conversion is needed.
+    """
 
     name: str
     default: Any
@@ -139,8 +142,9 @@ class KeptColumn(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class Link:
-    """A column of `source` whose keys or values refer to rows of `target`. `index` finds the rows that refer to a uuid if the reference is
-    weak (None: strong). A row refers to at most one target if the column `is_single`."""
+    """A column of `source` whose keys or values refer to rows of `target`. For a weak reference, `index` finds the rows that refer to a
+    uuid; for a strong reference it is None. `is_single` means that the column holds at most one reference.
+    """
 
     column: str
     part: str
@@ -197,13 +201,13 @@ class Link:
 def tables_data(tables: Mapping[str, type[Table]]) -> dict[str, TableData]:
     """Empty tables, linked by their references."""
     loosened: list[tuple[TableData, str]] = []
-    made = {name: _like(_prototype(table), loosened) for name, table in tables.items()}
-    for data in made.values():
+    result = {name: _like(_prototype(table), loosened) for name, table in tables.items()}
+    for data in result.values():
         for columns in data.schema.indexes:
             data.unique[columns] = data._index(keys_of_columns(columns))
         for name, column in data.schema.columns.items():
-            _link(made, data, name, column.type)
-    return made
+            _link(result, data, name, column.type)
+    return result
 
 
 def _kept(data: TableData, name: str, type_: Type) -> KeptColumn:
@@ -214,7 +218,9 @@ def _kept(data: TableData, name: str, type_: Type) -> KeptColumn:
 
 @lru_cache(maxsize=512)
 def _prototype(table: type[Table]) -> TableData:
-    """The data that depends only on a table's columns, shared by all its databases and copies in this process."""
+    """An empty `TableData` with the readers, writers and defaults that depend only on the schema. All databases and replicas in the process
+    share those.
+    """
     data = TableData(table, table_schema(table))
     for name, column in data.schema.columns.items():
         data.readers[name] = sharing(column.type)
@@ -261,7 +267,7 @@ def _link(tables: dict[str, TableData], data: TableData, name: str, type_: Type)
 
 
 def elements_of(column: str, type_: Type, part: str = "key") -> Keys:
-    """The distinct atoms in a row's column, among its keys or its values."""
+    """Return a function that gets the distinct keys (or, with `part="value"`, values) in a row's column."""
     get = attrgetter(column)
     if part == "value":
         return lambda row: set(get(row).values())

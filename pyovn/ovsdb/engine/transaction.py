@@ -45,10 +45,11 @@ def _holds_none(lock: str) -> bool:
 
 
 class Transaction:
-    """A transaction: for each touched table and uuid, the row as it was before (None: absent).
+    """A running transaction. `before` has the original version of each touched row, keyed by table and uuid (None if the row is new).
 
-    `elapsed_ms` is the time since the first attempt, `holds_lock` tells whether the client holds a lock; operations `from_json` are
-    checked already. `again` is set if a row was replaced more than once and may be back to its original state.
+    `elapsed_ms` is the time since the first attempt, and `holds_lock` tells whether the client holds a lock. `from_json` means that the
+    operations were validated when they were parsed. `again` is set if a row was replaced more than once, and so may be back in its
+    original state.
     """
 
     def __init__(
@@ -154,7 +155,7 @@ def _insert_rows(transaction: Transaction, operation: InsertRows) -> Result:
 
 
 def _settled(transaction: Transaction, data: TableData, columns: Mapping[str, Any]) -> Mapping[str, Any]:
-    """The operation's values checked and names resolved; from JSON they already are."""
+    """Validate an operation's column values and resolve their named uuids, unless that was done when they were parsed from JSON."""
     if transaction.from_json:
         return columns
     plain, settlers, resolve = data.plain, data.settlers, transaction.resolve

@@ -1,5 +1,7 @@
-"""JSON-RPC 1.0 as in RFC 7047 section 4: splits a byte stream into messages, decodes and encodes them. Each byte is examined a bounded
-number of times however the stream is cut, so slow senders cannot cost the server time."""
+"""JSON-RPC 1.0 as in RFC 7047 section 4: splits a byte stream into messages, and decodes and encodes them.
+
+Each byte is examined a bounded number of times, however the stream is fragmented, so a slow sender cannot waste the server's CPU time.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +12,7 @@ from typing import Any, NamedTuple, TypeGuard
 import msgspec
 
 LARGEST_MESSAGE = 512 * 1024 * 1024
-"""Maximum size of a message; a southbound database with a few hundred thousand flows is one message of about 100 MB."""
+"""The maximum size of a message in bytes. A southbound database with a few hundred thousand flows is one message of about 100 MB."""
 
 TOO_DEEP = "syntax error: input exceeds maximum nesting depth"
 
@@ -58,12 +60,12 @@ USUAL_DEPTH = 6
 
 WORTH_A_GUESS = 65536
 MAX_GUESSES = 6
-"""How often the end of a long message is guessed, by decoding up to a possible end. After that, the message is scanned."""
+"""How many possible ends of a long message are tried with the JSON decoder before falling back to scanning."""
 _MAY_END = re.compile(rb"\}(?=[ \t\r\n]*(?:\{|\Z))")
 
 FIRST_CHECK = 65536
 CHECK_FACTOR = 8
-"""An incomplete message is checked for its depth at a length of `FIRST_CHECK`, and each time that it has grown by this factor."""
+"""An incomplete message's nesting depth is checked when it reaches `FIRST_CHECK` bytes, and again each time it has grown by this factor."""
 
 
 def _is_escaped(buffer: bytearray, position: int) -> bool:
@@ -75,7 +77,7 @@ def _is_escaped(buffer: bytearray, position: int) -> bool:
 
 
 def _braces(text: bytes, in_string: bool) -> tuple[bytes, bool]:
-    """The braces outside strings, and whether the text ends within a string; it never ends within an escape."""
+    """Return the braces outside strings, and whether the text ends within a string. The text must not end within an escape sequence."""
     if b"\\" in text:
         text = text.replace(b"\\\\", b"").replace(b'\\"', b"")
     # Two adjacent quotes are either an empty string or the gap between two strings. Both can be removed.
@@ -85,7 +87,11 @@ def _braces(text: bytes, in_string: bool) -> tuple[bytes, bool]:
 
 
 class Framer:
-    """Splits a stream into JSON objects; an incomplete object is kept until the rest arrives."""
+    """Splits a byte stream into JSON objects. An incomplete object is kept until the rest arrives.
+
+    The end of an object is found by counting braces outside strings. Long objects have two faster methods: `_skip_piece` counts a whole
+    chunk at once, and `_guess` tries likely ends with the JSON decoder.
+    """
 
     def __init__(self, largest: int = LARGEST_MESSAGE) -> None:
         self._buffer = bytearray()
@@ -96,7 +102,7 @@ class Framer:
         self._check_at = FIRST_CHECK
         self._guesses = MAX_GUESSES
         self._guessed = 0
-        """The number of bytes of the message in which no end could be guessed."""
+        """How many bytes of the current message `_guess` has already searched for a possible end."""
 
     @property
     def pending(self) -> int:
@@ -104,13 +110,17 @@ class Framer:
         return len(self._buffer)
 
     def take(self, data: bytes) -> list[bytes | Any]:
-        """Like `feed`, but returns decoded messages if exactly whole messages arrived, the usual case, which is much faster."""
+        """Like `feed`, with a much faster path for the usual case that `data` consists of whole messages. Those are returned already
+        decoded.
+        """
         if not self._buffer and len(data) <= USUALLY_WHOLE and (values := _decode_whole_messages(data)) is not None:
             return values
         return [*self.feed(data)]
 
     def feed(self, data: bytes) -> list[bytes]:
-        """The messages that `data` completes; `ProtocolError` as soon as the stream cannot be a sequence of objects."""
+        """Add `data`, and return the messages that it completes. Raises `ProtocolError` as soon as the stream cannot be a sequence of JSON
+        objects.
+        """
         self._buffer += data
         start = 0
         whole: list[bytes] = []
@@ -150,10 +160,10 @@ class Framer:
         return None
 
     def _guess(self, start: int) -> int | None:
-        """The end of a long object, if it has arrived.
+        """Find the end of a long object by trial decoding, or return None.
 
-        An object ends only before another object or at the end of the bytes. Few braces are in such a place, and the decoder checks one at
-        a tenth of the cost of scanning.
+        An object can only end before another object or at the end of the buffer. Few closing braces are in such a position, and the
+        decoder checks one at a tenth of the cost of scanning.
         """
         buffer = self._buffer
         position, self._guessed = max(self._scanned, start + self._guessed), len(buffer) - start
@@ -169,7 +179,9 @@ class Framer:
         return None
 
     def _step_to(self, stop: int) -> bool:
-        """Scan until the object ends (True), or beyond a position; a string is left unless its end has not arrived."""
+        """Scan until the object ends (returning True) or the offset `stop` is passed. Stops within a string only if its closing quote has
+        not arrived.
+        """
         while not self._in_string or self._leave_string():
             if self._scanned >= stop:
                 break
@@ -189,7 +201,7 @@ class Framer:
         return False
 
     def _step_over(self, stop: int) -> bool:
-        """Skip to the end of the object, to a string with escapes, or to a position; True for the first."""
+        """Scan up to the end of the object, the start of a string with escapes, or the offset `stop`. Returns whether the object ended."""
         buffer = self._buffer
         for found in _TOKEN.finditer(buffer, self._scanned, stop):
             at, end = found.span()
@@ -206,8 +218,11 @@ class Framer:
         return False
 
     def _skip_piece(self) -> bool:
-        """Skip the next piece if the object cannot end in it, as for most of a long message; several times as fast as scanning.
-        Text outside strings is reduced to braces, and these to the unmatched ones: some `}`, then some `{`."""
+        """Skip the next `GLANCE` bytes if the object cannot end in them, and return whether that was possible. This is several times faster
+        than scanning.
+
+        The text outside strings is reduced to its braces, and matching pairs are removed, which leaves some `}` followed by some `{`.
+        """
         text = bytes(memoryview(self._buffer)[self._scanned : self._scanned + GLANCE])
         if text.endswith(b"\\"):
             return False
@@ -268,7 +283,9 @@ _ESCAPED_ZERO = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
 
 
 def _decode_whole_messages(data: bytes) -> list[Any] | None:
-    """The objects in the bytes if these are nothing but objects one after the other; None if in doubt, as for `}{` within a string."""
+    """Decode `data` if it is only a sequence of complete JSON objects. Returns None if that is uncertain, for example with `}{` in a
+    string.
+    """
     if _ZERO in data:
         return None
     try:

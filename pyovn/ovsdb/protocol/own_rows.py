@@ -1,7 +1,8 @@
-"""An extension that spares a client the echo of the rows that it inserts; ovn-northd's first transaction has hundreds of thousands.
+"""A protocol extension that keeps the server from sending a client's inserted rows back to it. ovn-northd's first transaction can insert
+hundreds of thousands of rows.
 
-The request `omit_own_rows` names tables. In the update for the session's next transaction, new rows of these tables are `{"insert": true}`.
-A server that does not know the request answers with an error, and sends the rows.
+The request `omit_own_rows` names tables. In the update for the session's next transaction, new rows of these tables are `{"insert":
+true}`. A server that does not know the request answers with an error, and sends the rows.
 """
 
 from __future__ import annotations
@@ -24,7 +25,9 @@ MIN_ROWS = 2000
 
 
 def predictable_tables(operations: Sequence[Operation]) -> list[str]:
-    """The tables that get many rows, all of which are stored as they are sent: no other operation changes them, nor does the commit."""
+    """The tables into which the operations insert many rows that will be stored exactly as sent, because neither another operation nor the
+    removal of weak references can change them.
+    """
     large = {each.table: None for each in operations if isinstance(each, InsertRows) and len(each.rows) >= MIN_ROWS}
     changed = {each.table for each in operations if isinstance(each, Insert | Update | Mutate)} if large else ()
     return [table.__table__ for table in large if table not in changed and not _has_weak_references(table)]
@@ -35,5 +38,7 @@ def _has_weak_references(table: type[Table]) -> bool:
 
 
 def omitted_rows(operation: InsertRows, inserted: Mapping[str, msgspec.Raw]) -> Iterator[tuple[str, Table]]:
-    """The operation's rows that an update has omitted. They share their values with the sender, which saves memory."""
+    """Build the rows that an update omitted from the operation that inserted them. The rows share the operation's values, which saves
+    memory.
+    """
     return ((uuid, make(operation.table, uuid, values)) for uuid, values in operation.rows if inserted.get(uuid) == _AS_SENT)

@@ -20,7 +20,9 @@ MAX_BACKOFF_S = 8.0
 PROBE_INTERVAL_S = 5.0
 MIN_PROBE_S = 1.0
 LATE_S = 1.0
-"""If a probe's deadline is noticed later than this, the process itself was stalled and may not have read the answer, so it probes again."""
+"""If a probe's deadline is noticed more than this many seconds late, this process was stalled and may not have read the reply, so it probes
+again.
+"""
 
 ATTEMPTS = counter("reconnect_attempt")
 
@@ -31,7 +33,7 @@ def shuffled(remotes: Sequence[str], salt: str) -> list[str]:
 
 
 class State(Enum):
-    """The states of a connection."""
+    """The state of a connection. PROBED means connected, but waiting for the reply to an inactivity probe."""
 
     BACKOFF = "backoff"
     CONNECTING = "connecting"
@@ -49,7 +51,9 @@ class Action(Enum):
 
 @dataclass(slots=True)
 class Reconnect:
-    """A connection to one of `remotes`; `probe_interval_s` 0 switches inactivity probes off."""
+    """Decides when to connect to, probe and drop one of `remotes`. A `probe_interval_s` of 0 disables inactivity probes. `since` is the
+    time of the last state change, and `heard` that of the peer's last activity.
+    """
 
     remotes: Sequence[str]
     probe_interval_s: float = PROBE_INTERVAL_S
@@ -69,8 +73,9 @@ class Reconnect:
         return self.remotes[max(self.index, 0)]
 
     def probe_every(self, setting: str) -> None:
-        """Set the inactivity probe from an option in milliseconds: at least 1000, 0 switches it off. If the option is unset, remotes on
-        this machine are not probed, because a silent peer there is only busy."""
+        """Set the probe interval from an option's value in milliseconds. The minimum is 1000, and 0 disables probes. If the option is
+        unset, Unix sockets are not probed, because a silent local peer is only busy.
+        """
         interval_ms = whole_number(setting, -1)
         if interval_ms >= 0:
             self.probe_interval_s = max(interval_ms / 1000, MIN_PROBE_S) if interval_ms else 0.0
@@ -79,11 +84,10 @@ class Reconnect:
 
     @property
     def connected(self) -> bool:
-        """Whether the connection is up."""
         return self.state in (State.ACTIVE, State.PROBED)
 
     def due(self) -> float:
-        """When `run` is due next; never if there is no remote."""
+        """The time at which `run` must next be called, or `NEVER`."""
         if not self.remotes:
             return NEVER
         if self.state is State.BACKOFF:
@@ -95,7 +99,7 @@ class Reconnect:
         return (self.heard if self.state is State.ACTIVE else self.since) + self.probe_interval_s
 
     def run(self, now: float) -> Action | None:
-        """The action due at `now`, if any. After `DISCONNECT`, call `closed`."""
+        """Return the action that is due at `now`, if any. `DISCONNECT` also starts the backoff."""
         if now < self.due():
             return None
         if self.state is State.BACKOFF:
@@ -112,7 +116,7 @@ class Reconnect:
         return Action.DISCONNECT
 
     def opened(self, now: float) -> None:
-        """The connection is up."""
+        """Record that the connection was established."""
         self.heard = now
         self._become(State.ACTIVE, now)
 
@@ -123,9 +127,9 @@ class Reconnect:
             self.state = State.ACTIVE
 
     def closed(self, now: float) -> None:
-        """The connection was closed, or could not be opened."""
+        """Record that the connection was closed or could not be opened, and choose the backoff."""
         if self.connected:
-            # A connection that lasted is reopened at once; one that is always closed soon is not, or it would be retried in a busy loop.
+            # Reopen a long-lived connection at once. Back off after a short-lived connection, to avoid retrying in a busy loop.
             self.backoff_s = 0.0 if now - self.since >= self.min_backoff_s else self.min_backoff_s
             self.failures = 0
         else:

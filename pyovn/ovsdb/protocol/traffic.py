@@ -10,13 +10,12 @@ log = logging.getLogger("jsonrpc")
 
 
 def sent(peer: str, message: Message) -> bytes:
-    """Log a message that is sent."""
+    """Log an outgoing message and return its encoded bytes."""
     _log(peer, "send", message)
     return encode(message)
 
 
 def received(peer: str, message: Message) -> None:
-    """Log a message that was received."""
     _log(peer, "received", message)
 
 
@@ -27,7 +26,7 @@ def _log(peer: str, verb: str, message: Message) -> None:
 
 
 def described(message: Message) -> str:
-    """A message as the log shows it."""
+    """Format a message for the log."""
     if isinstance(message, (Request, Notify)):
         text = f'method="{message.method}", params={_json(message.params)}'
         return f"notification, {text}" if isinstance(message, Notify) else f"request, {text}, id={_json(message.id)}"

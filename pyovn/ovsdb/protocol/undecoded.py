@@ -54,8 +54,8 @@ _decode_long = msgspec.json.Decoder(_Long).decode
 
 
 def decode_long(frame: bytes) -> Message:
-    """Like `jsonrpc.decode`, but the parameters of transactions and updates, and results that are arrays are `Undecoded`."""
-    # Lazily decoded parts are validated, except for their UTF-8 encoding.
+    """Like `jsonrpc.decode`, but the parameters of transactions and updates, and results that are arrays, are left `Undecoded`."""
+    # msgspec checks the syntax of undecoded parts but not their UTF-8, so decode non-ASCII messages in full.
     if not frame.isascii() or may_have_zero(frame):
         return decode(frame)
     try:

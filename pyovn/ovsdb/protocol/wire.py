@@ -61,7 +61,9 @@ USUAL: dict[str, dict[str, type]] = {
     "select": {"table": str, "where": list, "columns": list},
     "wait": {"table": str, "where": list, "until": str, "rows": list, "columns": list, "timeout": int},
 }
-"""Operations with exactly these members, and insertions with a uuid or a name, are recognized several times as fast as they are checked."""
+"""The members of the usual form of each operation. An operation with exactly these (plus `uuid` or `uuid-name` for an insertion) skips the
+much slower general check.
+"""
 
 
 def transact_json(database: Database, operations: Sequence[Any], **session: Any) -> list[Any] | None:
@@ -96,7 +98,9 @@ def outcome_to_json(database: Database, operations: Sequence[Any], outcome: Outc
 
 
 def _rows_to_json(data: TableData, rows: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
-    """Rows that have the same columns. Most values are their own JSON, so many rows are converted by column."""
+    """Convert rows that have the same columns to JSON. Large results are converted column by column, skipping columns that need no
+    conversion.
+    """
     if len(rows) < MIN_ROWS:
         return [row_to_json(data, row) for row in rows]
     converted = [*map(dict, rows)]
@@ -119,7 +123,7 @@ def row_to_json(data: TableData, columns: Mapping[str, Any]) -> dict[str, Any]:
     return {name: writers[name](value) if name in writers else ["uuid", value] for name, value in columns.items()}
 
 
-# JSON to operations
+# The server's side: parsing operations from JSON
 
 
 def operation_from_json(tables: Mapping[str, TableData], given: Any, resolve: Resolve, which: tuple[int, int]) -> Operation:
@@ -173,7 +177,7 @@ def columns_from_json(data: TableData, given: Mapping[str, Any], resolve: Resolv
 
 
 def column_names(data: TableData, given: list[Any]) -> tuple[str, ...]:
-    """The columns that a request names, without repetitions."""
+    """Check that a request's column names exist and are distinct, and return them."""
     if not all(type(name) is str for name in given) or len(set(given)) != len(given):
         raise syntax_error(given, "array of distinct column names expected")
     for name in given:
@@ -183,7 +187,6 @@ def column_names(data: TableData, given: list[Any]) -> tuple[str, ...]:
 
 
 def where_from_json(data: TableData, given: list[Any], resolve: Resolve) -> list[Condition]:
-    """The conditions of a `where`."""
     return [condition_from_json(data.table, condition, resolve) for condition in given]
 
 
@@ -252,7 +255,7 @@ _PARSE: dict[str, Callable[[dict[str, Any], Any, Resolve], Operation]] = {
 }
 
 
-# Operations to JSON, results from JSON: a client's side
+# The client's side: encoding operations and parsing their results
 
 
 def operations_to_json(operations: Iterable[Operation]) -> list[dict[str, Any]]:
@@ -265,7 +268,8 @@ def operations_to_json(operations: Iterable[Operation]) -> list[dict[str, Any]]:
 
 
 def encodable_operations(operations: Iterable[Operation]) -> list[Any]:
-    """Like `operations_to_json`, for an encoder: the rows of an `InsertRows` are already JSON, many in one element."""
+    """Like `operations_to_json`, but only for passing to the JSON encoder: each batch of an `InsertRows` becomes one pre-encoded
+    element."""
     parts: list[Any] = []
     for operation in operations:
         if not isinstance(operation, InsertRows):
@@ -338,7 +342,7 @@ def _where(table: type[Table], where: Iterable[Condition]) -> dict[str, Any]:
 
 
 def condition_to_json(table: type[Table], condition: Condition) -> Any:
-    """One <condition>."""
+    """Encode a <condition>."""
     if condition in (ALWAYS, NEVER):
         return condition == ALWAYS
     if type(condition.value) is str and condition.function == "==":
@@ -367,7 +371,7 @@ def _mutation_to_json(table: type[Table], mutation: Mutation) -> list[Any]:
 
 
 def outcome_from_json(operations: Sequence[Operation], answer: Sequence[Any]) -> Outcome:
-    """The server's result of a `transact`, with one result for each inserted row."""
+    """Parse the result of a `transact` request. An `InsertRows` gets one result per row."""
     results: list[Result] = []
     for operation in operations:
         count = len(operation.rows) if isinstance(operation, InsertRows) else 1

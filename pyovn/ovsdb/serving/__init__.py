@@ -1,10 +1,11 @@
 """The database server: sessions, requests, monitors, permissions and relays.
 
-A client receives the updates of its monitors before the reply to its own transaction. A commit costs time only for the monitors that want
-its rows (`audience.py`), and each view of it is encoded once (`monitor.py`). A slow client delays no other: its updates are merged until it
-reads again. An exception while serving a session ends only that session.
+A client receives the updates of its monitors before the reply to its own transaction. A commit costs time only for the monitors that
+select its rows (`audience.py`), and each view of it is encoded once (`monitor.py`). A slow client delays no other: its updates are
+merged until it reads again. An exception while serving a session ends only that session.
 
-`history.py` keeps the latest commits, so that a relay's clients get only the missed changes after a reconnect. A server of files sends all
-rows again, like upstream's, because clients' tests expect that; `--keep-history` changes it. A restricted session's transaction is tried
-and rolled back before it waits or is forwarded (`rights.py`, `guards.py`). Begin with `server.py`.
+`history.py` keeps the latest commits, so that a relay's clients get only the missed changes after a reconnection. For a standalone
+database the server sends all rows again, as upstream does, because clients' tests expect that; `--keep-history` changes this. A
+restricted session's transaction is tried and rolled back before it waits or is forwarded (`rights.py`, `guards.py`). Begin with
+`server.py`.
 """

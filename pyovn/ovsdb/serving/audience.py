@@ -1,4 +1,5 @@
-"""The monitors of a database by the rows that they want, so that a commit costs in proportion to the clients that it concerns."""
+"""Indexes a database's monitors by their conditions, so that the cost of a commit is proportional to the number of clients that
+it affects."""
 
 from __future__ import annotations
 
@@ -14,7 +15,7 @@ Watches = dict[Watch, None]
 
 
 class Audience:
-    """An index from table, probe and key to monitors."""
+    """An index that finds the monitors whose conditions select a row, keyed by table, `Probe` and key."""
 
     def __init__(self) -> None:
         self.sessions: dict[Watch, Session] = {}
@@ -33,7 +34,7 @@ class Audience:
             self._remove(watch, name, table.clauses)
 
     def change(self, watch: Watch, view: View) -> None:
-        """Give a monitor a view with other conditions."""
+        """Replace a monitor's view by one with different conditions, and update the index."""
         for name, table in view.tables.items():
             before = watch.view.tables[name].clauses
             if before is not table.clauses:
@@ -58,7 +59,9 @@ class Audience:
                 del self._watches[table][probe]
 
     def shares(self, changes: Iterable[Change]) -> dict[Watch, list[list[Change]]]:
-        """For each monitor that wants a changed row, before or after: its changes, in lists that monitors share and that may overlap."""
+        """Distribute changes to the monitors that select the old or the new row. Each monitor gets several lists of changes, which may
+        overlap and may be shared with other monitors.
+        """
         by_table: dict[type, list[Change]] = {}
         for change in changes if self.sessions else ():
             by_table.setdefault(change.table, []).append(change)

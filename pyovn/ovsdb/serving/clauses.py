@@ -1,7 +1,8 @@
-"""A monitor's conditions, of which a row must meet one, sorted so that they are looked up instead of tried in turn.
+"""Groups a monitor's conditions, of which a row must meet at least one, so that they can be evaluated by lookup instead of one by one.
 
-A host sends thousands of `column == value` and `column includes element`. Each kind becomes one *probe*, which gives a row's keys, with
-the set of keys that are wanted. Any other condition is a probe of its own, whose only key is `True`.
+ovn-controller sends thousands of `column == value` and `column includes element` conditions. Those with the same column and function
+become one `Probe`, which extracts keys from a row, and one set of wanted keys. Any other condition gets its own probe, whose only key is
+`True`.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ EQUALS, HOLDS, HOLDS_PAIR = "equals", "holds", "holds pair"
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """How keys are taken from a row. `how` is one of the words above, or a condition's function and value."""
+    """Extracts lookup keys from a column of a row. `how` is `EQUALS`, `HOLDS`, `HOLDS_PAIR`, or another condition's (function, value)."""
 
     column: str
     how: Any
@@ -30,13 +31,13 @@ class Probe:
 
 
 Clauses = Mapping[Probe, set[Any]]
-"""The wanted keys by probe."""
+"""A monitor's conditions on one table. A row matches if any probe returns one of the keys in that probe's set."""
 
 EVERY_ROW: Clauses = {Probe("", "true", lambda row: (True,)): {True}}
 
 
 def clauses_of(data: TableData, conditions: Iterable[Condition]) -> Clauses:
-    """The clauses of some conditions; without any condition, every row is wanted."""
+    """Convert conditions to `Clauses`. An empty list of conditions selects every row."""
     by_probe: dict[tuple[str, Any], tuple[Probe, set[Any]]] = {}
     is_empty = True
     for condition in conditions:
@@ -52,7 +53,7 @@ def clauses_of(data: TableData, conditions: Iterable[Condition]) -> Clauses:
 
 
 def _kind_of(condition: Condition) -> tuple[Any, Any]:
-    """The `how` of a condition's probe, and the key that it wants."""
+    """Classify a condition. Returns the `how` of its probe, and the key that a matching row yields."""
     column, function, value = condition
     if function == "==" and column != "_version" and not isinstance(value, dict):
         return EQUALS, value
@@ -82,13 +83,13 @@ def meets(clauses: Clauses, row: Table) -> bool:
 
 
 def without(clauses: Clauses, others: Clauses) -> Clauses:
-    """The clauses that are not among the others."""
+    """The clauses in `clauses` that are not in `others`."""
     left = {probe: wanted - others[probe] if probe in others else wanted for probe, wanted in clauses.items()}
     return {probe: wanted for probe, wanted in left.items() if wanted}
 
 
 def candidates(data: TableData, clauses: Clauses) -> Collection[Table]:
-    """The rows that meet the clauses, and perhaps others: from indexes if there are any for all probes, else the whole table."""
+    """A superset of the rows that meet the clauses: found by index if every probe allows that, otherwise the whole table."""
     if any(probe.how not in (EQUALS, HOLDS, HOLDS_PAIR) for probe in clauses):
         return data.rows.values()
     uuids = (uuid for probe, wanted in clauses.items() for key in sorted(wanted, key=repr) for uuid in _found(data, probe, key))
@@ -96,7 +97,7 @@ def candidates(data: TableData, clauses: Clauses) -> Collection[Table]:
 
 
 def are_exact(clauses: Clauses) -> bool:
-    """Whether all `candidates` meet the clauses."""
+    """Whether `candidates` returns only matching rows for these clauses, so that no further filtering is needed."""
     return all(probe.how in (EQUALS, HOLDS) for probe in clauses)
 
 

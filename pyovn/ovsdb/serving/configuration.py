@@ -1,5 +1,6 @@
-"""The configuration of a database server: databases with their service models, remotes with their options, from a command line or a JSON
-file (ovsdb-server(1), --config-file). Errors are worded as ovsdb-server words them."""
+"""The configuration of a database server: databases with their service models, and remotes with their options, from a command line or a
+JSON file (ovsdb-server(1), --config-file). The error messages match upstream's ovsdb-server.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +47,7 @@ class DatabaseConfig:
 
 @dataclass(frozen=True, slots=True)
 class Configuration:
-    """Databases by file (relays by name), and remotes."""
+    """The databases, keyed by file name (or by database name for relays), and the remotes with their options."""
 
     databases: dict[str, DatabaseConfig] = field(default_factory=dict)
     remotes: dict[str, RemoteOptions] = field(default_factory=dict)
@@ -75,14 +76,14 @@ def configuration_to_json(configuration: Configuration) -> str:
 
 
 def relay_operand(word: str) -> tuple[str, DatabaseConfig] | None:
-    """The name and source in `relay:NAME:REMOTES`; None for any other word."""
+    """Parse an argument `relay:NAME:REMOTES` into the database's name and configuration. Returns None for any other argument."""
     kind, _, rest = word.partition(":")
     name, _, source = rest.partition(":")
     return (name, DatabaseConfig(RELAY, source)) if kind == RELAY and name and source else None
 
 
 def excluded_tables(text: str) -> Mapping[str, frozenset[str]]:
-    """The tables in `DB:TABLE,DB:TABLE…` by database; `ValueError` for anything else."""
+    """Parse `DB:TABLE,DB:TABLE…` into sets of tables keyed by database. Raises `ValueError` for other syntax."""
     by_database: dict[str, set[str]] = {}
     for word in filter(None, text.split(",")):
         name, colon, table = word.partition(":")
@@ -125,12 +126,12 @@ def _database(name: str, entry: Any, warn: Warn) -> DatabaseConfig:
 
 
 def _strings(value: Any) -> list[str]:
-    """The strings of an array that may contain arrays."""
+    """Flatten a possibly nested JSON array into a list of strings."""
     return [word for each in value for word in _strings(each)] if isinstance(value, list) else [str(value)]
 
 
 def _options(entry: Any, members: Mapping[str, str], warn: Warn) -> RemoteOptions:
-    """The valid options; mistakes go to `warn`."""
+    """Parse a remote's options. Invalid options are reported to `warn` and ignored."""
     try:
         check_members(entry, "JSON-RPC options", {}, members)
     except OvsdbError as error:
@@ -163,7 +164,7 @@ def _database_to_json(config: DatabaseConfig) -> dict[str, Any]:
 
 
 def _place(error: ValueError) -> str:
-    """The position of a JSON syntax error, counted in bytes as ovsdb-server counts it."""
+    """Describe a JSON syntax error with its line, column and byte offset, as upstream's ovsdb-server does."""
     if not isinstance(error, json.JSONDecodeError):
         return str(error)
     position, text = error.pos, error.doc

@@ -19,7 +19,7 @@ RULES = ("authorization", "insert_delete", "update")
 
 
 class Guarded:
-    """The `operations` to forward in place of these, which the relay's own rows have allowed."""
+    """A transaction that passed the relay's own permission check, with `wait` guards inserted. `operations` is the list to forward."""
 
     def __init__(self, tables: Mapping[str, TableData], operations: Sequence[Any], actor: Actor) -> None:
         self.operations: list[Any] = []
@@ -33,7 +33,8 @@ class Guarded:
             self._denials.append(None)
 
     def results(self, answered: Sequence[Any]) -> list[Any]:
-        """The source's results as the client expects them: a failed guard is its operation's error."""
+        """Remove the guards' results from the source's reply. A failed guard becomes a permission error of the operation that it
+        protects."""
         results, failure = [], None
         for error, result in zip(self._denials, answered):
             if error is None:
@@ -61,7 +62,9 @@ def _guards(tables: Mapping[str, TableData], given: Any, actor: Actor) -> Iterat
 
 
 def _not_owned(data: TableData, word: str, name: str) -> Iterator[list[Any]]:
-    """The condition that the client does not own a row, for one entry of `authorization`; none if that entry gives no row an owner."""
+    """Yield a condition that matches the rows that client `name` does not own according to one `authorization` entry. Yields nothing if the
+    entry cannot name an owner.
+    """
     column, _, key = word.partition(":")
     if column in data.schema.columns:
         type_ = data.schema.columns[column].type

@@ -42,7 +42,7 @@ _ALL_EVENTS = frozenset(EVENTS)
 CACHED_UPDATES = 4
 
 sorted_json = msgspec.json.Encoder(order="sorted").encode
-"""JSON with sorted keys, by which equal requests are recognized."""
+"""Encodes JSON with sorted keys, so that equal requests have equal bytes."""
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -66,14 +66,14 @@ class WatchedTable:
     events: frozenset[str]
     matches: Match | None
     told: Mapping[str, Row2]
-    """How a new row is sent, by event."""
+    """For the events `initial` and `insert`: a function that converts a new row to its `update2` JSON."""
     conditions: Sequence[Condition] = ()
     clauses: Clauses = field(default_factory=lambda: EVERY_ROW)
 
 
 @dataclass(slots=True, eq=False, weakref_slot=True)
 class View:
-    """A database as seen by a client: its choice of tables, columns and rows in one of the three formats."""
+    """The tables, columns and rows that a monitor request selects, and the update format. `updates` caches the latest encoded updates."""
 
     database: Database
     form: Form
@@ -100,7 +100,9 @@ class View:
         return known
 
     def compose(self, changes: Iterable[Change], omitted: Container[str] = ()) -> bytes:
-        """Changes as JSON, b"" if none is visible. The client knows the new rows of the `omitted` tables (see `own_rows`)."""
+        """Encode changes as an update, or b"" if none is visible. New rows of the `omitted` tables are sent without their columns; see
+        `own_rows`.
+        """
         by_table: dict[str, dict[str, Any]] = {}
         for kind, run in groupby(changes, itemgetter(0)):
             table = self.tables.get(kind.__table__)
@@ -143,7 +145,7 @@ def _rows_of(table: WatchedTable, clauses: Clauses) -> list[Table]:
 
 
 def view_of(database: Database, form: Form, requests: Any, syntax: Any) -> View:
-    """The view for a monitor request; `OvsdbError`, worded as ovsdb-server words it, if the request is invalid."""
+    """Build the view for a monitor request. Raises `OvsdbError`, with upstream's message, if the request is invalid."""
     if type(requests) is not dict:
         raise OvsdbError("syntax error", "<monitor-requests> must be object", syntax=_text(syntax))
     tables = {}
@@ -179,10 +181,10 @@ def changes_between(old: View, new: View) -> bytes:
         before = old.tables[name]
         if before is table:
             continue
-        gone = [row for row in _rows_of(before, without(before.clauses, table.clauses)) if not meets(table.clauses, row)]
-        come = [row for row in _rows_of(table, without(table.clauses, before.clauses)) if not meets(before.clauses, row)]
-        if gone or come:
-            by_table[name] = {row.uuid: {"delete": None} for row in gone} | _new_rows(new.form, table, "insert", come)
+        removed = [row for row in _rows_of(before, without(before.clauses, table.clauses)) if not meets(table.clauses, row)]
+        added = [row for row in _rows_of(table, without(table.clauses, before.clauses)) if not meets(before.clauses, row)]
+        if removed or added:
+            by_table[name] = {row.uuid: {"delete": None} for row in removed} | _new_rows(new.form, table, "insert", added)
     return encode_json(by_table) if by_table else b""
 
 
@@ -218,7 +220,7 @@ def _watched(data: TableData, requests: list[Any], *, conditional: bool) -> Watc
 
 @lru_cache(maxsize=1024)
 def _shared_columns(columns: tuple[WatchedColumn, ...]) -> tuple[tuple[WatchedColumn, ...], Mapping[str, Row2]]:
-    """The columns and how new rows are sent, shared by all hosts, whose requests differ only in conditions."""
+    """Cache a table's watched columns and new-row encoders, which all chassis share because their requests differ only in conditions."""
     return columns, {event: _row2(columns, event) for event in ("initial", "insert")}
 
 
@@ -266,7 +268,7 @@ def _column(table: type[Table], name: str, events: frozenset[str]) -> WatchedCol
 
 
 def _seen(table: WatchedTable, row: Table | None) -> Table | None:
-    """The row, if the view includes it."""
+    """Return `row` if it meets the view's conditions, otherwise None."""
     return row if row is None or table.matches is None or table.matches(row) else None
 
 
@@ -285,7 +287,7 @@ def _row_update(table: WatchedTable, event: str, old: Table | None, new: Table |
 
 
 def _row_update2(table: WatchedTable, event: str, old: Table | None, new: Table | None) -> dict[str, Any] | None:
-    """A <row-update2> (ovsdb-server(7) 4.1.14): of a new row the columns without default values, of a modified one the differences."""
+    """Build a <row-update2> (ovsdb-server(7) 4.1.14): a new row's non-default columns, or a modified row's differences."""
     if event == "delete":
         return {"delete": None}
     assert new is not None

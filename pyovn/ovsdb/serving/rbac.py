@@ -1,7 +1,7 @@
-"""Role-based access control: what a client may change, by the tables `RBAC_Role` and `RBAC_Permission` (ovsdb-server(7), ovn-sb(5)).
+"""Role-based access control: the changes that the tables `RBAC_Role` and `RBAC_Permission` allow a client (ovsdb-server(7), ovn-sb(5)).
 
 A role's permission for a table says whether rows may be inserted and deleted, which columns may be updated, and which column (or
-`COLUMN:KEY` of a map) must contain the client's name for a row to be its own. Reading is always allowed.
+`COLUMN:KEY` of a map) must contain the client's name for the client to own a row. Reading is always allowed.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ WORDS: dict[type, str] = {
     Update: "modification of",
     Mutate: "mutate operation on",
 }
-"""The verb for each operation in an error."""
+"""The description of each operation in a permission error."""
 
 OPERATIONS: dict[str, type] = {"insert": Insert, "delete": Delete, "update": Update, "mutate": Mutate}
 """The operations that change rows, keyed by names in JSON."""
@@ -30,8 +30,9 @@ OPERATIONS: dict[str, type] = {"insert": Insert, "delete": Delete, "update": Upd
 
 @dataclass(frozen=True, slots=True)
 class Actor:
-    """The client: the name on its certificate ("" without one) and the role of its connection ("": everything is allowed).
-    `database` is the one whose row gave the role, if a row did."""
+    """A client's identity. `name` is from its certificate ("" without one). `role` is that of its connection ("" allows everything).
+    `database` names the database whose connection row assigned the role, if any.
+    """
 
     name: str = ""
     role: str = ""
@@ -41,7 +42,7 @@ class Actor:
 ANYBODY = Actor()
 
 NOBODY = "(null)"
-"""How an error names a client without a certificate."""
+"""The name that error messages use for a client without a certificate."""
 
 
 def check_allowed(tables: Mapping[str, TableData], operation: Operation, actor: Actor) -> None:
@@ -76,7 +77,7 @@ def permission_of(tables: Mapping[str, TableData], role: str, table: str) -> Any
 
 
 def _may(permission: Any, operation: Insert | Delete | Update | Mutate) -> bool:
-    """Whether the role may do this kind of change, whoever owns the rows."""
+    """Whether the permission allows this kind of change to these columns, regardless of row ownership."""
     if isinstance(operation, Insert | Delete):
         return bool(permission.insert_delete)
     columns = operation.row if isinstance(operation, Update) else [mutation.column for mutation in operation.mutations]

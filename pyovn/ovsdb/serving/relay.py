@@ -1,5 +1,6 @@
-"""A database that mirrors another server's and is served in turn: a relay or an active-backup copy. A `Replica` feeds it. Each update
-becomes one commit with the other server's transaction id."""
+"""A served database that mirrors another server's database: a relay or an active-backup copy. A `Replica` applies the updates. Each update
+becomes one commit with the other server's transaction id.
+"""
 
 from __future__ import annotations
 
@@ -41,11 +42,11 @@ class Followed:
         self._exclude = exclude
         self._copied: tuple[str, ...] = ()
         self._is_whole = True
-        """Whether all tables are copied, so that a transaction's id stands for the same rows as at the source."""
+        """Whether all tables are copied. Only then does a transaction id identify the same state as at the source."""
 
     @property
     def tables(self) -> Mapping[str, TableData]:
-        """The rows, once there is a schema."""
+        """The data of each table. Empty until the source's schema has arrived."""
         return {} if self.database is None else self.database.tables
 
     def requests(self, schema: DatabaseSchema, *, conditional: bool) -> dict[str, list[dict[str, Any]]]:
@@ -113,7 +114,7 @@ def _initial_rows(data: TableData, table_update: Any, version: str) -> Mapping[s
 
 
 def _row_after(data: TableData, uuid: str, old: Table | None, update: Mapping[str, Any], version: str) -> Table | None:
-    """The row after an update in any format."""
+    """Apply a row update in any format to `old`. Returns the new row, or None for a deletion."""
     for event in ("new", "initial", "insert"):
         if event in update:
             return row_from_json(data, (uuid, old), update[event], is_diff=False, version=version)

@@ -14,12 +14,12 @@ from pyovn.ovsdb.protocol.reconnect import MIN_BACKOFF_S, MIN_PROBE_S
 
 
 class RemoteSpecError(Exception):
-    """A `db:DB,TABLE,COLUMN` that does not match the databases; worded as ovsdb-server words it."""
+    """A `db:DB,TABLE,COLUMN` remote is malformed or names no suitable column. The message matches upstream's ovsdb-server."""
 
 
 @dataclass(frozen=True, slots=True)
 class RemoteOptions:
-    """A connection's options from its row; None where the row does not set one. `database` has the row of a remote with a `role`."""
+    """The options of a remote; None means not set. If the remote has a `role`, `database` names the database that holds its row."""
 
     probe_interval_ms: int | None = None
     max_backoff_ms: int | None = None
@@ -42,7 +42,9 @@ PLAIN = RemoteOptions()
 
 
 def wanted_remotes(specs: Mapping[str, RemoteOptions], databases: Mapping[str, Database]) -> dict[str, RemoteOptions]:
-    """The remotes that `specs` name now; a `db:` that no longer matches names none. Its own options go before those of its rows."""
+    """Expand `specs` into the current remotes and their options. An invalid `db:` spec yields no remotes. A spec's own options override
+    those in its rows.
+    """
     wanted: dict[str, RemoteOptions] = {}
     for spec, options in specs.items():
         if not spec.startswith("db:"):
@@ -60,7 +62,9 @@ def wanted_remotes(specs: Mapping[str, RemoteOptions], databases: Mapping[str, D
 
 
 def check_spec(spec: str, databases: Mapping[str, Database], awaited: Container[str] = ()) -> None:
-    """Raise `RemoteSpecError` for a `db:` that does not match the databases. Nothing is known yet of those that a relay has `awaited`."""
+    """Raise `RemoteSpecError` for an invalid `db:` spec. Specs for `awaited` relay databases are accepted, because their schemas are not
+    known yet.
+    """
     if spec.startswith("db:") and not (spec.count(",") == 2 and _database_of(spec) in awaited):
         _resolve(spec, databases)
 
@@ -76,13 +80,13 @@ def status_updates(
             _, _, target = _resolve(spec, databases)
         except RemoteSpecError:
             continue
-        said_of = {"is_connected", "status"} & set(() if target is None else target.schema.columns)
-        if target is None or not said_of:
+        status_columns = {"is_connected", "status"} & set(() if target is None else target.schema.columns)
+        if target is None or not status_columns:
             continue
         for row in target.rows.values():
             is_connected, status = connected.get(getattr(row, "target", ""), (False, {}))
             columns = {"is_connected": is_connected, "status": dict(sorted(status.items()))}
-            columns = {name: columns[name] for name in said_of}
+            columns = {name: columns[name] for name in status_columns}
             if any(getattr(row, name) != value for name, value in columns.items()):
                 yield databases[_database_of(spec)], Update(target.table, by_uuid(row.uuid), columns)
 
@@ -124,7 +128,7 @@ def _resolve(spec: str, databases: Mapping[str, Database]) -> tuple[TableData, C
 
 
 def integer_or_none(value: object) -> int | None:
-    """An option's value, unless it has another type."""
+    """Return `value` if it is an integer, otherwise None."""
     return value if type(value) is int else None
 
 

@@ -34,7 +34,7 @@ LOCK_WORD = {False: "lock", True: "steal"}
 
 
 class Refusal(Exception):
-    """An error that is not an OVSDB error; `args[0]` is its JSON."""
+    """A JSON-RPC error reply that is not an OVSDB error object. `args[0]` is the value of its `error` member."""
 
 
 class Encoded:
@@ -97,7 +97,9 @@ def run_transaction(server: ServerState, session: Session, asked: Parked) -> Any
 def _run(
     server: ServerState, session: Session, served: Served, operations: Sequence[Any], elapsed_ms: float, *, is_trial: bool = False
 ) -> Outcome | None:
-    """Run operations with the session's permissions. A trial run skips operations that would block, and is rolled back."""
+    """Run operations with the session's permissions. With `is_trial`, waits that could block are skipped and the transaction is rolled
+    back.
+    """
     total, restricted = len(operations), is_restricted(served, session)
 
     def parse(transaction: Transaction, given: Any, position: int) -> Operation:
@@ -111,7 +113,9 @@ def _run(
 
 
 def _failure_of_trial(server: ServerState, session: Session, served: Served, operations: Sequence[Any]) -> Outcome | None:
-    """How a transaction would fail if it did not have to wait; None if every operation is valid and allowed."""
+    """Run a transaction as a trial, ignoring its blocking waits. Returns the failed outcome, or None if every operation is valid and
+    allowed.
+    """
     outcome = _run(server, session, served, operations, 0.0, is_trial=True)
     assert outcome is not None
     return outcome if len(outcome.results) < len(operations) else None
@@ -155,7 +159,7 @@ def _transact(server: ServerState, session: Session, request: Request) -> Any:
     position = served.history.end
     result = run_transaction(server, session, Parked(request.id, served.name, request.params[1:], server.now(), NEVER))
     if result is not None:
-        # If nothing was committed, the last position belongs to another client's commit.
+        # Omit rows only if this transaction committed. Otherwise `position` will belong to another client's commit.
         for watch in session.watches.values() if own_tables and served.history.end > position else ():
             if watch.database == served.name:
                 watch.omitted[position] = own_tables
@@ -202,7 +206,7 @@ def _convert(server: ServerState, session: Session, request: Request) -> Any:
     return {}
 
 
-# Monitors
+# Monitor requests
 
 
 def _monitor(server: ServerState, session: Session, request: Request) -> Any:
@@ -235,14 +239,14 @@ def _monitor_cond_since(server: ServerState, session: Session, request: Request)
 
 
 def _watch(server: ServerState, session: Session, request: Request, form: Form) -> Watch:
-    """A new monitor that has not been sent anything."""
+    """Create and register a monitor. The caller sends its initial rows."""
     served = _served(server, session, request)
     _, ident, requests = request.params[:3]
     key = sorted_json(ident)
     if key in session.watches:
         raise syntax_error(ident, "duplicate monitor ID")
     view_key, view = shared_view(server, served, form, requests)
-    # The initial rows contain everything committed so far in this round.
+    # Send the existing monitors' pending updates first, because the initial rows include all commits so far.
     server.flush(session)
     watch = Watch(encode_json(ident), served.name, view_key, view, served.history.end)
     session.watches[key] = watch
@@ -295,7 +299,7 @@ def _monitor_cancel(server: ServerState, session: Session, request: Request) -> 
     return {}
 
 
-# Locks
+# Lock requests
 
 
 def _lock(server: ServerState, session: Session, request: Request) -> Any:

@@ -16,12 +16,13 @@ from pyovn.ovsdb.serving.serverdb import NAME as SERVER_DATABASE
 from pyovn.ovsdb.serving.session import Session
 
 DENIALS = ("not allowed", "permission error")
-"""The errors for a lack of rights."""
+"""The tags of the errors that deny permission."""
 
 
 def sees(server: ServerState, session: Session, name: str) -> bool:
-    """Whether a database exists for the session. A role belongs to the database whose row gave it; one from a configuration file belongs
-    to the databases that define roles."""
+    """Whether the session may access a database. A session with a role sees only `_Server` and the database whose row assigned the role or,
+    for a role from a configuration file, the databases that have an `RBAC_Role` table.
+    """
     actor = session.actor
     if not actor.role or name == SERVER_DATABASE:
         return True
@@ -31,17 +32,19 @@ def sees(server: ServerState, session: Session, name: str) -> bool:
 
 
 def may_lock(server: ServerState, session: Session) -> bool:
-    """Locks belong to the whole server, so they are for sessions that see all of it: others could lock out other databases' clients."""
+    """Whether the session may take locks. Locks are server-wide, so it must see every database; otherwise it could lock out other
+    databases' clients.
+    """
     return all(sees(server, session, name) for name in (*server.databases, *server.awaited))
 
 
 def may_convert(served: Served, session: Session) -> bool:
-    """Whether the session may give the database another schema; a copy has its source's."""
+    """Whether the session may convert the database to another schema. A relayed database always keeps its source's schema."""
     return not is_restricted(served, session) and served.forward is None
 
 
 def is_restricted(served: Served, session: Session) -> bool:
-    """Whether `check_operation` can refuse anything."""
+    """Whether the session's operations need permission checks, because it has a role, or it or the database is read-only."""
     return served.read_only or session.read_only or bool(session.actor.role)
 
 

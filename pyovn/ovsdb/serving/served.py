@@ -22,7 +22,7 @@ Forward = Callable[[list[Any], Callable[[Reply], None]], Callable[[], None] | No
 
 @dataclass(slots=True, eq=False)
 class Served:
-    """A served database. If it belongs to another server, `forward` sends transactions there."""
+    """A database that the server offers to clients. For a relay, `forward` sends transactions to the source."""
 
     name: str
     database: Database
@@ -47,12 +47,12 @@ class ServerState:
         self._busy: dict[Session, None] = {}
         """Sessions that may have output, in a deterministic order."""
         self._has_output = False
-        """Whether there is output or a commit that no input has caused, so that the caller must run another iteration."""
+        """Whether output or a commit is pending that no input caused, so that `due` must request another iteration."""
         self._timers: TimerQueue[int] = TimerQueue()
         self._now = 0.0
 
     def send(self, session: Session, message: Message | bytes) -> None:
-        """Queue a message, encoded or not."""
+        """Queue a message for the session, encoding it if necessary."""
         session.out.append(message if isinstance(message, bytes) else encode(message))
         self._busy[session] = None
 

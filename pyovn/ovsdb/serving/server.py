@@ -1,8 +1,8 @@
-"""A database server as a machine: JSON-RPC sessions on one side, databases on the other (RFC 7047 4, ovsdb-server(7)).
+"""The state machine of a database server, between JSON-RPC sessions and databases (RFC 7047 4, ovsdb-server(7)).
 
 A port is a session's number. `receive` takes `Opened`, bytes, `Slow`, `Progress` and `Closed`; `take` returns `(port, effect)` with
-bytes, `Close` or `Reading`. A client is sent the updates of its monitors before the reply to its own transaction. Slow or busy clients do
-not delay others. All work for a client goes through `_run_for`, so an exception ends that session only.
+bytes, `Close` or `Reading`. A client is sent the updates of its monitors before the reply to its own transaction. Slow or busy clients
+do not delay others. All work for a client goes through `_run_for`, so an exception ends that session only.
 """
 
 from __future__ import annotations
@@ -42,17 +42,17 @@ ENOUGH = 1024 * 1024
 
 
 def default_probe_interval_s(peer: str) -> float:
-    """Clients on this machine are not probed: the kernel tells when they are gone."""
+    """The default inactivity probe interval. Unix socket clients are not probed, because the kernel reports when they disconnect."""
     return 0.0 if peer.startswith("unix") else PROBE_INTERVAL_S
 
 
 class Server(ServerState):
     """Serves databases to any number of sessions.
 
-    `own` is an empty `_Server` database, `new_uuid` generates uuids, `locks` may be shared with `Local` stores. `convert` handles schema
-    conversion and `admit` sets up new sessions; the program that has the files and remotes provides them. `awaited` are relayed
-    databases whose rows have not come yet. Without `conditional`, only RFC 7047's monitors are supported. Clients of relayed databases
-    can always resume after a reconnect; with `remembers`, clients of all databases can.
+    `own` is an empty `_Server` database, `new_uuid` generates uuids, and `locks` may be shared with `Local` stores. The program that
+    owns the files and remotes sets the callbacks `convert` (schema conversion) and `admit` (setup of new sessions). `awaited` names the
+    relayed databases whose rows have not arrived yet. Without `conditional`, only RFC 7047's monitors are supported. Clients of relayed
+    databases can always resume after a reconnection; with `remembers`, clients of all databases can.
     """
 
     def __init__(self, own: Database, new_uuid: Callable[[], str], locks: Locks | None = None, *, remembers: bool = False) -> None:
@@ -62,7 +62,7 @@ class Server(ServerState):
         self.on_commit: Callable[[str, Committed], None] | None = None
         """Called for each commit with its database's name, also after a conversion."""
         self.had_bulk = False
-        """Whether the last work left much free memory; the program that returns it to the system resets this."""
+        """Set after bulk work that left much memory free. The program resets it when it has returned that memory to the system."""
         self._new_commits: set[str] = set()
         self._untrimmed: set[str] = set()
         """Databases whose history has grown since it was trimmed."""
@@ -75,7 +75,7 @@ class Server(ServerState):
         self._own = own
         self._serve(own, read_only=True)
 
-    # Databases
+    # Adding and removing databases
 
     def add_database(self, database: Database, *, forward: Forward | None = None) -> None:
         """Serve a database under its schema's name."""
@@ -101,7 +101,7 @@ class Server(ServerState):
         self._serve(database, read_only=served.read_only, forward=served.forward)
 
     def set_connected(self, name: str, connected: bool) -> None:
-        """Set whether a copy of another server's database is fit for clients."""
+        """Set a replicated database's `connected` column in `_Server`. Clients avoid the database while it is false."""
         set_connected(self._own, name, connected)
 
     def _withdraw(self, name: str) -> Served:
@@ -121,7 +121,7 @@ class Server(ServerState):
     # The `Machine` interface
 
     def receive(self, port: int, data: object, now: float) -> None:
-        """Take an event of a session; the module's docstring lists the events."""
+        """Handle a session's `Opened`, bytes, `Slow`, `Progress` or `Closed` event."""
         self._now = max(self._now, now)
         if isinstance(data, Opened):
             probe = default_probe_interval_s(data.peer)
@@ -204,7 +204,7 @@ class Server(ServerState):
         record(self._own, served.name, database.schema, model="standalone" if forward is None else "relay")
 
     def committed(self, served: Served, committed: Committed) -> None:
-        """Called after every commit, whoever made it."""
+        """Record a commit from any source: queue it for the monitors that it affects, and append it to the history."""
         COMMITS.count += 1
         for watch, share in served.audience.shares(committed.changes).items():
             watch.shares[served.history.end] = share
