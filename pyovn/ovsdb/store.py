@@ -1,5 +1,6 @@
-"""The interface of a database's user, the same whether the database lives in this process (`Local`) or on a server (`Replica`): read rows,
-take changes, send operations."""
+"""The interface through which programs use a database: read rows, take changes, send operations. It is the same for a database in this
+process (`Local`) and on a server (`Replica`).
+"""
 
 from __future__ import annotations
 
@@ -27,7 +28,7 @@ class Pending:
 
 
 class Store(Hashable, Protocol):
-    """The interface of a database for its users."""
+    """A database as seen by one client."""
 
     @property
     def synced(self) -> bool:
@@ -52,7 +53,7 @@ class Store(Hashable, Protocol):
         """The rows whose column equals the value, found by an index."""
 
     def take_changes(self) -> list[Change]:
-        """The commits since the last call, by any client; the first call returns every row as new."""
+        """Return the row changes that any client has committed since the last call. The first call returns every row as inserted."""
 
     def transact(self, operations: Sequence[Operation]) -> Pending:
         """Send the operations as one transaction."""

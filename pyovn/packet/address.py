@@ -1,4 +1,4 @@
-"""MAC, IPv4 and IPv6 addresses as numbers: parsed, printed, and made from each other."""
+"""Parses and formats MAC, IPv4 and IPv6 addresses as integers, and derives IPv6 addresses from MAC addresses."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ _OCTETS = {str(octet): octet for octet in range(256)}
 
 
 def parse_ipv4(text: str) -> int | None:
-    """Four decimal octets, or None."""
+    """Parse a dotted-decimal IPv4 address without leading zeros. Returns None if it is invalid."""
     try:
         first, second, third, fourth = text.split(".")
         return _OCTETS[first] << 24 | _OCTETS[second] << 16 | _OCTETS[third] << 8 | _OCTETS[fourth]
@@ -15,7 +15,6 @@ def parse_ipv4(text: str) -> int | None:
 
 
 def format_ipv4(value: int) -> str:
-    """Dotted quad."""
     return f"{value >> 24 & 255}.{value >> 16 & 255}.{value >> 8 & 255}.{value & 255}"
 
 
@@ -56,7 +55,7 @@ def parse_ipv6(text: str) -> int | None:
 
 
 def format_ipv6(value: int) -> str:
-    """RFC 5952, with IPv4-mapped addresses in dotted form as C libraries print them."""
+    """Format an IPv6 address as in RFC 5952. IPv4-mapped and IPv4-compatible addresses end in dotted form, as C libraries print them."""
     value &= (1 << 128) - 1
     if value >> 32 == 0xFFFF or (value >> 32 == 0 and value >> 16):
         return f"::{'ffff:' if value >> 32 else ''}{format_ipv4(value & 0xFFFFFFFF)}"
@@ -69,7 +68,9 @@ def format_ipv6(value: int) -> str:
 
 
 def parse_mac(text: str, *, long_groups: bool = False) -> int | None:
-    """Six groups of one or two hexadecimal digits, or None. With `long_groups` there may be more digits, of which the last two count."""
+    """Parse a MAC address with one or two hexadecimal digits per group, or return None. With `long_groups`, longer groups are accepted and
+    only their last two digits are used.
+    """
     parts = text.split(":")
     if len(parts) != 6 or text.strip("0123456789abcdefABCDEF:") or not all(parts) or (max(map(len, parts)) > 2 and not long_groups):
         return None
@@ -77,7 +78,7 @@ def parse_mac(text: str, *, long_groups: bool = False) -> int | None:
 
 
 def format_mac(value: int) -> str:
-    """Six pairs of hexadecimal digits."""
+    """Format a MAC address as in `00:11:22:33:44:55`."""
     return (value & 0xFFFF_FFFF_FFFF).to_bytes(6).hex(":")
 
 

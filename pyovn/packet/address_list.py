@@ -1,6 +1,6 @@
-"""The one parser of `MAC [IP[/LENGTH]…]`: a port's `addresses` and `port_security`, and the southbound `mac` and `nat_addresses`.
+"""Parses `MAC [IP[/LENGTH]…]`, the syntax of a port's `addresses` and `port_security` and of the southbound `mac` and `nat_addresses`.
 
-Words are separated by blanks or commas. Parsing stops at the first word that is no IP address, and the caller decides what the rest means.
+Tokens are separated by spaces or commas. Parsing stops at the first token that is not an IP address, and the caller interprets the rest.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ class IpAddress(Value, frozen=True):
 
     @property
     def bits(self) -> int:
-        """The width of the address."""
+        """The width of the address in bits."""
         return 32 if self.version == 4 else 128
 
     @property
@@ -38,7 +38,7 @@ class AddressList(Value, frozen=True):
     mac: int
     ips: tuple[IpAddress, ...] = ()
     rest: tuple[str, ...] = ()
-    """The words from the first one that is no IP address."""
+    """The remaining tokens, starting with the first one that is not an IP address."""
 
     def first(self, version: int) -> IpAddress | None:
         """The first address of an IP version."""
@@ -46,7 +46,7 @@ class AddressList(Value, frozen=True):
 
 
 def split_words(text: str) -> list[str]:
-    """The words of an address list."""
+    """Split an address list at spaces and commas."""
     return text.replace(",", " ").split()
 
 
@@ -102,5 +102,5 @@ def parse_address_list(text: str) -> AddressList | None:
 
 
 def parse_address_lists(texts: tuple[str, ...]) -> list[AddressList]:
-    """The elements of a column that begin with a MAC address; words such as `unknown` and `router` are left out."""
+    """Parse the elements of a column that begin with a MAC address. Keywords such as `unknown` and `router` are skipped."""
     return [parsed for parsed in map(parse_address_list, texts) if parsed is not None]

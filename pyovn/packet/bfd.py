@@ -14,8 +14,6 @@ _HEADER = Struct("!BBBBIIIII")
 
 
 class Bfd(NamedTuple):
-    """A control packet."""
-
     state: int
     multiplier: int
     my_discriminator: int
@@ -41,7 +39,7 @@ def parse(data: bytes) -> Bfd:
 
 
 def build(packet: Bfd) -> bytes:
-    """The bytes of a datagram's payload."""
+    """Encode a control packet as a UDP payload."""
     b = packet
     return _HEADER.pack(
         1 << 5 | b.diagnostic, b.state << 6 | b.flags, b.multiplier, _HEADER.size, b.my_discriminator, b.your_discriminator,

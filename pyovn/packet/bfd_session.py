@@ -1,7 +1,7 @@
-"""A BFD session in asynchronous mode (RFC 5880, 6.8) as a machine: control packets in and out, times in seconds. The caller adds the
-headers.
+"""The state machine of a BFD session in asynchronous mode (RFC 5880, 6.8). It receives and produces control packets; the caller adds the
+UDP and IP headers. Times are in seconds.
 
-The jitter that the RFC asks for is derived from the discriminator, so a run can be repeated exactly.
+The jitter that the RFC requires is derived from the discriminator, so a run can be repeated exactly.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ _NEXT_STATE = {
     (INIT, INIT): UP, (INIT, UP): UP,
     (UP, DOWN): DOWN, (UP, ADMIN_DOWN): DOWN, (INIT, ADMIN_DOWN): DOWN,
 }  # fmt: skip
-"""The next state by own and peer's state (6.2); other combinations keep the state."""
+"""The next state, keyed by (local state, peer's state) (RFC 5880, 6.2). Other combinations keep the state."""
 
 
 class Terms(NamedTuple):
@@ -42,7 +42,7 @@ class Terms(NamedTuple):
     min_rx_us: int = 1_000_000
     multiplier: int = 3
     diagnostic: int = NO_DIAGNOSTIC
-    """Sent instead of the reason why the session last went down."""
+    """If nonzero, this diagnostic is sent instead of the reason why the session last went down."""
 
 
 UNHEARD = Bfd(DOWN, 0, 0, 0, 0, 1)
@@ -53,7 +53,7 @@ DEFAULT_TERMS = Terms()
 
 @dataclass(slots=True, eq=False)
 class Session:
-    """One end of a session."""
+    """The local end of a BFD session."""
 
     discriminator: int
     terms: Terms = DEFAULT_TERMS
@@ -91,7 +91,7 @@ class Session:
             self.on_change()
 
     def tick(self, now: float) -> None:
-        """Send if it is time, and detect a silent peer (6.8.4)."""
+        """Send a packet if one is due, and take the session down if the detection time has expired (RFC 5880, 6.8.4)."""
         if now >= self.expires_at:
             self.expires_at = NEVER
             self.remote = UNHEARD
@@ -101,7 +101,7 @@ class Session:
             self._send(POLL if self.is_polling else 0, now)
 
     def due(self) -> float:
-        """The time of the next packet or of detection; a peer that requests no packets gets none."""
+        """The time of the next transmission or of the detection timeout. Nothing is sent periodically if the peer's `min_rx_us` is 0."""
         if self._packets:
             return 0.0
         return min(self.next_at if self.remote.min_rx_us else NEVER, self.expires_at)

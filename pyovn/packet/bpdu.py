@@ -14,11 +14,11 @@ CONFIGURATION, RST, TCN = 0x00, 0x02, 0x80
 """The BPDU types."""
 TOPOLOGY_CHANGE, PROPOSAL, LEARNING, FORWARDING, AGREEMENT, TOPOLOGY_CHANGE_ACK = 0x01, 0x02, 0x10, 0x20, 0x40, 0x80
 ROLE, ALTERNATE_OR_BACKUP, ROOT, DESIGNATED = 0x0C, 0x04, 0x08, 0x0C
-"""The flags; `ROLE` is the mask of the three behind it."""
+"""BPDU flags. `ROLE` is the mask of the port role field, and the next three are its values."""
 TIME_UNIT_S = 1 / 256
 
 MAX_LENGTH = 1500
-"""A greater value in the length field is an EtherType."""
+"""The largest 802.3 length. A greater value in that field is an EtherType."""
 
 _LLC_AND_PROTOCOL = b"\x42\x42\3\0\0"
 _BODY = Struct("!BQIQHHHHH")
@@ -26,7 +26,7 @@ _BODY_LENGTHS = {TCN: 0, CONFIGURATION: _BODY.size, RST: _BODY.size + 1}
 
 
 class PriorityVector(NamedTuple):
-    """The root, the cost of the path to it, and the designated bridge and port; the lesser is the better (17.6)."""
+    """The root bridge, root path cost, and designated bridge and port. A smaller tuple has higher priority (802.1D, 17.6)."""
 
     root: int = 0
     cost: int = 0
@@ -73,7 +73,7 @@ def parse(frame: bytes) -> Bpdu:
 
 
 def build(bpdu: Bpdu, source: int) -> bytes:
-    """The frame of a BPDU. Costs and times end at the limits of their fields."""
+    """Encode a BPDU as a frame. The cost and times are clamped to the maximum values of their fields."""
     priority = bpdu.priority._replace(cost=min(bpdu.priority.cost, 0xFFFF_FFFF))
     body = _BODY.pack(bpdu.flags, *priority, *(min(round(each / TIME_UNIT_S), 0xFFFF) for each in bpdu.times)) + b"\0"
     data = _LLC_AND_PROTOCOL + bytes((2 if bpdu.type == RST else 0, bpdu.type)) + body[: _BODY_LENGTHS[bpdu.type]]

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 _HALF_BITS = 16 * 360
 _HALF = (1 << _HALF_BITS) - 1
-"""Half of a packet of the usual MTU."""
+"""The mask for folding a number at half the length of a typical full-size packet (720 bytes)."""
 
 
 def ones_sum(data: bytes) -> int:
@@ -28,10 +28,10 @@ def checksum(data: bytes, partial: int = 0) -> int:
 
 
 def pseudo_header(src: int, dst: int, protocol: int, length: int) -> int:
-    """The pseudo-header's bytes for UDP, TCP and ICMPv6; addresses of both families are numbers."""
+    """The one's complement sum of the pseudo-header for UDP, TCP and ICMPv6. Addresses of both families are integers."""
     return (src + dst + protocol + length) % 0xFFFF
 
 
 def adjust(old: int, removed: int, added: int) -> int:
-    """The checksum `old` after 16-bit aligned numbers with sum `removed` were replaced by numbers with sum `added`."""
+    """Update the checksum `old` incrementally, after 16-bit aligned values with sum `removed` were replaced by values with sum `added`."""
     return 0xFFFF - (((~old & 0xFFFF) + added - removed) % 0xFFFF or 0xFFFF)

@@ -17,7 +17,7 @@ SCTP_HEADER = 12
 
 
 def compose(flow: Flow, payload: bytes = PAYLOAD) -> bytes:
-    """The frame, with `payload` if the protocol has one. Layers without fields are left out."""
+    """Build a frame with the flow's fields, and with `payload` if the protocol carries one."""
     kind, data = flow[slot.ETH_TYPE], b""
     if kind == ETH_IPV4:
         data = _ipv4(flow, payload)
@@ -50,7 +50,7 @@ def _ipv6(flow: Flow, payload: bytes) -> bytes:
 
 
 def _transport(flow: Flow, src: int, dst: int, payload: bytes) -> bytes:
-    """The content of an IP packet; empty in a later fragment."""
+    """Build the payload of the IP packet. It is empty for a non-first fragment."""
     protocol, first, second = flow[slot.NW_PROTO], flow[slot.TP_SRC], flow[slot.TP_DST]
     if flow[slot.NW_FRAG] & slot.FRAG_LATER:
         return b""

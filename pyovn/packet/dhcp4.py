@@ -26,7 +26,7 @@ class Dhcp4:
     xid: int
     chaddr: int
     options: Mapping[int, bytes] = field(default_factory=dict)
-    """Options by code in the order of the message; one that was split is joined (RFC 3396)."""
+    """The options in message order, keyed by code. Repeated options are concatenated (RFC 3396)."""
     secs: int = 0
     flags: int = 0
     ciaddr: int = 0
@@ -63,7 +63,7 @@ def parse(data: bytes) -> Dhcp4:
 
 
 def read_options(data: bytes) -> Iterator[tuple[int, bytes]]:
-    """Codes and values up to END; `Malformed` if one is truncated."""
+    """Yield (code, value) for each option before END. Raises `Malformed` if an option is truncated."""
     at = 0
     while at < len(data) and data[at] != END:
         if data[at] == PAD:
@@ -76,7 +76,7 @@ def read_options(data: bytes) -> Iterator[tuple[int, bytes]]:
 
 
 def build(message: Dhcp4) -> bytes:
-    """The bytes of a message, END after the options."""
+    """Encode a message, with the END option last."""
     header = _HEADER.pack(
         message.op, 1, 6, message.hops, message.xid, message.secs, message.flags, message.ciaddr, message.yiaddr, message.siaddr,
         message.giaddr, message.chaddr.to_bytes(6, "big") + bytes(10), message.sname, message.file, COOKIE,

@@ -9,7 +9,7 @@ from pyovn.packet.malformed import Malformed
 
 PORT = 53
 A, CNAME, PTR, AAAA, ANY = 1, 5, 12, 28, 255
-"""Types of records."""
+"""Resource record types."""
 RESPONSE, AUTHORITATIVE, RECURSION_DESIRED = 0x8000, 0x0400, 0x0100
 INTERNET = 1
 _HEADER = Struct("!HHHHHH")
@@ -29,7 +29,9 @@ class Answer(NamedTuple):
 
 
 class Dns(NamedTuple):
-    """A message; `name` is in lower case without the final dot, `rest` is what follows the question in a query."""
+    """A query, or the response to build. `name` is in lower case without the final dot. `rest` holds the bytes after a query's question,
+    which contain `additional` records.
+    """
 
     ident: int
     flags: int
@@ -71,7 +73,7 @@ def _name(data: bytes, at: int) -> tuple[str, int]:
 
 
 class Record(NamedTuple):
-    """A record of a reply."""
+    """A resource record in a parsed response."""
 
     name: str
     type: int
@@ -82,7 +84,7 @@ class Record(NamedTuple):
 
 
 class Reply(NamedTuple):
-    """A response with its sections; `flags` include the code of an error."""
+    """A parsed response. The low four bits of `flags` are the response code."""
 
     ident: int
     flags: int
@@ -98,7 +100,7 @@ class Reply(NamedTuple):
 
 
 def parse_reply(data: bytes) -> Reply:
-    """Parse a response; `Malformed` if it is none or cut off."""
+    """Parse a response. Raises `Malformed` if the message is a query or is truncated."""
     if len(data) < _HEADER.size:
         raise Malformed("dns", f"{len(data)} bytes are too short for a header")
     ident, flags, questions, answers, authorities, _ = _HEADER.unpack_from(data)
@@ -129,7 +131,7 @@ def _record(data: bytes, at: int) -> tuple[Record, int]:
 
 
 def _any_name(data: bytes, at: int) -> tuple[str, int]:
-    """A name, which may refer to an earlier one (RFC 1035, 4.1.4), and its end."""
+    """Parse a possibly compressed name (RFC 1035, 4.1.4). Returns the name and its end offset."""
     labels: list[str] = []
     end = 0
     while at < len(data) and data[at]:
@@ -150,7 +152,7 @@ def _any_name(data: bytes, at: int) -> tuple[str, int]:
 
 
 def encode_name(name: str) -> bytes:
-    """A name as labels."""
+    """Encode a name as length-prefixed labels, without compression."""
     labels = [label.encode("ascii", "replace") for label in name.split(".") if label]
     return b"".join(bytes((len(label),)) + label for label in labels) + b"\0"
 

@@ -12,7 +12,7 @@ from pyovn.packet.malformed import Malformed
 BROADCAST = 0xFFFF_FFFF_FFFF
 TYPE_IPV4, TYPE_ARP, TYPE_VLAN, TYPE_IPV6 = 0x0800, 0x0806, 0x8100, 0x86DD
 MINIMUM = 60
-"""Shorter frames (without FCS) are padded on the wire."""
+"""The minimum frame length in bytes, without the FCS. Shorter frames are padded on the wire."""
 
 _TYPES = Struct("!H")
 _TAG = Struct("!HH")

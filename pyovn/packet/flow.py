@@ -1,7 +1,7 @@
 """Extracts the fields that a switch matches on from a frame, as Open vSwitch does.
 
-Malformed headers yield no fields: a layer counts only if all the bytes that its header announces are there. All fields above an invalid
-layer are zero.
+Malformed headers yield no fields: a layer is parsed only if the frame has all the bytes that its header announces. All fields above an
+invalid layer are zero.
 """
 
 from __future__ import annotations
@@ -56,7 +56,9 @@ def empty_flow() -> Flow:
 
 
 def parse_flow(frame: bytes, in_port: int = 0, vlan_limit: int = 1) -> Flow:
-    """The fields of an Ethernet frame. Of more VLAN tags than `vlan_limit` (at most 2), the next one is the Ethernet type. Never raises."""
+    """Extract the fields of an Ethernet frame; never raises. At most `vlan_limit` (1 or 2) VLAN tags are parsed, and a further tag's TPID
+    becomes the Ethernet type.
+    """
     flow = _EMPTY.copy()
     flow[slot.IN_PORT] = in_port
     dissect(frame, flow, vlan_limit)
@@ -102,7 +104,7 @@ def _tags(frame: bytes, flow: Flow, limit: int) -> tuple[int, int]:
 
 
 def _snap(frame: bytes, at: int) -> tuple[int, int]:
-    """The Ethernet type of an 802.3 frame: that of its SNAP header."""
+    """Return the payload offset and Ethernet type of an 802.3 frame, from its SNAP header. Without one, the type is `ETH_NONE`."""
     if frame[at : at + 6] == b"\xaa\xaa\x03\0\0\0" and len(frame) >= at + 8:
         eth_type = int.from_bytes(frame[at + 6 : at + 8], "big")
         if eth_type >= 0x600:
@@ -111,7 +113,7 @@ def _snap(frame: bytes, at: int) -> tuple[int, int]:
 
 
 def _labels(frame: bytes, flow: Flow, at: int) -> None:
-    """The first three entries of an MPLS label stack."""
+    """Extract the first three entries of an MPLS label stack."""
     for place in LABELS:
         if len(frame) < at + 4:
             return
@@ -144,7 +146,7 @@ def _arp(frame: bytes, flow: Flow, at: int) -> None:
 
 
 def _ipv4(frame: bytes, flow: Flow, at: int) -> Layers:
-    """IPv4 (RFC 791), if header and total length fit in the frame and in each other."""
+    """Extract the IPv4 fields (RFC 791), if the header length and total length are consistent and fit in the frame."""
     if len(frame) < at + 20:
         return Layers(at)
     version, tos, total, fragment, ttl, protocol, src, dst = _IPV4.unpack_from(frame, at)
@@ -165,7 +167,7 @@ def _ipv4(frame: bytes, flow: Flow, at: int) -> Layers:
 
 
 def _ipv6(frame: bytes, flow: Flow, at: int) -> Layers:
-    """IPv6 (RFC 8200), if the whole payload is there."""
+    """Extract the IPv6 fields (RFC 8200), if the frame has the whole payload."""
     if len(frame) < at + 40:
         return Layers(at)
     word, length, protocol, hops, src, src_low, dst, dst_low = _IPV6.unpack_from(frame, at)
@@ -224,7 +226,7 @@ def fragment_header(frame: bytes, layers: Layers) -> int:
 
 
 def _transport(frame: bytes, flow: Flow, at: int, end: int, protocol: int) -> None:
-    """Ports, or type and code, if the whole header is there."""
+    """Extract the transport ports, or the ICMP or IGMP type and code, if the header is complete."""
     size = end - at
     if protocol == TCP:
         if size >= 20:

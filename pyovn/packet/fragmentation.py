@@ -1,4 +1,4 @@
-"""Joins the fragments of an IP packet, and splits it again (RFC 791; RFC 8200, 4.5)."""
+"""Reassembles and fragments IP packets (RFC 791; RFC 8200, 4.5)."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def reassemble(fragments: Sequence[Packet]) -> bytes | None:
 
 
 def fragment(packet: Packet, mtu: int, identification: int) -> list[bytes]:
-    """The frames of IP packets of at most `mtu` bytes. IPv4 keeps its own identification."""
+    """Split a packet into frames whose IP packets have at most `mtu` bytes. `identification` is only used for IPv6."""
     frame, (l3, l4, end) = packet.frame, packet.layers
     if end - l3 <= mtu:
         return [frame]

@@ -10,14 +10,14 @@ from pyovn.packet.malformed import Malformed
 
 PORT = 6081
 ETHERNET = 0x6558
-"""The protocol number of Ethernet frames."""
+"""The Geneve protocol type of an encapsulated Ethernet frame."""
 OAM, CRITICAL = 0x80, 0x40
 _HEADER = Struct("!BBHI")
 _OPTION = Struct("!HBB")
 
 
 class Option(NamedTuple):
-    """Class, type (its top bit means critical) and value, a multiple of four bytes."""
+    """A Geneve option. The top bit of `type` marks it as critical, and the length of `value` is a multiple of four bytes."""
 
     option_class: int
     type: int
@@ -25,7 +25,7 @@ class Option(NamedTuple):
 
 
 class Geneve(NamedTuple):
-    """A header and its payload."""
+    """A Geneve header and the encapsulated payload."""
 
     vni: int
     payload: bytes
@@ -57,7 +57,7 @@ def _options(data: bytes) -> Iterator[Option]:
 
 
 def build(packet: Geneve) -> bytes:
-    """The bytes of a datagram's payload."""
+    """Encode a Geneve packet as a UDP payload."""
     options = b"".join(_OPTION.pack(o.option_class, o.type, len(o.value) // 4) + o.value for o in packet.options)
     assert len(options) % 4 == 0 and len(options) <= 252, "options fill whole words"
     return _HEADER.pack(len(options) // 4, packet.flags, packet.protocol, packet.vni << 8) + options + packet.payload

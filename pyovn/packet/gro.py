@@ -1,6 +1,7 @@
-"""Generic receive offload (GRO): segments of one TCP stream that arrive together become one long frame.
+"""Generic receive offload (GRO): merges consecutive segments of one TCP stream into one large frame.
 
-Segmentation of the long frame gives the same segments. Those with a wrong checksum stay as they are, because the long frame gets a new one.
+Segmenting the large frame gives back the same segments. Segments with a wrong checksum are not merged, because the large frame gets a
+new checksum, which would hide the error.
 """
 
 from __future__ import annotations
@@ -18,7 +19,9 @@ _DONT_FRAGMENT, _ACK, _PSH, _CHECKSUM = 0x40, 0x10, 0x08, 16
 
 
 def coalesce(received: Iterable[bytes]) -> list[tuple[bytes, Offload | None]]:
-    """Coalesce segments; the order of packets stays the same."""
+    """Merge consecutive TCP segments, keeping the order of packets. Returns each frame with its offloads, which are None if it was not
+    merged.
+    """
     done: list[tuple[bytes, Offload | None]] = []
     frames, start = list(received), 0
     while start < len(frames):
@@ -30,7 +33,7 @@ def coalesce(received: Iterable[bytes]) -> list[tuple[bytes, Offload | None]]:
 
 
 def _offsets(frame: bytes) -> tuple[int, int]:
-    """The offsets of the TCP header and of the payload; 0 if the frame cannot begin a long one."""
+    """The offsets of the TCP header and of the payload, or (0, 0) if the frame cannot be merged."""
     if len(frame) > 54 and frame[12:15] == b"\x08\x00\x45" and frame[23] == TCP and frame[20] == _DONT_FRAGMENT and not frame[21]:
         at = 34
     elif len(frame) > 74 and frame[12:14] == b"\x86\xdd" and frame[20] == TCP:
@@ -43,13 +46,15 @@ def _offsets(frame: bytes) -> tuple[int, int]:
 
 @cache
 def _headers(at: int, payload: int) -> Struct:
-    """Length, sequence number and flags, between the parts that are equal in all segments."""
+    """A struct that splits a segment's headers into the fields that vary (length, sequence number, flags) and the runs that must
+    be equal."""
     return Struct(f">{'16sH2x4s2x12s' if at == 34 else '18sH2s36s'}I5sB2s2x{payload - at - 18}s")
 
 
 def _successive(frames: list[bytes], at: int, payload: int) -> int:
-    """How many frames, from the first on, are successive segments with nothing but ACK and PSH, and with right checksums. One with PSH, or
-    shorter than the first, is the last."""
+    """Count the leading frames that are consecutive segments with valid checksums and no flags but ACK and PSH. A segment that has PSH, or
+    is shorter than the first, ends the run.
+    """
     read, full = _headers(at, payload).unpack_from, len(frames[0])
     addresses, uncounted = (26, 14) if at == 34 else (22, 54)
     start, _, middle, ends, sequence, acknowledged, _, window, options = read(frames[0])
@@ -71,7 +76,7 @@ def _successive(frames: list[bytes], at: int, payload: int) -> int:
 
 
 def _joined(parts: list[bytes], at: int, payload: int) -> tuple[bytes, Offload | None]:
-    """One frame with an unfinished checksum, as a sender with offloads would pass it on."""
+    """Merge segments into one frame with an unfinished checksum, as a sender with TCP segmentation offload would produce it."""
     head, is_ipv4 = bytearray(parts[0][:payload]), at == 34
     length = sum(map(len, parts)) - (len(parts) - 1) * payload - at
     if is_ipv4:

@@ -13,7 +13,7 @@ _HEADER = Struct("!BBHI")
 
 
 class Icmp4(NamedTuple):
-    """A message; `rest` is the second word: identifier and sequence of an echo, 0 or an MTU of an error."""
+    """An ICMP message. `rest` is the header's second 32-bit word: an echo's identifier and sequence number, or an error's MTU or 0."""
 
     type: int
     code: int

@@ -15,12 +15,13 @@ ROUTER_SOLICIT, ROUTER_ADVERT, NEIGHBOR_SOLICIT, NEIGHBOR_ADVERT, REDIRECT = 133
 SOURCE_LINK, TARGET_LINK, PREFIX, REDIRECTED, MTU, RDNSS, DNSSL = 1, 2, 3, 4, 5, 25, 31
 """The types of neighbor discovery options."""
 ROUTER, SOLICITED, OVERRIDE = 1 << 31, 1 << 30, 1 << 29
-"""Flags of an advertisement."""
+"""The flags of a neighbor advertisement."""
 _HEADER = Struct("!BBHI")
 
 
 class Icmp6(NamedTuple):
-    """A message; `rest` is the second word: identifier and sequence of an echo, flags of an advertisement."""
+    """An ICMPv6 message. `rest` is the header's second 32-bit word: an echo's identifier and sequence number, or an
+    advertisement's flags."""
 
     type: int
     code: int

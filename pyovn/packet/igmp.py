@@ -24,8 +24,9 @@ class Record(NamedTuple):
 
 
 class Igmp(NamedTuple):
-    """A message; `time` is the maximum response time in tenths of a second, `records` are those of a version 3 report, `rest` the end of
-    other messages."""
+    """An IGMP message. `time` is the maximum response time in tenths of a second. `records` holds the groups of a version 3 report, and
+    `rest` the bytes after the header of any other message.
+    """
 
     type: int
     time: int

@@ -1,8 +1,8 @@
-"""Recognises the offloads of frames that come out of a tunnel.
+"""Infers the pending checksum and segmentation offloads of frames that come out of a tunnel.
 
-Virtual links between hosts (veth, virtio) carry encapsulated frames with unfinished checksums and without segmenting them, and a UDP socket
-does not say so. The sign is the pseudo-header's sum in the checksum field. Where a finished checksum happens to have that value, computing
-it again gives the same.
+Virtual links between hosts (veth, virtio) carry encapsulated frames with unfinished checksums and without segmenting them, and a UDP
+socket does not report that. Such a frame is recognized by the pseudo-header's sum in its checksum field. If a finished checksum happens
+to have that value, computing it again gives the same value, so a false positive is harmless.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from pyovn.packet.offload import CHECKSUM_AT, TCP_V4, TCP_V6, UDP_SEGMENTS, Offl
 from pyovn.packet.tcp import SYN
 
 SAFE_MTU = 1280
-"""The sender's TCP segment size is lost, so segments are made for the least MTU of IPv6."""
+"""The sender's TCP segment size is unknown, so segments are sized for IPv6's minimum MTU."""
 
 _IP_IN_IP = {4: b"\x08\x00", 41: b"\x86\xdd"}
 _VXLAN, _GENEVE_ETHERNET = b"\x08\0\0\0", b"\x65\x58"
@@ -23,7 +23,9 @@ _IPV4, _IPV6 = Struct(">BxH2xHxB2x8s").unpack_from, Struct(">4xHBx32s").unpack_f
 
 
 def left_open(frame: bytes, datagram_size: int = 0) -> Offload | None:
-    """The offloads of a frame, if its TCP or UDP checksum is unfinished. A socket does tell the size of UDP segments."""
+    """The offloads of a frame whose TCP or UDP checksum is unfinished, otherwise None. `datagram_size` is the UDP segment size that the
+    socket reported.
+    """
     l3, l4, end, protocol, addresses = _layout(frame)
     offset = CHECKSUM_AT.get(protocol)
     if protocol in _IP_IN_IP:
@@ -40,14 +42,16 @@ def left_open(frame: bytes, datagram_size: int = 0) -> Offload | None:
 
 
 def _carried(payload: bytes) -> bytes:
-    """The frame in a datagram that looks like one of VXLAN or Geneve."""
+    """The inner frame of a UDP payload that looks like VXLAN or Geneve, otherwise b""."""
     if payload[:4] == _VXLAN:
         return payload[8:]
     return payload[8 + 4 * payload[0] :] if payload[2:4] == _GENEVE_ETHERNET else b""
 
 
 def _open_within(inner: bytes, end: int) -> Offload | None:
-    """The unfinished checksum of a frame in the sender's own tunnel, which ends at `end`. Linux has segmented such a frame."""
+    """The checksum offload of `inner`, a frame that the sender encapsulated in a tunnel of its own and that ends at offset `end` of the
+    outer frame. Linux has already segmented such frames.
+    """
     _, l4, last, protocol, addresses = _layout(inner)
     offset = CHECKSUM_AT.get(protocol)
     if offset is None or not l4 + offset + 2 <= last == len(inner) or not _is_open(inner, l4, last, protocol, addresses):
@@ -66,7 +70,9 @@ def is_one_packet(frame: bytes) -> bool:
 
 
 def _layout(frame: bytes) -> tuple[int, int, int, int, bytes]:
-    """The offsets of IP header, transport header and end, the protocol and the addresses; zeros for fragments and what is not IP."""
+    """Return (IP header offset, transport header offset, end offset, protocol, addresses). All are zero for IPv4 fragments and non-IP
+    frames.
+    """
     l3 = network_at(frame)
     eth_type = frame[l3 - 2 : l3]
     if eth_type == b"\x08\x00" and len(frame) >= l3 + 20:

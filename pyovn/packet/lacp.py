@@ -11,7 +11,7 @@ from pyovn.packet.malformed import Malformed
 
 ADDRESS, TYPE = 0x0180_C200_0002, 0x8809
 ACTIVITY, TIMEOUT, AGGREGATION, SYNCHRONIZATION, COLLECTING, DISTRIBUTING, DEFAULTED, EXPIRED = (1 << bit for bit in range(8))
-"""The bits of a port's state. `TIMEOUT` stands for the short one."""
+"""The bits of a port's state. `TIMEOUT` selects the short timeout."""
 
 _LACP, _MARKER, _VERSION, _LENGTH = 1, 2, 1, 110
 _ACTOR, _PARTNER, _COLLECTOR = b"\1\x14", b"\2\x14", b"\3\x10"
@@ -31,7 +31,7 @@ class PortInfo(NamedTuple):
 
 
 class Lacpdu(NamedTuple):
-    """The sender's own end, and what it knows of the other."""
+    """An LACPDU: the sender's own port (`actor`), and its view of the port at the other end (`partner`)."""
 
     actor: PortInfo
     partner: PortInfo
@@ -45,7 +45,8 @@ class Marker(NamedTuple):
 
 
 def parse(frame: bytes) -> Lacpdu | Marker | None:
-    """Parse a frame of the slow protocols; None for another of them. Later versions are read like the first (6.4.12)."""
+    """Parse a slow-protocols frame. Returns None unless it is LACP or a marker. Later versions are parsed like version 1
+    (802.1AX, 6.4.12)."""
     data = ethernet.parse(frame).payload
     if data and data[0] not in (_LACP, _MARKER):
         return None
@@ -64,7 +65,7 @@ def _parse_info(data: bytes, at: int) -> PortInfo:
 
 
 def build(pdu: Lacpdu | Marker, source: int) -> bytes:
-    """The frame of a PDU."""
+    """Encode a PDU as an Ethernet frame from the MAC address `source`."""
     if isinstance(pdu, Marker):
         data = bytes((_MARKER, _VERSION)) + (_MARKER_RESPONSE if pdu.is_response else _MARKER_INFORMATION) + pdu.requester
     else:

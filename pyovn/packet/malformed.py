@@ -4,7 +4,7 @@ from __future__ import annotations
 
 
 class Malformed(ValueError):
-    """Invalid bytes; the text names the protocol and the fault."""
+    """A packet is invalid. The message names the protocol and the fault."""
 
     def __init__(self, protocol: str, fact: str) -> None:
         super().__init__(f"{protocol}: {fact}")

@@ -15,7 +15,7 @@ from pyovn.packet.flow import ETH_MPLS, ETH_MPLS_MULTICAST, ETH_QINQ, ETH_VLAN, 
 from pyovn.packet.sctp import crc32c
 
 TCP_V4, TCP_V6, UDP_SEGMENTS = 1, 4, 5
-"""GSO types."""
+"""The GSO types of the virtio-net header."""
 
 _HEADER = Struct("=BBHHHH")
 HEADER_SIZE = _HEADER.size
@@ -30,7 +30,7 @@ _GRE, _GRE_CHECKSUM = 47, 0x80
 _FIN_PSH, _CWR = 0x09, 0x80
 CHECKSUM_AT = {TCP: 16, UDP: 6}
 _CRC_AT = 8
-"""SCTP keeps its checksum at this offset, and no other protocol does."""
+"""The offset of SCTP's checksum in its header. No other protocol uses this offset, so it identifies a pending CRC."""
 
 _WORD, _TWO_WORDS, _LONG = Struct(">H"), Struct(">HH"), Struct(">I")
 
@@ -49,7 +49,7 @@ class Offload(NamedTuple):
 
 
 def read(header: bytes, frame: bytes) -> tuple[bytes, Offload | None]:
-    """The frame behind a virtio-net header, and its offloads; None if there are none."""
+    """Interpret a frame's virtio-net header. Returns the frame and its offloads, or None if it has none."""
     offload, is_open = _parse_header(header)
     if offload is None or is_open:
         return frame, offload
@@ -59,7 +59,7 @@ def read(header: bytes, frame: bytes) -> tuple[bytes, Offload | None]:
 
 @lru_cache(maxsize=4096)
 def _parse_header(header: bytes) -> tuple[Offload | None, bool]:
-    """The offloads in a virtio-net header, and whether the checksum is unfinished. Cached, because few headers differ."""
+    """The offloads in a virtio-net header, and whether the checksum is unfinished. Cached, because there are few distinct headers."""
     flags, kind, _, size, start, offset = _HEADER.unpack(header)
     kind, is_open = kind & ~_ECN, bool(flags & _NEEDS_CHECKSUM)
     if not size or kind not in (TCP_V4, TCP_V6, UDP_SEGMENTS):
@@ -69,7 +69,7 @@ def _parse_header(header: bytes) -> tuple[Offload | None, bool]:
 
 @lru_cache(maxsize=4096)
 def shortened(header: bytes, length: int) -> bytes:
-    """A virtio-net header after a tag of this length was removed from its frame."""
+    """Adjust a virtio-net header after `length` bytes of VLAN tag were removed from its frame."""
     *same, start, offset = _HEADER.unpack(header)
     return _HEADER.pack(*same, max(0, start - length), offset)
 
@@ -81,7 +81,7 @@ def write_header(frame: bytes, offload: Offload) -> bytes:
 
 @lru_cache(maxsize=4096)
 def _written(offload: Offload, is_reduced: bool) -> bytes:
-    """The header; `is_reduced`: the first segment has the CWR flag."""
+    """Build a virtio-net header. `is_reduced` means that the first segment has the TCP CWR flag."""
     start, offset, kind, size = offload
     return _HEADER.pack(_NEEDS_CHECKSUM, kind | _ECN * is_reduced, start + offset + 2, size, start, offset)
 
@@ -94,15 +94,16 @@ def is_of(offload: Offload, frame: bytes, protocol: int, l4: int) -> bool:
 
 
 def is_cut_fine(frame: bytes, offload: Offload) -> bool:
-    """Whether the segments are shorter than any useful ones: TCP segments have at least 8 bytes (since Linux 5.2), and UDP has few
-    segments."""
+    """Whether the segment size is unreasonably small: below 8 bytes for TCP (Linux's minimum since 5.2), or giving more than
+    `MAX_DATAGRAMS` for UDP.
+    """
     if offload.kind == UDP_SEGMENTS:
         return len(frame) - offload.start - 8 > MAX_DATAGRAMS * offload.size
     return offload.kind != 0 and offload.size < MIN_PAYLOAD
 
 
 def longest(frame: bytes, offload: Offload) -> int:
-    """The length of the longest resulting frame."""
+    """The length of the longest frame after segmentation."""
     return min(len(frame), _payload_at(frame, offload) + offload.size) if offload.kind else len(frame)
 
 
@@ -117,7 +118,8 @@ def whole_frames(frame: bytes, offload: Offload, limit: int | None = None) -> li
 
 
 def _inner_network_at(frame: bytes, outer: int, l4: int) -> int:
-    """The offset of the IP header before `l4`. It is not the first one if the sender has a tunnel of its own."""
+    """The offset of the IP header that precedes `l4`. It differs from `outer` if the sender has encapsulated the packet in its
+    own tunnel."""
     earliest = _transport_at(frame, outer)
     for at in range(l4 - 20, max(earliest, l4 - 60) - 1, -4):
         if frame[at] == 0x40 | (l4 - at) // 4 and _WORD.unpack_from(frame, at + 2)[0] == len(frame) - at:
@@ -158,8 +160,9 @@ def _payload_at(frame: bytes, offload: Offload) -> int:
 
 
 def _opened(frame: bytes, kind: int) -> tuple[bytes, int]:
-    """A long frame that a network card coalesced (GRO), with its checksum unfinished as a sender would leave it, and the offset of its
-    transport header."""
+    """Make the checksum of a frame that a NIC coalesced (GRO) unfinished, as a sender with offloads leaves it. Returns the frame and the
+    offset of its transport header.
+    """
     l3 = network_at(frame)
     is_ipv6 = frame[l3 : l3 + 1] >= b"\x60"
     l4 = l3 + (40 if is_ipv6 else (frame[l3] & 0xF) * 4 if len(frame) > l3 else 0)
@@ -197,7 +200,7 @@ def _segments(frame: bytes, offload: Offload, l3: int, limit: int | None) -> lis
     pseudo_sum = pseudo_header(addresses, 0, UDP if kind == UDP_SEGMENTS else TCP, 0)
     identification = int.from_bytes(frame[l3 + 4 : l3 + 6], "big")
     (sequence,), flags = ((0,), 0) if kind == UDP_SEGMENTS else (_LONG.unpack_from(frame, l4 + 4), frame[l4 + 13])
-    # The fields that differ between segments count as 0 in the sum.
+    # Zero the fields that differ between segments, so that they are not part of the shared sum.
     if kind == UDP_SEGMENTS:
         _WORD.pack_into(start, l4 + 4, 0)
     else:

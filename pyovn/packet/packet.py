@@ -16,7 +16,7 @@ _HEADER_SLOTS = slice(slot.ETH_SRC, slot.REG0)
 
 MPLS_TYPES = (ETH_MPLS, ETH_MPLS_MULTICAST)
 BOTTOM, DEFAULT_TTL, EXPLICIT_NULL_6 = 0x100, 64, 2
-"""The bottom-of-stack bit of an MPLS entry, and the TTL and (for IPv6) label of a packet that sets none."""
+"""The bottom-of-stack bit of an MPLS entry, the TTL for a packet without one, and the IPv6 explicit null label."""
 
 
 def new_label(flow: Flow) -> int:
@@ -37,10 +37,10 @@ class Packet:
         self._frame = frame
         self._offload = offload
         self._inner = 0
-        """The length of the frame that this one carries, to which the offloads belong."""
+        """After `add_mpls`, the length of the encapsulated frame, to which the offloads apply. Otherwise 0."""
         self.vlan_limit = vlan_limit
         self.reassembled: tuple[int, int] | None = None
-        """If it was made of fragments: the length of the longest, and their identification."""
+        """For a reassembled packet: the length of its longest fragment, and the fragments' IP identification."""
         self.flow: Flow = [0] * slot.SLOTS
         self._layers = dissect(frame, self.flow, vlan_limit)
         self._seen = self.flow[_HEADER_SLOTS]
@@ -48,7 +48,7 @@ class Packet:
 
     @property
     def frame(self) -> bytes:
-        """The frame with all changes of the flow."""
+        """The frame, rewritten first if header fields in `flow` have changed."""
         wanted = self.flow[_HEADER_SLOTS]
         if wanted != self._seen:
             before = self.flow.copy()
@@ -74,7 +74,7 @@ class Packet:
         return self._offload is not None
 
     def whole_frames(self) -> list[bytes]:
-        """The frames on the wire: one, or the segments of a long one."""
+        """The frames to put on the wire: this frame with its checksum finished, or its segments."""
         frame = self.frame
         if self._offload is None:
             return [frame]
@@ -113,7 +113,7 @@ class Packet:
         return other
 
     def push_vlan(self, tpid: int = ETH_VLAN) -> None:
-        """Add an outermost tag of zeros."""
+        """Add an outermost VLAN tag with a TCI of 0."""
         frame = self.frame
         if len(frame) >= 14:
             self._replace(frame[:12] + tpid.to_bytes(2, "big") + b"\0\0" + frame[12:])
@@ -139,17 +139,17 @@ class Packet:
             self._replace(frame[: at - 2] + eth_type.to_bytes(2, "big") + frame[at + 4 :])
 
     def add_mpls(self, eth_type: int) -> None:
-        """Make the whole frame the payload of a label, behind a new Ethernet header without addresses (RFC 4448)."""
+        """Encapsulate the whole frame in an MPLS label and a new Ethernet header with zero addresses (RFC 4448)."""
         self._inner = self._inner or len(self.frame)
         self._replace(bytes(12) + eth_type.to_bytes(2, "big") + (BOTTOM | DEFAULT_TTL).to_bytes(4, "big") + self.frame)
 
     def strip_mpls(self) -> None:
-        """Keep only the frame behind the outermost label."""
+        """Undo `add_mpls`: keep only the frame that follows the outermost label."""
         self._replace(self.frame[self.layers.l3 + 4 :])
         self._inner *= len(self._frame) > self._inner
 
     def _replace(self, frame: bytes) -> None:
-        """Replace the frame and read its header fields again; only what precedes the transport header may differ in length."""
+        """Replace the frame and parse its header fields again. Any change of length must be before the transport header."""
         if self._offload is not None and len(frame) != len(self._frame):
             self._offload = self._offload._replace(start=self._offload.start + len(frame) - len(self._frame))
         self._frame = frame

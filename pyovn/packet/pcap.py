@@ -15,7 +15,7 @@ _HEADER_SIZE = 24
 _RECORD_SIZE = 16
 _RECORD = Struct("<IIII")
 HEADER = Struct("<" + _FILE[0]).pack(_FILE[1], 2, 4, 0, 0, _SNAPLEN, _ETHERNET)
-"""The file header."""
+"""The header that starts every file written here: little-endian, version 2.4, Ethernet."""
 
 
 class Capture(NamedTuple):
@@ -26,12 +26,12 @@ class Capture(NamedTuple):
 
 
 def build(captures: Iterable[Capture]) -> bytes:
-    """A whole file, little-endian, with microseconds."""
+    """Encode a whole capture file, little-endian with microsecond timestamps."""
     return b"".join((HEADER, *(record(capture) for capture in captures)))
 
 
 def record(capture: Capture) -> bytes:
-    """One record of a file."""
+    """Encode one frame with its record header, for appending to a file."""
     seconds, microseconds = divmod(round(capture.time_s * 1_000_000), 1_000_000)
     return _RECORD.pack(seconds, microseconds, len(capture.frame), len(capture.frame)) + capture.frame
 

@@ -26,8 +26,9 @@ _CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
 
 
 def rewrite(frame: bytes, layers: Layers, before: Flow, after: Flow, is_open: bool = False) -> bytes:
-    """`frame`, whose fields are `before`, with the fields of `after`. Fields that the frame does not have are ignored. `is_open`: the
-    transport checksum is unfinished and holds the pseudo-header's sum (see `offload`)."""
+    """Return `frame` with its fields changed from `before` to `after`. Fields that the frame does not have are ignored. `is_open` means
+    that the transport checksum is unfinished and holds the pseudo-header's sum (see `offload`).
+    """
     out = bytearray(frame)
     if len(out) < 14:
         return frame
@@ -63,7 +64,7 @@ def _vlan(out: bytearray, before: Flow, after: Flow) -> bytearray:
 
 
 def _dei(out: bytearray, old: int, at: int) -> int:
-    """The bit to clear so that a tag's DEI bit stays as it is in the frame: in a flow this bit only says that the tag is present."""
+    """The mask to clear from a new TCI so that the frame's DEI bit is preserved. In a flow, that bit means "tag present" instead."""
     return slot.VLAN_PRESENT if not old or not out[at] & 0x10 else 0
 
 
@@ -76,7 +77,7 @@ def _store(out: bytearray, at: int, size: int, old: int, new: int) -> int:
 
 
 def _fix(out: bytearray, at: int, change: int, *, optional: bool = False) -> None:
-    """Update the checksum at `at`; where it is optional (UDP over IPv4), zero means none."""
+    """Update the checksum at offset `at` by `change`. If it is `optional` (UDP), a zero checksum means none and is left alone."""
     old = int.from_bytes(out[at : at + 2], "big")
     if change == 0 or (optional and old == 0):
         return
@@ -145,7 +146,7 @@ def _is_whole(out: bytearray, layers: Layers, protocol: int) -> bool:
 
 
 def _fix_sctp(out: bytearray, layers: Layers, before: Flow, after: Flow) -> None:
-    """Update SCTP's checksum, a CRC over the whole packet without addresses (RFC 9260, 6.8), by that of the bits that changed."""
+    """Update SCTP's CRC after a change of ports (RFC 9260, 6.8). A CRC is linear, so XOR it with the CRC of the flipped bits."""
     flipped = (before[slot.TP_SRC] ^ after[slot.TP_SRC]) << 16 | before[slot.TP_DST] ^ after[slot.TP_DST]
     if flipped:
         l4, size = layers.l4, layers.end - layers.l4

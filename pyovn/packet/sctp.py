@@ -41,7 +41,7 @@ def crc32c(data: bytes) -> int:
 
 
 def parse(data: bytes) -> Sctp:
-    """Read an SCTP packet; raises `Malformed`."""
+    """Parse an SCTP packet without checking its CRC. Raises `Malformed` if the header is truncated."""
     if len(data) < 12:
         raise Malformed("SCTP", f"{len(data)} bytes, shorter than the header of 12")
     src, dst, tag, _ = _HEADER.unpack_from(data)
@@ -49,6 +49,6 @@ def parse(data: bytes) -> Sctp:
 
 
 def build(packet: Sctp) -> bytes:
-    """The packet with its CRC."""
+    """Encode an SCTP packet and compute its CRC."""
     blank = _HEADER.pack(packet.src, packet.dst, packet.tag, bytes(4)) + packet.chunks
     return blank[:8] + crc32c(blank).to_bytes(4, "little") + packet.chunks

@@ -12,7 +12,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Final
 
-# Where the packet came from, and the pipeline's metadata.
+# The input port and the pipeline's metadata.
 IN_PORT: Final = 0
 METADATA: Final = 1
 PKT_MARK: Final = 2
@@ -23,7 +23,7 @@ RECIRC_ID: Final = 6
 ACTSET_OUTPUT: Final = 7
 PACKET_TYPE: Final = 8
 
-# The tunnel it arrived through or will leave through.
+# The tunnel that the packet arrived through or will leave through.
 TUN_ID: Final = 9
 TUN_SRC: Final = 10
 TUN_DST: Final = 11
@@ -58,7 +58,7 @@ MPLS_LSE: Final = 35
 MPLS_LSE1: Final = 36
 MPLS_LSE2: Final = 37
 
-# Layer 3.
+# Layer 3: IPv4 and IPv6, and ARP's addresses and opcode.
 NW_SRC: Final = 38
 NW_DST: Final = 39
 IPV6_SRC: Final = 40

@@ -14,7 +14,7 @@ _HEADER = Struct("!HHIIHHHH")
 
 
 class Tcp(NamedTuple):
-    """A segment; `flags` are the lower twelve bits beside the data offset, options are bytes."""
+    """A TCP segment. `flags` holds the 12 bits that follow the data offset, and `options` the raw option bytes."""
 
     src: int
     dst: int

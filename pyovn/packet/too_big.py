@@ -1,5 +1,6 @@
-"""The ICMP errors "fragmentation needed" (RFC 1191) and "packet too big" (RFC 4443), as Linux's tunnels make them: a tunnel has no
-address in the network that it carries, so the error comes from the packet's destination."""
+"""Builds the ICMP errors "fragmentation needed" (RFC 1191) and "packet too big" (RFC 4443) as Linux's tunnels do. A tunnel has no address
+in the network that it carries, so the error's source is the packet's destination.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +10,7 @@ from pyovn.packet import ethernet, icmp4, icmp6, ipv4, ipv6
 from pyovn.packet.malformed import Malformed
 
 _MIN_MTU_IPV4, _MIN_MTU_IPV6 = 576, 1280
-"""No smaller MTU is reported, and no error is longer."""
+"""The smallest MTU that is reported, which is also the maximum length of an error packet."""
 _DONT_FRAGMENT, _FRAGMENTATION_NEEDED = 0x4000, 4
 _ERRORS_IPV4 = (3, 4, 5, 11, 12)
 _GROUP = 1 << 40

@@ -1,8 +1,8 @@
-"""The schemas of OVN and Open vSwitch as typed classes, one module a database.
+"""The schemas of OVN and Open vSwitch as typed classes, one module per database.
 
-A table is a class (`pyovn.ovsdb.row`), a column an annotated attribute, and the sentence below it its entry in the manual. The schema files
-are made from these classes. The keys of map columns such as `options` are declared, too, in the modules `*_settings` (`setting.py`): code
-reads a setting by its declaration, and completion, warnings and the manual use the same one.
+A table is a class (`pyovn.ovsdb.row`), a column is an annotated attribute, and the column's docstring is its entry in the manual. The
+schema files are generated from these classes. The keys of map columns such as `options` are declared in the modules `*_settings` (see
+`setting.py`). Code reads a setting through its declaration, which also drives completion, warnings and the manual.
 """
 
 from __future__ import annotations
@@ -45,7 +45,9 @@ def classes_for(schema: DatabaseSchema) -> Mapping[str, type[Table]]:
 
 
 def settings_for(database: str) -> dict[str, type[Settings]]:
-    """The settings of a database's map columns, by `Table.column`. Command lines load nothing else from here."""
+    """The settings of a database's map columns, keyed by `Table.column`. It imports only the settings module, so command-line tools start
+    quickly.
+    """
     from pyovn.schemas.setting import settings_of
 
     return settings_of(importlib.import_module(f"{__name__}.{SETTINGS[database]}")) if database in SETTINGS else {}

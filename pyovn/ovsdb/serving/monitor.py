@@ -116,7 +116,7 @@ class View:
         inserted = []
         for _, uuid, old, new in changes:
             if table.matches is not None:
-                old, new = _seen(table, old), _seen(table, new)
+                old, new = _if_visible(table, old), _if_visible(table, new)
             if old is None:
                 inserted.append(new)
             elif (event := "delete" if new is None else "modify") in table.events and (
@@ -267,7 +267,7 @@ def _column(table: type[Table], name: str, events: frozenset[str]) -> WatchedCol
     return WatchedColumn(name, ATTRIBUTE.get(name, name), column.type, writer(column.type), default_of(column.type), events)
 
 
-def _seen(table: WatchedTable, row: Table | None) -> Table | None:
+def _if_visible(table: WatchedTable, row: Table | None) -> Table | None:
     """Return `row` if it meets the view's conditions, otherwise None."""
     return row if row is None or table.matches is None or table.matches(row) else None
 

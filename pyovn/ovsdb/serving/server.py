@@ -215,7 +215,7 @@ class Server(ServerState):
             self.on_commit(served.name, committed)
 
     def _run_for(self, session: Session, work: Callable[[Session, Any], None], argument: Any) -> None:
-        """Do some work for a session, unless it is being closed. If that fails, the session ends and nothing else does."""
+        """Call `work(session, argument)` unless the session is being closed. An exception ends only that session."""
         if session.closing is not None:
             return
         try:
@@ -246,8 +246,7 @@ class Server(ServerState):
         session.replies.clear()
 
     def _trim_histories(self) -> None:
-        """Trim the histories. Only slow sessions still need old commits, so each of them keeps the merged changes of those that are
-        dropped."""
+        """Trim the histories. Before commits are dropped, slow sessions' monitors merge their unsent changes from them."""
         slow = [watch for session in self._slow for watch in session.watches.values()]
         for name in self._untrimmed & self.databases.keys():
             history = self.databases[name].history
@@ -261,7 +260,7 @@ class Server(ServerState):
         self._untrimmed.clear()
 
     def _arrived(self, session: Session, data: bytes) -> None:
-        """Answer one turn's requests. While more are queued, the connection is not read, so it is not probed either."""
+        """Handle up to `REQUESTS_A_TURN` requests. While more are queued, the connection is neither read nor probed."""
         session.note_activity(self._now)
         self._busy[session] = None
         if data:
@@ -301,7 +300,7 @@ class Server(ServerState):
             cancel(self, session, message.params)
 
     def _retry(self, session: Session, news: set[str] | None) -> None:
-        """Retry waiting transactions of databases with new commits, or all."""
+        """Retry the session's waiting transactions on the databases in `news`, or on all databases if it is None."""
         parked, session.parked = session.parked, []
         for request in parked:
             if session.closing is None and (news is None or request.database in news):

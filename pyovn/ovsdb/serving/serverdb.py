@@ -24,7 +24,7 @@ def record(own: Database, name: str, schema: DatabaseSchema | None, *, model: st
 
 
 def set_connected(own: Database, name: str, connected: bool) -> None:
-    """Set whether a database can be used; a relay is connected if its source is."""
+    """Set a database's `connected` column. A relay is connected while it has a connection to its source."""
     _transact(own, [Update(own.classes["Database"], [Condition("name", "==", name)], {"connected": connected})])
 
 

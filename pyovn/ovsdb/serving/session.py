@@ -19,12 +19,12 @@ from pyovn.ovsdb.serving.rbac import ANYBODY, Actor
 UPDATES = counter("ovsdb_monitor_update")
 
 LARGEST_REQUEST = 256 * 1024 * 1024
-"""Maximum size of a client's message; inserting a few hundred thousand flows takes 100 MB."""
+"""The maximum size of a client's message in bytes. Inserting a few hundred thousand flows takes 100 MB."""
 
 
 @dataclass(slots=True, eq=False)
 class Watch:
-    """A monitor: its view, its id, and the history's position when it was last up to date."""
+    """One monitor of a session: its JSON id, its view, and the history position up to which it has been sent updates."""
 
     ident: bytes
     database: str
@@ -36,10 +36,10 @@ class Watch:
     shares: dict[int, list[list[Change]]] = field(default_factory=dict)
     """The changes not yet sent to this monitor, keyed by the commit's position in the history."""
     omitted: dict[int, Sequence[str]] = field(default_factory=dict)
-    """The tables whose new rows the client knows, by the position of its own commit."""
+    """The tables whose new rows the client need not be sent, keyed by the history position of the client's own commit."""
 
     def sum_up(self, end: int) -> None:
-        """Merge its changes from the commits before a position into `missed`."""
+        """Merge the unsent changes of the commits before position `end` into `missed`."""
         while self.shares and (position := next(iter(self.shares))) < end:
             add_to(self.missed, _unique_changes(self.shares.pop(position)))
 
@@ -72,8 +72,9 @@ class Forwarded:
 
 @dataclass(slots=True, eq=False)
 class Session:
-    """The state of one connection. `probe_interval_s` 0: no inactivity probes. `orderly`: it is being closed without an error. `frames`:
-    requests that wait for their turn, still encoded."""
+    """The state of one client connection. `heard` is the time of the client's last activity, and a `probe_interval_s` of 0 disables probes.
+    `orderly` means that the session is being closed without an error. `frames` queues the requests that have not been handled yet.
+    """
 
     port: int
     peer: str
@@ -96,7 +97,7 @@ class Session:
     probed_again: bool = False
     forwarded: list[Forwarded] = field(default_factory=list)
     replies: list[Reply] = field(default_factory=list)
-    """The source's replies to forwarded transactions, which follow the updates that came before them."""
+    """A relay source's replies to forwarded transactions. They are held until the updates that preceded them have been queued."""
     own_tables: Sequence[str] = ()
     """The tables that `omit_own_rows` has named for the next transaction."""
 
@@ -109,17 +110,17 @@ class Session:
         self.note_activity(now)
 
     def probe_due(self) -> float:
-        """When a probe is to be sent, or its answer must have come."""
+        """The time to send an inactivity probe or, if one was sent, the deadline for its reply."""
         return (self.probed_at if self.probed else self.heard) + self.probe_interval_s if self.probe_interval_s else NEVER
 
     def due(self) -> float:
-        """When the session needs attention without new input."""
+        """The session's next deadline: an inactivity probe or the timeout of a waiting transaction."""
         probe = self.probe_due()
         return min([probe, *[parked.due for parked in self.parked]]) if self.parked else probe
 
 
 def flush_watches(session: Session, histories: dict[str, History]) -> None:
-    """Queue all updates since the last call; a client that has lagged beyond the history gets them as one."""
+    """Queue each monitor's pending updates. A client that has lagged beyond the history gets them merged into one update."""
     for watch in session.watches.values():
         history = histories[watch.database]
         if watch.missed:

@@ -1,7 +1,7 @@
-"""A served database's connection to the server that it is copied from, as a state machine on a byte stream (ovsdb(7), service models).
+"""The connection from a relay or backup database to its source server, as a state machine on a byte stream (ovsdb(7), service models).
 
-The served rows are always a state that the source had. Until the first one arrives, a relay's database is not available, and a backup's is
-not `connected` in `_Server`.
+The served rows are always a state that the source had. Until the first complete copy arrives, a relay's database is not available, and a
+backup's is not `connected` in `_Server`.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ class Source:
         self._followed = followed
 
     def set_options(self, options: RemoteOptions) -> None:
-        """Apply the connection's timers."""
+        """Apply the probe interval and maximum backoff from `options`."""
         self.replica.reconnect.probe_interval_s = options.probe_interval_s(PROBE_INTERVAL_S)
         self.replica.reconnect.max_backoff_s = options.max_backoff_s(MAX_BACKOFF_S)
 
@@ -61,7 +61,7 @@ class Source:
 
 
 class Backup(Source):
-    """Copies into a database that the server has, which is read-only meanwhile; `exclude` are tables to leave alone."""
+    """Replicates the active server into an existing database, which is read-only meanwhile. The tables in `exclude` are not replicated."""
 
     def __init__(self, server: Server, name: str, remotes: Sequence[str], exclude: frozenset[str] = frozenset()) -> None:
         super().__init__(server, Followed(name, self._database_for, exclude), remotes, server.server_id)
@@ -96,7 +96,9 @@ class _Forwarded:
 
 
 class Relay(Source):
-    """Copies into a database in memory, made by `new_database` for each schema of the source, and forwards changes to the source."""
+    """Replicates the source into an in-memory database, and forwards write transactions to the source. `new_database` creates that database
+    whenever the source's schema changes.
+    """
 
     def __init__(self, server: Server, name: str, remotes: Sequence[str], new_database: Callable[[DatabaseSchema], Database]) -> None:
         super().__init__(server, Followed(name, self._database_for), remotes)
@@ -110,7 +112,7 @@ class Relay(Source):
             self._followed.database, served.forward = served.database, self.forward
 
     def forward(self, params: list[Any], then: Then) -> Callable[[], None]:
-        """See `Forward`. Without a connection, the transaction waits for one."""
+        """Forward a transaction to the source, queuing it while disconnected. Returns a function that cancels it."""
         forwarded = _Forwarded(params, then)
         self._unsent[forwarded] = None
         self._send()

@@ -1,8 +1,7 @@
-"""Files of clustered databases, as the tools need them (ovsdb(5)): created for a server that starts or joins a cluster, read, converted to
-standalone.
+"""Creates and reads the files of clustered databases for `ovsdb-tool`, and converts them to standalone files (ovsdb(5)).
 
-The first record holds the server's identity and a snapshot; each later record with `data` is a transaction. RAFT itself is left to
-`ovsdb-server` of Open vSwitch, which runs these files.
+The first record holds the server's identity and a snapshot; each later record with `data` is a transaction. pyovn does not implement
+Raft: serving these files requires upstream's `ovsdb-server`.
 """
 
 from __future__ import annotations
@@ -20,7 +19,7 @@ from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, decode, encode, records
 from pyovn.ovsdb.storage.record import snapshot
 
 Entry = tuple[Any, Any]
-"""A schema or None, and a transaction or None."""
+"""The `data` of a Raft log entry: (schema, transaction), either of which may be None."""
 
 
 def create_cluster(world: World, path: str, data: tuple[dict[str, Any], dict[str, Any]], address: str, *, election_ms: int = 0) -> None:
@@ -37,7 +36,8 @@ def create_cluster(world: World, path: str, data: tuple[dict[str, Any], dict[str
 
 
 def without_ephemeral(schema: dict[str, Any]) -> dict[str, Any]:
-    """The schema without ephemeral columns: in a cluster, a new leader must know everything the old one knew."""
+    """Remove the `ephemeral` flag from all columns. A cluster stores every column, because a new leader needs all the data of the
+    old one."""
     tables = {
         name: {**table, "columns": {each: _persistent(column) for each, column in table["columns"].items()}}
         for name, table in schema["tables"].items()
@@ -50,7 +50,7 @@ def _persistent(column: dict[str, Any]) -> dict[str, Any]:
 
 
 def check_address(address: str) -> None:
-    """Raise unless the address is one at which other servers of a cluster can connect."""
+    """Raise `OvsdbError` unless the address is a valid `unix:`, `tcp:` or `ssl:` address for a cluster member."""
     scheme, colon, rest = address.partition(":")
     if not colon or scheme not in ("unix", "tcp", "ssl"):
         raise OvsdbError("ovsdb error", f'{address}: expected "tcp" or "ssl" address')
@@ -66,7 +66,7 @@ def join_cluster(world: World, path: str, name: str, address: str, *, remotes: l
 
 
 def read_header(data: bytes, name: str) -> dict[str, Any]:
-    """The first record."""
+    """Decode the first record of a clustered file, which identifies the server and its cluster."""
     for record, _ in records(data, name, magic=CLUSTER_MAGIC):
         return record
     raise OvsdbError("ovsdb error", f"{name}: the file holds no header")
@@ -91,5 +91,5 @@ def standalone_file(world: World, data: bytes, name: str) -> bytes:
 
 
 def database_in(world: World, standalone: bytes, name: str) -> Database:
-    """The database in the bytes of a standalone file; `OvsdbError` if its records do not add up to one."""
+    """Load a database from the bytes of a standalone file. Raises `OvsdbError` if the records are invalid or inconsistent."""
     return database_of(world, decode(standalone, name, members=msgspec.Raw), name)

@@ -22,7 +22,7 @@ TYPES = {
 
 
 def cluster_records(data: bytes, name: str) -> Iterator[Record]:
-    """The records of a file, whose members have the right types; `OvsdbError` at damage."""
+    """Yield the records of a clustered file. Raises `OvsdbError` if one is damaged or has a member of the wrong type."""
     for number, (record, _) in enumerate(records(data, name, magic=CLUSTER_MAGIC)):
         for member, value in record.items():
             if type(value) is not TYPES.get(member, type(value)) or (member in ("data", "prev_data") and not _is_pair(value)):
@@ -35,9 +35,10 @@ def _is_pair(data: Any) -> bool:
 
 
 class ClusterLog:
-    """One server's log; `OvsdbError` if it is damaged or contradicts itself.
+    """One server's Raft log. The constructor raises `OvsdbError` if the log is damaged or contradicts itself.
 
-    `entries` are those in force, by index, beginning with the snapshot; a server that has not joined its cluster has none.
+    `entries` holds the entries that were not overwritten, keyed by index and starting with the snapshot. It is empty if the server has
+    not joined its cluster.
     """
 
     def __init__(self, data: bytes, name: str) -> None:
@@ -58,7 +59,7 @@ class ClusterLog:
                 raise OvsdbError("ovsdb error", f"{name}: record {number} {problem}")
 
     def _add(self, record: Record) -> str:
-        """Add a record; returns the error in it, or ""."""
+        """Add a record. Returns a description of the rule that it violates, or ""."""
         term, last = record.get("term", 0), next(reversed(self.entries), 0)
         if "index" in record:
             return self._add_entry(record, term, last)
@@ -72,7 +73,7 @@ class ClusterLog:
         return ""
 
     def _add_entry(self, record: Record, term: int, last: int) -> str:
-        """An entry with an index that the log has replaces that one and all later ones."""
+        """Add a log entry. If its index already exists, it replaces that entry and all later ones."""
         index = record["index"]
         if index > last + 1:
             return f"has entry {index}, but the last one is {last}"
@@ -103,7 +104,8 @@ def _between(one: ClusterLog, other: ClusterLog) -> Iterator[str]:
         if other.leaders.get(term, leader) != leader:
             yield f"have different leaders in term {term}"
     shared = sorted(one.entries.keys() & other.entries.keys())
-    # Logs are equal up to their last common entry, and in all that both have committed.
+    # Raft requires two logs to be identical up to the last entry with the same index and term, and in all entries that both have
+    # committed.
     matching = [index for index in shared if one.entries[index]["term"] == other.entries[index]["term"]]
     equal_until = max([min(one.commit_index, other.commit_index), *matching])
     for index in shared:
@@ -113,5 +115,5 @@ def _between(one: ClusterLog, other: ClusterLog) -> Iterator[str]:
 
 
 def _is_same(one: Record, other: Record) -> bool:
-    """A snapshot, which has no `index`, stands for all entries up to its own, so only its term can be compared."""
+    """Compare two log entries. A snapshot, which has no `index`, replaces all earlier entries, so only its term can be compared."""
     return one == other if "index" in one and "index" in other else bool(one["term"] == other["term"])

@@ -1,5 +1,6 @@
-"""A database with its file: records in the file become tables in memory, each commit becomes a record. The files are interchangeable with
-Open vSwitch's; changed sets and maps are written as differences (`_is_diff`), as Open vSwitch does since 2.15."""
+"""A database backed by a file: loading replays the file's records, and each commit appends a record. The files are interchangeable with
+Open vSwitch's. Changed sets and maps are written as differences (`_is_diff`), as Open vSwitch has done since 2.15.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +38,7 @@ BATCH = 100
 
 @dataclass(frozen=True, slots=True)
 class World:
-    """The outside resources of a stored database: files, uuids, the time in milliseconds, and row classes."""
+    """The environment that a stored database depends on: the file system, a uuid generator, a clock in milliseconds, and row classes."""
 
     storage: Storage
     new_uuid: Callable[[], str]
@@ -77,11 +78,11 @@ class DatabaseFile:
             if self._compaction is not None:
                 self._late.append(written)
         elif committed.durable:
-            # A durable transaction that changes nothing still relies on the rows that it found.
+            # Sync even though nothing changed, because a durable transaction may depend on earlier commits that are not on disk yet.
             self.log.sync()
 
     def compact(self, comment: str) -> None:
-        """Replace the file by the schema and one record with all rows, in one go; see `compaction`."""
+        """Run a whole `compaction` without pausing: replace the file by the schema and one record with all rows."""
         for _ in self.compaction(comment):
             pass
 
@@ -133,7 +134,7 @@ class DatabaseFile:
         return database
 
     def _use(self, file: File, end: int) -> None:
-        """Switch to another file of this length, which has taken the database's name."""
+        """Continue appending to `file`, which has `end` bytes and has just been renamed to the database's path."""
         self.log.continue_in(file, end)
         self.compacted_size = end
         try:
@@ -178,7 +179,7 @@ def load(world: World, path: str) -> tuple[Database, Contents]:
 
 
 def _possible(contents: Contents, database: Database, path: str) -> Contents:
-    """The records without a last one that names a table the schema lacks: no server can have acknowledged it."""
+    """Drop the last record if it names an unknown table. No server can have acknowledged such a commit."""
     last = contents.records[-1]
     alien = next((name for name in last if not name.startswith("_") and name not in database.tables), None)
     if len(contents.records) == 1 or alien is None or contents.warning:
@@ -189,7 +190,7 @@ def _possible(contents: Contents, database: Database, path: str) -> Contents:
 
 
 def read_file(storage: Storage, path: str, *, members: type = object) -> Contents:
-    """The records of a file, which has at least a schema; `members` as in `log.decode`."""
+    """Read a file's records. Raises `OvsdbError` if it lacks even the schema. See `log.decode` for `members`."""
     contents = decode(_read(storage, path), path, members=members)
     if not contents.records:
         raise OvsdbError("ovsdb error", f"{path}: the file holds no schema")
@@ -197,7 +198,7 @@ def read_file(storage: Storage, path: str, *, members: type = object) -> Content
 
 
 def read_schema(storage: Storage, path: str) -> DatabaseSchema:
-    """The schema of a file, whatever state its other records are in."""
+    """Read only the schema of a file, so that damage in later records does not matter."""
     for record, _ in records(_read(storage, path), path):
         return schema_from_json(record)
     raise OvsdbError("ovsdb error", f"{path}: the file holds no schema")
@@ -245,7 +246,7 @@ def write_over(storage: Storage, path: str, data: bytes) -> None:
 
 @contextlib.contextmanager
 def _replacement(storage: Storage, path: str) -> Iterator[File]:
-    """A new file that takes this name when the block ends, and stays open. `OvsdbError` if it cannot be written."""
+    """Yield a temporary file that is renamed to `path` when the block ends, and stays open. Raises `OvsdbError` if writing fails."""
     temporary = f"{path}.tmp"
     try:
         storage.remove(temporary)
@@ -258,7 +259,8 @@ def _replacement(storage: Storage, path: str) -> Iterator[File]:
 
 @contextlib.contextmanager
 def _new_file(storage: Storage, path: str) -> Iterator[File]:
-    """A new file that is deleted unless the block ends normally: a part of it would only fill the disk, or be taken for all of it."""
+    """Yield a new file, and delete it if the block fails, because a partial file would waste disk space or be mistaken for a
+    complete one."""
     file = storage.create(path)
     try:
         yield file
@@ -282,11 +284,11 @@ def io_error(path: str, what: str, error: OSError) -> OvsdbError:
     return OvsdbError("I/O error", f"{path}: {what}", io_error=error.strerror or str(error))
 
 
-# Records to rows
+# Replaying a file's records into rows
 
 
 def _decoded(record: dict[str, msgspec.Raw], path: str) -> dict[str, Any]:
-    """The schema's record, decoded; invalid UTF-8 is found here."""
+    """Decode the members of the schema record. Raises `OvsdbError` for invalid JSON or UTF-8."""
     try:
         return {name: msgspec.json.decode(member) for name, member in record.items()}
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
@@ -316,10 +318,10 @@ def _replay(database: Database, rows: dict[str, dict[str, Table]], record: dict[
             raise OvsdbError("unknown table", f"No table named {name}.")
         data, table = database.tables[name], rows[name]
         texts = msgspec.json.decode(changes, type=dict[str, msgspec.Raw])
-        made = _new_rows(data, {uuid: text for uuid, text in texts.items() if uuid not in table}, version) if len(texts) > BATCH else {}
-        table |= made
+        inserted = _new_rows(data, {uuid: text for uuid, text in texts.items() if uuid not in table}, version) if len(texts) > BATCH else {}
+        table |= inserted
         for uuid, columns in texts.items():
-            if uuid not in made:
+            if uuid not in inserted:
                 _replay_row(data, table, uuid, msgspec.json.decode(columns), (is_diff, version))
 
 

@@ -25,7 +25,7 @@ MAGIC = b"OVSDB JSON "
 CLUSTER_MAGIC = b"OVSDB CLUSTER "
 HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) ([0-9]{1,19}) ([0-9a-f]{40})\n")
 SMALLEST_RECORD = len(MAGIC) + len("3 ") + 40 + len("\n{}\n")
-"""Minimum length of a record: fewer bytes at the end of a file cannot be a whole one."""
+"""The minimum length of a record in bytes. A shorter tail of a file cannot be a complete record."""
 
 CUT_HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) [0-9]{0,19}( [0-9a-f]{0,40})?\Z")
 ZEROS = re.compile(rb"\0+")
@@ -82,7 +82,9 @@ class Storage(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Contents:
-    """The contents of a file: records, where the last whole record begins and ends, and a warning about a truncated tail."""
+    """The records of a file. `last` and `end` are the start and end offsets of the last complete record. `warning` describes a dropped
+    tail.
+    """
 
     records: list[dict[str, Any]]
     end: int
@@ -100,19 +102,18 @@ _encode_lines = msgspec.json.Encoder().encode_lines
 
 
 class Total:
-    """Length and hash of a record whose JSON is written in pieces."""
+    """Accumulates the length and SHA-1 hash of a record whose JSON is produced in pieces."""
 
     def __init__(self) -> None:
         self._length = 0
         self._sha1 = hashlib.sha1()
 
     def add(self, piece: bytes) -> None:
-        """Add the next piece."""
         self._length += len(piece)
         self._sha1.update(piece)
 
     def header(self, magic: bytes = MAGIC) -> bytes:
-        """The line before the JSON."""
+        """The record's header line, with the length and hash of all pieces."""
         return b"%b%d %s\n" % (magic, self._length, self._sha1.hexdigest().encode())
 
 
@@ -140,7 +141,7 @@ def decode(data: bytes, name: str, *, members: type = object) -> Contents:
 
 
 def records(data: bytes, name: str, members: type = object, magic: bytes = MAGIC) -> Iterator[tuple[dict[str, Any], int]]:
-    """Each whole record of a file's bytes and the offset of its end; `OvsdbError` at damage."""
+    """Yield each complete record with its end offset. Raises `OvsdbError` at a damaged record."""
     if magic == MAGIC:
         check_kind(data, name)
     for body, end in _bodies(data, name):
@@ -148,7 +149,7 @@ def records(data: bytes, name: str, members: type = object, magic: bytes = MAGIC
 
 
 def check_kind(data: bytes, name: str) -> None:
-    """Raise unless the bytes begin as a standalone database."""
+    """Raise `OvsdbError` unless the bytes begin with a standalone database's magic string."""
     if data.startswith(CLUSTER_MAGIC):
         raise OvsdbError("ovsdb error", f"{name}: cannot apply this operation to clustered database file")
     if not data.startswith(MAGIC):
@@ -250,11 +251,11 @@ class Log:
 
     @property
     def problem(self) -> str:
-        """Why nothing can be appended; "" if it can."""
+        """The reason why appending is disabled, or "" if the log is writable."""
         return "" if self._broken is None else str(_io_error(f"{self.name}: an earlier write may be lost", self._broken))
 
     def append(self, record: dict[str, Any], *, durable: bool) -> bytes:
-        """Append a record, synced to disk before this returns if `durable`; returns its length. `OvsdbError` on failure."""
+        """Append a record and return its encoded bytes. If `durable`, sync it to disk first. Raises `OvsdbError` on failure."""
         self._check_trusted()
         data = encode(record)
         try:
@@ -315,7 +316,6 @@ class Log:
         self._cut_first = True
 
     def close(self) -> None:
-        """Close the file."""
         self._file.close()
 
 

@@ -19,14 +19,16 @@ from pyovn.ovsdb.row import Table, make, replaced
 from pyovn.ovsdb.storage.log import Total, encode
 
 PIECE_ROWS = 250
-"""Rows in one piece of a snapshot's JSON: a few milliseconds of work."""
+"""The number of rows in one piece of a snapshot's JSON, chosen so that encoding a piece takes a few milliseconds."""
 
 WRITTEN_PIECES = 8
-"""Pieces that are written and synced together."""
+"""The number of snapshot pieces that are written and synced in one step."""
 
 
 def record_of(database: Database, committed: Committed, *, encoded: bool = False) -> dict[str, Any]:
-    """A commit as a record without a date; empty if no stored column changed. If `encoded`, new rows may be JSON already."""
+    """Convert a commit to a record without `_date`. It is empty if no stored column changed. With `encoded`, inserted rows may be
+    pre-encoded JSON.
+    """
     record: dict[str, Any] = {}
     for table, run in groupby(committed.changes, itemgetter(0)):
         data, changes = database.tables[table.__table__], list(run)
@@ -49,7 +51,7 @@ def _inserted(data: TableData, rows: Sequence[Table]) -> dict[str, msgspec.Raw]:
 
 
 def _written(data: TableData, old: Table | None, new: Table) -> dict[str, Any]:
-    """The stored columns: of a new row those without default values, of a changed one the differences."""
+    """The JSON of a row's stored columns: the non-default values of a new row, or the differences of a modified row."""
     if old is None:
         return {
             name: value if write is None else write(value)
@@ -65,7 +67,9 @@ def _written(data: TableData, old: Table | None, new: Table) -> dict[str, Any]:
 
 
 def row_from_json(data: TableData, known: tuple[str, Table | None], columns: dict[str, Any], *, is_diff: bool, version: str) -> Table:
-    """A row from a record: a new one if `row` is None, else `row` with differences applied or values replaced."""
+    """Build a row from a record's `columns`. `known` is (uuid, current row or None). For an existing row, the columns are differences if
+    `is_diff`, and new values otherwise.
+    """
     uuid, old = known
     if old is None:
         values = {name: data.readers[name](value, None) for name, value in columns.items()}
@@ -86,8 +90,9 @@ def snapshot(database: Database, now_ms: int, comment: str) -> bytes:
 
 
 def snapshot_pieces(database: Database, now_ms: int, comment: str) -> Iterator[bytes]:
-    """The JSON of a record that inserts every row, in pieces that each take a few milliseconds; contains the rows that exist when this
-    begins."""
+    """Yield the JSON of a record that inserts every row, in pieces that each take a few milliseconds. It has the rows that existed at the
+    first piece.
+    """
     tables = [(data, tuple(data.rows.values())) for data in database.tables.values() if data.rows]
     yield msgspec.json.encode({"_date": now_ms, "_comment": comment})[:-1]
     for data, rows in tables:
@@ -100,7 +105,7 @@ def snapshot_pieces(database: Database, now_ms: int, comment: str) -> Iterator[b
 
 
 def pieces_of_file(database: Database, pieces: Sequence[bytes], total: Total) -> Iterator[bytes]:
-    """The bytes of a file with the schema and one record, whose JSON and total are given, in groups of pieces."""
+    """Yield a snapshot file in chunks: the schema and the record header from `total`, then `WRITTEN_PIECES` pieces at a time."""
     yield encode(database.schema.to_json()) + total.header()
     for first in range(0, len(pieces), WRITTEN_PIECES):
         yield b"".join(pieces[first : first + WRITTEN_PIECES])

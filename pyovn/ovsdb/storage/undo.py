@@ -1,7 +1,7 @@
 """Reverts commits that are still in a database's file, with one new transaction.
 
-Later commits are kept: of a set or map, only the elements that a commit touched are put back. If a later commit has changed the same
-value, nothing is taken back.
+Later commits are kept: in a set or map, only the elements that the commit touched are restored. If a later commit has changed the same
+value, nothing is reverted.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ from pyovn.ovsdb.storage.log import Contents
 from pyovn.ovsdb.storage.record import row_from_json
 
 Columns = Mapping[str, Collection[str]]
-"""Names of columns, by table."""
+"""Column names, keyed by table name."""
 
 
 class PastCommit(NamedTuple):
-    """A record of the file."""
+    """A commit that is recorded in the database file."""
 
     name: str
     """A prefix of the record's hash. Positions are not used as names, because compaction changes them."""
@@ -34,7 +34,7 @@ class PastCommit(NamedTuple):
 
 
 class UndoConflict(Exception):
-    """A later commit has changed a row that was to be put back; `column` is empty if it inserted or deleted the row."""
+    """A later commit has changed a row that was to be reverted. `column` is empty if that commit inserted or deleted the row."""
 
     def __init__(self, commit: PastCommit, change: Change, column: str) -> None:
         super().__init__(commit.name)
@@ -42,7 +42,9 @@ class UndoConflict(Exception):
 
 
 def past_commits(database: Database, contents: Contents) -> list[PastCommit]:
-    """The commits of the file from which `database` was read, oldest first; not the first, which holds all rows after a compaction."""
+    """The commits in the file from which `database` was read, oldest first. The first commit is left out, because after a compaction it
+    holds all rows.
+    """
     rows: dict[tuple[str, str], Table | None] = {}
     commits = []
     for raw in map(msgspec.json.encode, contents.records[1:]):
