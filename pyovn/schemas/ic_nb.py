@@ -16,7 +16,8 @@ class ICNBGlobal(Table, table="IC_NB_Global", root=True, max_rows=1):
     """Global settings of the interconnected availability zones, in one row."""
 
     nb_ic_cfg: int
-    """A sequence number: clients increment it, and programs copy it when all earlier changes have taken effect."""
+    """A sequence number. Clients increment it, then wait for `sb_ic_cfg` to reach it to learn that all earlier changes have taken effect.
+    """
 
     sb_ic_cfg: int
     """The sequence number that all availability zones have reached."""
@@ -67,7 +68,7 @@ class TransitRouterPort(Table, table="Transit_Router_Port", indexes=(("name",),)
     """A port of a transit router in one availability zone."""
 
     name: str
-    """The name in each availability zone."""
+    """The name of the logical router port in each availability zone."""
 
     other_config: dict[str, str]
     """Additional settings, as key-value pairs."""
@@ -104,10 +105,10 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Key-value pairs for the cloud management system."""
 
     is_connected: Annotated[bool, EPHEMERAL]
-    """Whether there is a connection."""
+    """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The status: state, seconds in it, last error, bound port, locks held."""
+    """The connection's status: its state, the seconds in that state, the last error, the bound port and the locks held."""
 
 
 class SSL(Table, table="SSL", max_rows=1):

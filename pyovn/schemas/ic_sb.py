@@ -35,7 +35,7 @@ class AvailabilityZone(Table, table="Availability_Zone", indexes=(("name",),), r
     """An OVN deployment that takes part in the interconnection."""
 
     name: str
-    """The name in its northbound database."""
+    """The zone's name, from `name` in NB_Global of its northbound database."""
 
     nb_ic_cfg: int
     """The latest sequence number that the availability zone has reached."""
@@ -48,7 +48,7 @@ class Gateway(Table, table="Gateway", indexes=(("name",),), root=True):
     """The chassis name."""
 
     availability_zone: Ref[AvailabilityZone]
-    """The availability zone."""
+    """The availability zone that the gateway belongs to."""
 
     hostname: str
     """The host name."""
@@ -73,7 +73,7 @@ class Encap(Table, table="Encap", indexes=(("type", "ip"),)):
     """The IP address of the endpoint."""
 
     gateway_name: str
-    """The gateway of the endpoint."""
+    """The name of the gateway that has this endpoint."""
 
 
 class DatapathBinding(Table, table="Datapath_Binding", indexes=(("nb_ic_uuid", "tunnel_key"),), root=True):
@@ -83,13 +83,13 @@ class DatapathBinding(Table, table="Datapath_Binding", indexes=(("nb_ic_uuid", "
     """The name of the transit switch or router."""
 
     type: Annotated[str, OneOf("transit-router", "transit-switch")] | None
-    """Whether it is a switch or a router."""
+    """Whether the datapath is a transit switch or a transit router."""
 
     nb_ic_uuid: Ref[Any] | None
-    """The interconnection northbound row it was created from."""
+    """The uuid of the transit switch or router in the interconnection northbound database."""
 
     tunnel_key: Annotated[int, Range(1, 16777215)]
-    """The tunnel key."""
+    """The tunnel key, which identifies the datapath in all availability zones."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -110,13 +110,13 @@ class PortBinding(
     """The port name."""
 
     transit_switch: str
-    """The transit switch or router."""
+    """The name of the transit switch or router that has the port."""
 
     availability_zone: Ref[AvailabilityZone]
     """The availability zone of the port."""
 
     tunnel_key: Annotated[int, Range(1, 32767)]
-    """The tunnel key."""
+    """The tunnel key of the port, unique within its transit switch or router."""
 
     gateway: str
     """The gateway through which the port is reached."""
@@ -128,10 +128,10 @@ class PortBinding(
     """The Ethernet and IP addresses."""
 
     type: Annotated[str, OneOf("transit-router-port", "transit-switch-port")] | None
-    """Whether it is a port of a transit switch or of a transit router."""
+    """Whether the port belongs to a transit switch or to a transit router."""
 
     nb_ic_uuid: Ref[Any] | None
-    """The interconnection northbound row it was created from."""
+    """The uuid of the interconnection northbound row from which the port was created."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -141,13 +141,13 @@ class Route(Table, table="Route", indexes=(("transit_switch", "availability_zone
     """A route that an availability zone advertises to the others."""
 
     transit_switch: str
-    """The transit switch."""
+    """The name of the transit switch on which the route is advertised."""
 
     availability_zone: Ref[AvailabilityZone]
     """The availability zone that advertises the route."""
 
     route_table: str
-    """The route table."""
+    """The name of the route table; empty for the main table."""
 
     ip_prefix: str
     """The destination prefix."""
@@ -181,10 +181,10 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Key-value pairs for the cloud management system."""
 
     is_connected: Annotated[bool, EPHEMERAL]
-    """Whether there is a connection."""
+    """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The status: state, seconds in it, last error, bound port, locks held."""
+    """The connection's status: its state, the seconds in that state, the last error, the bound port and the locks held."""
 
 
 class SSL(Table, table="SSL", max_rows=1):
@@ -249,7 +249,7 @@ class ServiceMonitor(Table, table="Service_Monitor", root=True):
     """The availability zone that requested the check."""
 
     options: dict[str, str]
-    """Interval, time-out and thresholds of the check."""
+    """The interval, timeout and success and failure counts of the check."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""

@@ -13,7 +13,7 @@ class TransitPortIds(Settings, of="Port_Binding.external_ids"):
 
 
 class AdvertisedIds(Settings, of="Route.external_ids"):
-    """Where an advertised route comes from."""
+    """Keys that identify the origin of an advertised route."""
 
     nb_id = Text("nb-id", "a uuid", readers=(ZONES,))
     """The northbound row that is advertised."""

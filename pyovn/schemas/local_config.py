@@ -44,7 +44,7 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Key-value pairs for the cloud management system."""
 
     is_connected: Annotated[bool, EPHEMERAL]
-    """Whether there is a connection."""
+    """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The status: state, seconds in it, last error, bound port, locks held."""
+    """The connection's status: its state, the seconds in that state, the last error, the bound port and the locks held."""

@@ -197,7 +197,7 @@ class NetworkFunctionHealthCheck(Table, table="Network_Function_Health_Check", i
     """The name of the network function health check."""
 
     options: dict[str, str]
-    """Interval, time-out and thresholds of the check."""
+    """The interval, timeout and success and failure counts of the check."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -248,7 +248,7 @@ class NetworkFunctionGroup(
     """The name of the network function group."""
 
     fallback: Annotated[str, OneOf("fail-close", "fail-open")] | None
-    """What happens to packets if no member is healthy: `fail-open` forwards them, `fail-close` drops them."""
+    """The behavior if no member is healthy: `fail-open` forwards packets, `fail-close` drops them."""
 
     network_function: tuple[Ref[NetworkFunction], ...]
     """The members of the network function group."""
@@ -285,7 +285,7 @@ class LogicalSwitchPortHealthCheck(Table, table="Logical_Switch_Port_Health_Chec
     """The result of the latest checks."""
 
     options: dict[str, str]
-    """Interval, time-out and thresholds of the check."""
+    """The interval, timeout and success and failure counts of the check."""
 
 
 class ForwardingGroup(Table, table="Forwarding_Group"):
@@ -314,7 +314,7 @@ class AddressSet(Table, table="Address_Set", indexes=(("name",),), root=True):
     """A named set of addresses, written `$NAME` in matches."""
 
     name: str
-    """The name in matches."""
+    """The name by which matches refer to the set, as `$NAME`."""
 
     addresses: tuple[str, ...]
     """The IP or Ethernet addresses or prefixes."""
@@ -327,7 +327,7 @@ class PortGroup(Table, table="Port_Group", indexes=(("name",),), root=True):
     """A named set of logical switch ports, written `@NAME` in matches, with ACLs of its own."""
 
     name: str
-    """The name in matches."""
+    """The name by which matches refer to the group, as `@NAME`."""
 
     ports: tuple[Annotated[Ref[LogicalSwitchPort], WEAK], ...]
     """The members of the port group."""
@@ -373,7 +373,7 @@ class LoadBalancer(Table, table="Load_Balancer", root=True):
         ],
         ...,
     ]
-    """The header fields that are hashed to choose a backend; if empty, all of the connection's."""
+    """The header fields that are hashed to choose a backend; if empty, the connection's 5-tuple."""
 
     options: dict[str, str]
     """Settings such as affinity, hairpin and rejection."""
@@ -399,7 +399,7 @@ class LoadBalancerHealthCheck(Table, table="Load_Balancer_Health_Check"):
     """The VIP, as in the load balancer's `vips`."""
 
     options: dict[str, str]
-    """Interval, time-out and thresholds of the check."""
+    """The interval, timeout and success and failure counts of the check."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -409,10 +409,10 @@ class ACL(Table, table="ACL"):
     """An ACL of a switch or port group."""
 
     name: Annotated[str, Length(None, 63)] | None
-    """The name in log messages."""
+    """The name that identifies the ACL in log messages."""
 
     priority: Annotated[int, Range(0, 32767)]
-    """The priority; the highest one that matches applies."""
+    """The priority; of the matching ACLs, the one with the highest priority applies."""
 
     direction: Annotated[str, OneOf("from-lport", "to-lport")]
     """`from-lport` filters packets that a port sends, `to-lport` packets that it receives."""
@@ -458,7 +458,7 @@ class QoS(Table, table="QoS"):
     """A QoS rule of a switch: it marks packets or limits their rate."""
 
     priority: Annotated[int, Range(0, 32767)]
-    """The priority; the highest one that matches applies."""
+    """The priority; of the matching QoS rules, the one with the highest priority applies."""
 
     direction: Annotated[str, OneOf("from-lport", "to-lport")]
     """`from-lport` filters packets that a port sends, `to-lport` packets that it receives."""
@@ -511,7 +511,7 @@ class MirrorRule(Table, table="Mirror_Rule"):
     """Whether matching packets are mirrored (`mirror`) or not (`skip`)."""
 
     priority: Annotated[int, Range(0, 32767)]
-    """The priority; the highest one that matches applies."""
+    """The priority; of the matching mirror rules, the one with the highest priority applies."""
 
 
 class Meter(Table, table="Meter", indexes=(("name",),), root=True):
@@ -534,7 +534,7 @@ class Meter(Table, table="Meter", indexes=(("name",),), root=True):
 
 
 class MeterBand(Table, table="Meter_Band"):
-    """A band of a meter: what happens above a rate."""
+    """A band of a meter: a rate, and the action for packets that exceed it."""
 
     action: Annotated[str, OneOf("drop")]
     """The action: `drop`."""
@@ -580,7 +580,7 @@ class LogicalRouter(Table, table="Logical_Router", root=True):
     """The control plane protection policy."""
 
     options: dict[str, str]
-    """Settings by key; `chassis` makes it a gateway router on that chassis."""
+    """Settings of the router; for example, `chassis` makes it a gateway router on that chassis."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -680,7 +680,7 @@ class LogicalRouterPolicy(Table, table="Logical_Router_Policy"):
     """A routing policy, which overrides routes."""
 
     priority: Annotated[int, Range(0, 32767)]
-    """The priority; the highest one that matches applies."""
+    """The priority; of the matching policies, the one with the highest priority applies."""
 
     chain: str | None
     """The chain of the policy; if absent, the first chain."""
@@ -704,7 +704,7 @@ class LogicalRouterPolicy(Table, table="Logical_Router_Policy"):
     """The output port; if absent, the port on the next hop's network."""
 
     bfd_sessions: tuple[Annotated[Ref[BFD], WEAK], ...]
-    """The BFD sessions; next hops are used only while theirs is up."""
+    """The BFD sessions of the next hops; a next hop is used only while its session is up."""
 
     options: dict[str, str]
     """Additional settings, as key-value pairs."""
@@ -744,7 +744,7 @@ class NAT(Table, table="NAT"):
     """The distributed gateway port, if the router has several."""
 
     priority: Annotated[int, Range(0, 32767)]
-    """The priority; the highest one that matches applies."""
+    """The priority; of the NAT rules whose `match` holds, the one with the highest priority applies."""
 
     match: str
     """A further condition: an expression as in ovn-sb(5), Logical_Flow."""
@@ -804,10 +804,10 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Key-value pairs for the cloud management system."""
 
     is_connected: Annotated[bool, EPHEMERAL]
-    """Whether there is a connection."""
+    """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The status: state, seconds in it, last error, bound port, locks held."""
+    """The connection's status: its state, the seconds in that state, the last error, the bound port and the locks held."""
 
 
 class DNS(Table, table="DNS", root=True):
@@ -855,13 +855,13 @@ class GatewayChassis(Table, table="Gateway_Chassis", indexes=(("name",),)):
     """A gateway chassis of a router port."""
 
     name: str
-    """The name; `ovn-nbctl` uses port and chassis name."""
+    """The unique name; `ovn-nbctl` forms it from the names of the port and the chassis."""
 
     chassis_name: str
     """The name of the southbound Chassis that can act as the gateway."""
 
     priority: Annotated[int, Range(0, 32767)]
-    """The priority; the live chassis with the highest one is active."""
+    """The priority; the reachable chassis with the highest priority is active."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -874,10 +874,10 @@ class HAChassis(Table, table="HA_Chassis"):
     """A chassis of an HA chassis group."""
 
     chassis_name: str
-    """The chassis."""
+    """The name of the southbound Chassis."""
 
     priority: Annotated[int, Range(0, 32767)]
-    """The priority; the live chassis with the highest one is active."""
+    """The priority; the reachable chassis with the highest priority is active."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""

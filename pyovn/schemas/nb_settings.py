@@ -62,19 +62,20 @@ class GlobalOptions(Settings, of="NB_Global.options"):
     """Answer ARP and ND for a VM even while its port is down."""
 
     use_ct_inv_match = Flag("use_ct_inv_match", True)
-    """Match on `ct.inv`. Some network cards cannot offload that."""
+    """Let logical flows match on `ct.inv`. Some NICs cannot offload that match."""
 
     acl_ct_translation = Flag("acl_ct_translation")
-    """Stateful ACLs match TCP, UDP and SCTP ports as connection tracking knows them, so that later fragments match, too."""
+    """Stateful ACLs match TCP, UDP and SCTP ports against the conntrack entry instead of the packet, so that non-first fragments match too.
+    """
 
     default_acl_drop = Flag("default_acl_drop")
     """On switches with ACLs, drop packets that no ACL allows."""
 
     debug_drop_domain_id = Number("debug_drop_domain_id", 0, 255)
-    """Observation domain of samples of dropped packets: its 8 highest bits."""
+    """The upper 8 bits of the observation domain id in samples of dropped packets."""
 
     debug_drop_collector_set = Number("debug_drop_collector_set", 0, _UINT32)
-    """The collector set of Open vSwitch that receives samples of dropped packets; 0: none."""
+    """The id of the Open vSwitch collector set that receives samples of dropped packets; 0 disables sampling."""
 
     use_common_zone = Flag("use_common_zone")
     """Routers use one conntrack zone for both directions of NAT, which some network cards need to offload it."""
@@ -150,7 +151,7 @@ class SwitchConfig(Settings, of="Logical_Switch.other_config"):
     """Addresses, and ranges such as `10.0.0.2..10.0.0.9`, that are excluded from dynamic assignment; blanks or commas separate them."""
 
     ipv6_prefix = Text("ipv6_prefix", "an IPv6 prefix")
-    """Ports with the address `dynamic` get an IPv6 address of this prefix, made from their MAC address."""
+    """Ports with the address `dynamic` get an IPv6 address in this prefix, derived from their MAC address."""
 
     mac_only = Flag("mac_only")
     """Ports with the address `dynamic` get a MAC address only."""
@@ -276,7 +277,7 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """Type `vtep`: the name of the VTEP gateway."""
 
     vtep_logical_switch = Text("vtep-logical-switch", "a logical switch's name", readers=(COMPILER, AGENT))
-    """Type `vtep`: the gateway's logical switch that joins this one."""
+    """Type `vtep`: the logical switch on the VTEP gateway that the port connects to."""
 
     requested_chassis = Text("requested-chassis", "names of chassis", readers=(COMPILER, AGENT))
     """The chassis, by name or hostname, that may bind the port. For live migration, list several, separated by commas: all of them bind
@@ -331,7 +332,7 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """No effect: pyovn's ovn-controller does not plug VIFs."""
 
     vif_plug_mtu_request = Text("vif-plug-mtu-request", readers=())
-    """No effect, as `vif-plug-type`."""
+    """No effect: pyovn's ovn-controller does not plug VIFs."""
 
     virtual_ip = Text("virtual-ip", "an IP address")
     """Type `virtual`: the address that several VMs may hold, such as that of VRRP."""
@@ -374,7 +375,7 @@ class RouterOptions(Settings, of="Logical_Router.options"):
     """Learn neighboring routers' MAC addresses by ARP and ND instead of installing flows for them."""
 
     always_learn_from_arp_request = Flag("always_learn_from_arp_request", True)
-    """Learn neighbors from every ARP request. `false`: only from those for the router's own addresses."""
+    """Learn neighbors from every ARP request. If `false`, learn only from requests for the router's own addresses."""
 
     requested_tnl_key = Number("requested-tnl-key", 1, _MAX_TUNNEL_KEY)
     """The tunnel key of the router; assigned automatically if not set."""
@@ -392,7 +393,7 @@ class RouterOptions(Settings, of="Logical_Router.options"):
     """Exchange routes with routing daemons on the chassis."""
 
     dynamic_routing_redistribute = Choice("dynamic-routing-redistribute", *ROUTES, many=True)
-    """Which routes are advertised."""
+    """The kinds of routes that the router advertises."""
 
     dynamic_routing_redistribute_local_only = Flag("dynamic-routing-redistribute-local-only", readers=(COMPILER, AGENT))
     """A chassis advertises a route with a tracked port only if that port is bound locally."""
@@ -404,7 +405,7 @@ class RouterOptions(Settings, of="Logical_Router.options"):
     """The id of the VRF's routing table in the kernel."""
 
     dynamic_routing_no_learning = Flag("dynamic-routing-no-learning", readers=(COMPILER, AGENT))
-    """Advertise routes, learn none."""
+    """Advertise routes, but do not learn any."""
 
     dynamic_routing_v4_prefix_nexthop = Text("dynamic-routing-v4-prefix-nexthop", "an IP address", readers=(COMPILER, AGENT))
     """Next hop of advertised IPv4 routes."""
@@ -419,13 +420,13 @@ class RouterOptions(Settings, of="Logical_Router.options"):
     """Advertise only routes within these prefixes to other availability zones."""
 
     ic_route_filter_learn = Text("ic-route-filter-learn", PREFIXES, readers=(ZONES,))
-    """Learn only routes within these prefixes."""
+    """Learn only routes within these prefixes from other availability zones."""
 
     ic_route_deny_adv = Text("ic-route-deny-adv", PREFIXES, readers=(ZONES,))
-    """Advertise no routes within these prefixes."""
+    """Do not advertise routes within these prefixes to other availability zones."""
 
     ic_route_deny_learn = Text("ic-route-deny-learn", PREFIXES, readers=(ZONES,))
-    """Learn no routes within these prefixes."""
+    """Do not learn routes within these prefixes from other availability zones."""
 
     disable_garp_rarp = Flag("disable_garp_rarp", readers=(COMPILER, AGENT))
     """Do not send gratuitous ARP or RARP for the router's addresses on physical networks."""
@@ -474,22 +475,24 @@ class RouterPortOptions(Settings, of="Logical_Router_Port.options"):
     """Mark routes of this port with a tag when they are advertised to other availability zones."""
 
     ic_route_filter_tag = Text("ic-route-filter-tag", "a tag", readers=(ZONES,))
-    """Learn no routes with this tag on this port."""
+    """Do not learn routes with this `ic-route-tag` on this port."""
 
     requested_chassis = Text("requested-chassis", "a chassis' name")
-    """The chassis of another availability zone that has the port, which makes this a transit router."""
+    """The chassis in another availability zone on which the port is bound. Setting it makes the router a transit router."""
 
     dynamic_routing_redistribute = Choice("dynamic-routing-redistribute", *ROUTES, many=True)
-    """Which routes are advertised on this port; those of the router if not set."""
+    """The kinds of routes that are advertised on this port; the default is the router's setting."""
 
     dynamic_routing_redistribute_local_only = Flag("dynamic-routing-redistribute-local-only", readers=(COMPILER, AGENT))
     """A chassis advertises a route with a tracked port only if that port is bound locally. The default is the router's setting."""
 
     dynamic_routing_maintain_vrf = Flag("dynamic-routing-maintain-vrf", readers=(COMPILER, AGENT))
-    """The chassis makes and removes the VRF for the port's routes."""
+    """ovn-controller creates and deletes the VRF for the port's routes."""
 
     dynamic_routing_port_name = Text("dynamic-routing-port-name", "a port's name", readers=(AGENT,))
-    """Learn only routes through the device of this port, or the one that `dynamic-routing-port-mapping` of the chassis names."""
+    """Learn only routes whose output device belongs to this port, or is mapped to this name by the chassis's
+    `dynamic-routing-port-mapping`.
+    """
 
     dynamic_routing_no_learning = Flag("dynamic-routing-no-learning", readers=(COMPILER, AGENT))
     """Learn no routes on this port; the default is the router's setting."""
@@ -498,20 +501,20 @@ class RouterPortOptions(Settings, of="Logical_Router_Port.options"):
     """Advertise only routes within these prefixes to other availability zones."""
 
     ic_route_filter_learn = Text("ic-route-filter-learn", PREFIXES, readers=(ZONES,))
-    """Learn only routes within these prefixes."""
+    """Learn only routes within these prefixes from other availability zones."""
 
     ic_route_deny_adv = Text("ic-route-deny-adv", PREFIXES, readers=(ZONES,))
-    """Advertise no routes within these prefixes."""
+    """Do not advertise routes within these prefixes to other availability zones."""
 
     ic_route_deny_learn = Text("ic-route-deny-learn", PREFIXES, readers=(ZONES,))
-    """Learn no routes within these prefixes."""
+    """Do not learn routes within these prefixes from other availability zones."""
 
 
 class RouterAdvertisements(Settings, of="Logical_Router_Port.ipv6_ra_configs"):
     """Settings of a router port's IPv6 router advertisements."""
 
     address_mode = Choice("address_mode", "slaac", "dhcpv6_stateful", "dhcpv6_stateless")
-    """How VMs get IPv6 addresses; without it there are no advertisements."""
+    """How VMs get IPv6 addresses. If it is not set, the port sends no router advertisements."""
 
     router_preference = Choice("router_preference", "HIGH", "MEDIUM", "LOW", default="MEDIUM")
     """The default router preference (RFC 4191)."""
@@ -554,13 +557,13 @@ class LoadBalancerOptions(Settings, of="Load_Balancer.options"):
     """Leave this load balancer's packets out of the router's `lb_force_snat_ip`."""
 
     add_route = Flag("add_route")
-    """Neighboring routers reach the VIPs without a static route."""
+    """Add routes to the VIPs on neighboring routers, so that they need no static routes."""
 
     neighbor_responder = Choice("neighbor_responder", "all", "reachable", "none", default="reachable")
     """For which VIPs routers answer ARP and ND: all, those in a subnet of the router, or none."""
 
     template = Flag("template")
-    """VIPs and backends hold variables of Chassis_Template_Var."""
+    """VIPs and backends may contain template variables, whose values come from Chassis_Template_Var."""
 
     address_family = Choice("address-family", "ipv4", "ipv6", default="ipv4")
     """With `template`: the address family of the variables' values."""
@@ -579,7 +582,7 @@ class LoadBalancerOptions(Settings, of="Load_Balancer.options"):
 
 
 class HealthCheckOptions(Settings, of="Load_Balancer_Health_Check.options"):
-    """How backends of a load balancer are checked; ports and network functions likewise."""
+    """The timing and thresholds of health checks of a load balancer's backends."""
 
     interval = Number("interval", 0, 2147483647, 5)
     """Seconds between checks."""
@@ -595,11 +598,11 @@ class HealthCheckOptions(Settings, of="Load_Balancer_Health_Check.options"):
 
 
 class PortHealthCheckOptions(HealthCheckOptions, of="Logical_Switch_Port_Health_Check.options"):
-    """How a port is checked."""
+    """The timing and thresholds of health checks of a logical switch port."""
 
 
 class FunctionHealthCheckOptions(HealthCheckOptions, of="Network_Function_Health_Check.options"):
-    """How a network function is checked."""
+    """The timing and thresholds of health checks of a network function."""
 
 
 class ACLOptions(Settings, of="ACL.options"):
@@ -622,7 +625,7 @@ class RouteOptions(Settings, of="Logical_Router_Static_Route.options"):
     """With ECMP routes, send replies to the next hop from which the connection arrived."""
 
     origin = Choice("origin", "connected", "static", readers=(COMPILER, ZONES))
-    """Written by ovn-ic: what kind of route was learned."""
+    """Written by ovn-ic: whether the learned route is a connected or a static route in its own availability zone."""
 
 
 class PolicyOptions(Settings, of="Logical_Router_Policy.options"):
@@ -643,7 +646,7 @@ class NATOptions(Settings, of="NAT.options"):
     works. This applies while every chassis runs pyovn's ovn-controller."""
 
     add_route = Flag("add_route")
-    """Neighboring routers reach the external address without a static route."""
+    """Add a route to the external address on neighboring routers, so that they need no static route."""
 
 
 class DNSOptions(Settings, of="DNS.options"):
@@ -667,28 +670,28 @@ class GlobalIds(Settings, of="NB_Global.external_ids"):
 
 
 class SwitchIds(Settings, of="Logical_Switch.external_ids"):
-    """Keys of a CMS that are shown to people."""
+    """Keys that a CMS sets to give the switch a human-readable name."""
 
     neutron_network_name = Text("neutron:network_name")
     """The network's name in OpenStack, which command lines and traces show, too."""
 
 
 class SwitchPortIds(Settings, of="Logical_Switch_Port.external_ids"):
-    """Keys of a CMS that are shown to people."""
+    """Keys that a CMS sets to give the port a human-readable name."""
 
     neutron_port_name = Text("neutron:port_name")
     """The port's name in OpenStack, which command lines and traces show, too."""
 
 
 class RouterIds(Settings, of="Logical_Router.external_ids"):
-    """Keys of a CMS that are shown to people."""
+    """Keys that a CMS sets to give the router a human-readable name."""
 
     neutron_router_name = Text("neutron:router_name")
     """The router's name in OpenStack, which command lines and traces show, too."""
 
 
 class RouteIds(Settings, of="Logical_Router_Static_Route.external_ids"):
-    """Where a route comes from."""
+    """Keys that identify the origin of a learned route."""
 
     ic_learned_route = Text("ic-learned-route", "a uuid", readers=(ZONES,))
     """Written by ovn-ic(8): the row of ovn-ic-sb(5) from which the route was learned."""

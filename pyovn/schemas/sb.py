@@ -69,7 +69,7 @@ class ChassisPrivate(Table, table="Chassis_Private", indexes=(("name",),), root=
     """The chassis name."""
 
     chassis: Annotated[Ref[Chassis], WEAK] | None
-    """The chassis, while it exists."""
+    """The Chassis row; empty while that chassis is not registered."""
 
     nb_cfg: int
     """The latest sequence number that the chassis has applied."""
@@ -94,14 +94,14 @@ class Encap(Table, table="Encap", indexes=(("type", "ip"),)):
     """The IP address of the endpoint."""
 
     chassis_name: str
-    """The chassis of the endpoint."""
+    """The name of the chassis that has this endpoint."""
 
 
 class AddressSet(Table, table="Address_Set", indexes=(("name",),), root=True):
     """A named set of addresses, written `$NAME` in matches."""
 
     name: str
-    """The name in matches."""
+    """The name by which matches refer to the set, as `$NAME`."""
 
     addresses: tuple[str, ...]
     """The IP or Ethernet addresses or prefixes."""
@@ -111,7 +111,7 @@ class PortGroup(Table, table="Port_Group", indexes=(("name",),), root=True):
     """A named set of logical ports, written `@NAME` in matches."""
 
     name: str
-    """The name in matches."""
+    """The name by which matches refer to the group, as `@NAME`."""
 
     ports: tuple[str, ...]
     """The names of the members."""
@@ -151,7 +151,7 @@ class LogicalFlow(Table, table="Logical_Flow", root=True):
     """The origin of the flow: `stage-name`, `stage-hint` and `source`."""
 
     flow_desc: str | None
-    """A description, for some flows."""
+    """A human-readable description, which only some flows have."""
 
 
 class LogicalDPGroup(Table, table="Logical_DP_Group"):
@@ -179,7 +179,7 @@ class MulticastGroup(
     """The name, to which logical flows set `outport`."""
 
     tunnel_key: Annotated[int, Range(32768, 65535)]
-    """The tunnel key."""
+    """The tunnel key that identifies the group within its datapath."""
 
     ports: tuple[Annotated[Ref[PortBinding], WEAK], ...]
     """The members of the multicast group."""
@@ -221,7 +221,7 @@ class Meter(Table, table="Meter", indexes=(("name",),), root=True):
 
 
 class MeterBand(Table, table="Meter_Band"):
-    """A band of a meter: what happens above a rate."""
+    """A band of a meter: a rate, and the action for packets that exceed it."""
 
     action: Annotated[str, OneOf("drop")]
     """The action: `drop`."""
@@ -243,10 +243,10 @@ class DatapathBinding(Table, table="Datapath_Binding", indexes=(("tunnel_key",),
     """Obsolete; see the datapath groups of Load_Balancer."""
 
     type: Annotated[str, OneOf("logical-router", "logical-switch")] | None
-    """Whether it is a switch or a router."""
+    """Whether the datapath is a logical switch or a logical router."""
 
     nb_uuid: Ref[Any] | None
-    """The northbound row."""
+    """The uuid of the switch or router in the northbound database."""
 
     external_ids: dict[str, str]
     """The name, the northbound row, and settings for ovn-controller."""
@@ -301,10 +301,10 @@ class PortBinding(
     """The chassis to which the port is bound."""
 
     additional_chassis: tuple[Annotated[Ref[Chassis], WEAK], ...]
-    """Further chassis, during a live migration."""
+    """The other chassis to which the port is bound during a live migration."""
 
     encap: Annotated[Ref[Encap], WEAK] | None
-    """The tunnel endpoint to use; if absent, any of the chassis."""
+    """The tunnel endpoint for packets to the port; if absent, any endpoint of its chassis."""
 
     additional_encap: tuple[Annotated[Ref[Encap], WEAK], ...]
     """The tunnel endpoints of the additional chassis."""
@@ -325,7 +325,7 @@ class PortBinding(
     """Whether the port is ready on its chassis."""
 
     external_ids: dict[str, str]
-    """Copied from the northbound port."""
+    """A copy of the northbound port's `external_ids`."""
 
     requested_chassis: Annotated[Ref[Chassis], WEAK] | None
     """The chassis requested by `options:requested-chassis`."""
@@ -347,7 +347,7 @@ class MACBinding(Table, table="MAC_Binding", indexes=(("logical_port", "ip"),), 
     """The neighbor's Ethernet address."""
 
     timestamp: int
-    """The time at which it was last confirmed, in milliseconds since 1970."""
+    """The time at which the binding was last confirmed, in milliseconds since 1970."""
 
     datapath: Ref[DatapathBinding]
     """The datapath of the router that learned the binding."""
@@ -404,10 +404,10 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Key-value pairs for the cloud management system."""
 
     is_connected: Annotated[bool, EPHEMERAL]
-    """Whether there is a connection."""
+    """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The status: state, seconds in it, last error, bound port, locks held."""
+    """The connection's status: its state, the seconds in that state, the last error, the bound port and the locks held."""
 
 
 class SSL(Table, table="SSL", max_rows=1):
@@ -474,10 +474,10 @@ class RBACPermission(Table, table="RBAC_Permission", root=True):
     """Columns, one of which must contain the client's name for the client to change the row; an empty string allows all rows."""
 
     insert_delete: bool
-    """Whether these rows can be inserted and deleted."""
+    """Whether the role may insert and delete rows of the table."""
 
     update: tuple[str, ...]
-    """The columns that can be changed."""
+    """The columns that the role may update."""
 
 
 class GatewayChassis(Table, table="Gateway_Chassis", indexes=(("name",),)):
@@ -487,10 +487,10 @@ class GatewayChassis(Table, table="Gateway_Chassis", indexes=(("name",),)):
     """The name of the northbound row."""
 
     chassis: Annotated[Ref[Chassis], WEAK] | None
-    """The chassis, while it exists."""
+    """The Chassis row; empty while that chassis is not registered."""
 
     priority: Annotated[int, Range(0, 32767)]
-    """The priority; the live chassis with the highest one is active."""
+    """The priority; the reachable chassis with the highest priority is active."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -503,10 +503,10 @@ class HAChassis(Table, table="HA_Chassis"):
     """A chassis of an HA chassis group."""
 
     chassis: Annotated[Ref[Chassis], WEAK] | None
-    """The chassis, while it exists."""
+    """The Chassis row; empty while that chassis is not registered."""
 
     priority: Annotated[int, Range(0, 32767)]
-    """The priority; the live chassis with the highest one is active."""
+    """The priority; the reachable chassis with the highest priority is active."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -594,7 +594,7 @@ class IGMPGroup(Table, table="IGMP_Group", indexes=(("address", "datapath", "cha
     """The datapath of the switch on which the group was learned."""
 
     chassis: Annotated[Ref[Chassis], WEAK] | None
-    """The chassis, while it exists."""
+    """The Chassis row; empty while that chassis is not registered."""
 
     ports: tuple[Annotated[Ref[PortBinding], WEAK], ...]
     """The ports with receivers."""
@@ -646,7 +646,7 @@ class ServiceMonitor(Table, table="Service_Monitor", indexes=(("logical_port", "
     """Whether another availability zone runs the check."""
 
     options: dict[str, str]
-    """Interval, time-out and thresholds of the check."""
+    """The interval, timeout and success and failure counts of the check."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -668,7 +668,7 @@ class LoadBalancer(Table, table="Load_Balancer", root=True):
     """Obsolete; see the datapath groups."""
 
     datapath_group: Ref[LogicalDPGroup] | None
-    """The datapaths; the next two columns are the newer form."""
+    """Deprecated: the datapaths that use the load balancer. See `ls_datapath_group` and `lr_datapath_group`."""
 
     ls_datapath_group: Ref[LogicalDPGroup] | None
     """The group of logical switches that use the load balancer."""
@@ -733,7 +733,7 @@ class FDB(Table, table="FDB", indexes=(("mac", "dp_key"),), root=True):
     """The tunnel key of the port."""
 
     timestamp: int
-    """The time at which it was last seen, in milliseconds since 1970."""
+    """The time at which the address was last seen, in milliseconds since 1970."""
 
 
 class StaticMACBinding(Table, table="Static_MAC_Binding", indexes=(("logical_port", "ip"),), root=True):

@@ -30,10 +30,10 @@ class GlobalOptions(Settings, of="SB_Global.options"):
     """BFD on tunnels: the detection multiplier, the number of lost packets after which a tunnel is down."""
 
     debug_drop_domain_id = Number("debug_drop_domain_id", 0, 255, readers=(AGENT,))
-    """Observation domain of samples of dropped packets."""
+    """The upper 8 bits of the observation domain id in samples of dropped packets."""
 
     debug_drop_collector_set = Number("debug_drop_collector_set", 0, _UINT32, readers=(AGENT,))
-    """The collector set that receives samples of dropped packets; 0: none."""
+    """The id of the collector set that receives samples of dropped packets; 0 disables sampling."""
 
     northd_internal_version = Text("northd_internal_version", readers=(AGENT,))
     """The internal version of ovn-northd, which chassis with `ovn-match-northd-version` compare with their own."""
@@ -45,8 +45,9 @@ class GlobalOptions(Settings, of="SB_Global.options"):
     """Tells the upstream ovn-controller that logical flows with `arp` and `nd_ns` end in `output` themselves."""
 
     retired_tunid = Number("retired_tunid", 0, (1 << 24) - 1, readers=(), only_here=True)
-    """The highest tunnel key of a deleted switch or router. New ones get higher keys as long as there are any, because a host that
-    has not applied the deletion may still use the old ones. ovn-northd sets it."""
+    """Written by ovn-northd: the highest tunnel key of a deleted switch or router. New datapaths get higher keys while any are free,
+    because a chassis that has not applied the deletion may still use the old key.
+    """
 
     register_consolidation = Flag("register_consolidation", readers=())
     """Tells the upstream ovn-controller which registers the logical flows of load balancers use."""
@@ -98,10 +99,10 @@ class EncapOptions(Settings, of="Encap.options"):
 
 
 class PortOptions(Settings, of="Port_Binding.options"):
-    """Settings of a port that hosts need. Keys of ovn-nb(5) that are copied mean the same here."""
+    """Settings of a port that ovn-controller needs. Keys copied from ovn-nb(5) have the same meaning as there."""
 
     peer = Text("peer", _PORT, readers=(AGENT,))
-    """The port at the other end."""
+    """The logical port at the other end of the link."""
 
     l3gateway_chassis = Text("l3gateway-chassis", _CHASSIS, readers=(AGENT,))
     """The chassis of a gateway router's port."""
@@ -161,7 +162,7 @@ class PortOptions(Settings, of="Port_Binding.options"):
     """Type `vtep`: the gateway's logical switch."""
 
     vtep_physical_switch = Text("vtep-physical-switch", "a physical switch's name", readers=(AGENT,))
-    """Type `vtep`: the gateway."""
+    """Type `vtep`: the name of the VTEP gateway."""
 
     is_remote_nb_bound = Flag("is-remote-nb-bound")
     """ovn-northd has bound this port to a chassis of another availability zone."""
@@ -176,7 +177,7 @@ class PortOptions(Settings, of="Port_Binding.options"):
     """Ask DHCPv6 servers behind this router port for prefixes."""
 
     ipv6_prefix = Flag("ipv6_prefix", readers=(AGENT,))
-    """This router port wants a delegated prefix."""
+    """Assign a delegated IPv6 prefix to this router port."""
 
     ipv6_ra_pd_list = Text("ipv6_ra_pd_list", "`ID:PREFIX`", readers=(COMPILER, AGENT))
     """Written by the host: the prefix that was delegated to this router port."""
@@ -186,7 +187,9 @@ class PortOptions(Settings, of="Port_Binding.options"):
 
 
 class DatapathIds(Settings, of="Datapath_Binding.external_ids"):
-    """The names of a switch or router, and the settings that hosts need. Keys of ovn-nb(5) that are copied mean the same here."""
+    """The names of a switch or router, and the settings that ovn-controller needs. Keys copied from ovn-nb(5) have the same meaning as
+    there.
+    """
 
     name = Text("name", readers=(AGENT,))
     """The name of the switch or router in ovn-nb(5)."""
@@ -211,13 +214,13 @@ class DatapathIds(Settings, of="Datapath_Binding.external_ids"):
 
 
 class FlowIds(Settings, of="Logical_Flow.external_ids"):
-    """Where a logical flow comes from."""
+    """Keys that identify the origin of a logical flow."""
 
     stage_name = Text("stage-name", readers=())
     """The name of the flow's pipeline stage."""
 
     stage_hint = Text("stage-hint", "the beginning of a uuid", readers=(COMPILER,))
-    """The northbound row behind the flow."""
+    """The first characters of the uuid of the northbound row from which the flow was generated."""
 
     source = Text("source", readers=())
     """The source file and line of ovn-northd that generated the flow, in the version that wrote the row."""
@@ -231,7 +234,7 @@ class DNSOptions(Settings, of="DNS.options"):
 
 
 class MonitorOptions(Settings, of="Service_Monitor.options"):
-    """How a service is checked."""
+    """The timing and thresholds of a health check."""
 
     interval = Number("interval", 0, 2147483647, 5, readers=(AGENT,))
     """Seconds between checks."""
@@ -246,11 +249,11 @@ class MonitorOptions(Settings, of="Service_Monitor.options"):
     """The number of failed checks after which the target is offline."""
 
     az_name = Text("az-name", "an availability zone's name", readers=(ZONES,))
-    """The availability zone of a backend that is checked there."""
+    """For a backend in another availability zone: the name of that zone, which runs the check."""
 
 
 class BalancerOptions(Settings, of="Load_Balancer.options"):
-    """Settings of a load balancer that hosts need."""
+    """Settings of a load balancer that ovn-controller needs."""
 
     hairpin_snat_ip = Text("hairpin_snat_ip", "IP addresses", readers=(AGENT,))
     """The source address of hairpin traffic, in which a backend reaches itself through the VIP."""

@@ -1,5 +1,6 @@
-"""OVSDB schema _Server: what a database server says about the databases it serves. Tables are classes, columns are attributes, and the
-sentence below each is its entry in the manual."""
+"""OVSDB schema _Server: the status of the databases that a server offers. Tables are classes, columns are attributes, and their docstrings
+are the entries in the manual.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +14,7 @@ CKSUM = "3009684573 744"
 
 
 class Database(Table, table="Database", root=True):
-    """A database that the server knows."""
+    """A database that the server offers."""
 
     name: str
     """The name of the database."""
@@ -28,7 +29,7 @@ class Database(Table, table="Database", root=True):
     """Whether this server is the cluster's leader; true for a standalone database."""
 
     schema: str | None
-    """Its schema as JSON, once it is known."""
+    """The database's schema as JSON, once it is known."""
 
     cid: Ref[Any] | None
     """The cluster's id."""

@@ -8,7 +8,7 @@ A setting is a string equal to its key, so it can index the column's map. Callin
 
     SwitchConfig.mcast_snoop(switch.other_config)        # True or False
 
-A value that makes no sense counts as not set; `Setting.fault` says what is wrong with it.
+An invalid value counts as not set; `Setting.fault` says what is wrong with it.
 """
 
 from __future__ import annotations
@@ -24,7 +24,7 @@ T = TypeVar("T")
 
 COMPILER, AGENT, ZONES, SWITCH, CLIENT = "ovn-northd", "ovn-controller", "ovn-ic", "ovs-vswitchd", "ovn-nbctl"
 IPSEC = "ovs-monitor-ipsec"
-"""Programs that read settings."""
+"""The program names that a setting's `readers` can list."""
 
 _INTEGER = re.compile(r"[+-]?\d+", re.ASCII)
 
@@ -35,12 +35,11 @@ class Setting(str, Generic[T]):
     default: T
     readers: tuple[str, ...]
     only_here: bool
-    """Whether only this implementation has the setting."""
+    """Whether the setting is a pyovn extension that upstream lacks."""
 
     def __new__(
         cls, key: str, default: T, *, readers: tuple[str, ...] = (COMPILER,), only_here: bool = False
     ) -> Setting[T]:  # fmt: skip
-        """Declare a key."""
         made = super().__new__(cls, key)
         made.default, made.readers, made.only_here = default, readers, only_here
         return made
@@ -64,11 +63,10 @@ class Flag(Setting[bool]):
     """`true` or `false`, in upper or lower case."""
 
     def __new__(cls, key: str, default: bool = False, **rest: object) -> Flag:
-        """Declare a key; the default is false."""
         return super().__new__(cls, key, default, **rest)  # type: ignore[arg-type, return-value]
 
     def __call__(self, given: Mapping[str, str]) -> bool:
-        """The value in a map."""
+        """Read the flag from the column's map, or return the default."""
         text = given.get(self)
         if text is None:
             return self.default
@@ -100,7 +98,7 @@ class Number(Setting[int]):
         return made
 
     def __call__(self, given: Mapping[str, str]) -> int:
-        """The value in a map."""
+        """Read the number from the column's map. Returns the default if it is missing, malformed or out of range."""
         number = whole(given.get(self, ""))
         return number if number is not None and self.low <= number <= self.high else self.default
 
@@ -131,7 +129,7 @@ class Text(Setting[str]):
         return made
 
     def __call__(self, given: Mapping[str, str]) -> str:
-        """The value in a map."""
+        """Read the text from the column's map, or return the default."""
         return given.get(self, self.default)
 
     @property
@@ -143,20 +141,19 @@ class Text(Setting[str]):
 
 
 class Choice(Setting[str]):
-    """One of several words; with `many`, a list of them separated by commas."""
+    """A setting whose value is one of several keywords or, with `many`, a comma-separated list of them."""
 
     words: tuple[str, ...]
     many: bool
 
     def __new__(cls, key: str, *words: str, default: str = "", many: bool = False, **rest: object) -> Choice:
-        """Declare a key with these words."""
         made = super().__new__(cls, key, default, **rest)  # type: ignore[arg-type]
         assert isinstance(made, Choice)
         made.words, made.many = words, many
         return made
 
     def __call__(self, given: Mapping[str, str]) -> str:
-        """The value in a map."""
+        """Read the chosen keywords from the column's map, or return the default. The text is not validated."""
         return given.get(self, self.default)
 
     @property
@@ -200,7 +197,7 @@ def settings_of(module: ModuleType) -> dict[str, type[Settings]]:
 
 def setting_docs(settings: type[Settings]) -> dict[str, str]:
     """The description of each setting by key: the string literal after it in the source."""
-    # Parsed only when needed, because programs start faster without it.
+    # Imported here, so that programs that do not need the docstrings start faster.
     from pyovn.ovsdb.manual import attribute_docs
 
     found = [(declared, attribute_docs(declared)) for declared in settings.__mro__ if declared not in (Settings, object)]

@@ -34,7 +34,7 @@ class OpenvSwitch(Table, table="Open_vSwitch", root=True, max_rows=1):
     """Settings of ovn-controller, such as `system-id` and `ovn-remote`."""
 
     next_cfg: int
-    """A sequence number: clients increment it, and programs copy it when all earlier changes have taken effect."""
+    """A sequence number. Clients increment it, then wait for `cur_cfg` to reach it to learn that all earlier changes have taken effect."""
 
     cur_cfg: int
     """The latest `next_cfg` that the switch has applied."""
@@ -43,7 +43,7 @@ class OpenvSwitch(Table, table="Open_vSwitch", root=True, max_rows=1):
     """The host's load and memory, if `other_config:enable-statistics` is set."""
 
     ovs_version: str | None
-    """The version of the programs."""
+    """The version of Open vSwitch on this host."""
 
     db_version: str | None
     """The version of the database schema."""
@@ -77,7 +77,7 @@ class Bridge(Table, table="Bridge", indexes=(("name",),)):
     """The datapath type: `system` or `netdev`."""
 
     datapath_version: str
-    """`<unknown>` on the kernel module, and `<built-in>` on the other datapaths."""
+    """The datapath's version: `<unknown>` for the kernel module, and `<built-in>` for the other datapaths."""
 
     datapath_id: Annotated[str | None, EPHEMERAL]
     """The OpenFlow datapath id, 16 hexadecimal digits."""
@@ -113,8 +113,9 @@ class Bridge(Table, table="Bridge", indexes=(("name",),)):
     """The allowed OpenFlow versions; if empty, the default ones."""
 
     fail_mode: Annotated[str, OneOf("secure", "standalone")] | None
-    """What happens without a connection to the controller: `standalone` forwards like an ordinary switch, `secure` uses only the existing
-    flows. If the bridge has no controller, a change deletes its flows, groups and meters."""
+    """The behavior without a connection to the controller: `standalone` forwards like an ordinary switch, `secure` uses only the existing
+    flows. If the bridge has no controller, changing the mode deletes its flows, groups and meters.
+    """
 
     status: Annotated[dict[str, str], EPHEMERAL]
     """Spanning tree state."""
@@ -163,7 +164,7 @@ class Port(Table, table="Port", indexes=(("name",),)):
     """The QoS configuration for sent packets."""
 
     mac: str | None
-    """The Ethernet address that stands for this port when the bridge chooses its own."""
+    """The Ethernet address that the bridge considers for this port when it chooses its own address."""
 
     bond_mode: Annotated[str, OneOf("active-backup", "balance-slb", "balance-tcp")] | None
     """The bonding mode."""
@@ -218,7 +219,7 @@ class Interface(Table, table="Interface", indexes=(("name",),)):
     """The type: `system` (or empty), `internal`, `tap`, `geneve`, `patch` and others."""
 
     options: dict[str, str]
-    """Settings of the type, such as `remote_ip`, `key` or `peer`."""
+    """Settings that depend on the interface type, such as `remote_ip`, `key` or `peer`."""
 
     ingress_policing_rate: Annotated[int, Range(0, None)]
     """The maximum rate of received packets, in kbit/s; 0 for no limit."""
@@ -260,22 +261,22 @@ class Interface(Table, table="Interface", indexes=(("name",),)):
     """The id of the maintenance point (CFM, IEEE 802.1ag); if absent, CFM is off."""
 
     cfm_remote_mpids: Annotated[tuple[int, ...], EPHEMERAL]
-    """The remote maintenance points."""
+    """The ids of the remote CFM maintenance points from which messages are received."""
 
     cfm_flap_count: int | None
-    """The number of connectivity changes."""
+    """The number of times that the CFM fault status has changed."""
 
     cfm_fault: Annotated[bool | None, EPHEMERAL]
-    """Whether there is a connectivity fault."""
+    """Whether CFM has detected a connectivity fault."""
 
     cfm_fault_status: Annotated[tuple[str, ...], EPHEMERAL]
-    """The reasons for the fault."""
+    """The reasons for the CFM fault."""
 
     cfm_remote_opstate: Annotated[Annotated[str, OneOf("down", "up")] | None, EPHEMERAL]
     """The operational state of the remote endpoint."""
 
     cfm_health: Annotated[Annotated[int, Range(0, 100)] | None, EPHEMERAL]
-    """The share of connectivity checks received, in percent."""
+    """The percentage of CFM continuity check messages that were received."""
 
     lacp_current: Annotated[bool | None, EPHEMERAL]
     """Whether the LACP information of the partner is current."""
@@ -327,13 +328,13 @@ class FlowTable(Table, table="Flow_Table"):
     """The maximum number of flows."""
 
     overflow_policy: Annotated[str, OneOf("evict", "refuse")] | None
-    """What happens at the limit: new flows are refused (`refuse`) or replace others (`evict`)."""
+    """The behavior at `flow_limit`: new flows are refused (`refuse`) or replace existing flows (`evict`)."""
 
     groups: tuple[str, ...]
     """The fields by which flows are grouped for eviction."""
 
     prefixes: Annotated[tuple[str, ...], Size(0, 4)]
-    """Without effect: the switch always looks up IP addresses and transport ports by prefix."""
+    """No effect: the switch always looks up IP addresses and transport ports by prefix."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -349,7 +350,7 @@ class QoS(Table, table="QoS", root=True):
     """The queues by number."""
 
     other_config: dict[str, str]
-    """Settings of the type, such as `max-rate`."""
+    """Settings that depend on the QoS type, such as `max-rate`."""
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
@@ -490,7 +491,7 @@ class FlowSampleCollectorSet(Table, table="Flow_Sample_Collector_Set", indexes=(
     """The id, which flows refer to."""
 
     bridge: Ref[Bridge]
-    """The bridge."""
+    """The bridge whose flows use the collector set."""
 
     ipfix: Ref[IPFIX] | None
     """The IPFIX configuration."""
@@ -548,13 +549,13 @@ class Controller(Table, table="Controller"):
     """Key-value pairs for the cloud management system."""
 
     is_connected: Annotated[bool, EPHEMERAL]
-    """Whether it is connected."""
+    """Whether the bridge is connected to the controller."""
 
     role: Annotated[Annotated[str, OneOf("master", "other", "slave")] | None, EPHEMERAL]
     """The OpenFlow role."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The status: state, seconds in it, last error."""
+    """The connection's status: its state, the seconds in that state, and the last error."""
 
 
 class Manager(Table, table="Manager", indexes=(("target",),)):
@@ -579,10 +580,10 @@ class Manager(Table, table="Manager", indexes=(("target",),)):
     """Key-value pairs for the cloud management system."""
 
     is_connected: Annotated[bool, EPHEMERAL]
-    """Whether there is a connection."""
+    """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The status: state, seconds in it, last error, bound port, locks held."""
+    """The connection's status: its state, the seconds in that state, the last error, the bound port and the locks held."""
 
 
 class Datapath(Table, table="Datapath"):

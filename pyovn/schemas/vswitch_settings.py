@@ -10,7 +10,7 @@ _ANY_KEY = "a number, or `flow`"
 
 
 class HostIds(Settings, of="Open_vSwitch.external_ids"):
-    """Settings of `ovn-controller` on this host. With `-` and the chassis' name appended, a key holds for that chassis alone."""
+    """Settings of `ovn-controller` on this host. A key with the suffix `-CHASSIS` applies only to the chassis of that name."""
 
     system_id = Text("system-id", "a name", readers=(AGENT, SWITCH))
     """The chassis' name."""
@@ -22,7 +22,7 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     """Written by the switch: the directory with its sockets."""
 
     ovn_remote = Text("ovn-remote", "remotes, separated by commas", readers=(AGENT,))
-    """Where the southbound database is, such as `ssl:10.0.0.1:6642`."""
+    """The connection methods of the southbound database, such as `ssl:10.0.0.1:6642`."""
 
     ovn_remote_probe_interval = Number("ovn-remote-probe-interval", 0, _UINT32, 5000, readers=(AGENT,))
     """The inactivity probe interval of the connection to the southbound database, in ms; 0 disables probes."""
@@ -49,7 +49,7 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     """Set the “don't fragment” bit in tunnel packets."""
 
     ovn_enable_flow_based_tunnels = Flag("ovn-enable-flow-based-tunnels", readers=(AGENT,))
-    """One tunnel port for all hosts instead of one each."""
+    """Use one flow-based tunnel port for all remote chassis instead of one port per chassis."""
 
     ovn_bridge = Text("ovn-bridge", "a bridge's name", default="br-int", readers=(AGENT,))
     """The integration bridge; it is created if it does not exist."""
@@ -76,7 +76,7 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     """Options for the CMS, such as `enable-chassis-as-gw`; they are copied to the southbound Chassis row."""
 
     ovn_transport_zones = Text("ovn-transport-zones", _LIST, readers=(AGENT,))
-    """Tunnels join only hosts that have a transport zone in common."""
+    """The chassis's transport zones. Tunnels are created only between chassis that have a zone in common."""
 
     ovn_is_interconn = Flag("ovn-is-interconn", readers=(AGENT,))
     """This host is a gateway to other availability zones."""
@@ -116,7 +116,7 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     """No effect: compiled logical flows are always cached."""
 
     ovn_limit_lflow_cache = Number("ovn-limit-lflow-cache", 0, _UINT32, readers=())
-    """No effect, like the other settings of the logical flow cache."""
+    """No effect: the logical flow cache cannot be configured."""
 
     ovn_memlimit_lflow_cache_kb = Number("ovn-memlimit-lflow-cache-kb", 0, _UINT32, readers=())
     """No effect: the logical flow cache cannot be configured."""
@@ -177,10 +177,10 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """IPsec: tunnel packets with this mark are dropped unless they are encrypted."""
 
     dpdk_init = Text("dpdk-init", "`true`, `false` or `try`", readers=(SWITCH,))
-    """Refused: there are no DPDK devices."""
+    """No effect, and reported as unsupported if enabled: pyovn has no DPDK devices."""
 
     hw_offload = Flag("hw-offload", readers=(SWITCH,))
-    """Refused: no flows are offloaded to network cards."""
+    """No effect, and reported as unsupported if enabled: pyovn does not offload flows to NICs."""
 
     stats_update_interval = Number("stats-update-interval", 5000, _UINT32, 5000, readers=())
     """No effect: counters in the database are brought up to date every five seconds."""
@@ -233,7 +233,7 @@ class BridgeConfig(Settings, of="Bridge.other_config"):
     """RSTP: the bridge with the lowest priority becomes the root. It is rounded down to a multiple of 4096."""
 
     rstp_ageing_time = Number("rstp-ageing-time", 10, 1_000_000, readers=(SWITCH,))
-    """RSTP: takes the place of `mac-aging-time`."""
+    """RSTP: the aging time of learned MAC addresses, in seconds. It overrides `mac-aging-time`."""
 
     rstp_force_protocol_version = Number("rstp-force-protocol-version", 0, 2, 2, readers=(SWITCH,))
     """RSTP: with 0, the bridge speaks only STP."""
@@ -261,7 +261,7 @@ class PortConfig(Settings, of="Port.other_config"):
     """The basis of the hash that assigns traffic to a bond's members."""
 
     bond_primary = Text("bond-primary", "an interface's name", readers=(SWITCH,))
-    """The member that is active whenever it is up."""
+    """The bond member that is made active whenever it is up."""
 
     all_members_active = Flag("all-members-active", readers=(SWITCH,))
     """Accept broadcasts on every member of a bond, for peers that are not configured as a bond."""
@@ -270,34 +270,36 @@ class PortConfig(Settings, of="Port.other_config"):
     """LACP: the system's address; by default the bridge's own."""
 
     lacp_system_priority = Number("lacp-system-priority", 1, 65535, readers=(SWITCH,))
-    """LACP: the system with the lower number chooses among links; by default 65534 for a bond, else 65535."""
+    """LACP: the system priority; the system with the lower number selects the links. The default is 65534 for a bond, otherwise 65535."""
 
     lacp_time = Choice("lacp-time", "slow", "fast", default="slow", readers=(SWITCH,))
-    """LACP: ask the partner for an LACPDU every 30 s, or every second. A link is given up after three that are missing."""
+    """LACP: ask the partner to send an LACPDU every 30 s (`slow`) or every second (`fast`). A link expires after three missed LACPDUs."""
 
     lacp_fallback_ab = Flag("lacp-fallback-ab", readers=(SWITCH,))
-    """LACP: while no partner speaks it, work as `active-backup`. Otherwise the bond carries nothing then."""
+    """LACP: fall back to `active-backup` while there is no LACP partner. If false, such a bond forwards no traffic."""
 
     stp_enable = Flag("stp-enable", True, readers=(SWITCH,))
-    """STP: with false, the port stays out of the tree and always forwards."""
+    """STP: if false, the port does not take part in the spanning tree and always forwards."""
 
     stp_port_num = Number("stp-port-num", 1, 255, readers=(SWITCH,))
-    """STP: the number in the port's identifier; by default that in OpenFlow, if it is free and fits."""
+    """STP: the port number in the port identifier; by default the OpenFlow port number, if that is free and in range."""
 
     stp_port_priority = Number("stp-port-priority", 0, 255, 128, readers=(SWITCH,))
-    """STP: of equal paths, the neighbor takes that by the port with the lowest priority."""
+    """STP: the port priority. Among paths of equal cost, the neighbor chooses the one through the port with the lowest value."""
 
     stp_path_cost = Number("stp-path-cost", 1, 65535, readers=(SWITCH,))
     """STP: the cost of the link; by default it follows from the speed."""
 
     rstp_enable = Flag("rstp-enable", True, readers=(SWITCH,))
-    """RSTP: with false, the port stays out of the tree and always forwards."""
+    """RSTP: if false, the port does not take part in the spanning tree and always forwards."""
 
     rstp_port_num = Number("rstp-port-num", 1, 4095, readers=(SWITCH,))
-    """RSTP: the number in the port's identifier; by default that in OpenFlow, if it is free and fits."""
+    """RSTP: the port number in the port identifier; by default the OpenFlow port number, if that is free and in range."""
 
     rstp_port_priority = Number("rstp-port-priority", 0, 240, 128, readers=(SWITCH,))
-    """RSTP: of equal paths, the neighbor takes that by the port with the lowest priority. It is rounded down to a multiple of 16."""
+    """RSTP: the port priority, rounded down to a multiple of 16. Among paths of equal cost, the neighbor chooses the one through the port
+    with the lowest value.
+    """
 
     rstp_path_cost = Number("rstp-path-cost", 1, 200_000_000, readers=(SWITCH,))
     """RSTP: the cost of the link; by default it follows from the speed."""
@@ -312,7 +314,7 @@ class PortConfig(Settings, of="Port.other_config"):
     """RSTP: when this becomes true, a port that has fallen back to STP tries RSTP again."""
 
     rstp_admin_p2p_mac = Number("rstp-admin-p2p-mac", 0, 2, 1, readers=(SWITCH,))
-    """RSTP: whether the link has only two ends, which agreements need: 0 no, 1 yes, 2 unless it is half-duplex."""
+    """RSTP: whether the link is point-to-point, which rapid transitions require: 0 no, 1 yes, 2 yes unless it is half-duplex."""
 
     rstp_admin_port_state = Flag("rstp-admin-port-state", True, readers=(SWITCH,))
     """RSTP: with false, the port is disabled."""
@@ -388,11 +390,11 @@ class InterfaceOptions(Settings, of="Interface.options"):
     """IPsec: with `yes`, ESP is sent in UDP."""
 
     ipsec_forceencaps = Text("ipsec_forceencaps", readers=(IPSEC,))
-    """The same as `ipsec_encapsulation`."""
+    """IPsec: another name for `ipsec_encapsulation`."""
 
 
 class InterfaceIds(Settings, of="Interface.external_ids"):
-    """How interfaces are bound to logical ports."""
+    """Keys that bind an interface to a logical port, and the status of that binding."""
 
     iface_id = Text("iface-id", "a logical switch port's name", readers=(AGENT,))
     """The logical port to bind to this interface."""
@@ -401,7 +403,7 @@ class InterfaceIds(Settings, of="Interface.external_ids"):
     """Must equal the logical port's `options:iface-id-ver`, if that is set."""
 
     encap_ip = Text("encap-ip", _IP, readers=(AGENT,))
-    """Which of the host's tunnel addresses the port uses."""
+    """The address in `ovn-encap-ip` that tunnels to this port use."""
 
     attached_mac = Text("attached-mac", _MAC, readers=())
     """The VM's MAC address, for other programs."""
@@ -410,7 +412,7 @@ class InterfaceIds(Settings, of="Interface.external_ids"):
     """Whether the interface is active, for other programs."""
 
     vm_id = Text("vm-id", readers=())
-    """The VM, for other programs."""
+    """The identifier of the VM that owns the interface, for other programs."""
 
     ovn_installed = Flag("ovn-installed", readers=(AGENT,))
     """Written by ovn-controller: the flows of the interface's logical port are in the bridge."""
@@ -422,7 +424,7 @@ class InterfaceIds(Settings, of="Interface.external_ids"):
     """Set up the QoS queues of logical ports on this interface even if its type is not `system`."""
 
     mirror_id = Text("mirror-id", "a name", readers=(AGENT,))
-    """The interface gets the copies of local mirrors with this `sink`."""
+    """The interface receives the mirrored packets of the local mirrors whose `sink` is this name."""
 
 
 class BFDConfig(Settings, of="Interface.bfd"):
@@ -444,7 +446,7 @@ class BFDConfig(Settings, of="Interface.bfd"):
     """The receive interval while there is no other traffic, in ms; 0 disables this decay."""
 
     forwarding_if_rx = Flag("forwarding_if_rx", readers=(SWITCH,))
-    """Any packet that arrives shows that the other end is alive."""
+    """Treat any received packet, not only a BFD packet, as a sign that the peer is alive."""
 
     cpath_down = Flag("cpath_down", readers=(SWITCH,))
     """Signal the diagnostic “concatenated path down” to the peer."""
@@ -511,7 +513,7 @@ class BridgeIds(Settings, of="Bridge.external_ids"):
 
 
 class PortIds(Settings, of="Port.external_ids"):
-    """The marks on ports that programs have added."""
+    """Keys that mark the ports that ovn-controller or ovs-tcpdump has added."""
 
     ovn_chassis_id = Text("ovn-chassis-id", "`CHASSIS@REMOTE-IP%LOCAL-IP`", readers=(AGENT, SWITCH))
     """The port is the tunnel to this chassis. Its BFD session stays down while the bridge has no flows."""
@@ -548,38 +550,38 @@ class InterfaceConfig(Settings, of="Interface.other_config"):
     """The tunnel leads to a hardware VTEP."""
 
     lacp_port_id = Number("lacp-port-id", 1, 65535, readers=(SWITCH,))
-    """LACP: the link's number; by default that in OpenFlow."""
+    """LACP: the port id of the link; by default its OpenFlow port number."""
 
     lacp_port_priority = Number("lacp-port-priority", 1, 65535, 65535, readers=(SWITCH,))
-    """LACP: if the links lead to several partners, that of the link with the lowest priority is used."""
+    """LACP: the port priority. If a bond's links lead to several partners, the partner of the link with the lowest value is used."""
 
     lacp_aggregation_key = Number("lacp-aggregation-key", 1, 65535, readers=(SWITCH,))
     """LACP: only links with the same key are used together; by default the lowest OpenFlow number among the port's interfaces."""
 
 
 class IPFIXConfig(Settings, of="IPFIX.other_config"):
-    """Settings of an exporter."""
+    """Settings of an IPFIX exporter."""
 
     virtual_obs_id = Text("virtual_obs_id", readers=(SWITCH,))
-    """A name for the observation point. It is not supported: the switch says so, and sends records without it."""
+    """A name for the observation point. It is not supported: the switch reports that, and sends records without it."""
 
 
 class MirrorIds(Settings, of="Mirror.external_ids"):
     """Keys that mark the rows owned by `ovn-controller`."""
 
     ovn_owned = Flag("ovn-owned", readers=(AGENT,))
-    """ovn-controller has made this mirror, and may change or remove it."""
+    """ovn-controller created this mirror, and may change or remove it."""
 
 
 class QoSIds(Settings, of="QoS.external_ids"):
     """Keys that mark the rows owned by `ovn-controller`."""
 
     ovn_qos = Flag("ovn_qos", readers=(AGENT,))
-    """ovn-controller has made this row, and may change or remove it."""
+    """ovn-controller created this row, and may change or remove it."""
 
 
 class QueueIds(Settings, of="Queue.external_ids"):
     """Keys that mark the rows owned by `ovn-controller`."""
 
     ovn_port = Text("ovn_port", "a logical port's name", readers=(AGENT,))
-    """The logical port for which ovn-controller has made this queue."""
+    """The logical port for which ovn-controller created this queue."""

@@ -94,10 +94,10 @@ class Tunnel(Table, table="Tunnel"):
     """The remote BFD addresses."""
 
     bfd_params: dict[str, str]
-    """Settings of the session, such as `enable` and `min_tx`."""
+    """Settings of the tunnel's BFD session, such as `enable` and `min_tx`."""
 
     bfd_status: Annotated[dict[str, str], EPHEMERAL]
-    """The state of the session."""
+    """The state of the tunnel's BFD session."""
 
 
 class LogicalBindingStats(Table, table="Logical_Binding_Stats"):
@@ -142,13 +142,13 @@ class UcastMacsLocal(Table, table="Ucast_Macs_Local", root=True):
     """The Ethernet address."""
 
     logical_switch: Ref[LogicalSwitch]
-    """The logical switch."""
+    """The logical switch that the address belongs to."""
 
     locator: Ref[PhysicalLocator]
     """The tunnel endpoint through which the address is reached."""
 
     ipaddr: str
-    """The IP address."""
+    """The IP address that corresponds to `MAC`, if known."""
 
 
 class UcastMacsRemote(Table, table="Ucast_Macs_Remote", root=True):
@@ -158,13 +158,13 @@ class UcastMacsRemote(Table, table="Ucast_Macs_Remote", root=True):
     """The Ethernet address."""
 
     logical_switch: Ref[LogicalSwitch]
-    """The logical switch."""
+    """The logical switch that the address belongs to."""
 
     locator: Ref[PhysicalLocator]
     """The tunnel endpoint through which the address is reached."""
 
     ipaddr: str
-    """The IP address."""
+    """The IP address that corresponds to `MAC`, if known."""
 
 
 class McastMacsLocal(Table, table="Mcast_Macs_Local", root=True):
@@ -174,13 +174,13 @@ class McastMacsLocal(Table, table="Mcast_Macs_Local", root=True):
     """The Ethernet address, or `unknown-dst` for all others."""
 
     logical_switch: Ref[LogicalSwitch]
-    """The logical switch."""
+    """The logical switch that the address belongs to."""
 
     locator_set: Ref[PhysicalLocatorSet]
     """The tunnel endpoints that receive packets for the address."""
 
     ipaddr: str
-    """The IP address."""
+    """The multicast IP address that corresponds to `MAC`, if known."""
 
 
 class McastMacsRemote(Table, table="Mcast_Macs_Remote", root=True):
@@ -190,13 +190,13 @@ class McastMacsRemote(Table, table="Mcast_Macs_Remote", root=True):
     """The Ethernet address, or `unknown-dst` for all others."""
 
     logical_switch: Ref[LogicalSwitch]
-    """The logical switch."""
+    """The logical switch that the address belongs to."""
 
     locator_set: Ref[PhysicalLocatorSet]
     """The tunnel endpoints that receive packets for the address."""
 
     ipaddr: str
-    """The IP address."""
+    """The multicast IP address that corresponds to `MAC`, if known."""
 
 
 class LogicalRouter(Table, table="Logical_Router", indexes=(("name",),), root=True):
@@ -231,7 +231,7 @@ class ArpSourcesLocal(Table, table="Arp_Sources_Local", root=True):
     """The Ethernet address."""
 
     locator: Ref[PhysicalLocator]
-    """The locator."""
+    """The tunnel endpoint of the VTEP that uses this source address."""
 
 
 class ArpSourcesRemote(Table, table="Arp_Sources_Remote", root=True):
@@ -241,14 +241,14 @@ class ArpSourcesRemote(Table, table="Arp_Sources_Remote", root=True):
     """The Ethernet address."""
 
     locator: Ref[PhysicalLocator]
-    """The locator."""
+    """The tunnel endpoint of the VTEP that uses this source address."""
 
 
 class PhysicalLocatorSet(Table, table="Physical_Locator_Set"):
-    """A set of locators, each of which receives a copy."""
+    """A set of tunnel endpoints, each of which receives a copy of a multicast packet."""
 
     locators: Annotated[tuple[Ref[PhysicalLocator], ...], Size(1, None), IMMUTABLE]
-    """The locators."""
+    """The tunnel endpoints in the set."""
 
 
 class PhysicalLocator(Table, table="Physical_Locator", indexes=(("encapsulation_type", "dst_ip", "tunnel_key"),)):
@@ -261,7 +261,7 @@ class PhysicalLocator(Table, table="Physical_Locator", indexes=(("encapsulation_
     """The tunnel endpoint's address."""
 
     tunnel_key: int | None
-    """The tunnel key, if each logical switch has one for each locator."""
+    """The tunnel key, for VTEPs that use a separate key for each pair of logical switch and locator."""
 
 
 class ACLentry(Table, table="ACL_entry", root=True):
@@ -357,7 +357,7 @@ class Manager(Table, table="Manager", indexes=(("target",),)):
     """Additional settings, as key-value pairs."""
 
     is_connected: Annotated[bool, EPHEMERAL]
-    """Whether there is a connection."""
+    """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The status: state, seconds in it, last error."""
+    """The connection's status: its state, the seconds in that state, and the last error."""

@@ -1,9 +1,9 @@
-"""Seeded histories of a whole cloud in the lab: two tenants change their networks while daemons, hosts, cables and disks fail.
+"""Seeded random histories of a whole simulated cloud: two tenants change their networks while daemons, hosts, cables and disks fail.
 
     python -m tests.histories.cloud 0:500
 
-`cloud_rules.py` has the invariants, and `cloud_scenarios.py` checks deadlines and open connections. After healing, ports are up where
-they are plugged, packets agree with `cloud_model.py`, the databases go quiet, and daemons that start afresh change no row and no flow.
+`cloud_rules.py` has the invariants, and `cloud_scenarios.py` checks deadlines and open connections. After all faults end, plugged ports
+must be up, packets must agree with `cloud_model.py`, database writes must stop, and restarted daemons must change no row and no flow.
 """
 
 from __future__ import annotations
@@ -25,12 +25,13 @@ from tests.histories.seeds import Histories, forked
 PATIENCE_S = 60
 QUIET_S = 4
 PROBES = 24
-"""How many of the model's probes are sent after healing, besides those that are wrong most often: of addresses that are translated."""
+"""How many probes between private addresses are sampled after healing. Probes that involve NAT fail most often, so all of those are sent.
+"""
 SERVER = f"databases {CENTRAL}"
 
 
 class History:
-    """A site under its rules. Each event of a plan is a method."""
+    """Plays steps on a `Site` while `Rules` checks the invariants. Each event that `cloud_plan.py` can draw is a method."""
 
     def __init__(self):
         self.rules = Rules()
@@ -45,7 +46,7 @@ class History:
             self.back_up(database)
 
     def step(self, key, value):
-        """Change a setting of the plan, or let something happen; raises the first violation of a rule."""
+        """Change a setting of the plan, or run an event. Raises the first violation of an invariant."""
         if key in self.plan:
             self.plan[key] = value
             self.site.follow()
@@ -54,13 +55,13 @@ class History:
         if self.rules.broken:
             raise self.rules.broken
 
-    # Events
+    # The events of a history
 
     def wait(self, seconds):
         self.net.wait(seconds)
 
     def traffic(self, vm):
-        """Datagrams from a VM, which leave connections, neighbors and cached flows behind."""
+        """Send UDP datagrams from a VM, to populate conntrack entries, neighbor tables and megaflows."""
         self.site.send([probe for probe in expected(self.plan) if probe.source == vm and probe.kind in ("old", "udp")], 0.05)
 
     def reset(self, host):
@@ -100,7 +101,7 @@ class History:
             self._backups[database] = self.site.pieces
 
     def restore(self, database):
-        """Go back to the latest backup. The operator then makes again what the northbound database has lost."""
+        """Restore the latest backup. For the northbound database, then reapply the configuration that the restore lost."""
         if self.plan[f"full {CENTRAL}"] or not self.site.is_serving(SERVER):
             return
         self.net.wait(0)
@@ -111,15 +112,16 @@ class History:
         self.site.follow()
 
     def hand_over(self, _):
-        """Let the other compiler have the lock."""
+        """Pause and resume the active ovn-northd, so that the standby gets the lock."""
         for host in (CENTRAL, STANDBY):
             if self.site.daemons[f"ovn-northd {host}"].machine.is_active:
                 self._run(f"ovn-northd {host}", "ovn-appctl -t ovn-northd pause; ovn-appctl -t ovn-northd resume")
                 return
 
     def sync(self, _):
-        """A change reaches the southbound database as long as one compiler is well. A frozen one on a unix socket is never probed, so it
-        keeps its lock."""
+        """Check that a change reaches the southbound database if either ovn-northd is healthy. The check is skipped while the central
+        ovn-northd is frozen, because its Unix socket is never probed and it keeps the lock.
+        """
         plan, site = self.plan, self.site
         apart = (f"cable {CENTRAL}", f"cable {STANDBY}", f"cut {CENTRAL} {STANDBY}", f"filter {STANDBY} 6641", f"filter {STANDBY} 6642")
         is_well = site.is_serving(f"ovn-northd {CENTRAL}") or (site.is_serving(f"ovn-northd {STANDBY}") and not any(map(plan.get, apart)))
@@ -127,23 +129,23 @@ class History:
             self._arrives("sb", "a compiler that is well takes over")
 
     def _run(self, daemon, line):
-        """Run a command line on a daemon's host if that daemon serves; returns whether it has succeeded."""
+        """Run a command on a daemon's host, unless the daemon is stopped or frozen. Returns whether the command succeeded."""
         return self.site.is_serving(daemon) and self.net.sh(daemon.split()[1], line).status == 0
 
     def _arrives(self, where, rule):
         outcome = self.net.sh(CENTRAL, f"ovn-nbctl --timeout={PATIENCE_S} --wait={where} sync")
         self.require(rule, not outcome.status, outcome.err)
 
-    # After healing
+    # Ending the faults and checking the result
 
     def recover(self, _):
-        """End all faults, and wait until the network is at rest."""
+        """End all faults, and wait until the network has converged."""
         plan, site = self.plan, self.site
         plan.update(HEALTHY)
         site.delay_server(0.0)
         site.follow()
         self._arrives("sb", "a compiler that is well takes over")
-        # VMs get their dynamic addresses.
+        # Follow the plan again, now that ovn-northd has assigned the VMs' dynamic addresses.
         site.follow()
         self._settle()
 
@@ -159,11 +161,11 @@ class History:
         self._check_packets()
 
     def _settle(self):
-        """Wait until all hosts are in step and nothing is written, except what gratuitous ARP still teaches."""
+        """Wait until all hosts have caught up and the only writes are MAC bindings learned from gratuitous ARP."""
         commits, agents = self.rules.commits, [self.net.nodes[host].agent for host in HOSTS]
         self.net.world.run_until(lambda: all(agent.sb.store.connected for agent in agents), self.net.now + PATIENCE_S)
         self._arrives("hv", "hosts follow")
-        # What a full disk has refused is tried again only after some seconds.
+        # Rows that were rejected because of a full disk are retried only after several seconds.
         self.net.world.run_until(lambda: not any(agent.ovs.left_out or agent.sb.left_out for agent in agents), self.net.now + PATIENCE_S)
         for _ in range(PATIENCE_S // QUIET_S):
             commits.clear()
@@ -173,7 +175,9 @@ class History:
         self.require("the databases go quiet", False, commits[-2:])
 
     def _check_physical_switch(self):
-        """Check this before the probes, whose frames would correct the switch."""
+        """Check that the physical switch has learned each gateway's current chassis. This must precede the probes, whose frames would
+        update the switch.
+        """
         learned, names = self.net.lans["outside"].learned, {row.uuid: row.name for row in self.net.rows(sb.Chassis)}
         for row in self.net.rows(sb.PortBinding):
             if re.fullmatch(r"(cr-)?r[ab]x", row.logical_port) and row.chassis:
@@ -196,10 +200,13 @@ class History:
         self.require("packets agree with the model", not wrong, wrong)
 
     def start_afresh(self, _):
-        """History has left no trace: a new compiler writes nothing, and a new agent on a new switch makes the same flows."""
+        """Check that the state does not depend on the history: a restarted ovn-northd writes nothing, and a restarted ovn-controller and
+        switch produce the same flows.
+        """
         host = self.random.choice(HOSTS)
         node, commits = self.net.nodes[host], self.rules.commits
-        # Hosts report a contested port for some time after the contest, and the compiler repeats that.
+        # Hosts report a port that two chassis claimed for some time after the conflict, and ovn-northd copies that report. Wait for it to
+        # expire.
         reports = self.site.central.sb.tables["Chassis_Private"].rows
         self.net.world.run_until(lambda: not any("at once" in str(row.external_ids) for row in reports.values()), self.net.now + PATIENCE_S)
         self._arrives("hv", "hosts follow")
@@ -225,7 +232,7 @@ def start():
 
 
 def play(seed, steps):
-    """Play steps on a copy of the start, then heal and check. Returns the time at the end, and a digest of the databases' files."""
+    """Play steps on a forked copy of the initial cloud, then heal and check. Returns the final time and a digest of the database files."""
     history = start()
 
     def on_copy():

@@ -21,7 +21,7 @@ from tests.histories.cloud_plan import (
 )
 
 DENY = 1
-"""The priority of the ACL that keeps packets from the members of a group."""
+"""The priority of the ACL that denies traffic to the members of a port group. The exception has the next higher priority."""
 
 POLICIES = {
     "members": ("ip", "drop", "(ip4.src == $GROUP_ip4 || ip6.src == $GROUP_ip6)"),
@@ -29,11 +29,13 @@ POLICIES = {
     "udp": ("ip", "reject", "udp"),
     "strangers": ("ip4.src != $GROUP_ip4", "drop", "udp.dst == 9"),
 }
-"""What is denied, how, and what is allowed all the same."""
+"""For each policy: the match that is denied, the denying action, and the match that is allowed as an exception."""
 
 
 class Piece(NamedTuple):
-    """A command, the one that takes it back, and the numbers of the rows that it belongs to. `BORN` in it stands for the step's number."""
+    """One unit of configuration: the `ovn-nbctl` command that creates it and the one that removes it. `rows` holds the generation numbers
+    of the rows that it depends on. `BORN` in a command is replaced by the configuration's version.
+    """
 
     rows: object
     make: str
@@ -41,14 +43,14 @@ class Piece(NamedTuple):
 
 
 def changes(old, new):
-    """The commands that lead from one list of pieces to another."""
+    """The `ovn-nbctl` commands that turn the configuration `old` into `new`."""
     before, after = set(old), set(new)
     removed = [piece.remove for piece in reversed(old) if piece not in after and piece.remove]
     return removed + [piece.make for piece in new if piece not in before]
 
 
 def pieces(plan):
-    """All of the configuration, in the order in which it can be made."""
+    """The plan's whole configuration, in dependency order."""
     found = [Piece("", "ls-add public -- lsp-add-localnet-port public wire outside")]
     for tenant in TENANTS:
         for part in (_policy, _balancers, _router, _switches, _ports):

@@ -9,7 +9,7 @@ from pyovn.openflow.text.match_text import format_match
 from pyovn.vswitch.model.bridge import every_rule
 
 VARIES = re.compile("table=(66|67|69|79),")
-"""These tables have flows that were learned from packets."""
+"""Matches the flows of tables that are filled by learning from packets, and so depend on past traffic."""
 
 
 def flows_of(node):
@@ -26,7 +26,8 @@ class Tables:
         self._groups = {group.group_id: f"{group.type} {group.buckets}" for group in groups}
 
     def missing_from(self, other):
-        """What only these tables have. Groups and conjunctions count by their contents, because their numbers depend on history."""
+        """The flows and groups that `other` lacks. Groups and conjunctions are compared by contents, because their ids depend on
+        history."""
         same = self._flows & other._flows if self._groups == other._groups else set()
         return sorted(self._texts(same) - other._texts(same))
 

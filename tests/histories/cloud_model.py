@@ -1,4 +1,4 @@
-"""Who answers whom in a healthy cloud. The model reads only the plan, and shares no code with the product."""
+"""Predicts which probes get which answers in a healthy cloud. The model reads only the plan, and shares no code with the product."""
 
 from __future__ import annotations
 
@@ -8,7 +8,9 @@ from tests.histories.cloud_plan import OUTSIDE, TENANTS, VIP, VMS, address, addr
 
 
 class Probe(NamedTuple):
-    """A request. `kind` is tcp, udp, udp6, or old: UDP from a port that is used during the whole history."""
+    """A test request from a VM to an address. `kind` is tcp, udp, udp6, or old, which is UDP from a source port that stays the same
+    throughout the history.
+    """
 
     source: str
     to: str
@@ -16,7 +18,9 @@ class Probe(NamedTuple):
 
 
 def expected(plan):
-    """The right answers to each probe: the server's name, by UDP also the source address that it sees; "" for none."""
+    """The set of acceptable answers to each probe: the server's name, followed for UDP by the source address that the server saw. "" means
+    no answer.
+    """
     found = {}
     for vm in (vm for vm in VMS if plan[f"host {vm}"]):
         found.update(_between_vms(plan, vm))
@@ -29,7 +33,8 @@ def expected(plan):
 
 
 def _is_distributed(plan, vm):
-    """A gateway router applies NAT between its own subnets, too, which is not modelled."""
+    """Whether the VM's tenant has a distributed router. A gateway router also applies NAT between its own subnets, which is not
+    modelled."""
     return "only" not in plan[f"gateways {vm[0]}"]
 
 
@@ -37,8 +42,8 @@ def _between_vms(plan, vm):
     for other in (other for other in VMS if other[0] == vm[0] and other != vm):
         if not (_is_distributed(plan, vm) or plan[f"subnet {vm}"] == plan[f"subnet {other}"]):
             continue
-        # A dynamic address that nobody holds may be given to somebody else.
-        # So may that of a sender without a port, which then answers itself.
+        # Skip a deleted port's dynamic address, which may have been reassigned. Also skip the sender's own address, which it would answer
+        # itself.
         if (exists(plan, other) or not plan[f"dynamic {other}"]) and address(plan, other) != address(plan, vm):
             for kind in ("tcp", "old"):
                 yield Probe(vm, address(plan, other), kind), {_answer(plan, vm, other, kind, address(plan, vm))}

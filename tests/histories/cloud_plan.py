@@ -1,7 +1,8 @@
-"""The state of a simulated cloud as a plan, and the random steps that change it.
+"""The desired state of a simulated cloud (a "plan"), and the random steps that change it.
 
-A plan has settings such as "host a0" or "cut node1 node2". A step changes one, and the site then makes the network so. Any list of steps is
-therefore playable. A new feature gets a line in `CHANGES`, its commands in `cloud_config.py`, and its meaning in `cloud_model.py`.
+A plan is a dict of settings such as "host a0" or "cut node1 node2". A step changes one setting, and `Site` then updates the network to
+match, so any list of steps can be played. A new feature needs a line in `CHANGES`, its commands in `cloud_config.py`, and its expected
+behavior in `cloud_model.py`.
 """
 
 from __future__ import annotations
@@ -9,7 +10,7 @@ from __future__ import annotations
 from itertools import combinations, permutations
 
 CENTRAL, HOSTS, STANDBY = "central", ("node1", "node2", "node3"), "node1"
-"""`STANDBY` also runs a second compiler."""
+"""`STANDBY` is the host that also runs a standby ovn-northd."""
 TENANTS = "ab"
 VMS = [f"{tenant}{number}" for tenant in TENANTS for number in range(4)]
 FLAG = ("", "on")
@@ -29,7 +30,9 @@ CHANGES = {
     **{f"floating {number}": ("", "a central", "a distributed", "b central", "b distributed") for number in range(4)},
     **{f"monitor-all {host}": FLAG for host in HOSTS},
 }
-"""The values of each setting. A switch, router or port with another number is deleted and created again."""
+"""The possible values of each setting. For a switch, router or port, the value is a generation number: changing it deletes and re-creates
+the row.
+"""
 
 DAEMONS = [
     *(f"{daemon} {host}" for host in HOSTS for daemon in ("ovsdb-server", "ovs-vswitchd", "ovn-controller")),
@@ -44,17 +47,17 @@ FAULTS = {
     "cut": [" ".join(pair) for pair in combinations((CENTRAL, *HOSTS), 2)],
     "filter": (f"{STANDBY} 6641", *(f"{host} 6642" for host in HOSTS)),
 }
-"""What lasts until it is switched off: each kind with what it befalls."""
+"""The faults that last until a step ends them: each kind with its possible targets."""
 HEALTHY = {f"{kind} {victim}": "" for kind, victims in FAULTS.items() for victim in victims}
 
 EVENTS = {
     "reset": (CENTRAL, *HOSTS), "chassis-del": HOSTS, "del-flows": HOSTS, "compact": (CENTRAL, *HOSTS), "back-up": ("nb", "sb"),
     "restore": ("nb", "sb"), "hand-over": ("",), "sync": ("",),
 }  # fmt: skip
-"""What happens at one moment, each a method of the history, with its arguments."""
+"""The instantaneous events, each a method of `History`, with their possible arguments."""
 
 ACCIDENTS = ("kill ovn-controller", "freeze ovn-controller", "kill ovsdb-server", "chassis-del", "exit", "reset")
-"""Faults of a host's control plane, which no connection between VMs may notice."""
+"""Faults of a host's control plane that must not disturb any connection between VMs."""
 
 START = {
     **dict.fromkeys(CHANGES, ""), **HEALTHY,
@@ -131,7 +134,7 @@ def _some(random, things):
     return random.sample(things, random.randint(2, len(things)))
 
 
-# What follows from a plan
+# Values derived from a plan
 
 OUTSIDE, VIP, PORT = "172.16.0.1", "10.9.9.9", 80
 
@@ -142,18 +145,19 @@ def exists(plan, vm):
 
 
 def incarnation(plan, vm):
-    """What a VM's port is created again for."""
+    """The settings whose change makes the VM's port be deleted and re-created."""
     subnet = plan[f"subnet {vm}"]
     return subnet, plan[f"switch{subnet} {vm[0]}"], plan[f"port {vm}"], plan[f"dynamic {vm}"]
 
 
 def mac(plan, vm):
-    """Both tenants have the same MAC and IP addresses. A new port has a new MAC address."""
+    """The VM's MAC address, which changes with its port's generation. Both tenants use the same addresses, so that leaks between
+    them show."""
     return f"02:00:00:00:0{plan[f'port {vm}'] or 1}:1{vm[1]}"
 
 
 def address(plan, vm):
-    """Its IPv4 address; a dynamic one is noted in the plan once it is assigned."""
+    """The VM's IPv4 address. A dynamic address is recorded in the plan once ovn-northd has assigned it."""
     static = f"10.0.{plan[f'subnet {vm}']}.1{vm[1]}"
     return plan.get(f"assigned {vm}", static) if plan[f"dynamic {vm}"] else static
 
@@ -163,12 +167,12 @@ def address6(plan, vm):
 
 
 def public(tenant, offset=0):
-    """The address of a tenant's router on the physical network; the next one is balanced."""
+    """The address of a tenant's router on the physical network. With `offset` 1, the tenant's public load balancer VIP."""
     return f"172.16.0.{10 + 10 * TENANTS.index(tenant) + offset}"
 
 
 def floating(plan, vm):
-    """Its address on the physical network, if it has one. These move between the tenants."""
+    """The VM's floating IP, or "" if it has none. Floating IPs move between the tenants."""
     return f"172.16.0.10{vm[1]}" if plan[f"floating {vm[1]}"].startswith(vm[0]) and not plan[f"dynamic {vm}"] else ""
 
 

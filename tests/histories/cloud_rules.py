@@ -1,4 +1,4 @@
-"""What must hold at every moment of a cloud's history, whatever has failed."""
+"""The invariants that must hold at every moment of a cloud's history, whatever has failed."""
 
 from __future__ import annotations
 
@@ -20,25 +20,26 @@ ACL_PRIORITY = 1000 + DENY
 
 
 class Rules:
-    """The observer of a `Site`. It sees every commit, every frame that reaches a VM, and every flow that an agent sends."""
+    """Checks the invariants of a `Site`. It observes every commit, every frame that reaches a VM, and every flow that
+    ovn-controller sends."""
 
     def __init__(self):
         self.site = None
         self.broken = None
         """The first violation. It is not raised at once, because daemons isolate exceptions."""
         self.commits = []
-        """What has been written since somebody cleared the list."""
+        """(Host, change) for each row change since the list was last cleared."""
         self._keys, self._owners, self._guarded, self._sets = {}, {}, {}, {}
         self._switches = {}
-        """The switch of each VM's host at the time when it was plugged."""
+        """The ovs-vswitchd instance that was running when each VM was plugged in, keyed by (host, VM)."""
         self._created_ms = {}
-        """When each port has got its row in the southbound database."""
+        """The time at which each port's Port_Binding row was inserted."""
         self._unplugged_at = {}
         self._acknowledged = None
         self._has_lost_keys = False
 
     def watch(self, site):
-        """Begin."""
+        """Start observing the site's databases and ovn-controllers."""
         self.site = site
         site.central.databases.watchers.append(partial(self._committed, CENTRAL))
         for host in HOSTS:
@@ -46,11 +47,11 @@ class Rules:
             self.started(f"ovn-controller {host}")
 
     def require(self, rule, holds, detail):
-        """Note a violation."""
+        """Record a violation of `rule` unless `holds` is true. Only the first violation is kept."""
         if not holds and self.broken is None:
             self.broken = Broken(rule, f"at {self.site.net.now:.3f} s: {detail!s:.1500}")
 
-    # What the site and the history tell
+    # Notifications from `Site` and `History`
 
     def started(self, name):
         daemon, host = name.split()
@@ -66,14 +67,14 @@ class Rules:
             self.went_back()
 
     def went_back(self):
-        """A database has lost its latest commits. Keys may be given anew then, while hosts still use the earlier ones."""
+        """A database has lost its latest commits. Tunnel keys may then be reassigned while hosts still use the earlier ones."""
         self._keys.clear()
         self._owners.clear()
         self._guarded.clear()
         self._has_lost_keys = True
 
     def configured(self):
-        """The northbound database has acknowledged the plan."""
+        """Called when the northbound database has acknowledged the plan's configuration."""
         plan, self._acknowledged = self.site.plan, self._northbound()
         for vm in VMS:
             guard = self._guard(vm)
@@ -83,11 +84,11 @@ class Rules:
                 self._guarded.pop(vm, None)
 
     def restored(self):
-        """The northbound database has acknowledged a backup, or other rows that are not from the plan."""
+        """Called when the northbound database has acknowledged a restored backup, or other changes that are not from the plan."""
         self._acknowledged = self._northbound()
 
     def healed(self):
-        """Every host is in step."""
+        """Called when all faults have ended and every host has caught up."""
         self._has_lost_keys = False
         self._guarded = {vm: guard for vm in VMS if (guard := self._guard(vm))}
 
@@ -101,14 +102,14 @@ class Rules:
         return top.external_ids.get("version"), {name: set(data.rows) for name, data in tables.items()}
 
     def _guard(self, vm):
-        """When a VM's port was created, and the policy that protects it; None without one."""
+        """The configuration version that created a VM's port, and the ACL policy that protects it. None if it has no such policy."""
         plan = self.site.plan
         if not (exists(plan, vm) and plan[f"member {vm}"] and plan[f"policy {vm[0]}"]):
             return None
         (port,) = (row for row in self.site.central.nb.tables["Logical_Switch_Port"].rows.values() if row.name == vm)
         return port.external_ids["born"], plan[f"policy {vm[0]}"]
 
-    # Frames, flows and commits
+    # Checks of frames, OpenFlow flows and commits
 
     def _seen(self, place, seen):
         if (sender := PRIVATE.search(seen.frame)) and not self._has_lost_keys:
@@ -136,7 +137,7 @@ class Rules:
                 self._keeps(new.nb_uuid, new.tunnel_key)
                 self.require("no key is given again", self._owners.setdefault(new.tunnel_key, new.nb_uuid) == new.nb_uuid, new)
             elif type(old) is sb.DatapathBinding and not self.site.central.sb.tables["Chassis"].rows:
-                # Without hosts, nobody can still use the key.
+                # With no chassis registered, no host can still be using the key, so it may be reassigned.
                 self._owners.pop(old.tunnel_key, None)
             elif type(new) is sb.PortBinding and "born" in new.external_ids:
                 self._keeps((new.logical_port, new.external_ids["born"], new.datapath), new.tunnel_key)
@@ -157,14 +158,15 @@ class Rules:
             self._created_ms[new.logical_port] = now_ms
         elif new.up and not old.up and new.chassis:
             host = self.site.central.sb.tables["Chassis"].rows[new.chassis].name
-            # The report takes time to arrive, and its sender may not have heard yet that the VM was unplugged.
+            # Allow for latency: the host may have reported the port up before it learned that the VM was unplugged.
             known_at = self.site.net.now - self.site.server_delay_s - 2 * max(LATENCIES_S)
             if self._unplugged_at.get((host, new.logical_port), 0) < known_at:
                 self._installed(host, new.logical_port, now_ms)
 
     def _installed(self, host, vm, said_ms):
-        """A port that has been protected since its host could know of it must have the flows of its ACL. A switch that has been
-        restarted since the VM came has lost them. What a host has said of an earlier port of the name may arrive late."""
+        """Check that a port reported as up or installed has its ACL's flows, if the ACL existed before the host could know of the port.
+        Reports about an earlier port of the same name, and switches restarted since the VM was plugged in, are exempt.
+        """
         if said_ms < self._created_ms.get(vm, 0):
             return
         node, guard = self.site.net.nodes[host], self._guarded.get(vm)

@@ -1,4 +1,4 @@
-"""Checks that begin in a healthy cloud and then do not let it rest."""
+"""Scenarios that start in a healthy cloud and check deadlines and open connections during constant changes or control plane faults."""
 
 from __future__ import annotations
 
@@ -16,7 +16,9 @@ MARKER_PRIORITY = 777
 
 
 def check_deadlines(history, vm, host):
-    """While other tenants add routers and ACLs to a slow server, a VM that moves gets its port, and a new ACL gets its flows."""
+    """Check that a moved VM's port comes up and a new ACL gets its flows in time, while other tenants keep adding routers and ACLs to a
+    slow server.
+    """
     net, plan = history.net, history.plan
     switch = f"s{vm[0]}{plan[f'subnet {vm}']}"
     for key in (f"switch{plan[f'subnet {vm}']} {vm[0]}", f"router {vm[0]}", f"port {vm}"):
@@ -58,7 +60,7 @@ def _missing(history, vm, host):
 
 
 def check_connections(history, accident, host):
-    """An accident of a host's control plane leaves the VMs' conntrack entries, and their TCP connections go on."""
+    """Check that a fault of a host's control plane keeps the VMs' conntrack entries and does not interrupt their TCP connections."""
     site, net = history.site, history.net
     history.recover("")
     history.flush_neighbors()

@@ -18,7 +18,7 @@ OLD_PORT = 5000
 
 
 class Place(NamedTuple):
-    """A VM on a host. With another address, it is another guest."""
+    """A VM's location and addresses. A change of any of them is simulated as a new guest."""
 
     host: str
     vm: str
@@ -28,9 +28,10 @@ class Place(NamedTuple):
 
 
 class Site:
-    """The central node with a compiler, three hosts of which one has a standby compiler, and a machine outside.
+    """A central node with ovn-northd, three hosts of which one runs a standby ovn-northd, and an external machine.
 
-    `observer` is told of what the site does: `started(name)`, `lost_power(host)`, `configured()`, `restored()` and `plugged(place, guest)`.
+    The site calls these methods of `observer`: `started(name)`, `lost_power(host)`, `configured()`, `restored()` and `plugged(place,
+    guest)`.
     """
 
     def __init__(self, observer):
@@ -42,7 +43,7 @@ class Site:
         net.connect_outside(f"{OUTSIDE}/24")
         net.lans["outside"].learned = {}
         self.central = net.node(CENTRAL, "192.168.0.9", central=True).central
-        # Remotes in rows would have their status written every few seconds.
+        # Give the remotes on the command line, because Connection rows would have their status written every few seconds.
         self.central.databases.stop()
         self.central.databases.words += ["--remote=ptcp:6641", "--remote=ptcp:6642", "--keep-history"]
         self.central.databases.start()
@@ -55,9 +56,9 @@ class Site:
         self.daemons = {name: self._daemon(*name.split()) for name in DAEMONS}
         self.outside = _serving("outside", net.machines["outside"].guests["eth0"])
         self.guests = {}
-        """By place. A VM whose old host cannot be told to remove it is in two places."""
+        """The guests, keyed by `Place`. A moved VM is in two places while its old host's database is unavailable."""
         self.pieces, self.version = [], 0
-        """The configuration that the northbound database has acknowledged, and how many changes it has seen."""
+        """The configuration that the northbound database has acknowledged, and the number of transactions that built it."""
         self._monitors_all = dict.fromkeys(HOSTS, "")
         self._ports = cycle(range(10000, 60000))
         self.server_delay_s = 0.0
@@ -77,7 +78,7 @@ class Site:
             stream.way = replace(stream.way, latency=lambda: self.server_delay_s or self.net.underlay.latency())
 
     def follow(self):
-        """Make the network like the plan. What needs a server that does not serve waits for it."""
+        """Update the network to match the plan. Changes that need an unavailable server are left for a later call."""
         self._follow_faults()
         if self.is_serving(f"databases {CENTRAL}"):
             self._configure()
@@ -124,17 +125,17 @@ class Site:
                 self.plan.pop(f"assigned {row.name}", None)
 
     def changed_by_hand(self):
-        """The northbound database has acknowledged changes that are not in the plan."""
+        """Record that the northbound database has acknowledged changes that are not in the plan."""
         self.make_durable(self.central.databases, nb.SCHEMA)
         self.observer.restored()
 
     def restored(self, backup):
-        """The northbound database has been restored from a backup with these pieces."""
+        """Record that the northbound database was restored from a backup that had the configuration `backup`."""
         self.pieces = backup
         self.changed_by_hand()
 
     def make_durable(self, server, database):
-        """Have a database's file synced, as a client that relies on its changes does."""
+        """Sync a database's file with a durable commit, so that its changes survive a power failure."""
         client = server.connect("operator")
         assert client.call("transact", [database, {"op": "commit", "durable": True}]) == [{}]
         client.close()
@@ -169,16 +170,16 @@ class Site:
         for line in lines:
             assert not (outcome := node.shell.call(["ip", *line.split()])).status, outcome
         (guest,) = node.devices.within(vm)
-        # Not the ports of an earlier guest, which peers may still know.
+        # Avoid the TCP source ports of an earlier guest, for which peers may still have connection state.
         guest.stack.tcp.opened = int(self.net.now) * 10
         return _serving(vm, guest)
 
     def guest(self, name):
-        """A VM that is in one place, or the machine outside."""
+        """The guest for a VM, which must be in only one place, or the external machine for "outside"."""
         return self.outside if name == "outside" else next(guest for place, guest in self.guests.items() if place.vm == name)
 
     def send(self, probes, seconds):
-        """Send probes at once; returns the answers that have come after some time."""
+        """Send all probes, wait `seconds`, and return the answer to each."""
         guests = {"outside": self.outside, **{place.vm: guest for place, guest in self.guests.items()}}
         streams, sockets, answers = {}, {}, {}
         for probe in (probe for probe in probes if probe.source in guests):

@@ -1,8 +1,8 @@
-"""Histories of two compilers: `python -m tests.histories.compiler SEEDS`.
+"""Random histories of an active and a standby ovn-northd: `python -m tests.histories.compiler SEEDS`.
 
-Always: rows that nobody touched keep uuid, key, address and tag; no client's change is undone; `nb_cfg` claims only what has landed; no
-refused transaction is repeated. Whenever the compilers are in step: nothing is held twice, and what an ACL forbids is dropped. After
-healing: a change lands, the result is that of a fresh compilation, and nothing more is written.
+At all times: unchanged rows keep their uuid, tunnel key, address and tag; no client's change is undone; `nb_cfg` covers only committed
+changes; no rejected transaction is repeated. Whenever ovn-northd has caught up: no address or tag is assigned twice, and each drop ACL
+has its flow. After all faults end: a change takes effect, the result equals a fresh compilation, and nothing more is written.
 """
 
 from __future__ import annotations
@@ -24,10 +24,10 @@ from tests.histories.seeds import Histories
 from tests.northd.random_rows import RandomRows
 
 STARTS = (("26.03", "26.03"), ("26.03", "26.03"), ("26.03", None), ("23.03", "23.03"), ("23.03", "23.03"), ("22.03", "22.03"))
-"""The releases that have written the northbound and the southbound database, by seed."""
+"""The releases that wrote the initial northbound and southbound files (None: empty). The seed selects one pair."""
 
 PATIENCE_S = 40.0
-"""Enough to notice a dead connection, and to connect again."""
+"""Long enough to detect a dead connection and reconnect."""
 
 ROLES, DATABASES = ("active", "active", "standby"), ("nb", "sb")
 PAUSES_S = (0, 0, 0.003, 0.01, 0.03, 0.3, 0.3, 2)
@@ -39,7 +39,7 @@ REFUSABLE = (
 
 
 class History:
-    """A site whose compilers have started on these files. The methods after `follow` are the steps."""
+    """Two ovn-northd instances started on the given database files. The methods after `follow` are the steps of a history."""
 
     def __init__(self, seed, files):
         self.watch = Watch(seed, files)
@@ -86,7 +86,7 @@ class History:
         self.site.compilers[host] = Compiler(self.site, host)
 
     def hand_over(self):
-        """The active compiler is paused and resumed, and so becomes the standby."""
+        """Pause and resume the active ovn-northd, which makes it the standby."""
         compiler = self.site.compilers[self.site.host("active")]
         for paused in (True, False):
             compiler.pause(paused)
@@ -99,7 +99,7 @@ class History:
         self.site.servers[database].disk.is_full = True
 
     def refuse(self, table, one_in, is_named):
-        """From now on a server refuses changes of some rows of a table."""
+        """From now on, the server rejects ovn-northd's changes to one in `one_in` rows of the table."""
         self.site.servers["nb" if table in ("Logical_Switch_Port", "NB_Global") else "sb"].refused[table] = one_in, is_named
 
     def back_up(self, database):
@@ -107,7 +107,7 @@ class History:
         server.backup = server.snapshot()
 
     def restore(self, database, has_new_uuids):
-        """Restore the last backup; without one, what is there."""
+        """Restore the last backup or, without a backup, the current contents."""
         server = self.site.servers[database]
         rows = server.backup or server.snapshot()
         uuids = {row.uuid: self.site.simulation.new_uuid() for row in rows} if has_new_uuids else {}
@@ -119,7 +119,7 @@ class History:
         self.site.heal("ab")
 
     def sync(self):
-        """As `ovn-nbctl --wait=sb sync`; returns whether it has succeeded."""
+        """Do the equivalent of `ovn-nbctl --wait=sb sync`, and return whether it succeeded."""
         site = self.site
         ahead = max(row.nb_cfg for row in (*site.nb.rows(nb.NBGlobal), *site.sb.rows(sb.SBGlobal))) + 1
         wanted = self.watch.last_cfg = max(ahead, self.watch.last_cfg + 1)
@@ -174,7 +174,7 @@ def _accident(random):
 
 
 def draw(random):
-    """The steps of a history. Each has a few favourite edits, so that they meet; one in three has refusals."""
+    """Draw the steps of a history. A few edits are favored so that they interact, and one history in three has rejected transactions."""
     steps, edits = [], [edit.__name__ for edit in (*NORTHBOUND, *SOUTHBOUND)]
     edits += 8 * random.sample(edits, 3)
     refusal_at = random.randrange(-50, 25)
@@ -190,7 +190,7 @@ def draw(random):
             steps += _accident(random) if kind < 0.88 else [["sync"]]
         steps += [["wait", pause_s]] if (pause_s := random.choice(PAUSES_S)) else []
     if random.random() < 0.15:
-        # The lock returns to a compiler after another one has changed what rows hold.
+        # Return the lock to the first ovn-northd after the second has changed keys, addresses or tags.
         name, seed = random.choice(("toggle_key", "toggle_key", "pass_on_address", "pass_on_tag")), random.randrange(10_000)
         steps += [["heal"], ["sync"], ["hand_over"], *2 * [["edit", name, seed], ["sync"]], ["hand_over"]]
     return steps

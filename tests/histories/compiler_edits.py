@@ -1,5 +1,7 @@
-"""What clients, hosts and careless operators write, besides random rows: the changes that move allocations. Each is a function of the site
-and a source of randomness that returns operations, and raises `IndexError` if there is no row for it to choose."""
+"""Edits by clients, hosts and careless operators that affect ovn-northd's allocation of keys, addresses and tags.
+
+Each edit takes the site and a random generator, and returns operations. It raises `IndexError` if there is no suitable row.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +42,7 @@ def _vm(site, random):
     return _some(site.nb, Port, random, lambda row: row.name.startswith("vm"))
 
 
-# The northbound database
+# Edits of the northbound database
 
 
 def add_vm(site, random):
@@ -55,13 +57,13 @@ def delete_vm(site, random):
 
 
 def pass_on_address(site, random):
-    """One port gives up its dynamic address, and the others without addresses ask for one."""
+    """One port releases its dynamic address, and the ports without addresses request one."""
     idle = (_update(row, addresses=("dynamic",)) for row in site.nb.rows(Port) if row.name.startswith("vm") and not row.addresses)
     return [_update(_vm(site, random), addresses=()), *idle]
 
 
 def pass_on_tag(site, random):
-    """The same with tags; sometimes a port requests the tag of another."""
+    """One container port releases its dynamic tag or requests a fixed one, and the other container ports request dynamic tags."""
     containers = [row for row in site.nb.rows(Port) if row.parent_name]
     idle = (_update(row, tag_request=0) for row in containers if row.tag_request != 0)
     return [*idle, _update(random.choice(containers), tag_request=random.choice((None, None, 1, 2)))]
@@ -88,7 +90,7 @@ def request_key(site, random):
 
 
 def toggle_key(site, random):
-    """Twice with one seed, this leaves a port with another key, and without a request for it."""
+    """Add or remove a port's requested tunnel key. Applied twice with the same seed, it leaves the port with a new key but no request."""
     port = _vm(site, random)
     return [_set(port, "options", "requested-tnl-key", "" if "requested-tnl-key" in port.options else "50")]
 
@@ -100,7 +102,7 @@ def move_port(site, random):
 
 
 def strand_route(site, random):
-    """The port of a route moves to another router, and the route's router is disabled."""
+    """Move a static route's output port to another router, and disable the router that had the port."""
     name = _some(site.nb, nb.LogicalRouterStaticRoute, random, lambda row: row.output_port).output_port
     port = _some(site.nb, nb.LogicalRouterPort, random, lambda row: row.name == name).uuid
     old, new = (_some(site.nb, Router, random, lambda row, has=has: (port in row.ports) is has) for has in (True, False))
@@ -108,7 +110,7 @@ def strand_route(site, random):
 
 
 def replace_switch(site, random):
-    """A new switch with one port gets the tunnel key of one that is deleted."""
+    """Delete a switch and add one with a single port, which may get the freed tunnel key."""
     old = _some(site.nb, Switch, random, lambda row: len(row.ports) < 3)
     port = Insert(Port, {"name": f"p{random.randrange(20, 99)}", "addresses": ("unknown",)}, "new")
     return [Delete(Switch, by_uuid(old.uuid)), port, Insert(Switch, {"name": old.name, "ports": (Named("new"),)})]
@@ -132,7 +134,7 @@ def forbid(site, random):
 
 
 def set_global(site, random):
-    """A mistake, whose count the compiler writes to `external_ids`, or a client's own key."""
+    """Set either an invalid global option, which ovn-northd counts in `external_ids`, or keys that belong to a client."""
     row = _some(site.nb, nb.NBGlobal, random)
     if random.random() < 0.4:
         return [_set(row, "options", random.choice(("max_tunid", "use_ct_inv_match")), random.choice(("", "maybe")))]
@@ -154,11 +156,11 @@ NORTHBOUND = (
     strand_route, replace_switch, attach_balancers, attach_balancers, forbid, forbid, set_global, choose_own,
 )  # fmt: skip
 
-# The southbound database
+# Edits of the southbound database
 
 
 def join(site, random):
-    """A chassis: with Geneve, with VXLAN, or of another availability zone."""
+    """Add a chassis that uses Geneve, uses VXLAN, or belongs to another availability zone."""
     number = random.randrange(2, 5)
     name, config = f"hv{number}", dict.fromkeys(FEATURES.values(), "true") | ({"is-remote": "true"} if number == 4 else {})
     encap = Insert(sb.Encap, {"type": "vxlan" if number == 3 else "geneve", "ip": f"192.0.2.{number}", "chassis_name": name}, "encap")
@@ -180,7 +182,7 @@ def claim(site, random):
 
 
 def learn(site, random):
-    """A neighbor and a route at a router's port, or MAC addresses at the first port of every switch."""
+    """Add a learned neighbor and route on a router port, or FDB entries on the first port of every datapath."""
     datapaths = {row.uuid: row for row in site.sb.rows(sb.DatapathBinding)}
     mac, ip = f"02:00:00:00:02:{random.randrange(256):02x}", f"10.0.0.{random.randrange(256)}"
     if random.random() < 0.5:
@@ -198,7 +200,7 @@ def report_status(site, random):
 
 
 def damage(site, random):
-    """An operator deletes, copies or changes one of the compiler's rows."""
+    """Delete, duplicate or modify one of ovn-northd's rows, as a careless operator might."""
     table = random.choice((sb.LogicalFlow, sb.LogicalFlow, sb.MulticastGroup, sb.LogicalDPGroup, sb.DHCPOptions, sb.HAChassisGroup))
     row, other = _some(site.sb, table, random), _some(site.sb, table, random)
     column = random.choice(list(values_of(row)))

@@ -1,6 +1,6 @@
-"""What rows hold (uuids, tunnel keys, addresses, tags), and what in the northbound database may change that.
+"""The values that ovn-northd allocates to rows (uuids, tunnel keys, addresses, tags), and the northbound changes that may reassign them.
 
-This is independent of the compiler's code, and cautious: a holding whose grounds are in doubt has none, and is not watched.
+This module shares no code with ovn-northd. It is conservative: an allocation is checked only if it certainly must stay.
 """
 
 from __future__ import annotations
@@ -14,13 +14,13 @@ from pyovn.schemas import nb, sb
 
 
 def owners(site):
-    """The switch or router of each datapath."""
+    """The northbound uuid of the switch or router of each Datapath_Binding, keyed by the binding's uuid."""
     rows = site.sb.rows(sb.DatapathBinding)
     return {row.uuid: row.external_ids.get("logical-switch") or row.external_ids.get("logical-router") for row in rows}
 
 
 def holdings(site):
-    """Values by (kind, holder). Those of southbound rows are (uuid, number)."""
+    """All current allocations, keyed by (kind, holder). For southbound rows the value is (uuid, tunnel key or UDP port)."""
     owner = owners(site)
     found = {("datapath", owner[row.uuid]): (row.uuid, row.tunnel_key) for row in site.sb.rows(sb.DatapathBinding)}
     found |= {("port", row.logical_port): (row.uuid, row.tunnel_key) for row in site.sb.rows(sb.PortBinding)}
@@ -38,7 +38,8 @@ def _requested(row):
 
 
 class Grounds:
-    """`of(kind, holder, value)` is what a holding depends on in the present northbound database; None if it may be lost at any time."""
+    """`of(kind, holder, value)` returns the northbound settings that an allocation depends on, or None if it may be reassigned at
+    any time."""
 
     def __init__(self, site):
         self._datapaths = {row.uuid: row for table in (nb.LogicalSwitch, nb.LogicalRouter) for row in site.nb.rows(table)}
@@ -57,7 +58,7 @@ class Grounds:
         return getattr(self, f"_{kind}")(holder, value)
 
     def _key(self, row, key, neighbors):
-        """Nobody else requests the key, and the row requests no other."""
+        """Whether `row` is entitled to keep `key`: it requests no other key, and none of its `neighbors` requests this one."""
         return _requested(row) in (0, key) and all(_requested(other) != key for other in neighbors if other is not row)
 
     def _datapath(self, uuid, value):
@@ -98,7 +99,7 @@ class Grounds:
 
 
 def held_twice(site):
-    """Dynamic addresses and tags that another port has, too."""
+    """The dynamic addresses and tags that are also assigned to another port."""
     ports = {row.uuid: row for row in site.nb.rows(nb.LogicalSwitchPort)}
     in_use = {port for row in site.nb.rows(nb.LogicalRouter) if row.enabled is not False for port in row.ports}
     routers = {row.name: row.networks for row in site.nb.rows(nb.LogicalRouterPort) if row.uuid in in_use and not row.peer}

@@ -1,4 +1,4 @@
-"""Two compilers between a northbound and a southbound server, each on a host of its own, and the accidents that befall them."""
+"""Simulates two ovn-northd instances and the northbound and southbound servers, each on its own host, with faults that can be injected."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def _copy_on(host, module):
 
 
 def _empty_copy(host, module, seed):
-    """A copy takes long to make, so each process on a host gets that of its predecessor."""
+    """An emptied `Copy`. Creating one is slow, so each process on a host reuses that of its predecessor."""
     copy = _copy_on(host, module)
     copy.replace_all({}, form="update2")
     copy.random.seed(seed)
@@ -60,7 +60,7 @@ def _empty_copy(host, module, seed):
 
 @contextmanager
 def hurried():
-    """Saves time: garbage is collected only at a history's end."""
+    """Disable the garbage collector during a history, to save time."""
     gc.disable()
     try:
         yield
@@ -69,7 +69,7 @@ def hurried():
 
 
 class Connection(Replica):
-    """A compiler's replica, which fails the history if a refused transaction is repeated though nothing has changed."""
+    """ovn-northd's replica, with an assertion that a rejected transaction is not repeated unless the database has changed."""
 
     last = None
 
@@ -88,7 +88,7 @@ class Connection(Replica):
 
 
 class Compiler:
-    """An ovn-northd."""
+    """A simulated ovn-northd process with its two database connections."""
 
     def __init__(self, site, host):
         self.process = Process(site.simulation, host)
@@ -104,8 +104,9 @@ class Compiler:
 
 
 class Server:
-    """The server of the database `name`, which begins with the bytes of a file, or empty. `on_commit` gets the changes of each commit, and
-    whether a compiler has made it."""
+    """The server of the database `name`, initialized from the bytes `file` or empty. `on_commit` is called with each commit's changes, and
+    whether ovn-northd made it.
+    """
 
     def __init__(self, site, name, file, on_commit):
         self._site, self.name, self._on_commit = site, name, on_commit
@@ -113,13 +114,15 @@ class Server:
         self._world = site.simulation.world(self.disk, schemas.classes_for)
         write_new(self.disk, name, file) if file else create_file(self._world, name, schema_of(MODULES[name]))
         self.refused = {}
-        """By table: one in how many of its rows the compilers cannot change, and whether the error names the row."""
+        """For each table: (N, is_named). ovn-northd's changes to one in N rows are rejected, and `is_named` says whether the error names
+        the row.
+        """
         self._is_client = False
         self.process = self.backup = None
         self.start()
 
     def start(self):
-        """Start it, or kill it and start it again."""
+        """Start the server, killing it first if it is running."""
         if self.process is not None:
             self.process.kill()
         self.process = Process(self._site.simulation, self.name)
@@ -143,7 +146,7 @@ class Server:
         return [rows[uuid] for uuid in sorted(rows)]
 
     def as_client(self, change, *arguments):
-        """Call a function that changes the database; a full disk makes no difference to it."""
+        """Call a function that changes the database as a client would. The simulated full disk and row rejections do not apply to it."""
         is_full, self.disk.is_full, self._is_client = self.disk.is_full, False, True
         try:
             return change(*arguments)
@@ -151,15 +154,17 @@ class Server:
             self.disk.is_full, self._is_client = is_full, False
 
     def transact(self, *operations):
-        """A client's transaction, which may be refused."""
+        """Run a client's transaction, ignoring any error."""
         self.as_client(self.database.transact, operations)
 
     def snapshot(self):
-        """All rows."""
+        """All rows of all tables, for `restore`."""
         return [row for data in self.database.tables.values() for row in self.rows(data.table)]
 
     def restore(self, rows, uuids):
-        """Replace all rows in one transaction, as `ovsdb-client restore` does; `uuids` maps those of the rows to new ones, or is empty."""
+        """Replace all rows in one transaction, as `ovsdb-client restore` does. `uuids` maps old uuids to new ones, or is empty to keep
+        them.
+        """
         tables = self.database.tables
         gone = [(data, uuid, None) for data in tables.values() for uuid in sorted(data.rows)]
         rows = [_renamed(row, uuids) for row in rows] if uuids else rows
@@ -180,7 +185,7 @@ def _renamed(row, uuids):
 
 
 class Site:
-    """The hosts `nb` and `sb` with their files, and `a` and `b`."""
+    """The database servers on the hosts `nb` and `sb`, and an ovn-northd on each of the hosts `a` and `b`."""
 
     def __init__(self, seed, files, on_commit):
         self.simulation = Simulation(seed)
@@ -190,7 +195,7 @@ class Site:
         self.compilers = {host: Compiler(self, host) for host in "ab"}
 
     def host(self, role):
-        """The host of the compiler that is `active` or on `standby`."""
+        """The host of the ovn-northd whose role is `active` or `standby`."""
         by_lock = sorted(self.compilers, key=lambda host: not (self.compilers[host].sb.has_lock and self.compilers[host].process.alive))
         return by_lock[role == "standby"]
 
@@ -199,13 +204,13 @@ class Site:
 
     @property
     def is_well(self):
-        """Whether nothing but refusals can keep a change from landing."""
+        """Whether an ovn-northd is running and no fault, other than rejected rows, can keep a change from taking effect."""
         running = [each for each in self.compilers.values() if each.process.alive and not each.machine.paused]
         is_held_up = any(path.stalled for path in self._paths()) or any(server.disk.is_full for server in self.servers.values())
         return not is_held_up and any(not each.process.frozen for each in running)
 
     def heal(self, hosts):
-        """End all accidents but refusals, and start the compilers of these hosts if they do not run."""
+        """End all faults except rejected rows, and restart any dead ovn-northd on `hosts`."""
         for path in self._paths():
             path.stalled = False
         for server in self.servers.values():

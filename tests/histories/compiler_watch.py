@@ -1,4 +1,4 @@
-"""What must hold at every commit of a compiler, and whenever the compilers are in step."""
+"""The invariants that must hold at every commit of ovn-northd, and whenever it has caught up with the northbound database."""
 
 from __future__ import annotations
 
@@ -11,25 +11,26 @@ from tests.histories.compiler_holdings import Grounds, held_twice, holdings, own
 from tests.histories.compiler_site import Site
 
 COMPILERS_KEYS = ("max_tunid", "northd_internal_version", "ovn-problems", "ovn-problem-count", "ovn-left-out")
-"""The keys in maps of NB_Global that a compiler may change or remove."""
+"""The keys in NB_Global's `options` and `external_ids` that ovn-northd may change or remove."""
 
 
 class Watch:
-    """A site, and what is known of its past."""
+    """Owns a `Site`, and checks each commit against the allocations that it has seen so far."""
 
     def __init__(self, seed, files):
         self.site = Site(seed, files, self._committed)
         self.last_cfg = 0
         self.written = []
-        """The changes that compilers have made."""
+        """The row changes that ovn-northd has committed."""
         self._wrong = []
         self._held = {}
-        """By (kind, holder): the value and its grounds, as long as these have not changed since the compilers were last in step."""
+        """The allocations that must not change, as (value, `Grounds`) keyed by (kind, holder). An entry is dropped when its grounds change.
+        """
         self._learned = {}
-        """The switch and port of FDB rows."""
+        """The (switch, port) that each FDB row pointed to when ovn-northd last caught up."""
         self._landed_cfg = 0
         self._is_asked = False
-        """No client has written since `nb_cfg` was raised."""
+        """Whether the latest client transaction was the one that raised `nb_cfg`."""
         self._watch(holdings(self.site))
 
     def _watch(self, values):
@@ -37,7 +38,7 @@ class Watch:
         self._held |= {key: (value, why) for key, value in values.items() if (why := grounds.of(*key, value)) is not None}
 
     def raise_if_wrong(self):
-        """Raise what was found at a commit; a server would take an exception there for one of the session."""
+        """Raise the first failure recorded at a commit. Raising it there would only have ended the server's session."""
         if self._wrong:
             raise self._wrong[0]
 
@@ -55,7 +56,8 @@ class Watch:
         now, grounds = holdings(self.site), Grounds(self.site)
         self._held = {key: held for key, held in self._held.items() if (now.get(key), grounds.of(*key, held[0])) == held}
         if not others and first.table is nb.LogicalSwitchPort and first.old and first.new:
-            # A client's own value is valid: no port is ever given so high a number.
+            # Watch a tag or address that the client chose itself. It cannot conflict, because dynamic allocation never reaches such high
+            # numbers.
             chosen = {("tag", first.uuid): first.old.tag, ("address", first.uuid): first.old.dynamic_addresses}
             self._watch({key: now[key] for key, old in chosen.items() if key in now and str(now[key]) not in str(old)})
 
@@ -83,7 +85,9 @@ class Watch:
 
     @contextmanager
     def restoring(self, database, uuids, *, is_older):
-        """The block restores a database. Southbound rows keep their numbers under new uuids, unless the backup is an older one."""
+        """Wrap the restore of a database. Southbound rows must keep their keys under their new uuids, unless the backup is older than the
+        current state.
+        """
         if database == "sb":
             rows = {key: ((uuids.get(held[0], held[0]), held[1]), why) for key, (held, why) in self._held.items() if type(held) is tuple}
             self._held = {key: held for key, held in self._held.items() if key not in rows} | ({} if is_older else rows)
@@ -94,7 +98,7 @@ class Watch:
         self._is_asked = False
 
     def landed(self):
-        """`sb_cfg` has reached `nb_cfg`."""
+        """Check the invariants that hold once `sb_cfg` has reached `nb_cfg`, and start watching the current allocations."""
         self._check_complete()
         assert not held_twice(self.site), f"held twice: {held_twice(self.site)}"
         chassis = {row.uuid: row.name for row in self.site.sb.rows(sb.Chassis)}
@@ -106,7 +110,7 @@ class Watch:
         self._watch(holdings(self.site))
 
     def held_back(self):
-        """`sb_cfg` stays behind, though a compiler has had all the time that it needs."""
+        """Check that rejected rows explain why `sb_cfg` has not reached `nb_cfg` in time, and that clients can see them."""
         site = self.site
         running = [each.machine for each in site.compilers.values() if each.process.alive and not each.process.frozen]
         lines = [line for machine in running for line in machine.left_out]
@@ -125,7 +129,7 @@ class Watch:
         self._check_forbidden(may_be_closed=False)
 
     def _check_forbidden(self, *, may_be_closed):
-        """Each `drop` ACL of a switch has its flow and its address set."""
+        """Check that each `drop` ACL of a switch has its logical flow and its address sets."""
         site = self.site
         datapath_of = {owner: datapath for datapath, owner in owners(site).items()}
         groups = {row.uuid: row.datapaths for row in site.sb.rows(sb.LogicalDPGroup)}

@@ -1,4 +1,4 @@
-"""Histories run on the sources: compiled modules accept no stand-ins for their loop and streams."""
+"""Skips the histories if the modules are compiled, because compiled modules do not accept simulated loops and streams."""
 
 import pytest
 

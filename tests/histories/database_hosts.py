@@ -19,7 +19,7 @@ PATIENCE_S = 40
 
 
 class Host:
-    """A host with one process, which `start` makes anew."""
+    """A simulated host with one process. `start` creates a new process."""
 
     def __init__(self, wires, name):
         self.wires, self.name = wires, name
