@@ -126,7 +126,7 @@ class History:
         apart = (f"cable {CENTRAL}", f"cable {STANDBY}", f"cut {CENTRAL} {STANDBY}", f"filter {STANDBY} 6641", f"filter {STANDBY} 6642")
         is_well = site.is_serving(f"ovn-northd {CENTRAL}") or (site.is_serving(f"ovn-northd {STANDBY}") and not any(map(plan.get, apart)))
         if is_well and site.is_serving(SERVER) and not plan[f"full {CENTRAL}"] and not plan[f"freeze ovn-northd {CENTRAL}"]:
-            self._arrives("sb", "a compiler that is well takes over")
+            self._arrives("sb", "a healthy ovn-northd takes over")
 
     def _run(self, daemon, line):
         """Run a command on a daemon's host, unless the daemon is stopped or frozen. Returns whether the command succeeded."""
@@ -144,7 +144,7 @@ class History:
         plan.update(HEALTHY)
         site.delay_server(0.0)
         site.follow()
-        self._arrives("sb", "a compiler that is well takes over")
+        self._arrives("sb", "a healthy ovn-northd takes over")
         # Follow the plan again, now that ovn-northd has assigned the VMs' dynamic addresses.
         site.follow()
         self._settle()
@@ -164,7 +164,7 @@ class History:
         """Wait until all hosts have caught up and the only writes are MAC bindings learned from gratuitous ARP."""
         commits, agents = self.rules.commits, [self.net.nodes[host].agent for host in HOSTS]
         self.net.world.run_until(lambda: all(agent.sb.store.connected for agent in agents), self.net.now + PATIENCE_S)
-        self._arrives("hv", "hosts follow")
+        self._arrives("hv", "all hosts catch up")
         # Rows that were rejected because of a full disk are retried only after several seconds.
         self.net.world.run_until(lambda: not any(agent.ovs.left_out or agent.sb.left_out for agent in agents), self.net.now + PATIENCE_S)
         for _ in range(PATIENCE_S // QUIET_S):
@@ -172,7 +172,7 @@ class History:
             self.net.wait(QUIET_S)
             if len(commits) <= 4 and all(change.table is sb.MACBinding for _, change in commits):
                 return
-        self.require("the databases go quiet", False, commits[-2:])
+        self.require("database writes stop", False, commits[-2:])
 
     def _check_physical_switch(self):
         """Check that the physical switch has learned each gateway's current chassis. This must precede the probes, whose frames would
@@ -209,20 +209,20 @@ class History:
         # expire.
         reports = self.site.central.sb.tables["Chassis_Private"].rows
         self.net.world.run_until(lambda: not any("at once" in str(row.external_ids) for row in reports.values()), self.net.now + PATIENCE_S)
-        self._arrives("hv", "hosts follow")
+        self._arrives("hv", "all hosts catch up")
         before = Tables(node)
         commits.clear()
         self.site.daemons[f"ovn-northd {STANDBY}"].stop()
         self.net.must(CENTRAL, "ovn-ctl restart_northd")
         self.net.wait(0.5)
         written = [change for where, change in commits if where == CENTRAL and change.table is not sb.MACBinding]
-        self.require("a new compiler changes no row", not written, written[:2])
+        self.require("a restarted ovn-northd changes no row", not written, written[:2])
         self.net.must(host, "ovn-ctl restart_controller")
         self.net.wait(0.5)
-        self._arrives("hv", "hosts follow")
+        self._arrives("hv", "all hosts catch up")
         after = Tables(node)
         lost, new = before.missing_from(after), after.missing_from(before)
-        self.require("flows are those of a fresh start", not lost and not new, {"host": host, "lost": lost[:3], "new": new[:3]})
+        self.require("a restart produces the same flows", not lost and not new, {"host": host, "lost": lost[:3], "new": new[:3]})
 
 
 @cache

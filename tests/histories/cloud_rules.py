@@ -135,7 +135,7 @@ class Rules:
                     self._sets[int(new.uuid[:8], 16)] = new.uuid
             elif type(new) is sb.DatapathBinding:
                 self._keeps(new.nb_uuid, new.tunnel_key)
-                self.require("no key is given again", self._owners.setdefault(new.tunnel_key, new.nb_uuid) == new.nb_uuid, new)
+                self.require("no tunnel key is reused", self._owners.setdefault(new.tunnel_key, new.nb_uuid) == new.nb_uuid, new)
             elif type(old) is sb.DatapathBinding and not self.site.central.sb.tables["Chassis"].rows:
                 # With no chassis registered, no host can still be using the key, so it may be reassigned.
                 self._owners.pop(old.tunnel_key, None)
@@ -163,11 +163,11 @@ class Rules:
             if self._unplugged_at.get((host, new.logical_port), 0) < known_at:
                 self._installed(host, new.logical_port, now_ms)
 
-    def _installed(self, host, vm, said_ms):
+    def _installed(self, host, vm, reported_ms):
         """Check that a port reported as up or installed has its ACL's flows, if the ACL existed before the host could know of the port.
         Reports about an earlier port of the same name, and switches restarted since the VM was plugged in, are exempt.
         """
-        if said_ms < self._created_ms.get(vm, 0):
+        if reported_ms < self._created_ms.get(vm, 0):
             return
         node, guard = self.site.net.nodes[host], self._guarded.get(vm)
         port = next((row for row in node.sb.rows(sb.PortBinding).values() if row.logical_port == vm), None)

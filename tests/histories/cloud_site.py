@@ -201,6 +201,6 @@ class Site:
 
 
 def _serving(name, guest):
-    guest.serve_tcp(PORT, lambda said: name.encode() if said else None)
+    guest.serve_tcp(PORT, lambda data: name.encode() if data else None)
     guest.serve_udp(PORT, lambda datagram: f"{name} {datagram.source},".encode() + datagram.payload)
     return guest

@@ -141,7 +141,7 @@ class History:
         site.nb.refused, site.sb.refused = {}, {}
         self.run(OLD_FAULT_S if has_refused else 0)
         self.edit("forbid", 0)
-        assert self.sync(), "no change lands after healing"
+        assert self.sync(), "no change takes effect after healing"
         for row in site.sb.rows(sb.ChassisPrivate):
             if row.name != "hv4":
                 site.sb.transact(Update(sb.ChassisPrivate, by_uuid(row.uuid), {"nb_cfg": self.watch.last_cfg}))
@@ -150,7 +150,7 @@ class History:
         machines = [each.machine for each in site.compilers.values() if each.process.alive]
         sent = [machine.transactions for machine in machines]
         self.run(OLD_FAULT_S + 1 if has_refused else 10)
-        assert [machine.transactions for machine in machines] == sent, "an idle compiler writes"
+        assert [machine.transactions for machine in machines] == sent, "an idle ovn-northd writes"
         assert not [line for machine in machines for line in machine.left_out]
         self._compare_with_a_fresh_compiler()
 
@@ -160,7 +160,7 @@ class History:
         fresh.count_problems(len(self.site.compilers[self.site.host("active")].machine.problems))
         self.watch.written.clear()
         fresh.tick(self.site.simulation.now)
-        assert not fresh.transactions, f"a fresh compiler writes {self.watch.written[:4]}"
+        assert not fresh.transactions, f"a fresh ovn-northd writes {self.watch.written[:4]}"
 
 
 def _accident(random):

@@ -117,7 +117,7 @@ class Watch:
         assert lines, "no change lands, and nothing is left out"
         assert site.nb.refused or site.sb.refused, f"a valid row is left out: {lines}"
         if not site.nb.refused:
-            assert site.nb.rows(nb.NBGlobal)[0].external_ids.get("ovn-left-out"), "clients are not told what is left out"
+            assert site.nb.rows(nb.NBGlobal)[0].external_ids.get("ovn-left-out"), "ovn-left-out does not report the rejected rows"
         if not any("everything is left out" in line for line in lines):
             self._check_forbidden(may_be_closed=True)
 

@@ -38,7 +38,9 @@ class Host:
 
 
 class ServerHost(Host):
-    """Serves `databases`, which are configurations by file or name, on a fixed port and on those that rows name."""
+    """A database server. `databases` maps file or relay names to configurations. It listens on `FIXED_PORT` and on the ports in Connection
+    rows.
+    """
 
     def __init__(self, wires, name, databases, *, remembers):
         super().__init__(wires, name)
@@ -57,19 +59,19 @@ class ServerHost(Host):
 
     @property
     def database(self):
-        """The database, if clients can have it."""
+        """The served database, or None while the host is down or the database is not available."""
         served = self.daemon.server.databases.get(NAME) if self.is_up else None
         return served and served.database
 
     @property
     def is_connected(self):
-        """What `_Server` says of the database."""
+        """The database's `connected` column in `_Server`."""
         rows = self.daemon.server.databases["_Server"].database.tables["Database"].rows
         return any(row.name == NAME and row.connected for row in rows.values())
 
 
 class _Replica(Replica):
-    """Notes why it has closed connections."""
+    """A replica that records its reasons for closing connections."""
 
     def __init__(self, *arguments, **how):
         super().__init__(*arguments, **how)
@@ -82,7 +84,9 @@ class _Replica(Replica):
 
 
 class ClientHost(Host):
-    """Keeps a replica of the database from one port of a server; `mirror` is what the replica's changes add up to."""
+    """A client with a replica of the database, connected to one port of a server. `mirror` holds the rows that result from the replica's
+    reported changes.
+    """
 
     def __init__(self, wires, name, server, port, **how):
         super().__init__(wires, name)
@@ -96,11 +100,13 @@ class ClientHost(Host):
 
 
 class Lost(Exception):
-    """A command's connection has ended, or its server does not answer."""
+    """A command's connection ended, or its server did not answer in time."""
 
 
 class Command:
-    """One run of `ovsdb-client`: a machine on a stream, and the command's `RpcClient`, whose calls let time pass by `run`."""
+    """One run of `ovsdb-client`. It acts as both the stream's state machine and the command's `RpcClient`; `run` advances the simulation
+    during calls.
+    """
 
     def __init__(self, wires, server, run):
         self._remote, self._run = f"tcp:{server}:{FIXED_PORT}", run
@@ -110,7 +116,7 @@ class Command:
         wires.link(self._process, self)
 
     def carry_out(self, *words, stdin=b""):
-        """What the command prints; raises what makes it fail."""
+        """Run the command and return its output. Its errors are raised as exceptions."""
         printed = []
         console = ClientConsole(printed.append, lambda name: stdin, self._process.now, lambda: None, None)
         try:

@@ -1,4 +1,6 @@
-"""The small database of the servers' histories: its two schemas, its first rows, what clients write, and its states as values."""
+"""The small database for the server histories: two schema versions, initial rows, the clients' transactions, and comparable snapshots of
+its state.
+"""
 
 from __future__ import annotations
 
@@ -10,11 +12,11 @@ from pyovn.ovsdb.row import tables_for
 
 NAME, OTHER, ROLE = "site", "other", "chassis"
 PLAIN_PORT, READ_ONLY_PORT, ROLE_PORT = 2, 3, 4
-"""The ports that rows of Connection name."""
+"""The TCP ports that the initial Connection rows listen on."""
 FIXED_PORT = 1
 
 LARGE = 600_000
-"""Two values of this size make a peer count as slow."""
+"""A value size in bytes. Two unsent values of this size make a peer count as slow."""
 
 
 def _many(key, value=None):
@@ -61,7 +63,7 @@ def classes_for(schema):
 
 
 def insert(table, uuid_name=None, **row):
-    """An operation as JSON."""
+    """An `insert` operation as JSON."""
     return {"op": "insert", "table": table, "row": row} | ({"uuid-name": uuid_name} if uuid_name else {})
 
 
@@ -102,7 +104,7 @@ WRITES = {
     "probe": lambda word, who: [on("Connection", "mutate", mutations=[["inactivity_probe", "+=", 1]])],
     "secret": lambda word, who: [insert("Secret", name=word)],
 }
-"""Transactions by name; each takes a word that is used only once, and the client's name."""
+"""The clients' transactions, keyed by name. Each takes a unique word and the client's name."""
 
 WAITS = {
     "for a free chassis": on("Chassis", "wait", {"value": "free"}, columns=["name"], until="!=", rows=[]),
@@ -127,15 +129,15 @@ def _sorted(table):
 
 
 def without(state, *columns):
-    """A state without these columns."""
+    """Remove the given columns from a result of `state_of`."""
     return frozenset((name, uuid, tuple(pair for pair in values if pair[0] not in columns)) for name, uuid, values in state)
 
 
 def stored(state):
-    """What a file has of a state."""
+    """The part of a state that is stored in the file: all but the ephemeral column."""
     return without(state, "is_connected")
 
 
 def restorable(state):
-    """What a restore keeps of a state, in either schema: not its uuids, but how many rows there are of each kind."""
+    """The part of a state that a restore preserves in either schema: the rows' values, without uuids and references."""
     return sorted((name, values) for name, _, values in without(state, "is_connected", "note", "acls", "connections", "permissions"))

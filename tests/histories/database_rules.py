@@ -1,4 +1,4 @@
-"""What must hold in every history of the servers. `Rules` is told what happens, and raises `AssertionError`."""
+"""The invariants of the database server histories. `Site` reports each event to `Rules`, which raises `AssertionError` on a violation."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ from pyovn.core.machine import NEVER
 from tests.histories.database_rows import NAME, READ_ONLY_PORT, ROLE_PORT, restorable, state_of, stored
 
 AFTERMATH_S = 20
-"""For how long a fault may explain that a connection is given up."""
+"""For how many seconds after a fault a dropped connection is still attributed to it."""
 
 DELAYS = ("stall", "freeze", "throttle", "power cut")
-"""The faults that keep news from arriving."""
+"""The faults that delay messages."""
 
 
 @dataclass
@@ -22,12 +22,12 @@ class Write:
     client: object
     sent_at: float
     position: int | None = None
-    """The number of the state that it made."""
+    """The index in `Rules.states` of the state that the transaction produced, or None if it has not committed."""
     abandoned_at: float | None = None
 
 
 class Rules(logging.Handler):
-    """Knows every state that the source has had. As a handler, it hears which connections servers drop."""
+    """Records every state that the source database has had. It is also a log handler, to learn which connections the servers drop."""
 
     def __init__(self, simulation):
         super().__init__(logging.WARNING)
@@ -36,17 +36,17 @@ class Rules(logging.Handler):
         self.states = []
         self._positions, self._stored = {}, set()
         self._durable = 0
-        """The number of the last state that is on disk for certain."""
+        """The index of the last state that is certain to be on disk."""
         self._faults = {}
-        """When each fault has ended, by host and kind; never, while it lasts."""
+        """The end time of each fault, keyed by (host, kind). It is `NEVER` while the fault lasts."""
         self._seen = {}
         self._dropped = []
         self._may_insert = True
 
-    # The source
+    # Events of the source server
 
     def had(self, database, *, is_durable=False):
-        """The source has this state."""
+        """Record the source's current state."""
         state = state_of(database.tables)
         self._positions[state] = len(self.states)
         self._stored.add(stored(state))
@@ -55,13 +55,13 @@ class Rules(logging.Handler):
         self._may_insert = all(row.insert_delete for row in database.tables["RBAC_Permission"].rows.values())
 
     def opened(self, database, *, after_power_cut):
-        """The source has read its file."""
+        """Check that the source lost no acknowledged commit when it reopened its file."""
         allowed = self.states[self._durable :] if after_power_cut else self.states[-1:]
-        assert not allowed or stored(state_of(database.tables)) in map(stored, allowed), "what was acknowledged is lost"
+        assert not allowed or stored(state_of(database.tables)) in map(stored, allowed), "an acknowledged commit is lost"
         self.had(database, is_durable=after_power_cut)
 
     def committed(self, database, committed):
-        """The source has committed to one of its databases."""
+        """Check a commit at the source: its transaction ran once, was permitted, and was not long abandoned."""
         write = self.writes.get(committed.comment)
         if write is not None:
             assert write.position is None, "a transaction ran twice"
@@ -80,21 +80,21 @@ class Rules(logging.Handler):
         return client.port != ROLE_PORT or (is_own and (len(rows) == 2 or self._may_insert))
 
     def answered(self, word, reply):
-        """A client has the reply to a transaction."""
+        """Check that a transaction's reply agrees with whether it committed, and came after its update."""
         write = self.writes[word]
         if reply.error == "canceled":
             assert write.position is None or self._had_fault(write.sent_at - AFTERMATH_S), "a commit was not acknowledged"
         elif reply.error is not None or any(result is None or "error" in result for result in reply.result):
             assert write.position is None, "a transaction that was refused has run"
         elif write.position is None:
-            assert not any(result.get("count") or "uuid" in result for result in reply.result), "what was acknowledged has not run"
+            assert not any(result.get("count") or "uuid" in result for result in reply.result), "an acknowledged transaction has not run"
         else:
             assert self._positions.get(state_of(write.client.copy.tables), -1) >= write.position, "a reply came before its update"
 
-    # Copies
+    # Checks of relays, backups and replicas
 
     def check_server(self, host):
-        """A relay serves states of the source only; so does a backup, once it says that it is connected."""
+        """Check that a relay, or a backup that reports `connected`, serves only states that the source had."""
         database = host.database
         if database is None or (host.name == "backup" and not host.is_connected):
             return
@@ -104,7 +104,7 @@ class Rules(logging.Handler):
             assert state_of(database.tables) in self._positions, f"the {host.name} serves a state that the source never had"
 
     def check_client(self, host):
-        """A replica has states of the source only, reports each change, and gives up no connection that works."""
+        """Check that a replica has only states that the source had, reports each change, and drops no working connection."""
         changes = host.replica.take_changes()
         for change in changes:
             assert host.mirror.pop(change.uuid, None) is change.old, "a replica has changed without a report"
@@ -125,33 +125,33 @@ class Rules(logging.Handler):
         assert is_explained, f"the connection to {peer} was given up, though it was alive"
 
     def emit(self, record):
-        """See `logging.Handler`."""
+        """Record the peers that a server dropped after an unanswered inactivity probe."""
         if "inactivity probe" in record.getMessage():
             self._dropped.append(record.args[0].removeprefix("tcp:"))
 
     def check_backup(self, database):
-        """A backup file has a state of the source."""
+        """Check that a backup file holds a state that the source had."""
         assert stored(state_of(database.tables)) in self._stored, "a backup has a state that the source never had"
 
     def check_restored(self, database, since):
-        """The source has had this backup's rows since the state of this number."""
+        """Check that the source has had the backup's rows at or after the state with index `since`."""
         assert restorable(state_of(database.tables)) in map(restorable, self.states[since:]), "a restore did not restore"
 
-    # Faults
+    # Bookkeeping of faults
 
     def fault(self, host, kind, *, lasts=False):
-        """A fault begins and `lasts`, or it ends or is over at once."""
+        """Record a fault. With `lasts`, it begins now; otherwise it ends now."""
         self._faults[host, kind] = NEVER if lasts else self._simulation.now
 
     def ended(self, host, kind):
-        """A host's process has ended; a client's transactions are abandoned."""
+        """Record that a host's process has died, which abandons its transactions."""
         self.fault(host.name, kind, lasts=True)
         for write in self.writes.values():
             if write.client is host and write.abandoned_at is None:
                 write.abandoned_at = self._simulation.now
 
     def started(self, host):
-        """A host's process runs again."""
+        """Record that a host's process has restarted, which ends its crash or power cut."""
         for kind in ("crash", "power cut"):
             if self._had_fault(NEVER, (host.name,), (kind,)):
                 self.fault(host.name, kind)

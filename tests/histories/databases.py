@@ -1,4 +1,4 @@
-"""Seeded histories of a database server with a relay, a backup server and clients, under faults; `database_rules.py` has what must hold.
+"""Seeded histories of a database server with a relay, a backup server and clients, under faults. `database_rules.py` has the invariants.
 
     python -m tests.histories.databases 1000
 
@@ -37,7 +37,7 @@ CLIENTS = {
     "bob": ("relay", ROLE_PORT), "watcher": ("backup", FIXED_PORT),
 }  # fmt: skip
 SOURCES = ((["source"], ["source"]), (["source"], ["relay"]), (["source", "backup"], ["source"]))
-"""Where the relay and the backup may copy from."""
+"""The choices of (the relay's sources, the backup's sources)."""
 
 HEALING_S = 120
 SLOW_BYTES_PER_S = 50_000
@@ -45,7 +45,7 @@ FAILURES = (CommandError, ServerError, Lost)
 
 
 class Site:
-    """The hosts, and the steps that can happen to them."""
+    """The simulated servers and clients. The public methods are the steps of a history."""
 
     def __init__(self, seed):
         self.simulation = Simulation(seed)
@@ -74,7 +74,7 @@ class Site:
         self.rules.had(file.database, is_durable=True)
 
     def run(self, seconds, until=lambda: False):
-        """Let time pass, and check the copies after everything that a process does."""
+        """Advance the simulation, checking a host's copy after each iteration of its process."""
         return self.simulation.run(seconds, lambda: self._check() or until())
 
     def _check(self):
@@ -89,7 +89,7 @@ class Site:
             self._burst = (self._burst[0], self._burst[1] - 1)
             self.write(self._burst[0], "replace acl")
 
-    # Clients
+    # Steps of clients
 
     def write(self, name, what, wait="", durable=False):
         client, word = self.clients[name], f"w{len(self.rules.writes)}"
@@ -101,18 +101,18 @@ class Site:
             client.process.wake(self.simulation.now)
 
     def burst(self, name, count):
-        """Write whenever the source does something, so that commits fall into the middle of the next step."""
+        """Write `count` times, once after each iteration of the source, so that commits happen in the middle of the next step."""
         self._burst = (name, count)
 
     def lock(self, name, wanted):
         self.clients[name].replica.want_lock(LOCK if wanted else None)
 
     def be_plain(self, name):
-        """Become a client of RFC 7047 alone, which is not told that databases come and go."""
+        """Make a client stop being change-aware, so that it is not notified when databases are added or removed."""
         if self.clients[name].replica.connected:
             self.clients[name].replica.forward("set_db_change_aware", [False], lambda reply: None)
 
-    # The operator
+    # Steps of the operator
 
     def _command(self, server, *words, stdin=b""):
         return Command(self.wires, server, self.run).carry_out(*words, stdin=stdin)
@@ -131,7 +131,7 @@ class Site:
         self.backups += [] if decode(data, FILE).warning else [data]
 
     def restore(self, server, missing):
-        """Restore the last backup, without so many bytes at its end."""
+        """Restore the last backup, with its last `missing` bytes cut off."""
         if not self.backups:
             return
         since = len(self.rules.states)
@@ -161,7 +161,7 @@ class Site:
             host.daemon.compact(NAME, done)
 
     def reopen(self, seconds):
-        """`ovsdb-server/remove-db`, and `add-db` so much later."""
+        """Run `ovsdb-server/remove-db`, and `add-db` after `seconds`."""
         if self.source.is_running:
             self.rules.fault("source", "reopening")
             self.source.daemon.remove(NAME)
@@ -169,7 +169,7 @@ class Site:
             self.source.daemon.add_file(FILE)
             self.rules.opened(self.source.database, after_power_cut=False)
 
-    # Faults
+    # Steps that inject and end faults
 
     def start(self, name):
         host = self.hosts[name]
@@ -234,10 +234,10 @@ class Site:
         self.servers[name].disk.is_full = is_full
         self.rules.fault(name, "full disk", lasts=is_full)
 
-    # The end
+    # The final checks
 
     def heal(self):
-        """Without faults, all copies come to equal the source, and one of those who want the lock has it."""
+        """End all faults, then check that all copies converge to the source and that exactly one contender holds the lock."""
         self._burst = (None, 0)
         for name in self.hosts:
             self.start(name)
@@ -256,20 +256,20 @@ class Site:
 
     def _unhealed(self):
         wanted = self.rules.states[-1]
-        found = [name for name, host in self.servers.items() if host.database is None or state_of(host.database.tables) != wanted]
+        lagging = [name for name, host in self.servers.items() if host.database is None or state_of(host.database.tables) != wanted]
         for name, host in self.clients.items():
             # A client that does not probe cannot know that its server has lost power.
             if host.replica.reconnect.probe_interval_s or not self.rules.had_power_cut(host.server):
-                found += [] if host.replica.connected and state_of(host.copy.tables) == wanted else [name]
+                lagging += [] if host.replica.connected and state_of(host.copy.tables) == wanted else [name]
         contenders = [host for host in self.clients.values() if host.server == "source" and host.port != ROLE_PORT and host.replica.lock]
         assert not self.clients["alice"].replica.lock or not self.clients["alice"].replica.has_lock, "a role has a lock of all databases"
         if contenders and not self.rules.had_power_cut("source") and sum(host.replica.has_lock for host in contenders) != 1:
-            found.append(LOCK)
-        return found
+            lagging.append(LOCK)
+        return lagging
 
 
 def play(seed, steps):
-    """Play a history; returns a number that depends on all that has happened."""
+    """Play a history. Returns the next random number, which serves as a digest of everything that happened."""
     site = Site(seed)
     logging.getLogger("jsonrpc").addHandler(site.rules)
     try:
@@ -316,14 +316,14 @@ THEMES = (
     (("stall",), ("add other chassis", "change free chassis", "add own chassis", "delete chassis")),
     ((), ("secret", "probe", "revoke", "add own chassis")),
 )
-"""Steps and writes that concern each other."""
+"""Groups of steps and writes that are likely to interact."""
 
 PAUSES_S = ((0, 0, 0.003, 0.01, 0.02, 1.5), (0, 0.01, 0.1, 1.5, 1.5, 6), (0.01, 0.1, 1.5, 6, 13))
 MAX_LARGE_WRITES = 2
 
 
 def draw(random):
-    """A history has one theme with a few other kinds of steps, a few hosts, and one pace, so that its steps meet each other often."""
+    """Draw a history with one theme, a few other kinds of steps, a few hosts and one pace, so that its steps often interact."""
     methods, writes = random.choice(THEMES)
     methods = [*methods, *methods, *random.sample(sorted(STEPS), random.randint(1, 3))]
     writes = [*writes, *writes, *random.sample(sorted(WRITES), 2)]

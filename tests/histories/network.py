@@ -24,14 +24,14 @@ LATENCIES_S = (0.0, 0.001, 0.001, 0.005, 0.02)
 
 @dataclass(eq=False)
 class Path:
-    """The way between two hosts."""
+    """The network path between two hosts."""
 
     stalled: bool = False
     bytes_per_s: float = NEVER
 
 
 class Wires:
-    """All hosts' connections."""
+    """The simulated network, with all hosts' listeners and paths."""
 
     def __init__(self, simulation):
         self.simulation = simulation
@@ -39,7 +39,7 @@ class Wires:
         self._paths = defaultdict(Path)
 
     def network_of(self, process):
-        """The `Network` that the tasks of a process are given."""
+        """The simulated `Network` for the tasks of a process."""
         return _Network(process, "", wires=self)
 
     def link(self, process, machine, carry=None):
@@ -48,11 +48,11 @@ class Wires:
         return machine
 
     def path(self, one, other):
-        """The way between two hosts, whose fields may be set. What is sent while it is stalled arrives afterwards."""
+        """The `Path` between two hosts. Data sent while it is stalled arrives when the stall ends."""
         return self._paths[frozenset((one, other))]
 
     def cut(self, one, other):
-        """Reset the connections between two hosts; what is under way is lost."""
+        """Reset the connections between two hosts. Data in flight is lost."""
         for process in self.simulation.processes:
             for socket in process.sockets:
                 if isinstance(socket, _Socket) and socket.path is self.path(one, other):
@@ -60,7 +60,7 @@ class Wires:
 
 
 class _Socket:
-    """One end of a connection. `incoming` has segments with the time of their arrival; b"" is the end, None a reset."""
+    """One end of a connection. `incoming` queues (arrival time, segment); a segment of b"" means end of stream, and None a reset."""
 
     def __init__(self, process, path):
         self.process, self.path = process, path
@@ -122,7 +122,7 @@ class _Socket:
 
 
 class _Stream(Stream):
-    """A stream whose peer is certified as its host."""
+    """A stream whose peer presents a certificate with its host's name."""
 
     def _name_shown(self):
         return self._sock.peer.process.host

@@ -1,7 +1,7 @@
-"""Seeded histories: steps drawn from a seed, played, and shrunk to a few if they fail.
+"""The framework for seeded histories: steps are drawn from a seed and played, and a failing list is shrunk to a few steps.
 
-A step is a list of JSON values. Every list of steps must be playable, so that a failure shrinks by leaving steps out: a step that does not
-apply, such as a crash of what is not running, does nothing. A history depends on its seed and its steps only.
+A step is a list of JSON values. Every list of steps must be playable, because shrinking removes steps: a step that does not apply, such
+as crashing a stopped process, does nothing. A history depends only on its seed and its steps.
 """
 
 from __future__ import annotations
@@ -23,11 +23,11 @@ VARIABLE = "PYOVN_HISTORIES"
 
 
 class Broken(AssertionError):
-    """A rule does not hold; the arguments are the rule and the details. While a failure shrinks, the rule stays the same."""
+    """An invariant was violated. The arguments are the rule's name and the details; shrinking keeps only failures of the same rule."""
 
 
 def seeds(default):
-    """The seeds of a test: `default` many, or as the variable says, `COUNT` or `FIRST:END`."""
+    """The seeds for a test: the first `default`, unless PYOVN_HISTORIES gives `COUNT` or `FIRST:END`."""
     return _range(os.environ.get(VARIABLE, str(default)))
 
 
@@ -44,7 +44,7 @@ class Histories:
     play: Callable[[int, list[list]], object]
 
     def failure(self, seed, steps):
-        """The exception that these steps end in, or None. An exception that a daemon caught and logged counts, too."""
+        """Play the steps, and return the exception that they raise, or None. An exception that a daemon caught and logged counts too."""
         try:
             with _no_logged_exceptions():
                 self.play(seed, steps)
@@ -53,7 +53,7 @@ class Histories:
         return None
 
     def check(self, seed):
-        """Play a seed's steps; `AssertionError` with the command that replays a failure in few steps."""
+        """Play a seed's steps. On failure, shrink them and raise `AssertionError` with the command that replays them."""
         steps = self.draw(Random(seed))
         error = self.failure(seed, steps)
         if error is not None:
@@ -91,7 +91,7 @@ class Histories:
 
 
 def shrunk(steps, fails):
-    """Fewer steps that still fail, none of which can be left out."""
+    """Remove steps while `fails` stays true, until no single step can be removed."""
     size = max(len(steps) // 2, 1)
     while True:
         before = len(steps)
@@ -105,14 +105,15 @@ def shrunk(steps, fails):
 
 
 def _kind(error):
-    """What must stay the same while a failure shrinks: the exception's class and the line that raised it."""
+    """The identity of a failure for shrinking: the violated rule, or else the exception's class and the line that raised it."""
     if isinstance(error, Broken):
         return error.args[0]
     return error and (type(error), [(frame.filename, frame.lineno) for frame in traceback.extract_tb(error.__traceback__)[-1:]])
 
 
 def forked(play):
-    """The result of `play()` in a copy of this process, so that many histories begin with one costly start. A failure there is `Broken`."""
+    """Call `play()` in a forked child, so that many histories can share one expensive setup. A failure in the child is raised as
+    `Broken`."""
     reader, writer = os.pipe()
     child = os.fork()
     if not child:
@@ -142,7 +143,7 @@ def _outcome(play):
         return None, (f"no exception, but {_kind(error)}", f"{error}\n" + "".join(traceback.format_tb(error.__traceback__, limit=-6)))
 
 
-class _Ear(logging.Handler):
+class _ErrorCollector(logging.Handler):
     def __init__(self):
         super().__init__(logging.ERROR)
         self.errors = []
@@ -156,15 +157,17 @@ class _Ear(logging.Handler):
 
 @contextmanager
 def _no_logged_exceptions():
-    """Raise the first exception that was logged; the handler that ends a test at once is taken off, so that the failure can shrink."""
-    ear, left_out = _Ear(), logging.getLogger("failure")
+    """Raise the first exception that was logged in the block. The handler that would end the test at once is removed, so that the failure
+    can be shrunk.
+    """
+    collector, left_out = _ErrorCollector(), logging.getLogger("failure")
     handlers, left_out.handlers = left_out.handlers, []
     forget_logged()
-    logging.root.addHandler(ear)
+    logging.root.addHandler(collector)
     try:
         yield
     finally:
-        logging.root.removeHandler(ear)
+        logging.root.removeHandler(collector)
         left_out.handlers = handlers
-        if ear.errors:
-            raise ear.errors[0]
+        if collector.errors:
+            raise collector.errors[0]

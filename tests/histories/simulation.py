@@ -1,4 +1,4 @@
-"""Processes in simulated time. A `Process` stands in for `pyovn.runtime.io.loop.Loop`, so it runs the tasks that a daemon runs."""
+"""Processes in simulated time. A `Process` replaces `pyovn.runtime.io.loop.Loop`, so it runs the same tasks as a real daemon."""
 
 from __future__ import annotations
 
@@ -26,17 +26,16 @@ class Simulation:
         """The process that has run last."""
 
     def new_uuid(self):
-        """A random uuid."""
         return str(uuid.UUID(int=self.random.getrandbits(128), version=4))
 
     def world(self, disk, classes):
-        """What the databases of a process with this disk are given."""
+        """The `World` for databases on this disk, with simulated time and seeded uuids."""
         return World(disk, self.new_uuid, lambda: int(self.now * 1000), classes)
 
     def run(self, seconds, until=None):
-        """Let time pass, at most until `until()` holds; returns whether it did. Exceptions of processes pass through."""
+        """Advance the clock by `seconds`, or until `until()` is true; returns whether it became true. Exceptions of processes propagate."""
         end = self.now + seconds
-        # The caller may have given any machine something to do.
+        # Wake every process, because the caller may have given any of them work.
         for process in self.processes:
             process.wake(self.now)
         while until is None or not until():
@@ -51,7 +50,7 @@ class Simulation:
 
 
 class Process:
-    """A process on `host`. While `frozen`, as by SIGSTOP, it does nothing, but its sockets still take data."""
+    """A process on `host`. While `frozen`, as by SIGSTOP, it does not run, but its sockets still receive data."""
 
     recorder = player = None
     buffer = memoryview(bytearray(READ_SIZE))
@@ -61,7 +60,7 @@ class Process:
         self.host = host
         self.frozen = False
         self.sockets = {}
-        """Its open sockets and listeners, as an ordered set. A socket is its own descriptor."""
+        """The open sockets and listeners, as an ordered set. Each socket object serves as its own file descriptor."""
         self.wake_at = simulation.now
         self._idle_at = simulation.now
         self._busy_turns = 0
@@ -70,17 +69,16 @@ class Process:
 
     @property
     def alive(self):
-        """Whether it has not been killed."""
         return self in self.simulation.processes
 
     def kill(self, *, silently=False):
-        """End it as SIGKILL does; `silently` as a power cut does, of which its peers hear nothing."""
+        """End the process as SIGKILL does. With `silently`, simulate a power cut: peers get no notice that the connections ended."""
         self.simulation.processes.remove(self)
         for socket in tuple(self.sockets):
             socket.close(silently=silently)
 
     def wake(self, when):
-        """Have an iteration at `when` at the latest."""
+        """Schedule an iteration for `when` at the latest."""
         self.wake_at = min(self.wake_at, max(when, self._idle_at))
 
     def iterate(self):
@@ -101,7 +99,7 @@ class Process:
         assert self._busy_turns < MAX_BUSY_TURNS, f"a process on {self.host} never sleeps"
         self.wake(min([due, *(each.readable_at() for each in self._readers), *(now for each in self._writers if each.is_writable())]))
 
-    # What tasks and streams use of a `Loop`
+    # The part of `Loop`'s interface that tasks and streams use
 
     def now(self):
         return self.simulation.now

@@ -39,7 +39,7 @@ FOUND = {
         ["host a1", ""], ["host b3", "node3"], ["wait", 0.3],
     ]),
 }  # fmt: skip
-"""What seeds have found."""
+"""Regression cases that random seeds have found, as (seed, steps)."""
 
 
 @pytest.mark.parametrize("name", FOUND)

@@ -1,4 +1,4 @@
-"""Seeded histories of two compilers (`compiler.py`), and short ones that stand for faults that a compiler can have."""
+"""Seeded histories of two ovn-northd instances (`compiler.py`), and short histories for specific faults."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from tests.histories.releases import VERSIONS
 from tests.histories.seeds import seeds
 
 FOUND = (282, 358, 816, 899)
-"""Later seeds that have shown faults."""
+"""Seeds beyond the default range that have found bugs."""
 
 
 @pytest.mark.parametrize("seed", [*seeds(72), *FOUND])

@@ -50,7 +50,7 @@ KNOWN = {
 @pytest.mark.parametrize("seed", range(4))
 @pytest.mark.parametrize("name", KNOWN)
 def test_past_failures_stay_fixed(name, seed):
-    # The first step lets all connect.
+    # The first step gives all clients time to connect.
     error = HISTORIES.failure(seed, [["start", "source", 5], *KNOWN[name]])
     if error is not None:
         raise error

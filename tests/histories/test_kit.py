@@ -1,4 +1,4 @@
-"""The parts that seeded histories are made of."""
+"""Tests of the history framework itself: the simulated network and processes, and shrinking."""
 
 from __future__ import annotations
 
@@ -67,7 +67,7 @@ def test_cut_loses_data_in_flight():
 
 
 @pytest.mark.parametrize("silently", [False, True])
-def test_a_server_that_is_started_again_has_its_rows(silently):
+def test_restarted_server_keeps_its_rows(silently):
     site = Site()
     _, replica = site.client("a")
     replica.transact([Insert(nb.LogicalSwitch, {"name": "kept"})])

@@ -1,4 +1,4 @@
-"""Random fields, matches, actions and messages, and what `ovs-ofctl` has sent and printed."""
+"""Hypothesis strategies for fields, matches and actions, and flow_mods recorded from upstream's `ovs-ofctl`."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ VERSIONS = (m.OF10, m.OF13, m.OF14, m.OF15)
 
 
 class Recorded(NamedTuple):
-    """A flow_mod that `ovs-ofctl add-flow` sent, and what `ovs-ofctl ofp-print` says of it."""
+    """A flow_mod that `ovs-ofctl add-flow` sent, with the match and actions that `ovs-ofctl ofp-print` printed for it."""
 
     version: int
     data: bytes
@@ -41,13 +41,13 @@ WRITABLE = [field for field in PLAIN if field.writable and not (field.nxm or fie
 
 
 def integers(bits: int) -> st.SearchStrategy[int]:
-    """Numbers of so many bits."""
+    """A strategy for unsigned integers of `bits` bits."""
     return st.integers(0, (1 << bits) - 1)
 
 
 @st.composite
 def matches(draw: st.DrawFn) -> Match:
-    """Matches with their prerequisites."""
+    """A strategy for matches that include their fields' prerequisites."""
     eth_type = draw(st.sampled_from((0x0800, 0x86DD, 0x0806, 0x1234)))
     names = ["reg0", "reg14", "metadata", "tun_id", "ct_mark", "ct_label", "eth_src", "eth_dst", "pkt_mark", "reg20", "ct_state"]
     asked: dict[str, tuple[int, int]] = {"eth_type": (eth_type, 0xFFFF)}
@@ -82,7 +82,7 @@ def subfields(draw: st.DrawFn, fields: list[Field] = WRITABLE, limit: int = 64) 
 
 @st.composite
 def moves(draw: st.DrawFn) -> a.Move:
-    """Copies between ranges of one width."""
+    """A strategy for `Move` actions between bit ranges of equal width."""
     source = draw(subfields(limit=16))
     target = draw(st.sampled_from([field for field in WRITABLE if field.bits >= source.bits]))
     return a.Move(source, Subfield(target, 0, source.bits))
@@ -90,7 +90,7 @@ def moves(draw: st.DrawFn) -> a.Move:
 
 @st.composite
 def set_fields(draw: st.DrawFn) -> a.SetField:
-    """Whole fields set."""
+    """A strategy for `SetField` actions without a partial mask."""
     field = draw(st.sampled_from([field for field in WRITABLE if "port" not in field.name and field.full == (1 << field.bits) - 1]))
     return a.SetField(field, draw(integers(1 if field.name == "tun_flags" else field.bits)), field.full)
 

@@ -1,4 +1,4 @@
-"""Actions: what `ovs-ofctl` sends is understood, what is made is understood again, and nothing else than one error comes of garbage."""
+"""The action codec: actions round-trip, known encodings decode correctly, and garbage raises only `OpenFlowError`."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.openflow.samples import ACTIONS, VERSIONS
 @given(ACTIONS, st.sampled_from(VERSIONS))
 def test_actions_round_trip(actions: Actions, version: int) -> None:
     once = decode_actions(encode_actions(actions, version), version)
-    # OpenFlow 1.0 sets most fields by loading them, so the first round may change the words; the second changes nothing.
+    # OpenFlow 1.0 encodes most Set-Field actions as loads, so the first round trip may change the actions. The second must not.
     assert decode_actions(encode_actions(once, version), version) == once
     if version == OF15:
         assert once == actions
@@ -66,11 +66,11 @@ REFUSED = [
     ("0063000800000000", Fault.OFPBAC_BAD_TYPE),
     ("ffff0010000012340001000000000000", Fault.OFPBAC_BAD_VENDOR),
     ("ffff0010000023200fff000000000000", Fault.OFPBAC_BAD_VENDOR_TYPE),
-    # load into in_port's neighbor, the read-only Ethernet type
+    # A load into eth_type, which is read-only.
     ("ffff0018000023200007000f000006020000000000000001", Fault.OFPBAC_BAD_SET_ARGUMENT),
-    # bits 31 to 32 of a register
+    # A load into bits 31 to 32 of a 32-bit register.
     ("ffff001800002320000707c1000100040000000000000001", Fault.OFPBAC_BAD_SET_LEN),
-    # conjunction 3 of 2
+    # A conjunction with clause 3 of 2.
     ("ffff0010000023200022020200000001", Fault.OFPBAC_BAD_ARGUMENT),
 ]
 

@@ -1,4 +1,4 @@
-"""Actions as `ovs-ofctl` prints and takes them."""
+"""Printing and parsing actions in the syntax of `ovs-ofctl`."""
 
 from __future__ import annotations
 

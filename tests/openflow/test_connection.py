@@ -1,4 +1,4 @@
-"""Sessions: two machines on one stream, and what a peer may do wrong."""
+"""OpenFlow sessions between two `Connection`s: negotiation, framing, probes, and invalid input from the peer."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from pyovn.openflow.message_codec import decode, encode
 
 
 def pump(one: Connection, other: Connection, now: float = 0.0, size: int = 4096) -> None:
-    """Carry bytes between two machines, `size` at a time, until both are silent."""
+    """Pass bytes between two connections, `size` at a time, until neither has output."""
     moved = True
     while moved:
         moved = False
@@ -26,13 +26,13 @@ def pump(one: Connection, other: Connection, now: float = 0.0, size: int = 4096)
 
 
 def session(ours: tuple[int, ...], theirs: tuple[int, ...], size: int = 4096) -> tuple[Connection, Connection]:
-    switch, agent = Connection.accepted(ours), Connection.dialling("unix:br-int.mgmt", 5.0, theirs)
-    agent.tick(0.0)
-    assert agent.take() == [Open("unix:br-int.mgmt")]
-    for machine in (switch, agent):
+    switch, controller = Connection.accepted(ours), Connection.dialling("unix:br-int.mgmt", 5.0, theirs)
+    controller.tick(0.0)
+    assert controller.take() == [Open("unix:br-int.mgmt")]
+    for machine in (switch, controller):
         machine.receive(None, Opened("peer"), 0.0)
-    pump(switch, agent, size=size)
-    return switch, agent
+    pump(switch, controller, size=size)
+    return switch, controller
 
 
 @pytest.mark.parametrize(
@@ -40,79 +40,79 @@ def session(ours: tuple[int, ...], theirs: tuple[int, ...], size: int = 4096) ->
     [((OF10, OF13, OF15), (OF15,), OF15), ((OF10, OF13, OF15), (OF10, OF13), OF13), ((OF13,), (OF15,), 0)],
 )
 def test_highest_common_version_is_negotiated(ours: tuple[int, ...], theirs: tuple[int, ...], agreed: int) -> None:
-    switch, agent = session(ours, theirs)
-    assert switch.version == agent.version == agreed
-    assert switch.channel.connected == agent.channel.connected == bool(agreed)
+    switch, controller = session(ours, theirs)
+    assert switch.version == controller.version == agreed
+    assert switch.channel.connected == controller.channel.connected == bool(agreed)
 
 
 @pytest.mark.parametrize("size", [1, 7, 4096])
 def test_messages_are_reassembled_from_any_stream_segmentation(size: int) -> None:
-    switch, agent = session((OF15,), (OF15,), size)
-    xid = agent.channel.send(m.FlowMod(Match.of({"reg0": 5})))
-    agent.channel.send(m.BarrierRequest(), 9)
-    pump(switch, agent, size=size)
+    switch, controller = session((OF15,), (OF15,), size)
+    xid = controller.channel.send(m.FlowMod(Match.of({"reg0": 5})))
+    controller.channel.send(m.BarrierRequest(), 9)
+    pump(switch, controller, size=size)
     assert switch.channel.take() == [(xid, m.FlowMod(Match.of({"reg0": 5}))), (9, m.BarrierRequest())]
     assert switch.channel.take() == []
 
 
 def test_long_multipart_replies_are_split() -> None:
-    switch, agent = session((OF15,), (OF15,))
+    switch, controller = session((OF15,), (OF15,))
     flows = tuple(m.FlowStats(Match.of({"reg0": n}), (), idle_s=0) for n in range(2000))
     switch.channel.send(m.FlowStatsReply(flows), 5)
-    pump(switch, agent)
-    parts = [message for _, message in agent.channel.take() if isinstance(message, m.FlowStatsReply)]
+    pump(switch, controller)
+    parts = [message for _, message in controller.channel.take() if isinstance(message, m.FlowStatsReply)]
     assert [part.more for part in parts] == [True] * (len(parts) - 1) + [False]
     assert tuple(flow for part in parts for flow in part.flows) == flows
 
 
 def test_idle_session_is_probed_and_then_closed() -> None:
-    switch, agent = session((OF15,), (OF15,))
-    assert agent.due() == 5.0
-    agent.tick(5.0)
-    pump(switch, agent, 5.5)
-    assert agent.due() == 10.5
-    agent.tick(10.5)
-    assert len(agent.take()) == 1
-    agent.tick(15.5)
-    assert agent.take() == [Close("no answer")]
-    assert not agent.channel.connected
-    agent.tick(agent.due())
-    assert agent.take() == [Open("unix:br-int.mgmt")]
+    switch, controller = session((OF15,), (OF15,))
+    assert controller.due() == 5.0
+    controller.tick(5.0)
+    pump(switch, controller, 5.5)
+    assert controller.due() == 10.5
+    controller.tick(10.5)
+    assert len(controller.take()) == 1
+    controller.tick(15.5)
+    assert controller.take() == [Close("no answer")]
+    assert not controller.channel.connected
+    controller.tick(controller.due())
+    assert controller.take() == [Open("unix:br-int.mgmt")]
 
 
 def test_peer_without_hello_is_closed_and_retried() -> None:
-    agent = Connection.dialling("unix:br-int.mgmt", 0.0)
-    agent.tick(0.0)
-    agent.take()
-    agent.receive(None, Opened("peer"), 1.0)
-    assert agent.due() == 6.0
-    agent.take()
-    agent.tick(6.0)
-    assert agent.take() == [Close("no Hello")]
-    agent.receive(None, Closed("no Hello"), 6.0)
-    agent.tick(agent.due())
-    assert agent.take() == [Open("unix:br-int.mgmt")]
+    controller = Connection.dialling("unix:br-int.mgmt", 0.0)
+    controller.tick(0.0)
+    controller.take()
+    controller.receive(None, Opened("peer"), 1.0)
+    assert controller.due() == 6.0
+    controller.take()
+    controller.tick(6.0)
+    assert controller.take() == [Close("no Hello")]
+    controller.receive(None, Closed("no Hello"), 6.0)
+    controller.tick(controller.due())
+    assert controller.take() == [Open("unix:br-int.mgmt")]
 
 
 def test_a_new_session_has_a_new_epoch() -> None:
-    switch, agent = session((OF15,), (OF15,))
+    switch, controller = session((OF15,), (OF15,))
     switch.channel.send(m.BarrierReply())
-    pump(switch, agent)
-    epoch = agent.channel.epoch
-    agent.receive(None, Closed("gone"), 1.0)
-    assert not agent.channel.connected
+    pump(switch, controller)
+    epoch = controller.channel.epoch
+    controller.receive(None, Closed("gone"), 1.0)
+    assert not controller.channel.connected
     fresh = Connection.accepted((OF15,))
-    agent.tick(agent.due())
-    agent.take()
-    for machine in (fresh, agent):
+    controller.tick(controller.due())
+    controller.take()
+    for machine in (fresh, controller):
         machine.receive(None, Opened("peer"), 2.0)
-    pump(fresh, agent, 2.0)
-    assert agent.channel.epoch == epoch + 1
-    assert agent.channel.take() == []
+    pump(fresh, controller, 2.0)
+    assert controller.channel.epoch == epoch + 1
+    assert controller.channel.take() == []
 
 
 def test_unknown_message_is_answered_with_an_error() -> None:
-    switch, _agent = session((OF15,), (OF15,))
+    switch, _controller = session((OF15,), (OF15,))
     request = bytes([OF15, 99, 0, 8, 0, 0, 0, 42])
     switch.receive(None, request, 0.0)
     (answer,) = switch.take()
@@ -121,12 +121,12 @@ def test_unknown_message_is_answered_with_an_error() -> None:
 
 
 def test_errors_quote_the_request() -> None:
-    switch, agent = session((OF15,), (OF15,))
-    agent.channel.send(m.BarrierRequest(), 7)
-    pump(switch, agent)
+    switch, controller = session((OF15,), (OF15,))
+    controller.channel.send(m.BarrierRequest(), 7)
+    pump(switch, controller)
     switch.channel.send(m.Error(1, 5), 7)
-    pump(switch, agent)
-    assert agent.channel.take() == [(7, m.Error(1, 5, encode(m.BarrierRequest(), OF15, 7)))]
+    pump(switch, controller)
+    assert controller.channel.take() == [(7, m.Error(1, 5, encode(m.BarrierRequest(), OF15, 7)))]
 
 
 def test_a_message_shorter_than_its_header_ends_the_session() -> None:
@@ -138,10 +138,10 @@ def test_a_message_shorter_than_its_header_ends_the_session() -> None:
 
 
 def test_packet_ins_use_the_requested_format() -> None:
-    switch, agent = session((OF13,), (OF13,))
+    switch, controller = session((OF13,), (OF13,))
     packet = m.PacketIn(b"frame", metadata=Match.of({"in_port": 1}))
-    agent.channel.send(m.SetPacketInFormat(m.PacketInFormat.NXT_PACKET_IN2))
-    pump(switch, agent)
+    controller.channel.send(m.SetPacketInFormat(m.PacketInFormat.NXT_PACKET_IN2))
+    pump(switch, controller)
     switch.channel.send(packet)
     (data,) = switch.take()
     assert isinstance(data, bytes)
@@ -162,13 +162,13 @@ def test_local_channel_connects_both_ends() -> None:
 
 
 def test_snooper_receives_both_directions_unless_it_reads_too_slowly() -> None:
-    switch, agent = session((OF13,), (OF13,))
+    switch, controller = session((OF13,), (OF13,))
     snooper = SnoopConnection()
     snooper.receive(None, Opened("snooper"), 0.0)
     snooper.take()
     switch.tap = snooper.copy
-    for is_slow, heard in ((False, [m.EchoRequest(b"x"), m.EchoReply(b"x")]), (True, [])):
+    for is_slow, expected in ((False, [m.EchoRequest(b"x"), m.EchoReply(b"x")]), (True, [])):
         snooper.receive(None, Slow(is_slow), 0.0)
-        agent.channel.send(m.EchoRequest(b"x"))
-        pump(switch, agent)
-        assert [decode(data)[2] for data in snooper.take()] == heard
+        controller.channel.send(m.EchoRequest(b"x"))
+        pump(switch, controller)
+        assert [decode(data)[2] for data in snooper.take()] == expected

@@ -1,4 +1,4 @@
-"""Every length and every enumeration of every message, wrong: one kind of error comes of it, and nothing stays behind."""
+"""Corrupts every length and enumeration of every message, and checks that decoding raises only `OpenFlowError` and leaks no memory."""
 
 from __future__ import annotations
 
@@ -16,20 +16,20 @@ BYTES = (0, 1, 2, 3, 4, 8, 0x10, 0x7F, 0x80, 0xFE, 0xFF)
 
 
 def encoded() -> list[bytes]:
-    """Each kind of message in each version, once."""
-    found: dict[tuple[type, int], bytes] = {}
+    """One encoded sample of each message type in each version."""
+    samples: dict[tuple[type, int], bytes] = {}
     for message, version in CASES:
         data = encode(message, version, 7)
         if len(data) < 1000:
-            found.setdefault((type(message), version), data)
-    return list(found.values())
+            samples.setdefault((type(message), version), data)
+    return list(samples.values())
 
 
 ENCODED = encoded()
 
 
 def check(data: bytes) -> None:
-    """Bytes are a message, or one error."""
+    """Check that the bytes either decode or raise `OpenFlowError`."""
     try:
         decode(data)
     except OpenFlowError as error:
@@ -38,7 +38,7 @@ def check(data: bytes) -> None:
 
 @pytest.mark.parametrize("part", range(4))
 def test_wrong_length_fields_are_handled(part: int) -> None:
-    """Whatever 16 bits are a length: none, one, one less, one more, half of all, all."""
+    """Treat every aligned 16-bit word as a length, and replace it by extreme and off-by-one values."""
     for data in ENCODED[part::4]:
         for at in range(8, len(data) - 1, 2):
             value = int.from_bytes(data[at : at + 2], "big")
@@ -48,7 +48,7 @@ def test_wrong_length_fields_are_handled(part: int) -> None:
 
 @pytest.mark.parametrize("part", range(4))
 def test_undefined_enum_values_are_handled(part: int) -> None:
-    """Whatever byte is an enumeration: values that nobody has defined."""
+    """Treat every byte as an enumeration, and replace it by values that are likely to be undefined."""
     for data in ENCODED[part::4]:
         for at in range(len(data)):
             for value in BYTES:
@@ -56,7 +56,7 @@ def test_undefined_enum_values_are_handled(part: int) -> None:
 
 
 def test_malformed_messages_leak_no_objects() -> None:
-    """The number of objects after many is that after few."""
+    """Decoding 20,000 more corrupt messages must not increase the number of live objects."""
     chance = random.Random(1)
 
     def some(count: int) -> int:

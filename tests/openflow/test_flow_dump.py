@@ -1,4 +1,4 @@
-"""Flows printed straight from their bytes are those printed from their values."""
+"""The fast flow printer, which works on bytes, must print the same text as the general decoder and formatter."""
 
 from __future__ import annotations
 

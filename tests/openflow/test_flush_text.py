@@ -1,4 +1,4 @@
-"""A wrong argument must not delete other connections."""
+"""`parse_flush` must reject invalid arguments, because ignoring one would delete the wrong connections."""
 
 from __future__ import annotations
 

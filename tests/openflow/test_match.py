@@ -1,4 +1,4 @@
-"""Matches: one question, one value, however it is spelled."""
+"""`Match` values: equivalent spellings are equal, and matches select the right packets."""
 
 from __future__ import annotations
 

@@ -20,7 +20,7 @@ def test_matches_print_like_upstream(recorded: Recorded) -> None:
     assert format_match(message.match, message.priority) == recorded.match
 
 
-PRINTED = [  # what was asked, and how the reference says it
+PRINTED = [  # (input, the text that upstream prints for it)
     ("ct_state=+est+trk-rpl,ipv6,ct_label=0x1/0x1", "ct_state=+est-rpl+trk,ct_label=0x1/0x1,ipv6"),
     ("ip,nw_src=10.0.0.0/24,nw_dst=10.0.0.1/255.0.255.0", "ip,nw_src=10.0.0.0/24,nw_dst=10.0.0.0/255.0.255.0"),
     ("tcp,tcp_flags=0x012", "tcp,tcp_flags=syn|ack"),
@@ -52,7 +52,7 @@ def test_match_text_round_trips(match: Match) -> None:
     assert parse_match(format_match(match)) == match
 
 
-FRAMES = [  # frames, and what `ovs-ofctl parse-packet` says of them
+FRAMES = [  # (frame, the text that `ovs-ofctl parse-packet` prints for it)
     (
         "50540000000150540000000208004500001c00010000401100000a0000010a0000020044004300080000",
         "udp,vlan_tci=0x0000,dl_src=50:54:00:00:00:02,dl_dst=50:54:00:00:00:01,nw_src=10.0.0.1,nw_dst=10.0.0.2,"

@@ -1,4 +1,4 @@
-"""Messages: what is encoded is decoded in every version, and any cut or flipped byte is one error or another message."""
+"""The message codec: every message round-trips in each of its versions, and truncated or corrupted bytes raise only `OpenFlowError`."""
 
 from __future__ import annotations
 
@@ -188,7 +188,7 @@ CASES = [(message, version) for message, versions in (*SESSION, *COMMANDS, *STAT
 
 
 def check(message: Message, version: int) -> bytes:
-    """The message's bytes mean the message."""
+    """Check that the message round-trips and can be printed. Returns its bytes."""
     data = encode(message, version, 77)
     found, xid, again = decode(data)
     assert (xid, again) == (77, message)
@@ -258,7 +258,7 @@ def test_message_that_a_version_lacks_is_refused(message: Message, version: int)
         encode(message, version, 1)
 
 
-def test_a_whole_field_is_loaded_whole_though_its_highest_bits_are_always_zero() -> None:
-    """As Open vSwitch 3.7 shows such a rule in OpenFlow 1.0."""
+def test_set_field_of_arp_op_becomes_a_load_of_the_whole_field() -> None:
+    """Only 8 of arp_op's 16 bits are usable, but Open vSwitch 3.7 prints a load of the whole field in OpenFlow 1.0."""
     actions = parse_actions("set_field:2->arp_op")
     assert format_actions(decode_actions(encode_actions(actions, 1), 1)) == "load:0x2->NXM_OF_ARP_OP[]"

@@ -1,4 +1,4 @@
-"""OpenFlow 1.0, in which most people look at a bridge: what it has no words for, and what its commands mean."""
+"""OpenFlow 1.0, the default of `ovs-ofctl`: actions that it cannot express, and the defaults that its flow_mods imply."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from pyovn.openflow.text.match_text import format_match, parse_match
 from pyovn.openflow.wire.fixed_match import decode_fixed
 from tests.vswitch.board import make_board, parse_rule
 
-SAID = [
+CONVERTED = [
     ("meter:1,push_vlan:0x8100,set_field:4103->vlan_vid,output:2", "mod_vlan_vid:7,output:2"),
     ("output:1,goto_table:3", "output:1,resubmit(,3)"),
     ("write_actions(output:1),output:2", "output:2"),
@@ -34,9 +34,9 @@ SAID = [
 ]
 
 
-@pytest.mark.parametrize(("meant", "said"), SAID)
-def test_unsupported_actions_are_omitted_or_converted(meant: str, said: str) -> None:
-    assert format_actions(decode_actions(encode_actions(parse_actions(meant), 1), 1)) == said
+@pytest.mark.parametrize(("given", "expected"), CONVERTED)
+def test_unsupported_actions_are_omitted_or_converted(given: str, expected: str) -> None:
+    assert format_actions(decode_actions(encode_actions(parse_actions(given), 1), 1)) == expected
 
 
 def test_set_tun_metadata_is_encoded_like_open_vswitch() -> None:
@@ -44,8 +44,8 @@ def test_set_tun_metadata_is_encoded_like_open_vswitch() -> None:
     assert data.hex() == "ffff001000002320002100015001" + "0300"
 
 
-def talk(*messages: Message) -> list[Message]:
-    """What a switch hears of messages in OpenFlow 1.0."""
+def received_by_switch(*messages: Message) -> list[Message]:
+    """Send messages to a switch's OpenFlow 1.0 session, and return them as the switch receives them."""
     session = Connection.accepted()
     session.receive(None, Opened("peer"), 0.0)
     for message in (Hello((1,)), *messages):
@@ -55,18 +55,20 @@ def talk(*messages: Message) -> list[Message]:
 
 def test_flow_mod_applies_to_all_tables_without_the_table_id_extension() -> None:
     delete = FlowMod(command=FlowCommand.DELETE, table=0)
-    assert [message.table for message in talk(delete, FlowMod(table=0))] == [ALL_TABLES, 0]
-    named = talk(FlowModTableId(True), delete, FlowMod(table=ALL_TABLES), FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES))
+    assert [message.table for message in received_by_switch(delete, FlowMod(table=0))] == [ALL_TABLES, 0]
+    named = received_by_switch(
+        FlowModTableId(True), delete, FlowMod(table=ALL_TABLES), FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES)
+    )
     assert [message.table for message in named] == [0, 0, ALL_TABLES]
 
 
 def test_modify_adds_a_missing_flow() -> None:
     board = make_board("p1")
-    (heard,) = talk(FlowMod(parse_match("ip"), command=FlowCommand.MODIFY))
-    board.ask(parse_rule("table=3,ip actions=output:1"), heard)
+    (received,) = received_by_switch(FlowMod(parse_match("ip"), command=FlowCommand.MODIFY))
+    board.ask(parse_rule("table=3,ip actions=output:1"), received)
     assert [len(table.subtables) for table in board.switch.ofproto.bridges["br0"].tables.values()] == [1]
-    (heard,) = talk(FlowMod(parse_match("arp"), command=FlowCommand.MODIFY))
-    board.ask(heard)
+    (received,) = received_by_switch(FlowMod(parse_match("arp"), command=FlowCommand.MODIFY))
+    board.ask(received)
     assert 0 in board.switch.ofproto.bridges["br0"].tables
 
 

@@ -1,4 +1,4 @@
-"""Match entries on the wire."""
+"""Encoding and decoding NXM and OXM match entries."""
 
 from __future__ import annotations
 

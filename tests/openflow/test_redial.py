@@ -1,4 +1,4 @@
-"""A session that this end has given up is opened again, though no stream tells of a closing that was asked for."""
+"""A session that this end closes is reopened, although no `Closed` event follows a local close."""
 
 import pytest
 
@@ -13,13 +13,13 @@ FAULTS = {
 }
 
 
-@pytest.mark.parametrize("said", FAULTS.values(), ids=FAULTS)
-def test_session_reconnects_without_probes(said):
+@pytest.mark.parametrize("greeting", FAULTS.values(), ids=FAULTS)
+def test_session_reconnects_without_probes(greeting):
     session = Connection.dialling(REMOTE, probe_interval_s=0.0, versions=(6,))
     session.tick(0.0)
     assert session.take() == [Open(REMOTE)]
     session.receive(None, Opened(REMOTE), 0.0)
-    session.receive(None, said, 0.0)
+    session.receive(None, greeting, 0.0)
     session.tick(HELLO_S)
     if session.due() < NEVER:
         session.tick(session.due())

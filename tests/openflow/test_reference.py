@@ -1,4 +1,4 @@
-"""The `ovs-ofctl` of Open vSwitch reads every message that is made here."""
+"""Upstream's `ovs-ofctl` prints every message and frame that pyovn encodes exactly as pyovn does."""
 
 from __future__ import annotations
 
@@ -20,13 +20,13 @@ from tests.waiting import PATIENCE_S
 
 
 def _is_private(message: Message) -> bool:
-    """What a switch continues with is its own; table features must be all or none for the reference."""
+    """Whether upstream cannot decode the sample: continuations are specific to each switch, and upstream rejects partial table features."""
     packet = message.packet if isinstance(message, Resume) else message
     return isinstance(packet, TableFeaturesReply) or (isinstance(packet, PacketIn) and bool(packet.continuation))
 
 
 def _is_recent(message: Message) -> bool:
-    """Debian's release flushes no connections by mark or labels."""
+    """Whether the message is too new for Debian's Open vSwitch, which cannot flush connections by mark or labels."""
     return isinstance(message, CtFlush) and bool(message.mark or message.labels)
 
 

@@ -1,4 +1,4 @@
-"""A file system that fails, or whose machine stops, at a step of one's choice, and what may be found there afterwards."""
+"""A simulated file system that fails or crashes at a chosen step, and enumerates the states that a crash can leave."""
 
 from __future__ import annotations
 
@@ -9,11 +9,11 @@ from enum import Enum
 
 
 class Killed(BaseException):
-    """The process ends here."""
+    """The simulated process was killed."""
 
 
 class Fault(Enum):
-    """What happens at the chosen step."""
+    """The fault to inject at the chosen step."""
 
     ERROR = "the step fails, half done if it is a write, and later ones work"
     KILL_BEFORE = "the process is killed before it"
@@ -22,7 +22,7 @@ class Fault(Enum):
 
 @dataclass(eq=False)
 class Inode:
-    """The bytes of a file, and how many of them are on disk for certain."""
+    """A file's bytes, and the length of the prefix that has been synced."""
 
     data: bytearray = field(default_factory=bytearray)
     synced: int = 0
@@ -30,7 +30,9 @@ class Inode:
 
 @dataclass(eq=False)
 class CrashStorage:
-    """Files by name; `kept` are the names that are on disk for certain. `steps` lists what was asked for."""
+    """A `Storage` in memory. `files` is the current directory, and `kept` its last synced state. `steps` logs the operations, and `fault`
+    is injected at step number `fault_at`.
+    """
 
     files: dict[str, Inode] = field(default_factory=dict)
     kept: dict[str, Inode] = field(default_factory=dict)
@@ -39,7 +41,7 @@ class CrashStorage:
     steps: list[str] = field(default_factory=list)
 
     def step(self, what: str, half: Callable[[], None] = lambda: None) -> None:
-        """Count a step; `half` does half of it."""
+        """Log an operation and inject the fault if it is due. `half` performs the first half of the operation."""
         self.steps.append(what)
         if len(self.steps) - 1 != self.fault_at or self.fault is None:
             return
@@ -50,50 +52,43 @@ class CrashStorage:
         raise Killed
 
     def real_path(self, path: str) -> str:
-        """There are no links here."""
         return path
 
     def lock(self, path: str) -> Callable[[], None]:
-        """Whoever asks gets it."""
+        """Always succeeds: locking is not simulated."""
         return lambda: None
 
     def read(self, path: str) -> bytes:
-        """All of a file."""
         return bytes(self.files[path].data)
 
     def open(self, path: str) -> CrashFile:
-        """An existing file."""
         self.step("open")
         return CrashFile(self, self.files[path])
 
     def create(self, path: str) -> CrashFile:
-        """A new file."""
         self.step("create")
         assert path not in self.files
         self.files[path] = Inode()
         return CrashFile(self, self.files[path])
 
     def replace(self, path: str, by: str) -> None:
-        """Rename."""
         self.step("replace")
         self.files[path] = self.files.pop(by)
 
     def sync_folder(self, path: str) -> None:
-        """Make names certain."""
         self.step("sync_folder")
         self.kept = dict(self.files)
 
     def remove(self, path: str) -> None:
-        """Delete."""
         self.step("remove")
         self.files.pop(path, None)
 
     def after_kill(self) -> CrashStorage:
-        """What the next process finds when only this one has ended: everything that was written."""
+        """The files after the process was killed but the machine kept running: every write has survived."""
         return CrashStorage({path: Inode(bytearray(inode.data)) for path, inode in self.files.items()})
 
     def after_power_cut(self) -> Iterator[CrashStorage]:
-        """What may be found when the machine has stopped: names old or new, of what was not synced nothing, half or all."""
+        """The possible files after a power cut: the synced or the current directory, with none, half or all of the unsynced bytes."""
         for names in (self.kept, self.files):
             for part in (0.0, 0.5, 1.0):
                 yield CrashStorage({path: Inode(_survivor(inode, part)) for path, inode in names.items()})
@@ -105,27 +100,23 @@ def _survivor(inode: Inode, part: float) -> bytearray:
 
 @dataclass(eq=False)
 class CrashFile:
-    """An open file; it goes on to mean the same bytes when it is renamed."""
+    """An open file. It keeps referring to the same inode after a rename."""
 
     storage: CrashStorage
     inode: Inode
 
     def append(self, data: bytes) -> None:
-        """Write at the end."""
         self.storage.step("append", lambda: self.inode.data.extend(data[: len(data) // 2]))
         self.inode.data += data
 
     def sync(self) -> None:
-        """Make the bytes certain."""
         self.storage.step("sync")
         self.inode.synced = len(self.inode.data)
 
     def truncate(self, length: int) -> None:
-        """Cut the file."""
         self.storage.step("truncate")
         del self.inode.data[length:]
         self.inode.synced = min(self.inode.synced, length)
 
     def close(self) -> None:
-        """Close it."""
         self.storage.step("close")

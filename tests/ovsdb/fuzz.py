@@ -1,8 +1,8 @@
-"""What anybody may send or damage, by the million: streams, transactions, monitors and files, each input drawn from a number.
+"""A fuzzer for the database server's inputs: byte streams, transactions, monitor requests and files. Each input is generated from a number.
 
     python -m tests.ovsdb.fuzz [--count N] [--first NUMBER] [TARGET...]
 
-An input that fails is named by its target and number, which `REGRESSIONS` in `test_fuzz.py` then keeps.
+A failing input is reported by its target and number. Add those to `REGRESSIONS` in `test_fuzz.py`.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from tests.ovsdb.sample import SCHEMA, TABLES, check_integrity, contents, counti
 from tests.ovsdb.wires import new_server
 
 INPUTS_A_SERVER = 200
-"""How many inputs one server takes, so that what one leaves behind is there for the next."""
+"""How many inputs one server receives, so that later inputs meet the state that earlier inputs left."""
 
 STRANGE: tuple[Any, ...] = (
     None, True, False, 0, 1, -1, 2**31, 2**63 - 1, 2**63, -(2**63), 10**30, 0.5, 1e308, "", "x", "_uuid", "_version", "no", "\x01", "é☃",
@@ -45,14 +45,14 @@ MUTATORS = ("+=", "-=", "*=", "/=", "%=", "insert", "delete")
 
 
 class Failure(Exception):
-    """What must not happen has happened."""
+    """An input violated an invariant."""
 
 
-# Drawing
+# Generating inputs
 
 
 def _spoilt(random: Random, value: Any, odds: float = 0.04) -> Any:
-    """The JSON with some of its parts strange, doubled or gone."""
+    """Copy the JSON, with random parts replaced by values from `STRANGE`, duplicated or removed."""
     if random.random() < odds:
         return random.choice(STRANGE)
     if isinstance(value, dict):
@@ -110,11 +110,11 @@ def _monitor(random: Random) -> list[Any]:
     ))  # fmt: skip
 
 
-# Targets
+# The fuzz targets. Each returns a function that tries one input.
 
 
 class Talk:
-    """A client that talks to one server for a while."""
+    """A server with one connected client."""
 
     def __init__(self) -> None:
         self.database = sample_database()
@@ -124,29 +124,29 @@ class Talk:
         self._framer = Framer()
 
     def ask(self, method: Any, params: Any) -> list[Any]:
-        """What the server says to a request, which must be a sequence of messages and not the end."""
+        """Send a request, and return the server's messages. Raises `Failure` if the server disconnects."""
         self.server.receive(1, json.dumps({"id": 7, "method": method, "params": params}).encode(), 0.0)
         return self.heard()
 
     def cancel(self) -> list[Any]:
-        """What is said to a transaction that waits for longer than we do."""
+        """Cancel the waiting transaction, and return the server's messages."""
         self.server.receive(1, encode(Notify("cancel", [7])), 0.0)
         return self.heard()
 
     def heard(self) -> list[Any]:
-        """What the server has said since last asked."""
-        told: list[Any] = []
+        """The messages that the server has sent since the last call."""
+        messages: list[Any] = []
         for _, effect in self.server.take():
             if not isinstance(effect, bytes):
                 raise Failure(f"hung up: {effect}")
-            told += map(decode, self._framer.feed(effect))
+            messages += map(decode, self._framer.feed(effect))
         if self._framer.pending:
             raise Failure("half a message")
-        return told
+        return messages
 
 
 def transactions() -> Callable[[Random], None]:
-    """Operations with strange parts: each is answered, what is refused changes nothing, and the database stays whole."""
+    """Corrupted transactions: each gets a reply, a failed one changes nothing, and the database stays consistent."""
     talk = Talk()
 
     def attempt(random: Random) -> None:
@@ -167,7 +167,7 @@ def transactions() -> Callable[[Random], None]:
 
 
 def monitors() -> Callable[[Random], None]:
-    """Monitors and locks with strange parts, and changes that they are to tell of."""
+    """Corrupted monitor and lock requests, mixed with commits that produce updates."""
     talk = Talk()
 
     def attempt(random: Random) -> None:
@@ -183,7 +183,7 @@ def monitors() -> Callable[[Random], None]:
 
 
 def streams() -> Callable[[Random], None]:
-    """Bytes that are nearly JSON-RPC: cut anyhow they mean the same, and only their own connection may end."""
+    """Corrupted JSON-RPC streams: the framer's result must not depend on how the bytes are split."""
 
     def attempt(random: Random) -> None:
         params = _spoilt(random, [_operation(random), random.choice(STRANGE)])
@@ -202,7 +202,7 @@ def streams() -> Callable[[Random], None]:
 
 
 def _frames(data: bytes, cuts: list[int]) -> list[Any] | None:
-    """The messages of a stream; None where it stops being one, or ends within one, which is the end of its connection or no end."""
+    """The messages of a stream that is fed in pieces split at `cuts`. None if it is invalid or ends within a message."""
     framer, found = Framer(), list[Any]()
     try:
         for start, stop in zip([0, *cuts], [*cuts, len(data)]):
@@ -213,7 +213,7 @@ def _frames(data: bytes, cuts: list[int]) -> list[Any] | None:
 
 
 def files() -> Callable[[Random], None]:
-    """Files with damage: read whole, read without a cut end, or refused."""
+    """Corrupted database files: each must either load as a consistent database or raise `OvsdbError`."""
     storage = MemoryStorage()
     world = World(storage, counting_uuids(), lambda: 0, lambda schema: TABLES)
     create_file(world, "db", sample_schema())
@@ -241,7 +241,7 @@ def files() -> Callable[[Random], None]:
 
 
 def _with_true_sums(data: bytes) -> bytes:
-    """The same lines with the right length and sum before each, so that what they say is looked at."""
+    """Recompute each record's length and hash, so that the corruption reaches the JSON parser."""
     made = []
     for line in data.split(b"\n"):
         if not line.startswith(b"OVSDB"):
@@ -257,7 +257,7 @@ TARGETS: dict[str, Callable[[], Callable[[Random], None]]] = {
 
 
 def fuzz(target: str, first: int, count: int) -> None:
-    """Try so many inputs; `Failure` names the number of the first that goes wrong, and with which one its server began."""
+    """Try `count` inputs. `Failure` reports the number of the first failing input, and of the first input that its server received."""
     logging.disable(logging.CRITICAL)
     try:
         for number in range(first, first + count):
@@ -272,7 +272,6 @@ def fuzz(target: str, first: int, count: int) -> None:
 
 
 def main() -> None:
-    """The command line."""
     parser = argparse.ArgumentParser()
     parser.add_argument("--count", type=int, default=10_000)
     parser.add_argument("--first", type=int, default=0)

@@ -1,4 +1,4 @@
-"""Rows that keep to a schema and to nothing else: what a careless or hostile client may write into any table."""
+"""Generates rows that satisfy a schema but are otherwise nonsense, as a careless or hostile client might write them."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ WORDS = (
     "!" * 50, "(" * 200, "ip4 || " * 40 + "ip6", "\"", "\\", "\x01", "ü☃", "a\nb", "{}", "{", "next;", "drop;", "output;", "next(",
     "ct_lb();", "put_dhcp_opts(", "reg0 = ;", "ip.ttl--; next;", "clone { output; };", "x" * 3000, "10.0.0.1/24,10.0.1.1/24", "fip4",
     "snat", "dnat", "physnet", "2001:db8::/32 10.0.0.0/8", "p1 p2", "src-ip", "dst-ip", "force_snat_ip",
-    # What looks like a number, a name or an address to some function and is none to the next, or is more than fits.
+    # Strings that some Python functions accept as a number, name or address but others reject, and strings that are too long.
     "²", "٣", "+5", "1_000", "9" * 5000, "1e999", "inf", "-0", "a" * 300, "a." * 200, "." * 5, "a" * 70 + ".example", "x" * 70000,
     "::ffff:10.0.0.1", "fe80::1%eth0", "010.0.0.1", "10.0.0.1/255.0.255.0", "10.0.0.1/²", "00:00:00:00:00:٣٣", ", ".join(["10.0.0.1"] * 70),
     "00:00:00:00:00:01 fe80::1%eth0", "10.0.0.1:²", "1-²", "80:90:²",
@@ -50,17 +50,18 @@ NUMBERS = (0, 1, -1, 2, 10, 255, 4095, 4096, 32767, 65535, 65536, 16711680, 1677
 
 
 class Nonsense:
-    """Draws rows for one schema."""
+    """A generator of random rows for one schema."""
 
     def __init__(self, schema: DatabaseSchema, random: Random, favourites: tuple[str, ...] = ()) -> None:
         self.schema = schema
         self.random = random
         self.tables = [*schema.tables, *favourites * 5]
-        """The tables to draw from; favourites come more often."""
+        """The tables to draw from. The `favourites` are repeated, so that they are drawn more often."""
         self._taken: set[tuple[str, str]] = set()
 
     def operations(self, count: int) -> list[dict[str, Any]]:
-        """So many inserts as JSON operations, to be run in one transaction; they refer to each other."""
+        """Up to `count` inserts that refer to each other, and updates of the single-row tables, as the JSON operations of one
+        transaction."""
         drawn = [(self.random.choice(self.tables), f"n{number}") for number in range(count)]
         names = [(table, name) for table, name in drawn if self.schema.tables[table].max_rows is None]
         made: dict[str, list[str]] = {}
@@ -73,7 +74,7 @@ class Nonsense:
         return [*(self._insert(self.schema.tables[table], name, made) for table, name in names if table in made), *updates]
 
     def _update(self, table: TableSchema, made: dict[str, list[str]]) -> dict[str, Any]:
-        """The one row that a table may have, changed."""
+        """A random update of a table that allows only one row."""
         columns = [column for column in table.columns.values() if column.mutable and self.random.random() < 0.3]
         row = {column.name: self.value(column.type, made) for column in columns if column.type.key.kind != "uuid"}
         return {"op": "update", "table": table.name, "where": [], "row": row}
@@ -87,7 +88,7 @@ class Nonsense:
         return {"op": "insert", "table": table.name, "row": kept, "uuid-name": name}
 
     def _make_unique(self, table: TableSchema, column: str, row: dict[str, Any]) -> None:
-        """What an index begins with is a word that the table does not have yet, where it is a word."""
+        """Make the row's value in an indexed string column unique, by appending to it."""
         type_ = table.columns[column].type
         if type_.key.kind != "string" or not type_.is_scalar or type_.key.enum:
             return
@@ -98,7 +99,7 @@ class Nonsense:
         row[column] = word
 
     def value(self, type_: Type, made: dict[str, list[str]]) -> Any:
-        """A value of a column's type; None if there is none."""
+        """A random JSON value of a column type, or None if a required reference has no possible target."""
         most = 3 if type_.max is None else type_.max
         wanted = self.random.randint(type_.min, max(type_.min, most))
         atoms = (self.atom(type_.key, made, KEYS if type_.value else WORDS) for _ in range(wanted))
@@ -111,7 +112,7 @@ class Nonsense:
         return ["map", [pair for pair in pairs if pair[1] is not None]]
 
     def atom(self, base: BaseType, made: dict[str, list[str]], words: tuple[str, ...]) -> Any:
-        """An atom of a base type; None if there is none."""
+        """A random JSON atom of a base type, or None for a strong reference without a possible target."""
         if base.enum:
             return self.random.choice(base.enum)
         if base.kind == "uuid":
@@ -130,19 +131,19 @@ class Nonsense:
 
 
 def _needed(table: TableSchema) -> list[str]:
-    """The tables that a row cannot be without a row of."""
+    """The tables to which a row of this table must have a reference."""
     bases = [column.type.key for column in table.columns.values() if column.type.min > 0]
     return [base.ref_table for base in bases if base.ref_table is not None]
 
 
 def _can_be_missing(column: Column) -> bool:
-    """Whether the default of a column keeps to its type."""
+    """Whether the column's default value satisfies its type, so that an insert may omit it."""
     base = column.type.key
     return column.type.min == 0 or (base.kind != "uuid" and base.enum is None and not (base.low or 0) > 0)
 
 
 def say(database: Database, operations: list[dict[str, Any]]) -> int:
-    """Run the operations in one transaction, without those that it is refused for; how many were left."""
+    """Run the operations as one transaction, removing failing operations until it commits. Returns how many operations remained."""
     left = list(operations)
     while left:
         results = transact_json(database, left, elapsed_ms=0)

@@ -1,4 +1,4 @@
-"""The programs of Open vSwitch: the reference's where `PYOVN_REFERENCE` names a folder of them, else Debian's."""
+"""Finds upstream's Open vSwitch programs: in the directory `PYOVN_REFERENCE` if that is set, otherwise Debian's."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ def program(name: str) -> str:
 
 
 def need_reference() -> None:
-    """Skip a test of what Debian's release, 3.1, lacks or does differently."""
+    """Skip the test unless `PYOVN_REFERENCE` is set, because Debian's Open vSwitch 3.1 lacks the feature or behaves differently."""
     if not IS_REFERENCE:
-        pytest.skip("PYOVN_REFERENCE names no folder of the reference's programs")
+        pytest.skip("PYOVN_REFERENCE is not set to a directory with upstream's programs")
 
 
 def output(*words: str) -> str:
-    """What a command prints; it must succeed."""
+    """Run a command that must succeed, and return its standard output."""
     return subprocess.run(words, capture_output=True, text=True, check=True, timeout=PATIENCE_S).stdout

@@ -20,7 +20,7 @@ CKSUM = "1 2"
 
 
 class House(Table, table="House", indexes=(("name",),), root=True):
-    """A root."""
+    """A root table with a column of almost every kind."""
 
     name: str
     rooms: tuple[Ref[Room], ...]
@@ -34,7 +34,7 @@ class House(Table, table="House", indexes=(("name",),), root=True):
 
 
 class Room(Table, table="Room"):
-    """Lives while a house holds it."""
+    """A non-root table: a room is garbage-collected when no strong reference to it remains."""
 
     number: Annotated[int, IMMUTABLE]
     label: Annotated[str, Length(0, 8)] | None
@@ -43,7 +43,7 @@ class Room(Table, table="Room"):
 
 
 class Guest(Table, table="Guest", indexes=(("first", "last"),), root=True, max_rows=3):
-    """Needs a host."""
+    """A table with a row limit, a two-column index and a weak reference that must not become empty."""
 
     first: str
     last: str
@@ -60,13 +60,13 @@ def sample_schema() -> DatabaseSchema:
 
 
 def counting_uuids() -> Callable[[], str]:
-    """Uuids in order, so that results can be foretold."""
+    """A generator of sequential uuids, so that results are predictable."""
     numbers = count(1)
     return lambda: f"00000000-0000-0000-0000-{next(numbers):012x}"
 
 
 def sample_database() -> Database:
-    """An empty database."""
+    """An empty database with the sample schema."""
     return Database(sample_schema(), TABLES, counting_uuids())
 
 
@@ -86,7 +86,7 @@ def contents(database: Database) -> dict[str, dict[str, dict[str, Any]]]:
 
 
 def check_integrity(database: Database) -> None:
-    """Everything that the tables keep beside their rows is what the rows say, and references lead somewhere."""
+    """Check that all indexes and reference counts agree with the rows, and that every reference has a target."""
     for data in database.tables.values():
         assert data.references == _references_to(database, data)
         assert data.schema.is_root or all(uuid in data.references for uuid in data.rows)
@@ -99,14 +99,14 @@ def check_integrity(database: Database) -> None:
 
 
 def _references_to(database: Database, target: TableData) -> dict[str, int]:
-    """How often each row of a table is referred to strongly, by others than itself."""
+    """Count the strong references to each row of `target`, except a row's references to itself."""
     links = [link for data in database.tables.values() for link in data.links if link.target is target]
     refs = [(link, uuid, ref) for link in links for uuid, row in link.source.rows.items() for ref in link.refs(row)]
     return dict(Counter(ref for link, uuid, ref in refs if ref != uuid or link.source is not target))
 
 
 def _found_by(index: Index, data: TableData) -> dict[Any, set[str]]:
-    """What an index of the rows should hold."""
+    """The expected contents of an index, computed from the rows."""
     found: dict[Any, set[str]] = {}
     for key, uuid in ((key, uuid) for uuid, row in data.rows.items() for key in index.keys(row)):
         found.setdefault(key, set()).add(uuid)

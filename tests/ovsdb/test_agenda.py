@@ -1,4 +1,4 @@
-"""Who is due is found in order, and nobody is forgotten."""
+"""`Agenda` returns due keys in order of time, and loses none."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Our database and the reference's say the same to the same transactions, and read each other's files."""
+"""pyovn and upstream's `ovsdb-tool` return the same results for the same transactions, and read each other's files."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ TRANSACTIONS = 25
 
 
 def new_file(folder: Path) -> DatabaseFile:
-    """An empty database of ours on disk."""
+    """Create and open an empty database file with pyovn."""
     world = World(Disk(), counting_uuids(), lambda: 1_700_000_000_000, lambda schema: TABLES)
     path = str(folder / "ours.db")
     create_file(world, path, sample_schema())
@@ -32,15 +32,16 @@ def new_file(folder: Path) -> DatabaseFile:
 
 
 def uuid_of(number: int, table: str = "House") -> str:
-    """A uuid that both sides are told to use.
+    """A fixed uuid for inserts on both sides.
 
-    No two tables share one: a reference to the uuid of its own row is not followed by the reference, whatever the table.
+    Each table has its own uuids, because upstream treats a reference to a row's own uuid as a self-reference even if it is to another
+    table.
     """
     return f"{number:08x}-{len(table):04x}-4aaa-8aaa-aaaaaaaaaaaa"
 
 
 def random_row(draw: random.Random, table: str) -> dict[str, Any]:
-    """Some columns, references mostly to rows that may be there."""
+    """Random values for some columns. References are to uuids that may or may not exist."""
     numbers = {draw.randrange(12) for _ in range(draw.randrange(3))}
     rooms = [["uuid", uuid_of(number, "Room")] for number in numbers]
     houses = [["uuid", uuid_of(number, "House")] for number in numbers]
@@ -56,7 +57,7 @@ def random_row(draw: random.Random, table: str) -> dict[str, Any]:
 
 
 def random_operation(draw: random.Random) -> dict[str, Any]:
-    """One operation; what it means depends on no order of rows."""
+    """A random operation whose effect does not depend on the order of rows."""
     table = draw.choice(["House", "House", "Room", "Guest"])
     uuid = ["uuid", uuid_of(draw.randrange(12), table)]
     room = ["uuid", uuid_of(draw.randrange(12), "Room")]
@@ -74,17 +75,17 @@ def random_operation(draw: random.Random) -> dict[str, Any]:
 
 
 def comparable(results: Any) -> Any:
-    """Results without what order decides: which of several wrongs is named, and which of two rows comes first."""
+    """Remove the parts of the results that depend on row order: error details and uuids."""
     return without_uuids(["error" if each and "error" in each else each for each in results])
 
 
 def without_uuids(results: Any) -> Any:
-    """Results that do not say which rows they are about."""
+    """Replace every uuid in the results by "UUID"."""
     return json.loads(UUID.sub("UUID", json.dumps(results)))
 
 
 def dump(results: Any) -> Any:
-    """The rows of a selection, whatever their order."""
+    """The rows of each select result, in a canonical order."""
     return [sorted(json.dumps(row, sort_keys=True) for row in result["rows"]) for result in results]
 
 

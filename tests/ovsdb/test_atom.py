@@ -1,4 +1,4 @@
-"""Atoms from JSON and from text, kept to their constraints."""
+"""Parsing atoms from JSON and from text, and checking their constraints."""
 
 from __future__ import annotations
 

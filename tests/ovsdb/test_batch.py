@@ -1,4 +1,4 @@
-"""Many rows at once give the same as one by one: in a server, its file, and a copy."""
+"""Batch processing of many rows gives the same results as processing them one by one: in a server, its file, and a replica."""
 
 from __future__ import annotations
 
@@ -124,7 +124,7 @@ def test_replicas_get_the_rows_and_the_sender_gets_no_echo(case, monkeypatch):
     assert is_shared == case.endswith("update")
 
 
-def test_rows_are_omitted_for_the_session_that_asks_and_in_one_transaction():
+def test_own_rows_are_omitted_only_for_the_requesting_session_and_one_transaction():
     served = new_server(empty_database(sb))
     sender, other = Client(served, 1), Client(served, 2)
     for client in (sender, other):
@@ -133,8 +133,10 @@ def test_rows_are_omitted_for_the_session_that_asks_and_in_one_transaction():
     for name in "ab":
         sender.send(Request("transact", [sb.SCHEMA, {"op": "insert", "table": "Address_Set", "row": {"name": name}}], name))
     deliver(served, sender, other)
-    heard = [[row["insert"] for _, (_, told) in client.updates() for row in told["Address_Set"].values()] for client in (sender, other)]
-    assert heard == [[True, {"name": "b"}], [{"name": "a"}, {"name": "b"}]]
+    inserts = [
+        [row["insert"] for _, (_, update) in client.updates() for row in update["Address_Set"].values()] for client in (sender, other)
+    ]
+    assert inserts == [[True, {"name": "b"}], [{"name": "a"}, {"name": "b"}]]
 
 
 @pytest.mark.parametrize("guesses", [0, 2, 1000])

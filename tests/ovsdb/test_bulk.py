@@ -1,4 +1,4 @@
-"""The collector rests, and goes on."""
+"""`gc_paused` restores the previous state of the garbage collector."""
 
 from __future__ import annotations
 

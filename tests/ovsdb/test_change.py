@@ -1,4 +1,4 @@
-"""What changed in a row."""
+"""`changed_columns` lists the columns in which a row differs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Files of clustered databases: what tools make of them and find in them."""
+"""Creating clustered database files, and converting them to standalone files."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def world() -> tuple[World, MemoryStorage]:
 
 
 def switch(name: str) -> dict[str, Any]:
-    """A transaction that names the row."""
+    """A transaction record that sets the test switch's name."""
     return {"_date": 1, "Logical_Switch": {ROW: {"name": name}}}
 
 
@@ -68,7 +68,7 @@ def test_joining_server_stores_the_remote_addresses(cluster: str) -> None:
 
 
 def names(data: bytes) -> list[str]:
-    """The names that the row is given, record by record."""
+    """The test switch's name in each record of a standalone file."""
     _, *records = decode(data, "x").records
     return [record["Logical_Switch"][ROW]["name"] for record in records]
 

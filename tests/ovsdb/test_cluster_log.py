@@ -1,4 +1,4 @@
-"""The logs of a cluster's servers: what one cannot say, and what several cannot say together."""
+"""Detecting Raft logs that are inconsistent in themselves or contradict another server's log."""
 
 from __future__ import annotations
 

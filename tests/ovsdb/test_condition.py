@@ -1,4 +1,4 @@
-"""Which rows a condition means."""
+"""Parsing conditions and evaluating them on rows."""
 
 from __future__ import annotations
 

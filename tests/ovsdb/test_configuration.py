@@ -1,4 +1,4 @@
-"""What a configuration file says, and how what is wrong with it is said."""
+"""Parsing ovsdb-server's configuration file, and its error messages."""
 
 from __future__ import annotations
 
@@ -49,7 +49,7 @@ READ = Configuration(
 
 
 def parse(given: Any) -> tuple[Configuration | None, list[str]]:
-    """What is read, None if it cannot be used, and the complaints."""
+    """Returns the parsed configuration (None if it is rejected) and the warnings."""
     lines: list[str] = []
     try:
         return parse_configuration(given if isinstance(given, str) else json.dumps(given), lines.append), lines

@@ -1,4 +1,4 @@
-"""A copy made of updates, in each form, also from servers with older or newer schemas."""
+"""Applying updates in each format to a `Copy`, including updates from servers with older or newer schemas."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def a_copy(interest: Interest = EVERYTHING) -> Copy:
 
 
 def held(copy: Copy) -> Any:
-    """The name and options of the one switch, None if there is none."""
+    """The test switch's name and `other_config`, or None if it does not exist."""
     row: Any = copy.tables[SWITCH].rows.get(U)
     return None if row is None else (row.name, row.other_config)
 
@@ -59,7 +59,7 @@ def test_full_snapshot_reports_only_differences() -> None:
     assert gone.uuid == other and gone.new is None
 
 
-def test_values_that_only_a_newer_server_knows_are_taken() -> None:
+def test_values_outside_the_local_schemas_constraints_are_accepted() -> None:
     copy = Copy("OVN_Northbound", tables_of(nb), {"ACL": EVERYTHING})
     copy.apply({"ACL": {U: {"insert": {"action": "sing", "priority": 99999}}}}, form="update2")
     (row,) = copy.tables["ACL"].rows.values()

@@ -42,24 +42,24 @@ def test_commit_error_is_an_extra_result() -> None:
 
 def test_commit_is_journaled_before_listeners_run() -> None:
     database = sample_database()
-    heard: list[tuple[str, Committed]] = []
-    database.journal = lambda committed: heard.append(("journal", committed))
-    database.listeners.append(lambda committed: heard.append(("listener", committed)))
+    calls: list[tuple[str, Committed]] = []
+    database.journal = lambda committed: calls.append(("journal", committed))
+    database.listeners.append(lambda committed: calls.append(("listener", committed)))
     outcome = database.transact([Insert(House, {"name": "a"}), Comment("one"), Comment("two"), Commit(durable=True)])
     assert outcome is not None and outcome.error is None
-    assert [who for who, _ in heard] == ["journal", "listener"]
-    committed = heard[0][1]
+    assert [caller for caller, _ in calls] == ["journal", "listener"]
+    committed = calls[0][1]
     assert (committed.comment, committed.durable, len(committed.changes)) == ("one\ntwo", True, 1)
     assert database.last_transaction_id == committed.transaction_id
-    heard.clear()
+    calls.clear()
     database.transact([Update(House, [], {"name": "a"})])
-    assert not heard
+    assert not calls
 
 
 def test_a_journal_that_fails_undoes_the_transaction() -> None:
     database = sample_database()
-    told: list[Committed] = []
-    database.listeners.append(told.append)
+    commits: list[Committed] = []
+    database.listeners.append(commits.append)
 
     def fail(committed: Committed) -> None:
         raise OvsdbError("I/O error", "disk: write failed", io_error="No space left on device")
@@ -67,7 +67,7 @@ def test_a_journal_that_fails_undoes_the_transaction() -> None:
     database.journal = fail
     outcome = database.transact([Insert(House, {"name": "a"})])
     assert outcome is not None and outcome.error is not None and outcome.error.tag == "I/O error"
-    assert not told
+    assert not commits
     assert not database.tables["House"].rows
 
 
@@ -136,18 +136,18 @@ def test_names_may_be_used_before_their_row_is_inserted() -> None:
     assert not database.tables["Room"].rows
 
 
-# Random transactions: integrity always holds, what fails changes nothing.
+# Random transactions: integrity always holds, and a failed transaction changes nothing.
 
 NAMES = st.sampled_from(["a", "b", "c"])
 
 
 def sets(atoms: st.SearchStrategy[Any], most: int) -> st.SearchStrategy[Any]:
-    """The JSON of sets of at most so many atoms."""
+    """A strategy for JSON sets of at most `most` atoms."""
     return st.lists(atoms, max_size=most, unique_by=str).map(lambda held: ["set", held])
 
 
 def row_strategies(ref: st.SearchStrategy[Any]) -> dict[str, dict[str, st.SearchStrategy[Any]]]:
-    """What a row of each table may say, given references."""
+    """A strategy for each column's value, keyed by table and column. `ref` generates the references."""
     by_floor = st.dictionaries(st.integers(0, 2), ref, max_size=2)
     return {
         "House": {
@@ -164,7 +164,7 @@ def row_strategies(ref: st.SearchStrategy[Any]) -> dict[str, dict[str, st.Search
 
 @st.composite
 def operations(draw: st.DrawFn) -> dict[str, Any]:
-    """An operation on the sample schema, with references to rows that are there, were there, or come in the same transaction."""
+    """A strategy for operations on the sample schema. References may be to existing rows, missing rows or rows of the same transaction."""
     uuid = st.integers(1, 30).map(lambda number: ["uuid", f"00000000-0000-0000-0000-{number:012x}"])
     ref = uuid | NAMES.map(lambda name: ["named-uuid", name])
     refs = sets(ref, 3)
@@ -192,18 +192,18 @@ def test_random_transactions_keep_integrity(transactions: list[list[dict[str, An
 
 
 def check_transaction(database: Database, transaction: list[dict[str, Any]]) -> None:
-    """Run it: afterwards integrity holds, the changes told are the difference, and a failure changed nothing."""
+    """Run a transaction, and check that integrity holds, that the reported changes are exact, and that a failure changes nothing."""
     before = contents(database)
-    told: list[Committed] = []
-    database.listeners[:] = [told.append]
+    commits: list[Committed] = []
+    database.listeners[:] = [commits.append]
     results = transact_json(database, transaction)
     assert results is not None
     after = contents(database)
     check_integrity(database)
     if any(result is None or "error" in result for result in results):
         assert after == before
-        assert not told
+        assert not commits
     different = {
         uuid for name in before for uuid in before[name].keys() | after[name].keys() if before[name].get(uuid) != after[name].get(uuid)
     }
-    assert {change.uuid for committed in told for change in committed.changes} == different
+    assert {change.uuid for committed in commits for change in committed.changes} == different

@@ -1,4 +1,4 @@
-"""A database on disk is the database in memory, whatever was committed, cut or compacted."""
+"""A database file always replays to the database in memory, after commits, truncation and compaction."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ HOUSE = {"op": "insert", "table": "House", "row": {"name": "mill", "options": ["
 
 
 def new_world() -> tuple[World, MemoryStorage]:
-    """A world with one empty database called `db`."""
+    """A `World` with in-memory storage and an empty database file named `db`."""
     storage = MemoryStorage()
     world = World(storage, counting_uuids(), lambda: 1_700_000_000_000, lambda schema: TABLES)
     create_file(world, "db", sample_schema())
@@ -37,7 +37,7 @@ def records(storage: MemoryStorage) -> list[Any]:
 
 
 def kept(database: Database) -> dict[str, Any]:
-    """Every row without what a restart forgets."""
+    """The database's contents with the ephemeral column reset, as after a restart."""
     held = contents(database)
     for row in held["House"].values():
         row["seen"] = 0
@@ -80,7 +80,7 @@ def test_old_files_with_whole_values_are_read() -> None:
     assert contents(database)["House"][uuid]["options"] == {"b": "2"}
 
 
-def test_a_torn_record_is_dropped_and_the_next_one_takes_its_place() -> None:
+def test_torn_record_is_dropped_and_overwritten_by_the_next_commit() -> None:
     world, storage = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE)

@@ -1,4 +1,4 @@
-"""Annotations say what a schema's JSON says."""
+"""Table classes and their annotations produce the right JSON schema."""
 
 from __future__ import annotations
 
@@ -47,8 +47,8 @@ def test_column_declaration_gives_its_schema(table: type[Table], column: str, js
 
 
 def test_table_declaration_gives_its_schema() -> None:
-    said = table_schema(Guest).to_json()
-    assert {name: said[name] for name in said if name != "columns"} == {"indexes": [["first", "last"]], "maxRows": 3, "isRoot": True}
+    schema = table_schema(Guest).to_json()
+    assert {name: schema[name] for name in schema if name != "columns"} == {"indexes": [["first", "last"]], "maxRows": 3, "isRoot": True}
     assert "isRoot" not in table_schema(Room).to_json()
 
 

@@ -1,4 +1,4 @@
-"""Differences of values, applied."""
+"""Computing and applying the differences between column values."""
 
 from __future__ import annotations
 

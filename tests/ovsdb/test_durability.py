@@ -1,4 +1,4 @@
-"""Nothing acknowledged is lost: files cut and damaged anywhere, every call of the file system failing, the process killed anywhere.
+"""No acknowledged commit is lost when a file is truncated or corrupted at any byte, any file system call fails, or the process is killed.
 
 `PYOVN_DURABILITY=N` makes the histories N times as long.
 """
@@ -19,33 +19,32 @@ from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.sample import TABLES, counting_uuids, run, sample_schema
 
 new_uuid = counting_uuids()
-"""One source for all: what was read from a file is never drawn again."""
+"""One generator for all databases, so that a new uuid never repeats one that was read from a file."""
 
 LENGTH = int(os.environ.get("PYOVN_DURABILITY", "1"))
 
 
 def new_world(storage: CrashStorage | MemoryStorage) -> World:
-    """A world with that disk."""
     return World(storage, new_uuid, lambda: 1_700_000_000_000, lambda schema: TABLES)
 
 
 def names(database: Database) -> set[str]:
-    """What the histories below are about: houses by name."""
+    """The names of the database's houses. Each commit in these tests inserts one house."""
     return {row.name for row in database.tables["House"].rows.values()}  # type: ignore[attr-defined]
 
 
 def build(file: DatabaseFile, name: str, *, durable: bool) -> bool:
-    """Commit a house, and whether that was acknowledged."""
+    """Insert a house, and return whether the commit was acknowledged."""
     row = {"name": name, "options": ["map", [["a", name]]]}
     results = run(file.database, {"op": "insert", "table": "House", "row": row}, {"op": "commit", "durable": durable})
     return len(results) == 2 and all("error" not in result for result in results)
 
 
-# Damage
+# Truncated and corrupted files
 
 
 def recorded() -> tuple[bytes, list[int]]:
-    """A file of some commits, and where its records begin."""
+    """A file with several commits, and the offsets of its record boundaries."""
     storage = MemoryStorage()
     world = new_world(storage)
     create_file(world, "db", sample_schema())
@@ -58,7 +57,7 @@ def recorded() -> tuple[bytes, list[int]]:
 
 
 def opened(data: bytes) -> tuple[DatabaseFile | None, OvsdbError | None, MemoryStorage]:
-    """Open a file of these bytes."""
+    """Try to open a file with these bytes. Returns (file or None, error or None, storage)."""
     storage = MemoryStorage()
     storage.files["db"] = bytearray(data)
     try:
@@ -95,19 +94,21 @@ def test_a_bit_flipped_anywhere_is_refused_and_the_file_left_alone() -> None:
             assert storage.files["db"] == damaged
 
 
-# Faults
+# Failing file system calls and crashes
 
 
 @dataclass
 class History:
-    """What was asked for and what was acknowledged of it, by name; `sure` is what has to survive the machine."""
+    """The names of the houses that were requested (`asked`), acknowledged, and acknowledged as durable (`sure`), which must survive a power
+    cut.
+    """
 
     asked: list[str] = field(default_factory=list)
     acknowledged: set[str] = field(default_factory=set)
     sure: set[str] = field(default_factory=set)
 
     def build(self, file: DatabaseFile, *, durable: bool) -> None:
-        """One more commit."""
+        """Try to insert the next house, and record the outcome."""
         name = f"h{len(self.asked)}"
         self.asked.append(name)
         if build(file, name, durable=durable):
@@ -117,7 +118,7 @@ class History:
 
 
 def live(storage: CrashStorage, history: History) -> None:
-    """Commits before, during and after a compaction; errors are met as a server meets them."""
+    """Commit before, during and after a compaction, continuing after errors as a server does."""
     try:
         file = open_file(new_world(storage), "db")
     except OvsdbError:
@@ -137,14 +138,14 @@ def live(storage: CrashStorage, history: History) -> None:
 
 
 def fresh() -> CrashStorage:
-    """A disk with an empty database that is certainly there."""
+    """A storage with an empty, fully synced database file."""
     storage = CrashStorage()
     create_file(new_world(storage), "db", sample_schema())
     return CrashStorage(dict(storage.kept), dict(storage.kept))
 
 
 def faults(fault: Fault) -> Iterator[tuple[CrashStorage, History]]:
-    """A life for each step of the file system that it takes, with that fault there."""
+    """Run `live` once for each of its file system steps, with the fault injected at that step. Yields the resulting storage and history."""
     storage, history = fresh(), History()
     live(storage, history)
     assert history.acknowledged == set(history.asked)
@@ -160,7 +161,7 @@ def faults(fault: Fault) -> Iterator[tuple[CrashStorage, History]]:
 
 
 def survivors(storage: CrashStorage) -> set[str]:
-    """What a new process finds; it can also go on from there."""
+    """The houses that a new process finds in the file. Also checks that it can commit and compact."""
     found = names(load(new_world(storage), "db")[0])
     file = open_file(new_world(storage), "db")
     assert build(file, "more", durable=True)
@@ -172,7 +173,7 @@ def survivors(storage: CrashStorage) -> set[str]:
 def test_every_call_of_the_file_system_may_fail_once() -> None:
     for storage, history in faults(Fault.ERROR):
         found = survivors(storage.after_kill())
-        # A commit whose sync failed was refused, and may be there nevertheless.
+        # A commit whose sync failed was not acknowledged, but may still be in the file.
         refused = set(history.asked) - history.acknowledged
         assert history.acknowledged <= found <= history.acknowledged | refused, storage.steps[storage.fault_at]
         for disk in storage.after_power_cut():
@@ -196,7 +197,7 @@ def test_surviving_commits_are_a_prefix_of_the_history() -> None:
             assert found == set(history.asked[: len(found)])
 
 
-def test_a_compaction_that_is_given_up_leaves_the_file_in_use() -> None:
+def test_abandoned_compaction_leaves_the_file_in_use() -> None:
     storage, history = fresh(), History()
     file = open_file(new_world(storage), "db")
     history.build(file, durable=True)
@@ -210,7 +211,7 @@ def test_a_compaction_that_is_given_up_leaves_the_file_in_use() -> None:
 
 
 def steps_of(act: Callable[[CrashStorage], object]) -> list[str]:
-    """The steps that something takes."""
+    """The file system operations that `act` performs."""
     storage = CrashStorage({"db": Inode(bytearray(b"x"))})
     act(storage)
     return storage.steps

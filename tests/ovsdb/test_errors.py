@@ -1,4 +1,4 @@
-"""The error's line and its JSON."""
+"""`OvsdbError` as a line of text and as JSON."""
 
 from __future__ import annotations
 

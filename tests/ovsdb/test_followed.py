@@ -1,4 +1,4 @@
-"""A database that follows another server's: equal to it after every commit, under the same ids."""
+"""A `Followed` database equals its source after every commit, and has the same transaction ids."""
 
 from __future__ import annotations
 
@@ -54,14 +54,14 @@ def test_relay_catches_up_after_a_disconnect() -> None:
     source.transact(STEPS[0])
     wire = wired(source, copy)
     wire.run()
-    heard: list[int] = []
-    copy.listeners.append(lambda committed: heard.append(len(committed.changes)))
+    commit_sizes: list[int] = []
+    copy.listeners.append(lambda committed: commit_sizes.append(len(committed.changes)))
     wire.cut()
     source.transact(STEPS[1])
     source.transact(STEPS[2])
     wire.run(20)
     assert contents(copy) == contents(source)
-    assert heard == [2]
+    assert commit_sizes == [2]
 
 
 def test_excluded_tables_are_not_replicated() -> None:
@@ -84,21 +84,21 @@ def test_a_server_does_not_follow_itself() -> None:
 
 
 def test_source_with_a_smaller_schema_is_accepted() -> None:
-    ours, said = schema_of(nb), schema_of(nb).to_json()
-    del said["tables"]["Mirror"], said["tables"]["Logical_Switch"]["columns"]["copp"]
-    said["tables"]["Logical_Switch_Port"]["columns"].pop("mirror_rules")
-    said["version"] = "1.0.0"
-    less = schema_from_json(said)
-    check_replicable(nb.SCHEMA, ours, less)
+    ours, schema_json = schema_of(nb), schema_of(nb).to_json()
+    del schema_json["tables"]["Mirror"], schema_json["tables"]["Logical_Switch"]["columns"]["copp"]
+    schema_json["tables"]["Logical_Switch_Port"]["columns"].pop("mirror_rules")
+    schema_json["version"] = "1.0.0"
+    smaller = schema_from_json(schema_json)
+    check_replicable(nb.SCHEMA, ours, smaller)
     with pytest.raises(OvsdbError, match="does not fit"):
-        check_replicable(nb.SCHEMA, less, ours)
+        check_replicable(nb.SCHEMA, smaller, ours)
 
 
 def test_source_with_a_larger_schema_is_refused() -> None:
-    said = schema_of(nb).to_json()
-    said["tables"]["Logical_Switch"]["columns"]["more"] = {"type": "string"}
-    said["version"] = "99.0.0"
-    schema = schema_from_json(said)
+    schema_json = schema_of(nb).to_json()
+    schema_json["tables"]["Logical_Switch"]["columns"]["more"] = {"type": "string"}
+    schema_json["version"] = "99.0.0"
+    schema = schema_from_json(schema_json)
     source, copy = Database(schema, tables_of(nb), empty_database().new_uuid), empty_database()
 
     def accept(theirs: object) -> Database:

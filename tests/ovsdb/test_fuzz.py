@@ -1,4 +1,4 @@
-"""A small part of what `python -m tests.ovsdb.fuzz` tries, and every input that ever went wrong."""
+"""A short run of `python -m tests.ovsdb.fuzz`, and the inputs that have failed before."""
 
 from __future__ import annotations
 
@@ -9,9 +9,9 @@ from tests.ovsdb.fuzz import TARGETS, fuzz
 COUNT = 1000
 
 REGRESSIONS = [
-    ("files", 4500, "the schema's strings are no text"),
+    ("files", 4500, "the schema's strings are not valid UTF-8"),
 ]
-"""Target, number, and what had gone wrong."""
+"""(Target, input number, description of the bug) for each past failure."""
 
 
 @pytest.mark.parametrize("target", TARGETS)

@@ -1,4 +1,4 @@
-"""What is remembered of commits."""
+"""The commit history: positions, eviction, and merging commits."""
 
 from __future__ import annotations
 

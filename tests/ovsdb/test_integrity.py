@@ -1,4 +1,4 @@
-"""References, garbage, uniqueness and numbers of rows when a transaction ends."""
+"""The checks at commit: references, garbage collection, unique indexes and row limits."""
 
 from __future__ import annotations
 
@@ -11,17 +11,15 @@ from tests.ovsdb.sample import check_integrity, run, sample_database
 
 
 def insert(table: str, called: str, /, **row: Any) -> dict[str, Any]:
-    """An insertion under a name."""
+    """An `insert` operation with the uuid-name `called`."""
     return {"op": "insert", "table": table, "row": row, "uuid-name": called}
 
 
 def update(table: str, where: list[Any], **row: Any) -> dict[str, Any]:
-    """An update of the rows that match."""
     return {"op": "update", "table": table, "where": where, "row": row}
 
 
 def delete(table: str, *where: list[Any]) -> dict[str, Any]:
-    """A deletion of the rows that match."""
     return {"op": "delete", "table": table, "where": list(where)}
 
 

@@ -1,8 +1,8 @@
-"""Databases as releases of OVN wrote them: `VERSION.tar.xz` has `nb.db` and `sb.db`.
+"""Database files written by upstream OVN releases: `VERSION.tar.xz` has `nb.db` and `sb.db`.
 
-    PYOVN_REFERENCE=FOLDER python -m tests.histories.releases VERSION
+    PYOVN_REFERENCE=DIRECTORY python -m tests.histories.releases VERSION
 
-adds those that the programs in a folder make of `NETWORK` (see `__main__.py`). The sample of 22.03 is of a simpler network.
+adds the files that the upstream programs in DIRECTORY produce for `NETWORK` (see `__main__.py`). The 22.03 sample has a simpler network.
 """
 
 from __future__ import annotations

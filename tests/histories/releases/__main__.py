@@ -1,4 +1,4 @@
-"""Records the databases that a release of OVN makes of one network."""
+"""Records the databases that an upstream OVN release produces for a sample network."""
 
 from __future__ import annotations
 
