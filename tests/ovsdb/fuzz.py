@@ -51,15 +51,15 @@ class Failure(Exception):
 # Generating inputs
 
 
-def _spoilt(random: Random, value: Any, odds: float = 0.04) -> Any:
+def _corrupted(random: Random, value: Any, odds: float = 0.04) -> Any:
     """Copy the JSON, with random parts replaced by values from `STRANGE`, duplicated or removed."""
     if random.random() < odds:
         return random.choice(STRANGE)
     if isinstance(value, dict):
-        kept = {name: _spoilt(random, part, odds) for name, part in value.items() if random.random() > odds / 2}
+        kept = {name: _corrupted(random, part, odds) for name, part in value.items() if random.random() > odds / 2}
         return kept | ({random.choice(("x", "table", "op", "where", "uuid")): random.choice(STRANGE)} if random.random() < odds else {})
     if isinstance(value, list):
-        parts = [_spoilt(random, part, odds) for part in value if random.random() > odds / 2]
+        parts = [_corrupted(random, part, odds) for part in value if random.random() > odds / 2]
         return parts + (parts[-1:] if random.random() < odds else [])
     return value
 
@@ -113,7 +113,7 @@ def _monitor(random: Random) -> list[Any]:
 # The fuzz targets. Each returns a function that tries one input.
 
 
-class Talk:
+class FuzzClient:
     """A server with one connected client."""
 
     def __init__(self) -> None:
@@ -126,14 +126,14 @@ class Talk:
     def ask(self, method: Any, params: Any) -> list[Any]:
         """Send a request, and return the server's messages. Raises `Failure` if the server disconnects."""
         self.server.receive(1, json.dumps({"id": 7, "method": method, "params": params}).encode(), 0.0)
-        return self.heard()
+        return self.received()
 
     def cancel(self) -> list[Any]:
         """Cancel the waiting transaction, and return the server's messages."""
         self.server.receive(1, encode(Notify("cancel", [7])), 0.0)
-        return self.heard()
+        return self.received()
 
-    def heard(self) -> list[Any]:
+    def received(self) -> list[Any]:
         """The messages that the server has sent since the last call."""
         messages: list[Any] = []
         for _, effect in self.server.take():
@@ -147,37 +147,37 @@ class Talk:
 
 def transactions() -> Callable[[Random], None]:
     """Corrupted transactions: each gets a reply, a failed one changes nothing, and the database stays consistent."""
-    talk = Talk()
+    client = FuzzClient()
 
     def attempt(random: Random) -> None:
-        operations = _spoilt(random, [_operation(random) for _ in range(random.randint(1, 4))])
-        before = contents(talk.database)
+        operations = _corrupted(random, [_operation(random) for _ in range(random.randint(1, 4))])
+        before = contents(client.database)
         if not isinstance(operations, list):
             return
-        replies = talk.ask("transact", [SCHEMA, *operations]) or talk.cancel()
+        replies = client.ask("transact", [SCHEMA, *operations]) or client.cancel()
         result = replies[-1].result
         failed = result is None or any(isinstance(each, dict) and "error" in each for each in result)
-        if failed and contents(talk.database) != before:
-            raise Failure("what was refused has changed something")
+        if failed and contents(client.database) != before:
+            raise Failure("a failed transaction changed the database")
         if result is not None and len(result) not in (len(operations), len(operations) + 1):
             raise Failure(f"{len(result)} results of {len(operations)} operations")
-        check_integrity(talk.database)
+        check_integrity(client.database)
 
     return attempt
 
 
 def monitors() -> Callable[[Random], None]:
     """Corrupted monitor and lock requests, mixed with commits that produce updates."""
-    talk = Talk()
+    client = FuzzClient()
 
     def attempt(random: Random) -> None:
         method, *params = _monitor(random)
-        params = _spoilt(random, params)
+        params = _corrupted(random, params)
         if isinstance(params, list):
-            talk.ask(method, params)
+            client.ask(method, params)
         house = {"op": "insert", "table": "House", "row": {"name": random.choice("abcdef")}}
-        run(talk.database, _operation(random), *[house][: random.randint(0, 1)])
-        talk.heard()
+        run(client.database, _operation(random), *[house][: random.randint(0, 1)])
+        client.received()
 
     return attempt
 
@@ -186,7 +186,7 @@ def streams() -> Callable[[Random], None]:
     """Corrupted JSON-RPC streams: the framer's result must not depend on how the bytes are split."""
 
     def attempt(random: Random) -> None:
-        params = _spoilt(random, [_operation(random), random.choice(STRANGE)])
+        params = _corrupted(random, [_operation(random), random.choice(STRANGE)])
         text = b"".join(encode(Request("transact", [SCHEMA, params], number)) for number in range(random.randint(1, 3)))
         data = bytearray(text)
         for _ in range(random.choice((0, 0, 1, 1, 2, 8))):
@@ -229,7 +229,7 @@ def files() -> Callable[[Random], None]:
             at = random.randrange(len(data))
             data[at : at + random.choice((0, 1, 4, 100))] = random.choice((b"", bytes([random.randrange(256)]), data[:at][-50:]))
         if random.random() < 0.7:
-            data[:] = _with_true_sums(bytes(data))
+            data[:] = _with_valid_hashes(bytes(data))
         storage.files["damaged"] = data
         try:
             database, _ = load(world, "damaged")
@@ -240,7 +240,7 @@ def files() -> Callable[[Random], None]:
     return attempt
 
 
-def _with_true_sums(data: bytes) -> bytes:
+def _with_valid_hashes(data: bytes) -> bytes:
     """Recompute each record's length and hash, so that the corruption reaches the JSON parser."""
     made = []
     for line in data.split(b"\n"):

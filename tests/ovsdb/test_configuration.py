@@ -65,8 +65,8 @@ def test_configuration_round_trips() -> None:
     assert parse(configuration_to_json(READ)) == (READ, [])
 
 
-def database(**said: Any) -> dict[str, Any]:
-    return {"remotes": {}, "databases": {"db": {name.replace("_", "-"): value for name, value in said.items()}}}
+def database(**members: Any) -> dict[str, Any]:
+    return {"remotes": {}, "databases": {"db": {name.replace("_", "-"): value for name, value in members.items()}}}
 
 
 FAILED = "config: failed to parse 'databases'"

@@ -96,7 +96,7 @@ def test_equal_references_are_interned() -> None:
 
 
 D = ["uuid", "D" * 8 + "-0000-4000-8000-000000000001"]
-TOLD: list[tuple[str, dict[str, Any]]] = [
+INITIAL_ROWS: list[tuple[str, dict[str, Any]]] = [
     ("Logical_Flow", {}),
     ("Logical_Flow", {"logical_datapath": D, "priority": 3, "match": '"é" && "\\"', "external_ids": ["map", [["b", "1"], ["a", "2"]]]}),
     ("Logical_Flow", {"pipeline": "ingress", "table_id": 5, "controller_meter": "m"}),
@@ -107,9 +107,9 @@ TOLD: list[tuple[str, dict[str, Any]]] = [
 ]
 
 
-@pytest.mark.parametrize("table, told", TOLD)
-def test_fast_initial_load_equals_the_generic_one(table: str, told: dict[str, Any]) -> None:
-    updates = {table: {f"0000000{number}-0000-4000-8000-000000000000": {"initial": told} for number in range(2)}}
+@pytest.mark.parametrize("table, columns", INITIAL_ROWS)
+def test_fast_initial_load_equals_the_generic_one(table: str, columns: dict[str, Any]) -> None:
+    updates = {table: {f"0000000{number}-0000-4000-8000-000000000000": {"initial": columns} for number in range(2)}}
     found = []
     for given in (updates, msgspec.Raw(msgspec.json.encode(updates))):
         copy = Copy("OVN_Southbound", tables_of(sb), dict.fromkeys(tables_of(sb), EVERYTHING))
@@ -120,15 +120,15 @@ def test_fast_initial_load_equals_the_generic_one(table: str, told: dict[str, An
 
 
 @pytest.mark.parametrize(
-    "told",
+    "columns",
     [
         {"match": 5}, {"priority": "x"}, {"priority": True}, {"logical_datapath": ["uuid", "x"]}, {"logical_datapath": ["uuid", 5]},
         {"external_ids": ["map", [["a", 5]]]}, {"external_ids": ["map", [["a"]]]}, {"external_ids": ["map", [["a", "b"], ["a", "c"]]]},
     ],
 )  # fmt: skip
-def test_invalid_value_is_refused(told: dict[str, Any]) -> None:
+def test_invalid_value_is_refused(columns: dict[str, Any]) -> None:
     copy = Copy("OVN_Southbound", tables_of(sb), dict.fromkeys(tables_of(sb), EVERYTHING))
-    updates = {"Logical_Flow": {"00000000-0000-4000-8000-000000000000": {"initial": told}}}
+    updates = {"Logical_Flow": {"00000000-0000-4000-8000-000000000000": {"initial": columns}}}
     with pytest.raises(OvsdbError):
         copy.replace_all(updates, form="update2")
     with pytest.raises(OvsdbError):

@@ -1,4 +1,4 @@
-"""JSON-RPC framing: any cut of a stream gives the same messages; what is no message is refused, and nothing costs more than its bytes."""
+"""JSON-RPC framing: any split of a stream gives the same messages, invalid input is refused, and the time is linear in the input size."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def test_message_is_framed_byte_by_byte() -> None:
 
 
 @pytest.mark.parametrize("stream", [b"nope", b"[1]", b'{"a":1}x', b"1", b'"a"'])
-def test_a_stream_is_a_sequence_of_objects(stream: bytes) -> None:
+def test_stream_with_anything_but_objects_is_refused(stream: bytes) -> None:
     with pytest.raises(ProtocolError):
         Framer().feed(stream)
 
@@ -62,7 +62,8 @@ def test_oversized_message_is_refused() -> None:
 
 
 def check_linear(piece: bytes, count: int) -> None:
-    """Each byte is looked at a bounded number of times: a long message in small pieces ends soon, or the suite does not."""
+    """Feed a long, incomplete message in many pieces. There is no timing assertion: quadratic framing would make the test run for
+    too long."""
     framer = Framer()
     framer.feed(b'{"a":')
     for _ in range(count):

@@ -1,4 +1,4 @@
-"""Users of a database in the same process."""
+"""`Local` stores, which share a database within one process."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Locks have one owner and a line."""
+"""Each lock has one owner and a queue of waiters."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The file format: what was written is read, a torn tail is dropped, every other damage is refused."""
+"""The database file format: records round-trip, a partially written last record is dropped, and any other damage is refused."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ LONG = DATA + encode({"_date": 3, "c": "x" * 2000})
 
 
 @pytest.mark.parametrize(("start", "end"), [(len(DATA), 512), (512, 1024), (1024, 2048)])
-def test_sectors_that_were_not_written_are_a_torn_tail_unless_a_whole_record_follows(start, end):
+def test_zeroed_sectors_are_a_torn_tail_unless_a_complete_record_follows(start, end):
     torn = LONG[:start] + bytes(end - start) + LONG[end:]
     assert decode(torn, "f").records == decode(torn + DATA[LAST:-9], "f").records == RECORDS
     with pytest.raises(OvsdbError):
@@ -115,7 +115,7 @@ def test_deep_json_is_refused() -> None:
 
 
 def opened(storage: MemoryStorage) -> Log:
-    """A log on a file that holds the records above."""
+    """A `Log` on a file that contains `RECORDS`."""
     storage.files["f"] = bytearray(DATA)
     return Log(storage.open("f"), "f", len(DATA))
 

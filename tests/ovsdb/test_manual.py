@@ -1,4 +1,4 @@
-"""Sentences are read from the source."""
+"""Column docstrings are extracted from the source."""
 
 from __future__ import annotations
 
@@ -8,6 +8,6 @@ from tests.ovsdb.sample import Room
 
 
 def test_column_docstrings_are_read() -> None:
-    assert column_docs(nb.HAChassis)["chassis_name"] == "The chassis."
+    assert column_docs(nb.HAChassis)["chassis_name"] == "The name of the southbound Chassis."
     assert column_docs(vswitch.CTTimeoutPolicy)["timeouts"].startswith("The timeouts in seconds by protocol and state")
     assert column_docs(Room) == {"number": "", "label": "", "ports": "", "next": ""}

@@ -1,4 +1,4 @@
-"""What a JSON object must and may hold."""
+"""Checking the required and optional members of JSON objects."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Views: which rows they show, and that the clients' copies made of updates are the rows."""
+"""Monitor views: the rows that they select, their initial rows, and the caching of updates."""
 
 from __future__ import annotations
 
@@ -50,8 +50,8 @@ INITIALS: list[tuple[Any, bytes]] = [
 def test_initial_rows_are_encoded(request_: Any, row: bytes) -> None:
     database = empty_database()
     database.transact([Insert(nb.LogicalSwitch, {"name": "a", "external_ids": {"k": "v"}}, uuid=ROW.uuid)])
-    told = view_of(database, "update2", {"Logical_Switch": request_}, None).initial()
-    assert told == (b'{"Logical_Switch":{"%b":%b}}' % (ROW.uuid.encode(), row) if row else b"{}")
+    initial = view_of(database, "update2", {"Logical_Switch": request_}, None).initial()
+    assert initial == (b'{"Logical_Switch":{"%b":%b}}' % (ROW.uuid.encode(), row) if row else b"{}")
 
 
 def test_an_update_is_encoded_once() -> None:

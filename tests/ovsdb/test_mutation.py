@@ -1,4 +1,4 @@
-"""What mutations make of columns."""
+"""Parsing mutations and applying them to column values."""
 
 from __future__ import annotations
 

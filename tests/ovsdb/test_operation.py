@@ -1,4 +1,4 @@
-"""Operations are values."""
+"""Operations and results compare by value."""
 
 from __future__ import annotations
 

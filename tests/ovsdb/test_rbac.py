@@ -1,4 +1,4 @@
-"""Roles: what a client may do to whose rows, in the words of the reference's refusals."""
+"""Role-based access control: the changes that a role allows on owned and foreign rows, with upstream's error messages."""
 
 from __future__ import annotations
 
@@ -19,14 +19,14 @@ from tests.ovsdb.wires import Client, new_server
 
 
 class Role(Table, table="RBAC_Role", root=True):
-    """As in the southbound database."""
+    """The southbound database's RBAC_Role table."""
 
     name: str
     permissions: dict[str, Annotated[Ref[Permission], WEAK]]
 
 
 class Permission(Table, table="RBAC_Permission", root=True):
-    """As in the southbound database."""
+    """The southbound database's RBAC_Permission table."""
 
     table: str
     authorization: tuple[str, ...]
@@ -35,7 +35,7 @@ class Permission(Table, table="RBAC_Permission", root=True):
 
 
 class Colour(Table, table="Colour", root=True):
-    """What the rules are about."""
+    """The table that the role's permission covers."""
 
     creator: str
     owners: dict[str, str]
@@ -43,7 +43,7 @@ class Colour(Table, table="Colour", root=True):
 
 
 class Fixed(Table, table="Fixed", root=True):
-    """Nobody has a permission for it."""
+    """A table for which the role has no permission."""
 
     value: int
 
@@ -52,7 +52,7 @@ TABLES: dict[str, type[Table]] = {"RBAC_Role": Role, "RBAC_Permission": Permissi
 
 
 def colours(**permission: Any) -> Database:
-    """A database with rows of alice's and bob's, and one role with this permission for them."""
+    """A database with one Colour row each for alice and bob, and the role `painter` with the given permission on that table."""
     schema = DatabaseSchema("colours", "1.0.0", "", {name: table_schema(table) for name, table in TABLES.items()})
     database = Database(schema, TABLES, counting_uuids())
     results = run(
@@ -176,7 +176,9 @@ def test_random_operations_change_only_permitted_columns(transactions: list[list
         results = client.call("transact", "colours", *operations)
         if not any(result is None or "error" in result for result in results):
             counts = [result.get("count") for result in run(free, *operations)]
-            assert [result.get("count") for result in results] == counts, "what is allowed goes as without roles"
+            assert [result.get("count") for result in results] == counts, (
+                "an allowed transaction must have the same results as without roles"
+            )
     for old, new in ((change.old, change.new) for each in committed for change in each.changes):
         rows = [row for row in (old, new) if row is not None]
         assert all(isinstance(row, Colour) and row.creator == "alice" for row in rows)

@@ -1,4 +1,4 @@
-"""A connection's life: when it is tried, probed, given up."""
+"""`Reconnect`: backoff, inactivity probes and skipping remotes."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pyovn.ovsdb.protocol.reconnect import Action, Reconnect, shuffled
 
 
 def attempts(life: Reconnect, count: int) -> list[tuple[float, str]]:
-    """When and where the first attempts are made if each fails at once."""
+    """The (time, remote) of the first `count` connection attempts, if each fails at once."""
     made: list[tuple[float, str]] = []
     while len(made) < count:
         now = life.due()

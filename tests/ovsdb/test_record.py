@@ -1,4 +1,4 @@
-"""What is written of a commit, and of everything at once."""
+"""Encoding commits and snapshots as file records."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A replica against our server, bytes handed across: what it holds, what it hears, how it comes back."""
+"""A `Replica` connected to a `Server` in memory: its rows, its reported changes, its locks and conditions, and reconnection."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def switch_with_port(name: str) -> list[Operation]:
 
 
 def same(replica: Replica, database: Database) -> bool:
-    """Whether the copy is the database."""
+    """Whether the replica's rows equal the database's."""
     for table in (SWITCH, PORT, nb.NBGlobal):
         copied = {uuid: values_of(row) for uuid, row in replica.rows(table).items()}
         if copied != {uuid: values_of(row) for uuid, row in database.tables[table.__table__].rows.items()}:
@@ -83,7 +83,7 @@ def test_a_transaction_of_the_replica_is_answered_after_its_changes() -> None:
     assert [result.uuid for result in pending.results] == [*wire.replica.rows(PORT), *wire.replica.rows(SWITCH)]
 
 
-def test_a_refused_transaction_says_why() -> None:
+def test_refused_transaction_reports_its_error() -> None:
     database = empty_database()
     wire = pair(database)
     pending = wire.replica.transact([Insert(nb.NBGlobal, {}), Insert(nb.NBGlobal, {})])
@@ -114,11 +114,11 @@ def test_reconnect_fetches_only_missed_changes(meanwhile: int, remembers: bool) 
     wire.run(seconds=20)
     assert wire.replica.connected and same(wire.replica, database)
     assert len(wire.replica.take_changes()) == meanwhile
-    # Rows that stayed are the very same rows.
+    # Unchanged rows keep their object identity.
     assert all(wire.replica.rows(SWITCH)[uuid] is row for uuid, row in before.items())
 
 
-def test_another_server_with_another_history_is_compared_row_by_row() -> None:
+def test_reconnecting_to_a_server_with_another_history_reports_only_differences() -> None:
     one, two = empty_database(), empty_database()
     for database in (one, two):
         commit(database, *switch_with_port("a"))
@@ -144,7 +144,7 @@ def test_transaction_fails_at_once_without_a_connection() -> None:
     assert pending.done and pending.error is not None
 
 
-def test_a_transaction_under_way_fails_with_the_connection() -> None:
+def test_transaction_in_flight_fails_when_the_connection_is_lost() -> None:
     wire = pair(empty_database())
     pending = wire.replica.transact([Insert(SWITCH, {"name": "x"})])
     wire.cut()
@@ -189,7 +189,7 @@ def test_a_lock_is_given_back_and_asked_for_again_on_the_same_connection() -> No
     assert first.replica.has_lock and first.replica.epoch == 1
 
 
-def test_a_guarded_transaction_is_understood_after_its_lock_was_given_back() -> None:
+def test_result_of_a_guarded_transaction_is_parsed_after_its_lock_was_released() -> None:
     wire = pair(empty_database(), lock="ovn_northd")
     pending = wire.replica.transact([Insert(SWITCH, {"name": "x"})])
     wire.replica.want_lock(None)
@@ -245,7 +245,7 @@ def test_a_client_does_not_resume_from_a_transaction_under_other_conditions(is_u
     assert sorted(row.name for row in wire.replica.rows(SWITCH).values()) == ["a", "b"]
 
 
-def test_a_client_resumes_from_the_update_that_its_new_conditions_brought() -> None:
+def test_client_resumes_from_the_update_sent_for_its_new_conditions() -> None:
     database = empty_database()
     wire = pair(database, remembers=True, tables={SWITCH: Interest(where=())})
     commit(database, Insert(SWITCH, {"name": "a"}))
@@ -291,9 +291,9 @@ def test_leader_only_client_rejects_a_follower() -> None:
 
 
 @pytest.mark.parametrize(
-    ("said", "stays"), [({"leader": False}, True), ({"connected": False}, False), ({"index": 8}, True), ({"index": 6}, False)]
+    ("status", "stays"), [({"leader": False}, True), ({"connected": False}, False), ({"index": 8}, True), ({"index": 6}, False)]
 )
-def test_client_leaves_a_stale_or_isolated_server(said: dict[str, Any], stays: bool) -> None:
+def test_client_leaves_a_stale_or_isolated_server(status: dict[str, Any], stays: bool) -> None:
     server = new_server(empty_database())
     own = server.databases["_Server"].database
     where = [Condition("name", "==", "OVN_Northbound")]
@@ -301,7 +301,7 @@ def test_client_leaves_a_stale_or_isolated_server(said: dict[str, Any], stays: b
     wire = Wire(Replica(nb, ["unix:a"]), {"unix:a": server})
     wire.run()
     assert wire.replica.connected
-    commit(own, Update(own.classes["Database"], where, said))
+    commit(own, Update(own.classes["Database"], where, status))
     wire.run()
     assert wire.replica.connected is stays
 
@@ -333,7 +333,7 @@ def test_replica_equals_the_database_after_random_events(steps: list[tuple[str, 
     copy: dict[str, Table] = {}
     for what, value in steps:
         if what == "insert":
-            # Refused where the name is taken.
+            # This fails harmlessly if the port's name is already taken.
             database.transact(switch_with_port(value))
         elif what == "delete":
             commit(database, Delete(SWITCH, [Condition("name", "==", value)]))
@@ -369,7 +369,7 @@ def test_an_update_that_fails_half_way_changes_nothing_and_all_rows_are_fetched_
     assert [change.new.name for change in wire.replica.take_changes()] == ["real"]
 
 
-def test_all_remotes_can_be_taken_away():
+def test_removing_all_remotes_disconnects_the_replica():
     wire = Wire(Replica(nb, ["unix:a"]), {"unix:a": new_server(empty_database())})
     wire.run()
     wire.replica.set_remotes([])
@@ -377,7 +377,7 @@ def test_all_remotes_can_be_taken_away():
     assert not wire.replica.connected and not wire.servers["unix:a"].sessions
 
 
-def test_a_conversion_between_the_schema_and_the_monitor_is_noticed():
+def test_conversion_between_get_schema_and_monitor_causes_a_reconnect():
     server = new_server(empty_database())
     wire, receive = Wire(Replica(nb, ["unix:a"]), {"unix:a": server}), server.receive
 

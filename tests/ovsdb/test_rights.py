@@ -38,7 +38,7 @@ def test_role_sees_only_its_own_database(actor, call):
     assert client.call("transact", "colours", update(MINE, value=1)) == [{"count": 1}]
 
 
-def test_a_role_from_a_file_does_not_open_a_database_without_roles():
+def test_role_from_a_configuration_file_cannot_see_a_database_without_roles():
     assert session_of(new_server(empty_database())).call("list_dbs") == ["_Server"]
 
 
@@ -55,7 +55,7 @@ def test_role_can_lock_only_on_a_server_with_one_database(method):
 
 
 class Relayed:
-    """A relay with a copy that never changes; what it forwards runs at `source` when the test says."""
+    """A relay whose copy never changes. Forwarded transactions are held until `finish` runs them on `source`."""
 
     def __init__(self, **permission):
         self.source, self.server, self.forwarded = colours(**permission), new_server(), []
@@ -97,7 +97,7 @@ MEANWHILE = [
 
 @pytest.mark.parametrize("permission", [OWN, BY_KEY])
 @pytest.mark.parametrize("meanwhile", MEANWHILE, ids=["nothing", "permission changed", "role deleted", "another's row matches"])
-def test_a_role_needs_its_rights_when_the_source_runs_the_transaction(permission, meanwhile):
+def test_permissions_are_checked_again_when_the_source_runs_the_transaction(permission, meanwhile):
     relay = Relayed(**permission)
     client = session_of(relay.server)
     client.send(Request("transact", ["colours", UNTIL_CAROL, delete([["value", "==", 7]])], 1))

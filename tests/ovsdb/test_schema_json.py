@@ -1,4 +1,4 @@
-"""Schemas from JSON: what is a schema, what is none, and why."""
+"""Parsing schemas from JSON, and the errors for invalid schemas."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A database server by hand: requests and answers as the reference's, order of what a session hears, sessions that misbehave."""
+"""A database server driven directly, without sockets: replies that match upstream's, the order of messages, and misbehaving clients."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def refusal(tag: str, details: str, syntax: str | None = None) -> dict[str, str]
     return {"error": tag, "details": details} | ({} if syntax is None else {"syntax": syntax})
 
 
-# What the reference's server answered to the same requests.
+# (method, parameters, the reply of upstream's ovsdb-server)
 ANSWERS: list[tuple[str, list[Any], Any]] = [
     ("list_dbs", [], [NB, "_Server"]),
     ("echo", ["a", 1], ["a", 1]),
@@ -120,18 +120,18 @@ def test_each_monitor_version_formats_a_change(change: dict[str, Any], old_form:
     session.call("monitor", NB, "old", columns)
     session.call("monitor_cond", NB, "new", columns)
     session.call("transact", NB, {"table": "Logical_Switch", "where": [], **change})
-    told = {params[0]: params[1]["Logical_Switch"][inserted["uuid"][1]] for _, params in session.updates()}
-    assert (told.get("old"), told.get("new")) == (old_form, new_form)
+    updates = {params[0]: params[1]["Logical_Switch"][inserted["uuid"][1]] for _, params in session.updates()}
+    assert (updates.get("old"), updates.get("new")) == (old_form, new_form)
 
 
 def test_a_row_that_enters_or_leaves_a_condition_is_inserted_or_deleted() -> None:
     session = client()
     session.call("transact", NB, INSERT)
     session.call("monitor_cond", NB, "m", {"Logical_Switch": {"columns": ["name"], "where": [["name", "==", "b"]]}})
-    for name, told in (("b", {"insert": {"name": "b"}}), ("c", {"delete": None})):
+    for name, expected in (("b", {"insert": {"name": "b"}}), ("c", {"delete": None})):
         session.call("transact", NB, {"op": "update", "table": "Logical_Switch", "where": [], "row": {"name": name}})
         ((_, (_, updates)),) = session.updates()
-        assert list(updates["Logical_Switch"].values()) == [told]
+        assert list(updates["Logical_Switch"].values()) == [expected]
 
 
 def test_condition_change_sends_the_difference_under_the_new_id() -> None:
@@ -174,14 +174,14 @@ def test_standalone_server_resends_everything_without_keep_history() -> None:
     session.call("transact", NB, INSERT)
     assert session.call("monitor_cond_since", NB, "m", NAMES, ZERO)[:2] == [False, ZERO]
     session.call("transact", NB, {**INSERT, "row": {"name": "b"}})
-    ((method, (_, told, _)),) = session.updates()
-    assert (method, told) == ("update3", ZERO)
+    ((method, (_, transaction_id, _)),) = session.updates()
+    assert (method, transaction_id) == ("update3", ZERO)
     session.call("monitor_cond_change", "m", "m", {"Logical_Switch": [{"where": [["name", "==", "a"]]}]})
-    assert [told for _, (_, told, _) in session.updates()] == [ZERO]
+    assert [transaction_id for _, (_, transaction_id, _) in session.updates()] == [ZERO]
     last = session.server.databases[NB].database.last_transaction_id
     for known in (ZERO, last):
-        found, told, rows = session.call("monitor_cond_since", NB, known, NAMES, known)
-        assert (found, told, len(rows["Logical_Switch"])) == (False, ZERO, 2)
+        found, transaction_id, rows = session.call("monitor_cond_since", NB, known, NAMES, known)
+        assert (found, transaction_id, len(rows["Logical_Switch"])) == (False, ZERO, 2)
 
 
 def test_history_is_dropped_when_no_client_needs_it() -> None:
@@ -195,7 +195,7 @@ def test_history_is_dropped_when_no_client_needs_it() -> None:
         assert len(history.commits) == kept
 
 
-def test_a_wait_is_answered_when_it_holds_or_its_time_is_over() -> None:
+def test_wait_is_answered_when_it_is_satisfied_or_times_out() -> None:
     session = client()
     other = Client(session.server, 2)
     wait = {"op": "wait", "table": "Logical_Switch", "where": [], "columns": ["name"], "until": "==", "rows": [{"name": "a"}]}
@@ -226,17 +226,17 @@ def test_a_lock_passes_on_and_may_be_stolen() -> None:
     server = new_server(empty_database())
     a, b, c = everyone = [Client(server, port) for port in (1, 2, 3)]
 
-    def say(session: Client, method: str) -> list[list[str]]:
-        """What each of the three hears of it, apart from the answer."""
+    def notifications(session: Client, method: str) -> list[list[str]]:
+        """Send a lock request. Returns the notifications that each of the three clients receives."""
         session.send(Request(method, ["x"], 1))
         deliver(server, *everyone)
         return [[method for method, _ in each.updates()] for each in everyone]
 
-    assert say(a, "lock") == say(b, "lock") == [[], [], []]
-    assert say(c, "steal") == [["stolen"], [], []]
-    assert say(c, "unlock") == [["locked"], [], []]
-    assert say(a, "unlock") == [[], ["locked"], []]
-    say(c, "lock")
+    assert notifications(a, "lock") == notifications(b, "lock") == [[], [], []]
+    assert notifications(c, "steal") == [["stolen"], [], []]
+    assert notifications(c, "unlock") == [["locked"], [], []]
+    assert notifications(a, "unlock") == [[], ["locked"], []]
+    notifications(c, "lock")
     server.receive(2, Closed(""), 0.0)
     deliver(server, *everyone)
     assert c.updates() == [("locked", ["x"])]
@@ -309,7 +309,7 @@ def test_only_unaware_clients_of_a_removed_database_are_disconnected():
 
 
 @pytest.mark.parametrize("broken", ["update", "retry"])
-def test_an_exception_in_work_that_another_client_has_caused_ends_only_its_own_session(broken, monkeypatch, caplog):
+def test_exception_while_serving_another_clients_commit_ends_only_the_affected_session(broken, monkeypatch, caplog):
     server = new_server(empty_database())
     writer, victim = Client(server, 1), Client(server, 2)
     if broken == "update":
@@ -385,7 +385,7 @@ def test_slow_client_gets_delayed_and_then_merged_updates() -> None:
     assert slow.closed is None
 
 
-def test_session_gets_a_share_of_each_turn_and_reading_pauses_for_its_backlog() -> None:
+def test_requests_are_limited_per_turn_and_reading_pauses_during_a_backlog() -> None:
     session = client()
     session.send(b"".join(encode(Request("echo", [number], number)) for number in range(2 * REQUESTS_A_TURN + 1)))
     for answered, reading in ((REQUESTS_A_TURN, [Reading(False)]), (2 * REQUESTS_A_TURN, []), (2 * REQUESTS_A_TURN + 1, [Reading(True)])):
@@ -453,9 +453,9 @@ def test_each_client_has_the_rows_that_meet_its_conditions(seed):
     wheres, copies = {}, {each.port: set() for each in clients}
 
     def apply(port, update):
-        for uuid, said in update.get("Address_Set", {}).items():
-            assert (uuid in copies[port]) == ("delete" in said or "modify" in said)
-            copies[port] ^= set() if "modify" in said else {uuid}
+        for uuid, row_update in update.get("Address_Set", {}).items():
+            assert (uuid in copies[port]) == ("delete" in row_update or "modify" in row_update)
+            copies[port] ^= set() if "modify" in row_update else {uuid}
 
     def call(session, method, *params):
         session.send(Request(method, list(params), "id"))

@@ -1,4 +1,4 @@
-"""What `_Server` says of databases."""
+"""Adding and removing a database's row in `_Server`."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Databases that earlier releases have stored open with all their rows.
+"""Database files written by earlier pyovn releases still open with all their rows.
 
-Each folder in `data/` is one format: files written by that release's programs, beside what its `ovsdb-client -f json dump` printed.
-They are never written again. `first_release` is commit 7e6e525.
+Each directory in `data/` holds one release's files, with the output of its `ovsdb-client -f json dump`. Never regenerate them.
+`first_release` is commit 7e6e525.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""Finding rows without looking at each."""
+"""Finding rows through indexes."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ COUNT = 100
 
 
 def houses() -> TableData:
-    """A hundred houses, and a guest for none of them."""
+    """A House table with `COUNT` rows."""
     database = sample_database()
     outcome = database.transact([Insert(House, {"name": f"h{i}", "height": i % 10, "options": {f"k{i % 4}": "v"}}) for i in range(COUNT)])
     assert outcome is not None and outcome.error is None

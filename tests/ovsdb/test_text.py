@@ -1,4 +1,4 @@
-"""Values as command lines write them."""
+"""Printing and parsing values in command-line syntax."""
 
 from __future__ import annotations
 

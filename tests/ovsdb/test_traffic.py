@@ -1,4 +1,4 @@
-"""What the log says of messages."""
+"""The debug log of JSON-RPC messages."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A long message says the same as a short one, whether its parts are decoded at once or when they are asked for."""
+"""Lazy decoding of long messages gives the same messages and errors as decoding them at once."""
 
 from __future__ import annotations
 

@@ -140,7 +140,7 @@ KIND_ATOMS = {
 
 @st.composite
 def typed_values(draw: st.DrawFn) -> tuple[Type, Any]:
-    """A type and a value of it."""
+    """A strategy for a random column type with a value of that type."""
     key = draw(st.sampled_from(sorted(KIND_ATOMS)))
     shape = draw(st.sampled_from(["one", "maybe", "set", "map"]))
     if shape == "one":

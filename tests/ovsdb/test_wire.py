@@ -105,7 +105,7 @@ OPERATIONS: list[tuple[Operation, Any]] = [
 ]
 
 
-def test_rows_inserted_at_once_are_written_one_by_one() -> None:
+def test_insert_rows_is_encoded_as_one_insert_per_row() -> None:
     rows = [(uuid, tuple({**defaults_of(House), "name": name}.values())) for uuid, name in ((ID, "a"), (OTHER, "b"))]
     assert operations_to_json([InsertRows(House, rows), Abort()]) == [
         {"op": "insert", "table": "House", "row": {"name": "a"}, "uuid": ID},
@@ -114,7 +114,7 @@ def test_rows_inserted_at_once_are_written_one_by_one() -> None:
     ]
 
 
-def test_rows_inserted_at_once_have_a_result_each() -> None:
+def test_insert_rows_has_one_result_per_row() -> None:
     rows = [(ID, tuple(defaults_of(House).values())), (OTHER, tuple(defaults_of(House).values()))]
     answer = [{"uuid": ["uuid", ID]}, {"uuid": ["uuid", OTHER]}, {"count": 3}]
     outcome = outcome_from_json([InsertRows(House, rows), Delete(House, [])], answer)
@@ -129,7 +129,7 @@ def test_operations_round_trip(operation: Operation, json: Any) -> None:
     assert operation_to_json(read) == json
 
 
-def test_loose_values_are_normalized() -> None:
+def test_single_atoms_are_accepted_as_set_operands() -> None:
     mutate = Mutate(House, [Condition("rooms", "includes", ID)], [Mutation("rooms", "insert", ID), Mutation("options", "delete", "a")])
     assert operation_to_json(mutate) == {
         "op": "mutate",

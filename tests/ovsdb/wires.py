@@ -1,4 +1,4 @@
-"""Servers and replicas joined without sockets: bytes handed across, time as the test says."""
+"""Connects servers, clients and replicas in memory, without sockets, on a clock that the test controls."""
 
 from __future__ import annotations
 
@@ -19,13 +19,13 @@ from pyovn.schemas import server as server_schema
 
 
 def uuids() -> Callable[[], str]:
-    """A source of uuids, in order."""
+    """A generator of sequential uuids."""
     counter = itertools.count(1)
     return lambda: f"{next(counter):08x}-0000-4000-8000-000000000000"
 
 
 def empty_database(module: ModuleType = nb, new_uuid: Callable[[], str] | None = None) -> Database:
-    """A database of that schema without rows."""
+    """An empty database with the schema that `module` declares."""
     return Database(schema_of(module), tables_of(module), new_uuid or uuids())
 
 
@@ -40,7 +40,7 @@ def new_server(*databases: Database, remembers: bool = False) -> Server:
 
 @dataclass
 class Client:
-    """A session of a server, by hand."""
+    """A minimal client session that a test drives directly. `heard` collects the messages from the server."""
 
     server: Server
     port: int
@@ -54,11 +54,11 @@ class Client:
         self.server.receive(self.port, Opened(self.peer), self.now)
 
     def send(self, message: Message | bytes) -> None:
-        """Send a message, or bytes that may be none."""
+        """Send a message, or raw bytes that need not be valid JSON-RPC."""
         self.server.receive(self.port, message if isinstance(message, bytes) else encode(message), self.now)
 
     def call(self, method: str, *params: Any, ident: Any = "id") -> Any:
-        """The result of a request, or its error; what came before it is in `heard`."""
+        """Send a request and return its result or error, or None if no reply came. Other messages stay in `heard`."""
         self.send(Request(method, list(params), ident))
         deliver(self.server, self)
         for message in self.heard:
@@ -68,14 +68,14 @@ class Client:
         return None
 
     def updates(self) -> list[tuple[str, Any]]:
-        """The notifications heard since last asked."""
+        """Remove and return the notifications received since the last call, as (method, params)."""
         taken = [(message.method, message.params) for message in self.heard if isinstance(message, Notify)]
         self.heard = [message for message in self.heard if not isinstance(message, Notify)]
         return taken
 
 
 def deliver(server: Server, *clients: Client) -> None:
-    """Give each client what the server has for it."""
+    """Pass the server's pending output to the given clients, and discard the output for any other session."""
     by_port = {client.port: client for client in clients}
     for port, effect in server.take():
         client = by_port.get(port)
@@ -89,7 +89,7 @@ def deliver(server: Server, *clients: Client) -> None:
 
 @dataclass
 class Wire:
-    """A replica and the server that its remotes lead to, by the remote's name."""
+    """Connects a replica to servers in memory. `servers` maps each remote to its server."""
 
     replica: Replica
     servers: dict[str, Server]
@@ -98,7 +98,7 @@ class Wire:
     server: Server | None = None
 
     def run(self, seconds: float = 0.0) -> None:
-        """Let both act until nothing is left to do, and time pass."""
+        """Advance the clock by `seconds`, exchanging messages until the replica and the servers are idle."""
         end = self.now + seconds
         while True:
             self.replica.tick(self.now)
@@ -130,13 +130,13 @@ class Wire:
                     self.server = None
             elif self.server is not None:
                 self.server.receive(self.port, effect, self.now)
-        heard = False
+        has_received = False
         for server in self.servers.values():
             for port, effect in server.take():
                 if server is self.server and port == self.port and not isinstance(effect, Reading):
-                    heard = True
-                    self._hear(effect)
-        return bool(effects) or heard
+                    has_received = True
+                    self._receive(effect)
+        return bool(effects) or has_received
 
     def _open(self, remote: str) -> None:
         self.server = self.servers.get(remote)
@@ -147,7 +147,7 @@ class Wire:
             self.server.receive(self.port, Opened("unix#9"), self.now)
             self.replica.receive(None, Opened(remote), self.now)
 
-    def _hear(self, effect: bytes | Close) -> None:
+    def _receive(self, effect: bytes | Close) -> None:
         if isinstance(effect, Close):
             self.server = None
             self.replica.receive(None, Closed(""), self.now)

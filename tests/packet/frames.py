@@ -1,4 +1,4 @@
-"""Frames of many kinds, right and wrong."""
+"""Valid and malformed Ethernet frames of many protocols, for parser tests."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The grammar of `MAC IP…`."""
+"""Parsing address lists of the form `MAC [IP…]`."""
 
 import pytest
 from hypothesis import given

@@ -14,7 +14,7 @@ from pyovn.packet.bfd_session import CONCATENATED, EXPIRED, NO_DIAGNOSTIC, SIGNA
 
 @dataclass
 class Wire:
-    """Two sessions and what passes between them; `cut` holds the ends whose packets are lost."""
+    """Two connected sessions. `passed` logs all sent packets, and `cut` holds the indexes of the ends whose packets are lost."""
 
     ends: tuple[Session, Session] = field(default_factory=lambda: (Session(0xA1), Session(0xB2)))
     now: float = 0.0
@@ -22,7 +22,7 @@ class Wire:
     passed: list[tuple[float, int, Bfd]] = field(default_factory=list)
 
     def run(self, seconds: float) -> None:
-        """Let time pass."""
+        """Advance the clock, delivering each packet at once."""
         end = self.now + seconds
         while (due := min(session.due() for session in self.ends)) <= end:
             self.now = max(self.now, due)
@@ -41,7 +41,6 @@ class Wire:
 
     @property
     def states(self) -> tuple[int, int]:
-        """Of both ends."""
         return self.ends[0].state, self.ends[1].state
 
 
@@ -68,10 +67,10 @@ def test_session_goes_down_after_the_detection_time(multiplier: int) -> None:
     wire = Wire((Session(1), Session(2, Terms(multiplier=multiplier))))
     wire.run(5)
     wire.cut = {0, 1}
-    heard = max(at for at, number, _ in wire.passed if number == 1)
+    last_received_at = max(at for at, number, _ in wire.passed if number == 1)
     while wire.ends[0].state == UP:
         wire.run(0.01)
-    assert wire.now - heard == pytest.approx(multiplier * 1.0, abs=0.02)
+    assert wire.now - last_received_at == pytest.approx(multiplier * 1.0, abs=0.02)
     assert (wire.ends[0].diagnostic, wire.ends[0].remote.state) == (EXPIRED, DOWN)
 
 
@@ -115,8 +114,8 @@ def test_a_peer_that_wants_no_packets_gets_none() -> None:
 
 
 IGNORED = [
-    Bfd(UP, 3, 9, 4711, 1, 1),  # for another session
-    Bfd(UP, 3, 9, 0, 1, 1),  # for nobody, though up
+    Bfd(UP, 3, 9, 4711, 1, 1),  # Your Discriminator belongs to another session.
+    Bfd(UP, 3, 9, 0, 1, 1),  # State Up, but Your Discriminator is zero.
     Bfd(INIT, 3, 9, 0, 1, 1),
 ]
 
@@ -129,10 +128,10 @@ def test_foreign_packet_changes_nothing(packet: Bfd) -> None:
 
 
 def test_each_state_change_is_reported_once() -> None:
-    wire, told = Wire(), []
-    wire.ends[0].on_change = lambda: told.append(wire.states[0])
+    wire, states = Wire(), []
+    wire.ends[0].on_change = lambda: states.append(wire.states[0])
     wire.run(10)
-    assert told[-1] == UP and len(told) <= 5
-    told.clear()
+    assert states[-1] == UP and len(states) <= 5
+    states.clear()
     wire.run(60)
-    assert not told
+    assert not states

@@ -1,4 +1,4 @@
-"""What arrives together becomes long again only where segmentation gives back the very same frames."""
+"""GRO merges segments only if segmenting the merged frame gives back exactly the same frames."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ ACK, PSH, FIN = 0x10, 0x08, 0x01
 
 
 def long_frame(is_ipv6: bool, payload: bytes, *, flags: int = ACK | PSH, size: int = 1000) -> list[bytes]:
-    """The segments of a long frame, as they arrive."""
+    """Build a large TCP frame and return its segments."""
     body = pack(">HHIIBBHHH", 1000, 80, 0xFFFFF000, 7, 0x80, flags, 500, 0, 0) + b"\1\1\x08\x0a" + bytes(8) + payload
     frame = ipv6("fd00::1", "fd00::2", 6, body) if is_ipv6 else ipv4("10.0.0.1", "10.0.0.2", 6, body)
     at = 54 if is_ipv6 else 34

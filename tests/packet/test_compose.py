@@ -1,4 +1,4 @@
-"""Frames made of fields, as Open vSwitch makes them: those that have all the fields, and whose checksums are right."""
+"""`compose` builds frames that have the given fields and valid checksums, as Open vSwitch does."""
 
 from __future__ import annotations
 
@@ -47,9 +47,9 @@ def test_composed_frames_have_the_expected_bytes(text: str, frame: str) -> None:
         f"{PAIR} && vlan.present && vlan.vid == 5 && ip4.src == 10.0.0.1",
     ],
 )  # fmt: skip
-def test_a_frame_has_the_fields_that_it_was_made_of(text: str) -> None:
+def test_composed_frame_parses_to_the_same_fields(text: str) -> None:
     flow = described(text)
     found = parse_flow(compose(flow))
-    # Which options a message has is a field too, that a description has not.
+    # The parser also sets nd_options_type, which a microflow cannot specify.
     found[slot.ND_OPTIONS_TYPE] = 0
     assert found == flow

@@ -1,4 +1,4 @@
-"""What is extracted from frames; the same frames are compared with the reference in `tests/openflow/test_reference.py`."""
+"""Extracting flow fields from frames. `tests/openflow/test_reference.py` compares the same frames with upstream."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ CASES: list[tuple[bytes, dict[int, int]]] = [
     (bytes(13), {}),
     (ipv4(17, UDP), {**IP, slot.NW_PROTO: 17, slot.TP_SRC: 68, slot.TP_DST: 67}),
     (ipv4(6, TCP), {**IP, slot.NW_PROTO: 6, slot.TP_SRC: 80, slot.TP_DST: 5, slot.TCP_FLAGS: 0x12}),
-    # A header that is cut short has no ports; a packet that is cut short has nothing.
+    # A truncated UDP header yields no ports, and a truncated IP packet yields no IP fields.
     (ipv4(17, UDP[:7]), {**IP, slot.NW_PROTO: 17}),
     (ipv4(17, UDP)[:-1], {slot.ETH_TYPE: 0x0800}),
     (ipv4(17, UDP, fragment=0x2000), {**IP, slot.NW_PROTO: 17, slot.NW_FRAG: 1, slot.TP_SRC: 68, slot.TP_DST: 67}),

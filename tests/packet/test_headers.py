@@ -1,4 +1,4 @@
-"""Each protocol's `parse` and `build`, one shape for all: bytes to value, value to bytes, and every cut of the bytes."""
+"""`parse` and `build` of the basic protocols: known bytes round-trip, and every truncation is handled."""
 
 from __future__ import annotations
 
@@ -60,7 +60,7 @@ def test_headers_round_trip(module: Any, data: bytes, value: Any, build: Callabl
 def test_truncated_message_is_malformed_or_parses_shorter(module: Any, data: bytes, value: Any, build: Callable[[Any], bytes]) -> None:
     for length in range(len(data)):
         try:
-            complete = module is dhcp4 and length == len(data) - 1  # only the END of the options is missing
+            complete = module is dhcp4 and length == len(data) - 1  # Only the END option is missing.
             assert (module.parse(data[:length]) == value) is complete
         except Malformed as error:
             assert str(error).startswith(error.protocol)

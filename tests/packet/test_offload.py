@@ -1,4 +1,4 @@
-"""Work left to hardware: long frames and open checksums stay right on their way, and become the frames that a wire wants."""
+"""Checksum and segmentation offload: offloaded frames survive rewriting, and are finished into correct frames for the wire."""
 
 from __future__ import annotations
 
@@ -20,11 +20,11 @@ from tests.packet.frames import ethernet
 A, B = 0x0A000001, 0x0A000002
 A6, B6 = 0xFD00 << 112 | 1, 0xFD00 << 112 | 2
 PROTOCOLS = {6: 16, 17: 6}
-"""Where each has its checksum."""
+"""The offset of the checksum in the transport header, keyed by IP protocol."""
 
 
 def packet_of(version: int, protocol: int, payload: bytes) -> tuple[bytes, int]:
-    """A frame whose checksum is right, and where its transport header is."""
+    """A frame with valid checksums, and the offset of its transport header."""
     ends = (A, B) if version == 4 else (A6, B6)
     if protocol == 6:
         body = tcp.build(tcp.Tcp(80, 5, 1000, 2, 0x18, 9, payload), *ends)
@@ -36,7 +36,7 @@ def packet_of(version: int, protocol: int, payload: bytes) -> tuple[bytes, int]:
 
 
 def unfinished(version: int, protocol: int, payload: bytes, size: int = 0) -> tuple[bytes, Offload]:
-    """A frame as a sender on this machine leaves it."""
+    """A frame with an unfinished checksum, as a local sender with offloads produces it, and its `Offload`."""
     frame, l4 = packet_of(version, protocol, payload)
     at = l4 + PROTOCOLS[protocol]
     ends = (A, B) if version == 4 else (A6, B6)
@@ -65,7 +65,7 @@ def test_segments_are_whole_packets_in_order(version, protocol, length):
     assert longest(frame, offload) == max(map(len, wanted))
     l4 = offload.start
     for number, (segment, like) in enumerate(zip(segments, wanted, strict=True)):
-        # Every header field but those that count is what the long frame had: time to live, protocol, "do not fragment".
+        # Apart from lengths, ids and sequence numbers, each segment keeps the large frame's header fields, such as TTL, protocol and DF.
         before, after = parse_flow(like), parse_flow(segment)
         if protocol == 6:
             assert segment[l4 + 4 : l4 + 8] == (1000 + 100 * number).to_bytes(4, "big")
@@ -91,13 +91,13 @@ CHANGES = [
     ("push_vlan", "push_mpls", "push_mpls", "pop_vlan"),
     ("push_mpls", "push_mpls", "pop_mpls", "unlabel"),
 ]
-"""What is put in front of the IP header and taken off again."""
+"""Sequences of VLAN and MPLS operations to apply."""
 
 
 @settings(max_examples=300)
 @given(st.sampled_from(EVERY), st.sampled_from([0, 7, 30]), st.data())
 def test_rewriting_commutes_with_finishing_the_offloads(what, size, data):
-    """Addresses, ports, tags and labels may change while work is left over."""
+    """Changing addresses, ports, tags and labels before segmentation gives the same frames as changing them afterwards."""
     frame, offload = unfinished(*what, b"a payload of some length", size)
     early, late = [Packet(each) for each in whole_frames(frame, offload)], Packet(frame, offload=offload)
     fields = SETTABLE | ADDRESSES[what[0]]
@@ -126,7 +126,7 @@ def test_sctp_offload_uses_crc32c():
 def test_only_the_transport_checksum_can_be_deferred():
     frame, offload = unfinished(4, 6, b"hello")
     assert is_of(offload, frame, 6, 34)
-    # Completed late, this one would write over the address that a verdict was about.
+    # Finishing this checksum later would overwrite an IP address after the pipeline has matched on it.
     assert not is_of(Offload(14, 16), frame, 6, 34)
     assert not is_of(offload._replace(kind=UDP_SEGMENTS, size=2), frame, 6, 34)
 
@@ -137,7 +137,7 @@ def test_virtio_header_describes_the_offloads(version, protocol):
     header = write_header(frame, offload)
     assert read(header, frame) == (frame, offload)
     assert read(WHOLE, frame) == (frame, None)
-    # What a card has put together is summed; on its way out it must look like what a sender left.
+    # A frame that a NIC coalesced has a finished checksum. `read` must convert it to the unfinished form that a sender produces.
     summed = packet_of(version, protocol, b"hello there")[0]
     assert read(b"\0" + header[1:6] + bytes(4), summed) == (frame, offload)
 

@@ -1,4 +1,4 @@
-"""Frames follow their flows: what is set is in the bytes, and checksums that were right stay right."""
+"""Fields set in a `Packet`'s flow are written to its frame, and valid checksums stay valid."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ RIGHT = {
 
 
 def is_right(frame: bytes) -> bool:
-    """Are all checksums of an untagged IP frame what they should be?"""
+    """Whether all checksums of an untagged IP frame are valid."""
     if frame[12:14] == b"\x08\0":
         packet = ipv4.parse(frame[14:])
         src, dst, proto, payload = packet.src, packet.dst, packet.proto, packet.payload

@@ -1,4 +1,4 @@
-"""The rest of the protocols: bytes to value, value to bytes, and any cut or flipped byte is a value or `Malformed`."""
+"""The protocols not in `test_headers.py`: values round-trip, and truncated or corrupted bytes either parse or raise `Malformed`."""
 
 from __future__ import annotations
 
@@ -69,7 +69,7 @@ def test_checksums_are_valid() -> None:
     assert icmp6.verify(message, SRC, DST)
     assert not icmp6.verify(message, SRC, SRC)
     assert checksum(igmp.build(igmp.Igmp(igmp.LEAVE, 0, 5))) == 0
-    # RFC 9260 and RFC 3720 agree on this one.
+    # The standard CRC-32C check value.
     assert sctp.crc32c(b"123456789") == 0xE3069283
 
 

@@ -1,4 +1,4 @@
-"""Who is told that a packet is too big, and how."""
+"""Which oversized packets get an ICMP "too big" error, and the contents of that error."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""The daemons name keys of map columns by their declarations, not by strings of their own."""
+"""The daemons refer to the keys of map columns through their `Setting` declarations, never through string literals."""
 
 import ast
 import re
@@ -13,16 +13,16 @@ from tests.schemas.test_settings import SETTINGS, settings_for
 ROOT = Path(pyovn.__file__).parent
 DAEMONS = ("northd", "controller", "vswitch", "interconnect", "vtep", "diagnostics/reach")
 DHCP = ROOT / "northd/switch/dhcp.py"
-"""Its keys are DHCP options, which `northd/southbound/constants.py` declares with their codes."""
+"""Exempt: its keys are DHCP options, which `northd/southbound/constants.py` declares with their codes."""
 DUMMY = ROOT / "vswitch/host/dummy/devices.py"
-"""Its keys are options of devices for tests, which the manual does not list."""
+"""Exempt: its keys are options of test devices, which the manual does not list."""
 TASK = ROOT / "vswitch/host/task.py"
-"""Its `options` are those of the command line."""
+"""Exempt: its `options` are command-line options."""
 MAPS = {"options", "other_config", "external_ids", "ipv6_ra_configs", "ids", "config"}
 
 
 def is_map(node):
-    """Whether an expression names a map column, or a variable that is called like one."""
+    """Whether an expression is a map column, or a variable with the name of one."""
     match node:
         case ast.Attribute(attr=name) | ast.Name(id=name) | ast.Constant(value=name) | ast.keyword(arg=name):
             return name in MAPS
@@ -30,12 +30,12 @@ def is_map(node):
 
 
 def keys_of(value):
-    """The keys of all dicts that are written out in an expression."""
+    """The keys of all dict literals in an expression."""
     return [key for node in ast.walk(value) if isinstance(node, ast.Dict) for key in node.keys]
 
 
 def keys_in(node):
-    """The expressions that a node uses as keys of such maps."""
+    """The expressions that a node uses as keys of a map column."""
     match node:
         case ast.Call(func=ast.Attribute(value=held, attr="get" | "pop" | "setdefault"), args=[key, *_]) if is_map(held):
             return [key]
@@ -75,7 +75,7 @@ def test_literal_setting_keys_are_detected():
 
 
 COMPOSED = re.compile(r"ic_route_(filter|deny)_(adv|learn)|dnat_force_snat_ip")
-"""Their readers put the key together."""
+"""Settings whose keys are built at run time, so that their attribute names do not appear in the source."""
 
 
 def test_unread_settings_are_marked_as_unsupported():

@@ -1,4 +1,4 @@
-"""The declared tables are the reference's schemas: equal canonical JSON, and a sentence for every table and column."""
+"""The declared schemas equal upstream's as canonical JSON, and every table and column has a description."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def test_every_table_and_column_has_a_description(name: str) -> None:
         assert all(sentence.endswith(".") and len(sentence) > 5 for sentence in column_docs(table).values()), table
 
 
-def test_a_schema_that_is_declared_has_its_classes() -> None:
+def test_matching_schema_uses_the_declared_classes() -> None:
     given = json.loads((CANONICAL / "nb.json").read_text())
     assert classes_for(schema_from_json(given))["Logical_Switch"] is nb.LogicalSwitch
     given["version"] = "7.19.0"

@@ -1,4 +1,4 @@
-"""Settings: what a value means, what is said of one that makes no sense, and that none of the reference's is missing."""
+"""Settings: parsing values, the messages for invalid values and misspelled keys, and coverage of upstream's keys."""
 
 from __future__ import annotations
 
@@ -21,17 +21,17 @@ NOT_HERE = {
     "devices of DPDK and AF_XDP": (
         r"dpdk|pmd|vhost|emc|smc|n_[rt]xq|[rt]x-(steering|flow-ctrl|retries|flush)|flow-ctrl|xdp|mempool|per-port-memory|userspace-tso|rxq"
     ),
-    "what OVN has no use for": r"cfm|mcast-snooping|forward-bpdu|in-band|srv6|payload_type|packet_type|exts|qinq|priority-tags",
-    "network cards that forward by themselves": r"offload|tc-policy",
+    "features that OVN does not use": r"cfm|mcast-snooping|forward-bpdu|in-band|srv6|payload_type|packet_type|exts|qinq|priority-tags",
+    "hardware offload": r"offload|tc-policy",
     "threads and caches of the C implementation": r"threads|max-idle|revalidat|flow-limit|lb-output-action|explicit-sampled|vlan-limit",
     "bonds that measure their traffic": r"bond-(detect|miimon|rebalance)",
     "kinds of QoS besides linux-htb": r"cir|cbs|eir|ebs|perturb|quantum|latency|limit|loss|jitter",
-    "what other programs read and write": (
+    "keys of other programs": (
         r"bridge-id|fake-bridge|transient|dp-(desc|sn)|egress_pkt_mark"
         r"|controller-queue-size|bundle-idle-timeout"
     ),
 }
-"""What we do not read, as patterns, by the reason."""
+"""Patterns for the upstream keys that need no declaration, keyed by the reason."""
 
 
 @pytest.mark.parametrize("column", REFERENCE)
