@@ -9,8 +9,10 @@ from pyovn.northd import topology
 from pyovn.northd.backend_health import mapping_of
 from pyovn.northd.flow import Problem, nbctl, quoted
 from pyovn.northd.function_health import active, fallback, port_name, probe_addresses
+from pyovn.northd.global_options import is_on
 from pyovn.northd.ipam import good_prefix, good_subnet
-from pyovn.northd.load_balancers import balancer
+from pyovn.northd.load_balancers import balancer, is_stateless
+from pyovn.northd.router.gateway import arp_responder_chassis
 from pyovn.northd.switch.acl import REDIRECTING, REFUSING
 from pyovn.northd.switch.acl_policy import policy, redirections
 from pyovn.northd.switch.network_functions import pair_on
@@ -25,7 +27,7 @@ from pyovn.schemas.nb import (
     NetworkFunctionGroup,
     QoS,
 )
-from pyovn.schemas.nb_settings import SwitchConfig
+from pyovn.schemas.nb_settings import GlobalOptions, SwitchConfig
 
 SWITCH = "Logical_Switch"
 
@@ -39,6 +41,28 @@ def switch(db: Engine, ref: str) -> Iterator[Problem]:
         if text and not understood(text):
             fact = f'other_config:{key} "{text}" is not a valid network; it is ignored'
             yield Problem(SWITCH, facts.name if facts else "", fact, nbctl("set", SWITCH, ref, f"other_config:{key}=NETWORK"))
+
+
+def routed_vlan(db: Engine, ref: str) -> Iterator[Problem]:
+    """Reports a switch whose localnet port sees only one direction of routed connections, and drops their replies as invalid.
+
+    Each host routes its own VMs' packets, so they do not leave by this localnet port, but the replies arrive by it.
+    A load balancer makes the localnet port use conntrack, and any ACL makes the switch drop invalid packets.
+    """
+    side = topology.switch_port(db, ref)
+    if side is None or side.peer is None or not topology.wires(db, side.switch):
+        return
+    port, facts, asked = topology.router_port(db, side.peer), topology.switch(db, side.switch), policy(db, side.switch)
+    if port is None or facts is None or not (asked.has_vips and asked.has_acls):
+        return
+    is_routed_centrally = port.redirect or topology.gateway_chassis(db, port.router) or arp_responder_chassis(db, port)
+    if is_routed_centrally or is_stateless(db, side.switch) or not is_on(db, GlobalOptions.use_ct_inv_match):
+        return
+    fact = (
+        f"switch {facts.name} drops routed TCP replies from other hosts as invalid, because it has a localnet port, a load balancer "
+        "and ACLs; attach the load balancer only to the router"
+    )
+    yield Problem("Logical_Switch_Port", side.name, fact, nbctl("ls-lb-del", side.switch, "LOAD_BALANCER"))
 
 
 def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
@@ -133,6 +157,6 @@ def reachable_functions(db: Engine, ref: str) -> Iterator[Problem]:
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalSwitch, switch), (LoadBalancer, load_balancer), (LoadBalancer, port_mappings), (QoS, qos), (ACL, acl),
-    (NetworkFunctionGroup, group), (NetworkFunction, function),
+    (NetworkFunctionGroup, group), (NetworkFunction, function), (topology.SIDES, routed_vlan),
 )  # fmt: skip
 """The checks of this module, each with its source of rows."""
