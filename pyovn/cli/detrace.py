@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.ctl.grammar import TLS
-from pyovn.cli.getopt import SHORT, getopt
+from pyovn.cli.options import CLIENT_TLS, COMMON, Option, options_in_order
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.trace import default_remote
 
@@ -18,11 +18,12 @@ if TYPE_CHECKING:
 
 NAME = "ovn-detrace"
 
-OPTIONS: dict[str, bool | None] = {
-    "ovnnb": True, "ovnsb": True, "ovs": False, "ovsdb": True, "no-leader-only": False, "help": False, "version": False,
-    "private-key": True, "certificate": True, "ca-cert": True, "rows": False,
-}  # fmt: skip
-"""Whether each option takes a value."""
+OPTIONS = (
+    *(Option(name, "required") for name in ("ovnnb", "ovnsb", "ovsdb")),
+    *map(Option, ("ovs", "no-leader-only", "rows")),
+    *COMMON,
+    *(option for option in CLIENT_TLS if option.short),
+)
 
 USAGE = """\
 ovn-detrace: explains the cookies in the output of ovs-appctl ofproto/trace or ovs-ofctl dump-flows
@@ -239,7 +240,7 @@ def run(argv: list[str], env: Mapping[str, str], lines: Iterable[str], *, out: W
 
 
 def parse(argv: list[str]) -> dict[str, str]:
-    given, operands = getopt(OPTIONS, SHORT, argv)
+    given, operands = options_in_order(argv, OPTIONS)
     if operands:
         raise CommandError(f"{operands[0]}: the trace comes from the standard input (use --help for help)")
     return dict(given)

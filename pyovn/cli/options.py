@@ -34,6 +34,10 @@ class Options(Value, frozen=True):
         """All arguments of `--name`."""
         return self.values.get(name, ())
 
+    def of(self, group: Sequence[Option]) -> dict[str, str]:
+        """The last argument of each given option of `group`, by name."""
+        return {option.name: self.values[option.name][-1] for option in group if option.name in self.values}
+
     def last(self, name: str, default: str) -> str:
         """The last non-empty argument of `--name`, or `default`."""
         return next((value for value in reversed(self.all(name)) if value), default)
@@ -79,6 +83,9 @@ TLS = (
     Option("ssl-ciphersuites", "required", metavar="LIST", help="cipher suites to allow for TLS 1.3"),
     Option("ssl-server-name", "required", metavar="NAME", help="the name to ask a server for (SNI)"),
 )
+CLIENT_LOGGING = tuple(option for option in LOGGING if option.name != "rotate")
+CLIENT_TLS = tuple(option for option in TLS if option.name != "peer-ca-cert")
+"""The logging and TLS options of tools that only connect to servers."""
 
 
 def listing(known: Sequence[Option]) -> str:
@@ -93,8 +100,15 @@ def listing(known: Sequence[Option]) -> str:
     return "".join(lines)
 
 
+def options_in_order(
+    arguments: Sequence[str], known: Sequence[Option], *, stop_at_operand: bool = False
+) -> tuple[list[tuple[str, str]], list[str]]:
+    """The options of a command line as (name, argument) in the order given, and the operands."""
+    takes = {option.name: {"no": False, "required": True, "optional": None}[option.argument] for option in known}
+    return getopt(takes, {option.short: option.name for option in known}, arguments, stop_at_operand=stop_at_operand)
+
+
 def parse_options(arguments: Sequence[str], known: Sequence[Option], *, stop_at_operand: bool = False) -> Options:
     """Parse a command line without the program's name; options and operands can be mixed unless `stop_at_operand`."""
-    takes = {option.name: {"no": False, "required": True, "optional": None}[option.argument] for option in known}
-    given, operands = getopt(takes, {option.short: option.name for option in known}, arguments, stop_at_operand=stop_at_operand)
+    given, operands = options_in_order(arguments, known, stop_at_operand=stop_at_operand)
     return Options({name: tuple(value for other, value in given if other == name) for name, _ in given}, tuple(operands))

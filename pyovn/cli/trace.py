@@ -5,8 +5,9 @@ from __future__ import annotations
 from pyovn import forward
 from pyovn.cli import operations as ops
 from pyovn.cli.client import CommandError, ServerError, Target, TimedOut, Unreachable
-from pyovn.cli.ctl.grammar import TLS
-from pyovn.cli.getopt import SHORT, getopt
+from pyovn.cli.ctl.grammar import MAX_TIMEOUT_S
+from pyovn.cli.options import CLIENT_LOGGING, CLIENT_TLS, COMMON, DAEMON, Option, Options, parse_options
+from pyovn.core.number import whole_number
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -22,15 +23,13 @@ NAME = "ovn-trace"
 DATABASE = "OVN_Southbound"
 FORMS = ("detailed", "summary", "minimal")
 
-OPTIONS: dict[str, bool | None] = {
-    "detailed": False, "summary": False, "minimal": False, "all": False, "ct": True, "lb-dst": True, "select-id": True, "ovs": None,
-    "friendly-names": False, "no-friendly-names": False, "db": True, "leader-only": False, "no-leader-only": False, "help": False,
-    "detach": False, "no-chdir": False, "pidfile": None, "overwrite-pidfile": False, "monitor": False, "user": True, "unixctl": True,
-    "version": False, "timeout": True, "verbose": None, "log-file": None, "syslog-method": True, "syslog-target": True,
-    "private-key": True, "certificate": True, "ca-cert": True, "bootstrap-ca-cert": True, "ssl-protocols": True, "ssl-ciphers": True,
-    "ssl-ciphersuites": True, "ssl-server-name": True, "rows": None,
-}  # fmt: skip
-"""Whether each option takes a value; None: optional."""
+OWN_OPTIONS = (
+    *map(Option, (*FORMS, "all", "friendly-names", "no-friendly-names", "leader-only", "no-leader-only")),
+    *(Option(name, "required") for name in ("ct", "lb-dst", "select-id", "db")),
+    *(Option(name, "optional") for name in ("ovs", "rows")),
+    Option("timeout", "required", short="t"),
+)
+OPTIONS = (*OWN_OPTIONS, *COMMON, *DAEMON, Option("unixctl", "required", short="u"), *CLIENT_LOGGING, *CLIENT_TLS)
 
 USAGE = """\
 ovn-trace: OVN trace utility
@@ -67,24 +66,12 @@ Other options:
 """
 
 
-class Line:
-    """A parsed command line."""
-
-    __slots__ = ("flags", "lists", "operands")
-
-    def __init__(self) -> None:
-        self.flags: dict[str, str] = {}
-        self.lists: dict[str, list[str]] = {}
-        self.operands: list[str] = []
-
-
-def parse(argv: list[str]) -> Line:
+def parse(argv: list[str]) -> Options:
     """Parse a command line; options may appear anywhere before `--`."""
-    line = Line()
-    given, line.operands = getopt(OPTIONS, SHORT, argv)
-    for name, value in given:
-        line.flags[name] = value
-        line.lists.setdefault(name, []).append(value)
+    line = parse_options(argv, OPTIONS)
+    timeout = line.last("timeout", "0")
+    if not 0 <= whole_number(timeout, -1) <= MAX_TIMEOUT_S:
+        raise CommandError(f"value {timeout} on -t or --timeout is invalid")
     return line
 
 
@@ -111,24 +98,24 @@ def _destination(text: str) -> Endpoint:
     return endpoint
 
 
-def make_request(line: Line, words: Line) -> Request:
+def make_request(line: Options, words: Options) -> Request:
     """Build the trace request. `words` has the microflow and output options: the command line itself, or a request sent to the daemon."""
     from pyovn.diagnostics.trace.engine import Assumptions
     from pyovn.diagnostics.trace.request import Request
 
     if not 1 <= len(words.operands) <= 2:
         raise CommandError("one or two non-option arguments are required (use --help for help)")
-    forms = FORMS if "all" in words.flags else tuple(form for form in FORMS if form in words.flags) or FORMS[:1]
-    select_id = line.flags.get("select-id")
+    forms = FORMS if "all" in words else tuple(form for form in FORMS if form in words) or FORMS[:1]
+    select_id = line.all("select-id")[-1] if "select-id" in line else None
     if select_id is not None and not select_id.isdigit():
         raise CommandError(f"{select_id}: bad select-id")
     assumptions = Assumptions(
-        _ct_states(line.lists.get("ct", [])),
-        _destination(line.flags["lb-dst"]) if "lb-dst" in line.flags else None,
+        _ct_states(line.all("ct")),
+        _destination(line.all("lb-dst")[-1]) if "lb-dst" in line else None,
         None if select_id is None else int(select_id),
     )
     datapath = words.operands[0] if len(words.operands) == 2 else ""
-    return Request(words.operands[-1], datapath, forms, assumptions, "no-friendly-names" not in line.flags)
+    return Request(words.operands[-1], datapath, forms, assumptions, "no-friendly-names" not in line)
 
 
 def select_through(client: Client, database: str = DATABASE) -> Select:
@@ -155,23 +142,25 @@ def default_bridge(env: Mapping[str, str]) -> str:
     return f"unix:{env.get('OVS_RUNDIR') or '/var/run/openvswitch'}/br-int.mgmt"
 
 
-def target_of(line: Line, env: Mapping[str, str]) -> Target:
+def target_of(line: Options, env: Mapping[str, str]) -> Target:
     """The southbound database that the options or the environment select."""
     return Target(
-        line.flags.get("db") or default_remote(env),
+        line.last("db", default_remote(env)),
         DATABASE,
-        leader_only="no-leader-only" not in line.flags,
-        timeout_s=int(line.flags.get("timeout", "0")),
+        leader_only="no-leader-only" not in line,
+        timeout_s=int(line.last("timeout", "0")),
         tls=tls_of(line),
     )
 
 
-def tls_of(line: Line) -> dict[str, str]:
+def tls_of(line: Options) -> dict[str, str]:
     """The TLS options of a command line."""
-    return {name: value for name, value in line.flags.items() if name in TLS}
+    return line.of(CLIENT_TLS)
 
 
-def answer(request: Request, line: Line, env: Mapping[str, str], *, err: Writer, connect: Connect, open_switch: OpenSwitch | None) -> str:
+def answer(
+    request: Request, line: Options, env: Mapping[str, str], *, err: Writer, connect: Connect, open_switch: OpenSwitch | None
+) -> str:
     """The output for a request."""
     from dataclasses import replace
 
@@ -183,19 +172,19 @@ def answer(request: Request, line: Line, env: Mapping[str, str], *, err: Writer,
 
     client = connect(target_of(line, env))
     switch = None
-    if "ovs" in line.flags and open_switch is not None:
-        remote = line.flags["ovs"] or default_bridge(env)
+    if "ovs" in line and open_switch is not None:
+        remote = line.last("ovs", default_bridge(env))
         try:
             switch = open_switch(remote, tls_of(line))
         except Unreachable as error:
             warn(f"{remote}: connection failed ({error})")
     try:
-        if "rows" in line.flags:
+        if "rows" in line:
             from contextlib import closing
 
             from pyovn.cli.flow_rows import RowsBehind
 
-            remote = line.flags["rows"] or default_remote(env, "nb")
+            remote = line.last("rows", default_remote(env, "nb"))
             with closing(connect(Target(remote, "OVN_Northbound", leader_only=False, tls=tls_of(line)))) as northbound:
                 request = replace(request, rows=RowsBehind(northbound, client).lines)
         return trace(Network(select_through(client)), replace(request, rules=rules_through(switch) if switch else None), warn)
@@ -227,7 +216,7 @@ def run(
     """
     try:
         line = parse(list(argv))
-        if "help" in line.flags:
+        if "help" in line:
             out.write(USAGE.format(default=default_remote(env), bridge=default_bridge(env)))
         else:
             out.write(answer(make_request(line, line), line, env, err=err, connect=connect, open_switch=open_switch))

@@ -19,12 +19,12 @@ def main() -> None:
     except CommandError as error:
         sys.stderr.write(f"{NAME}: {error}\n")
         end(1)
-    if "version" in line.flags and "help" not in line.flags:
+    if "version" in line and "help" not in line:
         from pyovn.cli.version import version_text
 
         sys.stdout.write(version_text(NAME))
         end(0)
-    if "detach" in line.flags and "help" not in line.flags:
+    if "detach" in line and "help" not in line:
         from pyovn.programs.client.trace_service import serve
 
         end(serve(line, words, os.environ))

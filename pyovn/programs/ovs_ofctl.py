@@ -8,8 +8,9 @@ import sys
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ofctl.call import OfctlWorld
-from pyovn.cli.ofctl.options import LOG_OPTIONS, TLS_OPTIONS, OfctlOptions
+from pyovn.cli.ofctl.options import OfctlOptions
 from pyovn.cli.ofctl.program import NAME, run
+from pyovn.cli.options import CLIENT_TLS, LOGGING
 from pyovn.programs.client.ctl import end
 
 TYPE_CHECKING = False
@@ -47,7 +48,7 @@ class _Outside:
             if not found:
                 raise CommandError(f"{switch} is not a bridge or a socket")
             switch = f"unix:{found}"
-        return dial_switch(switch, dict(self._options.among(TLS_OPTIONS)))
+        return dial_switch(switch, dict(self._options.among(CLIENT_TLS)))
 
 
 def main() -> None:
@@ -56,7 +57,7 @@ def main() -> None:
     try:
         options = OfctlOptions(sys.argv[1:])
         outside = _Outside(options)
-        if options.among(LOG_OPTIONS):
+        if options.among(LOGGING):
             outside.daemon()
     except ValueError as error:
         _complain(f"{NAME}: {error}\n")

@@ -38,9 +38,9 @@ def test_settings_without_effect_are_warned_of_at_once() -> None:
     bench.run("ovn-nbctl", "ls-add", "sw0")
     done = bench.run("ovn-nbctl", "set", "logical_switch", "sw0", "other_config:mcast_snop=true", "other_config:mcast_querier=yes")
     assert done.status == 0
-    misspelt, senseless = sorted(line.rpartition("|")[2] for line in done.err.splitlines())
-    assert misspelt == 'Logical_Switch: other_config:mcast_querier "yes" is neither true nor false, and counts as not set'
-    assert senseless == "Logical_Switch: other_config:mcast_snop has no effect; did you mean mcast_snoop?"
+    invalid, misspelled = sorted(line.rpartition("|")[2] for line in done.err.splitlines())
+    assert invalid == 'Logical_Switch: other_config:mcast_querier "yes" is neither true nor false, and counts as not set'
+    assert misspelled == "Logical_Switch: other_config:mcast_snop has no effect; did you mean mcast_snoop?"
     # No warning for settings that were already there, or for keys that belong to a cloud management system.
     assert bench.run("ovn-nbctl", "set", "logical_switch", "sw0", "other_config:k8s.ovn.org=x", "other_config:mcast_snoop=true").err == ""
 

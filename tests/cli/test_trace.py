@@ -27,6 +27,7 @@ FAULTS = [
     (["--ct=new,odd", PACKET], "ovn-trace: odd: unknown connection tracking state flag\n"),
     (["--lb-dst=nowhere", PACKET], "ovn-trace: nowhere: bad address\n"),
     (["--select-id=x", PACKET], "ovn-trace: x: bad select-id\n"),
+    (["--timeout=x", PACKET], "ovn-trace: value x on -t or --timeout is invalid\n"),
 ]
 
 

@@ -105,7 +105,10 @@ class Family:
 
 
 def takes(options: str) -> dict[str, bool | None]:
-    """Parse an option list such as `flag required= optional?` into whether each option takes a value (None: optionally)."""
+    """Parse a short declaration of options: `flag`, `required=` and `optional?`. The result says which options take a value.
+
+    The ctl programs use this instead of `Option`, because their commands declare options in their signatures and they must start quickly.
+    """
     return {word.rstrip("=?"): {"=": True, "?": None}.get(word[-1], False) for word in options.split()}
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.cli.getopt import getopt
+from pyovn.cli.options import CLIENT_LOGGING, CLIENT_TLS, COMMON, DAEMON, Option, options_in_order
 from pyovn.openflow.text.flow_formats import formats_of, name_formats, parse_formats
 from pyovn.openflow.versions import OF10, OF11, OF12, OF13, OF14, OF15, VERSION_NAMES
 
@@ -10,46 +10,32 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
-HELP = {
-    "protocols=ARG": "the OpenFlow versions to use, such as OpenFlow13",
-    "flow-format=ARG": "the flow formats to use: OpenFlow10, NXM, OpenFlow11, OXM or any",
-    "strict": "match flows exactly, with their priority",
-    "bundle": "change all flows or groups, or none",
-    "readd": "replace flows that have not changed, too",
-    "may-create": "mod-group: add the group if it is missing",
-    "read-only": "refuse commands that change the switch",
-    "names": "print the names of ports and tables (default on a terminal)",
-    "no-names": "print and accept only numbers",
-    "stats": "print flows with statistics (default)",
-    "no-stats": "print flows without statistics",
-    "sort[=ARG]": "sort flows by a field, or by priority",
-    "rsort[=ARG]": "sort in descending order",
-    "color[=ARG]": "color flows: always, never, or auto for a terminal",
-    "more": "print more details; can be repeated",
-    "packet-in-format=ARG": "monitor: standard, nxt_packet_in or nxt_packet_in2",
-    "timestamp": "monitor, snoop, ofp-parse-pcap: print the time of each message",
-    "raw": "ofp-print: the standard input has bytes, not hexadecimal digits",
-    "bare": "compose-packet: print only hexadecimal digits",
-    "pcap": "compose-packet: write a capture file",
-    "bad-csum": "compose-packet: make a checksum wrong",
-    "timeout=ARG": "give up after this many seconds",
-    "help": "display this help message",
-    "version": "display version information",
-}
-DAEMON_OPTIONS = (
-    "detach", "no-chdir", "pidfile[=ARG]", "overwrite-pidfile", "monitor", "user=ARG", "no-self-confinement", "unixctl=ARG",
-)  # fmt: skip
-LOG_OPTIONS = ("verbose[=ARG]", "log-file[=ARG]", "syslog-method=ARG", "syslog-target=ARG")
-TLS_OPTIONS = (
-    "private-key=ARG", "certificate=ARG", "ca-cert=ARG", "bootstrap-ca-cert=ARG", "ssl-protocols=ARG", "ssl-ciphers=ARG",
-    "ssl-ciphersuites=ARG", "ssl-server-name=ARG",
-)  # fmt: skip
-SHORT = {
-    "O": "protocols", "F": "flow-format", "P": "packet-in-format", "m": "more", "t": "timeout", "h": "help", "V": "version", "v": "verbose",
-    "p": "private-key", "c": "certificate", "C": "ca-cert",
-}  # fmt: skip
-_USAGES = {usage.partition("=")[0].rstrip("["): usage for usage in (*HELP, *DAEMON_OPTIONS, *LOG_OPTIONS, *TLS_OPTIONS)}
-_TAKES = {name: None if "[" in usage else "=" in usage for name, usage in _USAGES.items()}
+OPTIONS = (
+    Option("protocols", "required", short="O", help="the OpenFlow versions to use, such as OpenFlow13"),
+    Option("flow-format", "required", short="F", help="the flow formats to use: OpenFlow10, NXM, OpenFlow11, OXM or any"),
+    Option("strict", help="match flows exactly, with their priority"),
+    Option("bundle", help="change all flows or groups, or none"),
+    Option("readd", help="replace flows that have not changed, too"),
+    Option("may-create", help="mod-group: add the group if it is missing"),
+    Option("read-only", help="refuse commands that change the switch"),
+    Option("names", help="print the names of ports and tables (default on a terminal)"),
+    Option("no-names", help="print and accept only numbers"),
+    Option("stats", help="print flows with statistics (default)"),
+    Option("no-stats", help="print flows without statistics"),
+    Option("sort", "optional", help="sort flows by a field, or by priority"),
+    Option("rsort", "optional", help="sort in descending order"),
+    Option("color", "optional", help="color flows: always, never, or auto for a terminal"),
+    Option("more", short="m", help="print more details; can be repeated"),
+    Option("packet-in-format", "required", short="P", help="monitor: standard, nxt_packet_in or nxt_packet_in2"),
+    Option("timestamp", help="monitor, snoop, ofp-parse-pcap: print the time of each message"),
+    Option("raw", help="ofp-print: the standard input has bytes, not hexadecimal digits"),
+    Option("bare", help="compose-packet: print only hexadecimal digits"),
+    Option("pcap", help="compose-packet: write a capture file"),
+    Option("bad-csum", help="compose-packet: make a checksum wrong"),
+    Option("timeout", "required", short="t", help="give up after this many seconds"),
+    *COMMON,
+)
+"""The options that `--help` lists. Those for daemons, logging and TLS are accepted too."""
 _COLORS = {"always": True, "yes": True, "force": True, "never": False, "no": False, "none": False}
 _FALLBACKS = (OF10, OF13, OF14, OF15, OF12, OF11)
 
@@ -58,7 +44,7 @@ class OfctlOptions:
     """The parsed options of ovs-ofctl. The constructor raises ValueError for an invalid command line."""
 
     def __init__(self, argv: Sequence[str]) -> None:
-        self.given, self.operands = getopt(_TAKES, SHORT, argv)
+        self.given, self.operands = options_in_order(argv, (*OPTIONS, *DAEMON, *CLIENT_LOGGING, *CLIENT_TLS))
         self.values = dict(self.given)
         self.verbosity = self.given.count(("more", ""))
         self.is_debugging = any(name == "verbose" and not value.startswith("PATTERN") for name, value in self.given)
@@ -78,9 +64,10 @@ class OfctlOptions:
         """Which of these options was given last; "" if none."""
         return next((name for name, _ in reversed(self.given) if name in names), "")
 
-    def among(self, usages: Sequence[str]) -> list[tuple[str, str]]:
+    def among(self, group: Sequence[Option]) -> list[tuple[str, str]]:
         """The (name, value) pairs of the given options that belong to `usages`, such as `TLS_OPTIONS`."""
-        return [(name, value) for name, value in self.given if _USAGES[name] in usages]
+        names = {option.name for option in group}
+        return [(name, value) for name, value in self.given if name in names]
 
     def is_colored(self, is_terminal: bool) -> bool:
         """Whether flows are printed in color."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.ofctl.call import OfctlCall
 from pyovn.cli.ofctl.client import Refusal
-from pyovn.cli.ofctl.options import HELP, SHORT, OfctlOptions
+from pyovn.cli.ofctl.options import OPTIONS, OfctlOptions
 from pyovn.openflow.error import OpenFlowError
 from pyovn.openflow.versions import OF10, OF15
 
@@ -54,8 +54,10 @@ def usage_of(name: str) -> tuple[str, str]:
 
 def option_help() -> Iterator[tuple[str, str]]:
     """The options as they are typed, with their descriptions."""
-    letters = {name: f"-{letter}, " for letter, name in SHORT.items()}
-    return ((f"{letters.get(usage.partition('=')[0], '')}--{usage}", text) for usage, text in HELP.items())
+    arguments = {"no": "", "required": "=ARG", "optional": "[=ARG]"}
+    for option in OPTIONS:
+        letter = f"-{option.short}, " if option.short else ""
+        yield f"{letter}--{option.name}{arguments[option.argument]}", option.help
 
 
 def help_text() -> str:

@@ -8,9 +8,8 @@ import os
 import sys
 
 from pyovn.cli.client import Unreachable
-from pyovn.cli.ofctl.options import DAEMON_OPTIONS, LOG_OPTIONS
 from pyovn.cli.ofctl.program import NAME
-from pyovn.cli.options import LOGGING, parse_options
+from pyovn.cli.options import DAEMON, LOGGING, Option, parse_options
 from pyovn.core import management
 from pyovn.core.paths import ovs_paths
 from pyovn.daemons.process import ProgramError
@@ -34,12 +33,12 @@ class OfctlDaemon:
     def __init__(self, options: OfctlOptions) -> None:
         self._options = options
         try:
-            configure_log(vlog.start_log(NAME), parse_options(self._words(LOG_OPTIONS), LOGGING), ovs_paths(os.environ))
+            configure_log(vlog.start_log(NAME), parse_options(self._words(LOGGING), LOGGING), ovs_paths(os.environ))
         except ProgramError as error:
             raise ValueError(str(error)) from None
 
-    def _words(self, usages: Sequence[str]) -> list[str]:
-        return [f"--{name}={value}" if value else f"--{name}" for name, value in self._options.among(usages)]
+    def _words(self, group: Sequence[Option]) -> list[str]:
+        return [f"--{name}={value}" if value else f"--{name}" for name, value in self._options.among(group)]
 
     def log(self, module: str, level: str, text: str) -> None:
         logging.getLogger(module).log(_LEVELS[level], "%s", text)
@@ -48,7 +47,7 @@ class OfctlDaemon:
         """Run until the session ends or the program is told to exit."""
         sys.stdout.flush()
         gc.enable()
-        return run_program(Program(NAME, "", lambda process: _watch(process, watcher)), self._words((*DAEMON_OPTIONS, *LOG_OPTIONS)))
+        return run_program(Program(NAME, "", lambda process: _watch(process, watcher)), self._words((*DAEMON, *LOGGING)))
 
 
 def _watch(process: Process, watcher: SwitchWatcher) -> None:

@@ -12,45 +12,40 @@ from io import StringIO
 from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError, ServerError, Unreachable
-from pyovn.cli.options import COMMON, DAEMON, LOGGING, TLS, Option
-from pyovn.cli.trace import NAME, OPTIONS, Line, answer, make_request, parse
+from pyovn.cli.options import Options
+from pyovn.cli.trace import NAME, OWN_OPTIONS, answer, make_request, parse
 from pyovn.core.management import MANY, Later
 from pyovn.core.management import CommandError as Refused
 from pyovn.daemons.real.program import Process, Program, run_program
 from pyovn.programs.client.ctl import connect, open_switch
 
 if TYPE_CHECKING:
-    from typing import Literal
-
     from pyovn.diagnostics.trace.request import Request
 
-TAKES: Mapping[bool | None, Literal["no", "required", "optional"]] = {True: "required", False: "no", None: "optional"}
 PRINTED = {"detailed", "summary", "minimal", "all"}
 """The output options, which are the only options that an individual `trace` request may set."""
 
 
-def serve(line: Line, argv: list[str], env: Mapping[str, str]) -> int:
+def serve(line: Options, argv: list[str], env: Mapping[str, str]) -> int:
     """Run as a daemon; returns its exit status."""
     if line.operands:
         sys.stderr.write(f"{NAME}: non-option arguments not supported with --detach (use --help for help)\n")
         return 1
-    known = {option.name for option in (*COMMON, *DAEMON, *LOGGING, *TLS)}
-    own = tuple(Option(name, TAKES[takes]) for name, takes in OPTIONS.items() if name not in known)
 
     def setup(process: Process) -> None:
         process.commands.register(
             "trace", lambda words: begin(process, line, words), usage="[OPTIONS] [DATAPATH] MICROFLOW", min_args=1, max_args=MANY
         )
 
-    return run_program(Program(NAME, "traces packets through the logical network", setup, own), argv, env)
+    return run_program(Program(NAME, "traces packets through the logical network", setup, OWN_OPTIONS), argv, env)
 
 
-def begin(process: Process, line: Line, words: list[str]) -> Later:
+def begin(process: Process, line: Options, words: list[str]) -> Later:
     """Run a trace in its own thread."""
     later = Later()
     try:
         asked = parse(words)
-        if not asked.flags.keys() <= PRINTED:
+        if not asked.values.keys() <= PRINTED:
             raise Refused("unknown option")
         request = make_request(line, asked)
     except CommandError as error:
@@ -59,7 +54,7 @@ def begin(process: Process, line: Line, words: list[str]) -> Later:
     return later
 
 
-def _work(process: Process, line: Line, request: Request, later: Later) -> None:
+def _work(process: Process, line: Options, request: Request, later: Later) -> None:
     problem = ""
     try:
         later.text = answer(request, line, process.env, err=StringIO(), connect=connect, open_switch=open_switch)
