@@ -1,4 +1,9 @@
-"""Finds the row that caused a transaction to be refused, and the operations that can be sent without it."""
+"""Finds the row that caused a transaction to be refused, and the operations that can be sent without it.
+
+ovn-northd's rows refer to each other, and hosts must see each of its transactions whole. So it identifies the bad row from the server's
+error and sends all other operations together again. `query/edits/writer.py` splits a refused transaction instead, which needs no error
+text, but is only correct for rows that are independent of each other.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Generic netlink: families by name, and many requests in one system call."""
+"""Netlink requests in batches, and long dumps that do not block the caller, for the kernel module and for conntrack.
+
+Messages are built and parsed by `netlink.py`. Its `Netlink` waits for each reply, which is enough for devices and routes, and it imports
+quickly enough for the CNI plugin.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +14,6 @@ from concurrent.futures import ThreadPoolExecutor, wait
 from typing import TypeAlias
 
 from pyovn.runtime.linux.netlink import (
-    DONE,
     DUMP,
     ERROR,
     OVERFLOWS,
@@ -21,6 +24,7 @@ from pyovn.runtime.linux.netlink import (
     error_in,
     message,
     messages_in,
+    replies_in,
 )
 from pyovn.runtime.linux.socket_buffers import set_buffer_size
 
@@ -105,8 +109,8 @@ class Channel:
         with open_socket(self._protocol) as sock:
             sock.send(message(family, REQUEST | DUMP, 0, body))
             while True:
-                replies, is_last = _parts(sock.recv(1 << 16))
-                yield from replies
+                replies, is_last = replies_in(sock.recv(1 << 16), 0)
+                yield from (reply.body for reply in replies)
                 if is_last:
                     return
 
@@ -120,8 +124,8 @@ class Channel:
                 received, request = thread.submit(_exchange, sock, request), b""
                 while not wait((received,), PATIENCE_S).done:
                     yield []
-                replies, is_last = _parts(received.result())
-                yield [reply for reply in replies if needle in reply]
+                replies, is_last = replies_in(received.result(), 0)
+                yield [reply.body for reply in replies if needle in reply.body]
 
     def close(self) -> None:
         self._sock.close()
@@ -131,15 +135,3 @@ def _exchange(sock: socket.socket, request: bytes) -> bytes:
     if request:
         sock.send(request)
     return sock.recv(1 << 16)
-
-
-def _parts(data: bytes) -> tuple[list[bytes], bool]:
-    """The replies in a datagram of a dump, and whether they are the last."""
-    replies: list[bytes] = []
-    for _, (kind, body) in messages_in(data):
-        if kind in (ERROR, DONE):
-            if (error := error_in(body)) is not None:
-                raise error
-            return replies, True
-        replies.append(body)
-    return replies, False

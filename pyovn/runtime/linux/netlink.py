@@ -85,6 +85,20 @@ def error_in(body: bytes) -> OSError | None:
     return OSError(-error, os.strerror(-error)) if error else None
 
 
+def replies_in(data: bytes, number: int) -> tuple[list[Reply], bool]:
+    """The replies to request `number` in one datagram, and whether they are its last. Raises the `OSError` that the kernel reports."""
+    replies: list[Reply] = []
+    for own_number, reply in messages_in(data):
+        if own_number != number:
+            continue
+        if reply.kind in (ERROR, DONE):
+            if error := error_in(reply.body):
+                raise error
+            return replies, True
+        replies.append(reply)
+    return replies, False
+
+
 class Netlink:
     """A netlink socket for requests to one protocol family."""
 
@@ -105,15 +119,11 @@ class Netlink:
         self._number += 1
         self._sock.send(b"".join(message(kind, flags, self._number, body) for kind, flags, body in messages))
         replies: list[Reply] = []
-        while True:
-            for number, reply in messages_in(self._sock.recv(_MAX_REPLY)):
-                if number != self._number:
-                    continue
-                if reply.kind in (ERROR, DONE) and (error := error_in(reply.body)):
-                    raise error
-                if reply.kind in (ERROR, DONE):
-                    return replies
-                replies.append(reply)
+        is_last = False
+        while not is_last:
+            received, is_last = replies_in(self._sock.recv(_MAX_REPLY), self._number)
+            replies += received
+        return replies
 
     def close(self) -> None:
         self._sock.close()
