@@ -9,7 +9,6 @@ from contextlib import suppress
 from datetime import datetime
 from functools import partial
 
-from pyovn.core.management import CHASSIS_STATUS, CHASSIS_UNREGISTERED
 from pyovn.core.tls_settings import EXPIRY_WARNING_S
 from pyovn.diagnostics.doctor.node import NORTHBOUND, SOUTHBOUND, SWITCH, Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding, NoAnswer
@@ -94,6 +93,9 @@ def _registration_failure(node: Node) -> str:
     """The reason why pyovn's `ovn-controller` cannot register, such as a second machine with its name. Empty for upstream's, which lacks
     the command.
     """
+    # Imported here because it is slow, and `pyovn why` on a central node does not need it.
+    from pyovn.core.management import CHASSIS_STATUS, CHASSIS_UNREGISTERED
+
     with suppress(CannotCheck):
         return node.system.ask("ovn-controller", CHASSIS_STATUS).partition(CHASSIS_UNREGISTERED)[2].strip()
     return ""

@@ -10,7 +10,6 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.doctor.daemons import local_northd
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import CannotCheck, Finding
-from pyovn.diagnostics.doctor.tunnels import rivals
 from pyovn.diagnostics.why.result import Answer
 
 CHECKS = ("switch", "ovn-controller", "identity", "tunnels", "uplinks", "flows", "VM devices", "conntrack", "MAC bindings")
@@ -47,6 +46,8 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
 
 def _host_name(node: Node) -> str:
     """The host's name in an answer. After a change of `system-id`, the ports are still on the old chassis."""
+    from pyovn.diagnostics.doctor.tunnels import rivals
+
     row = next(iter(rivals(node)), None) or node.chassis
     return str(row["hostname"] or row["name"])
 

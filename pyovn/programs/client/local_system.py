@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import os
 import socket
-import subprocess
 import sys
 import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
-from concurrent.futures import Future, InvalidStateError
-from contextlib import closing, suppress
+from contextlib import closing
 from functools import partial
-from pathlib import Path
+from queue import Empty, SimpleQueue
 from typing import TypeVar
 
 from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
@@ -45,20 +43,21 @@ class LocalSystem:
         """
         if peer in self._silent:
             raise self._silent[peer]
-        future: Future[_Result] = Future()
+        outcomes: SimpleQueue[_Result | Exception] = SimpleQueue()
 
         def work(call: Callable[[], _Result]) -> None:
-            with suppress(InvalidStateError):
-                try:
-                    future.set_result(call())
-                except Exception as error:
-                    future.set_exception(error)
+            try:
+                outcomes.put(call())
+            except Exception as error:
+                outcomes.put(error)
 
         for call in calls:
             threading.Thread(target=work, args=(call,), daemon=True).start()
         try:
-            return future.result(self._timeout_s)
-        except TimeoutError:
+            if isinstance(outcome := outcomes.get(timeout=self._timeout_s), Exception):
+                raise outcome
+            return outcome
+        except (Empty, TimeoutError):
             self._silent[peer] = NoAnswer(f"{peer} gave no answer within {self._timeout_s} s")
             raise self._silent[peer] from None
         except (blocking.CallError, ServerError) as error:
@@ -97,6 +96,9 @@ class LocalSystem:
 
     def run(self, *words: str) -> str:
         """See `System`. pyovn's own programs are found even if they are not on PATH."""
+        # Imported here because `pyovn why` on a central node runs no programs, and must start quickly.
+        import subprocess
+
         path = os.pathsep.join((*os.get_exec_path(), "/usr/sbin", "/sbin", os.path.dirname(sys.executable)))
         try:
             done = subprocess.run(
@@ -110,7 +112,8 @@ class LocalSystem:
 
     def read(self, path: str) -> str:
         try:
-            return Path(path).read_text(errors="replace")
+            with open(path, errors="replace") as file:
+                return file.read()
         except OSError as error:
             raise CannotCheck(f"{path}: {error.strerror}") from None
 
