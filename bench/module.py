@@ -18,7 +18,7 @@ from pathlib import Path
 
 from pyovn.lab import Network, load
 from pyovn.packet import slot
-from pyovn.packet.flow import TCP, Flow
+from pyovn.packet.flow import TCP, PacketFields
 from pyovn.runtime.linux.netlink import attribute
 from pyovn.vswitch.datapath.module import key_shapes, keys
 from pyovn.vswitch.datapath.module.actions import Encoder, Kernel
@@ -56,7 +56,7 @@ def network() -> Network:
     return net
 
 
-def kernel_key(flow: Flow) -> bytes:
+def kernel_key(flow: PacketFields) -> bytes:
     """What the module passes up for a TCP segment."""
     kinds = (Key.DP_HASH, Key.SKB_MARK, Key.CT_STATE, Key.CT_ZONE, Key.CT_MARK, Key.CT_LABELS, Key.CT_ORIG_TUPLE_IPV4, Key.ETHERNET)
     found = (attribute(kind, keys.LAYOUTS[kind].pack(dict(enumerate(flow)))) for kind in (*kinds, Key.IPV4, Key.TCP, Key.TCP_FLAGS))

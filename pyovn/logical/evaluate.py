@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 
 from pyovn.logical.expression import And, Compare, Expression, Or, Resident
 from pyovn.openflow.fields import read
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 
 _ORDERS: Mapping[str, Callable[[int, int], bool]] = {
     "==": operator.eq, "!=": operator.ne, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge,
@@ -15,7 +15,10 @@ _ORDERS: Mapping[str, Callable[[int, int], bool]] = {
 
 
 def evaluate(
-    expression: Expression, flow: Flow, port_key: Callable[[str], int | None], is_resident: Callable[[str], bool] = lambda port: True
+    expression: Expression,
+    flow: PacketFields,
+    port_key: Callable[[str], int | None],
+    is_resident: Callable[[str], bool] = lambda port: True,
 ) -> bool:
     """Whether an annotated expression matches the packet. `port_key` returns a port's key by name; None if it does not exist, and then no
     packet comes from or goes to it."""

@@ -10,7 +10,7 @@ from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope, parse
 from pyovn.openflow.fields import read, write
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow, empty_flow
+from pyovn.packet.flow import PacketFields, empty_flow
 
 CONTRADICTORY = "Constraints are contradictory."
 
@@ -88,7 +88,7 @@ def _demand(expression: Expression, known: _Known) -> bool:
     return len(possible) == 1 and _demand(possible[0], known)
 
 
-def parse_microflow(text: str, scope: Scope, port_key: Callable[[str], int | None]) -> Flow:
+def parse_microflow(text: str, scope: Scope, port_key: Callable[[str], int | None]) -> PacketFields:
     """The packet that the text describes; unspecified fields are zero. Raises LogicalError if no packet fits, or if the text leaves a
     choice that other fields depend on."""
     expression = annotate(parse(text, scope), scope)

@@ -15,7 +15,7 @@ from pyovn.openflow.match import ETH_ARP, ETH_IPV4, ETH_IPV6, Asked, Match
 from pyovn.packet import slot
 from pyovn.packet.address import link_local, parse_mac
 from pyovn.packet.address_list import parse_address_list, split_words
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 
 Span: TypeAlias = tuple[int, int]
 """A value with a mask."""
@@ -235,7 +235,7 @@ def _received(entry: Entry) -> Iterator[Condition]:
             yield Condition(Table.RECEIVE, 95, {**base, "ipv6_dst": target}, Outcome.PASS)
 
 
-def _decides(conditions_: Sequence[Condition], table: Table, flow: Flow) -> bool:
+def _decides(conditions_: Sequence[Condition], table: Table, flow: PacketFields) -> bool:
     """Whether a table lets a packet pass."""
     fitting = [one for one in conditions_ if one.table is table and Match.of(one.asked).matches(flow)]
     if not fitting:
@@ -244,7 +244,7 @@ def _decides(conditions_: Sequence[Condition], table: Table, flow: Flow) -> bool
     return _decides(conditions_, Table.CLAIM, flow) if outcome is Outcome.NEXT else outcome is Outcome.PASS
 
 
-def _may(security: Sequence[str], table: Table, flow: Flow, mac_slot: int) -> bool:
+def _may(security: Sequence[str], table: Table, flow: PacketFields, mac_slot: int) -> bool:
     if flow[slot.ETH_TYPE]:
         return _decides(tuple(conditions(security)), table, flow)
     # An Ethernet type of 0 means that the microflow left it out: then only the MAC address is checked.
@@ -252,11 +252,11 @@ def _may(security: Sequence[str], table: Table, flow: Flow, mac_slot: int) -> bo
     return not entries or any(flow[mac_slot] & mask == mac for entry in entries for mac, mask in entry.macs)
 
 
-def admits(security: Sequence[str], flow: Flow) -> bool:
+def admits(security: Sequence[str], flow: PacketFields) -> bool:
     """Whether a port may send the packet; without entries, it may send any."""
     return _may(security, Table.SEND, flow, slot.ETH_SRC)
 
 
-def delivers(security: Sequence[str], flow: Flow) -> bool:
+def delivers(security: Sequence[str], flow: PacketFields) -> bool:
     """Whether a port may receive the packet."""
     return _may(security, Table.RECEIVE, flow, slot.ETH_DST)

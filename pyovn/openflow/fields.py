@@ -15,7 +15,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator
 
-    from pyovn.packet.flow import Flow
+    from pyovn.packet.flow import PacketFields
 
 
 class Format(Enum):
@@ -96,12 +96,12 @@ def make_header(name: str, number: int, size: int) -> Header:
 
 
 class Field(Value, frozen=True, eq=False):
-    """A field: its position in a `Flow`, its encoding and its text format. Fields are unique objects, compared by identity."""
+    """A field: its position in a `PacketFields`, its encoding and its text format. Fields are unique objects, compared by identity."""
 
     name: str
     bits: int
     slot: int
-    """The `Flow` slot; for a wide register, that of its most significant part."""
+    """The `PacketFields` slot; for a wide register, that of its most significant part."""
     format: Format = Format.HEX
     need: Need = Need.NONE
     shift: int = 0
@@ -172,7 +172,7 @@ def whole(name: str) -> Subfield:
     return Subfield(found, 0, found.bits)
 
 
-def read(flow: Flow, source: Field) -> int:
+def read(flow: PacketFields, source: Field) -> int:
     """The field's value in `flow`."""
     if source.parts == 1:
         return flow[source.slot] >> source.shift & source.full
@@ -182,7 +182,7 @@ def read(flow: Flow, source: Field) -> int:
     return value
 
 
-def write(flow: Flow, target: Field, value: int) -> None:
+def write(flow: PacketFields, target: Field, value: int) -> None:
     """Set the field in `flow`; bits beyond its width are ignored."""
     if target.parts == 1:
         at = target.slot
@@ -195,12 +195,12 @@ def write(flow: Flow, target: Field, value: int) -> None:
         value >>= 32
 
 
-def read_bits(flow: Flow, source: Subfield) -> int:
+def read_bits(flow: PacketFields, source: Subfield) -> int:
     """The value of some bits of a field."""
     return read(flow, source.field) >> source.offset & ((1 << source.bits) - 1)
 
 
-def write_bits(flow: Flow, target: Subfield, value: int) -> None:
+def write_bits(flow: PacketFields, target: Subfield, value: int) -> None:
     """Set some bits of a field and leave the others."""
     mask = target.mask
     write(flow, target.field, read(flow, target.field) & ~mask | value << target.offset & mask)

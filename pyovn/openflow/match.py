@@ -10,7 +10,7 @@ TYPE_CHECKING = False
 if TYPE_CHECKING:
     from collections.abc import Iterator, Mapping
 
-    from pyovn.packet.flow import Flow
+    from pyovn.packet.flow import PacketFields
 
 Asked = int | tuple[int, int]
 """A value, or a value with a mask."""
@@ -71,7 +71,7 @@ class Match(Value, frozen=True, gc=False):
                 return value
         return 0
 
-    def matches(self, flow: Flow) -> bool:
+    def matches(self, flow: PacketFields) -> bool:
         """Whether a packet with this flow matches."""
         return all(flow[at] & mask == value for at, value, mask in self.terms)
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.packet import arp, ethernet, icmp4, icmp6, igmp, ipv4, ipv6, slot, tcp, udp
-from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_RARP, ETH_VLAN, ICMP, ICMPV6, IGMP, SCTP, TCP, UDP, Flow, labels_of
+from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_RARP, ETH_VLAN, ICMP, ICMPV6, IGMP, SCTP, TCP, UDP, PacketFields, labels_of
 
 PAYLOAD = bytes(range(64))
 ECHO4 = (icmp4.ECHO_REQUEST, icmp4.ECHO_REPLY)
@@ -16,7 +16,7 @@ NO_DATA = tcp.SYN | tcp.FIN | tcp.RST
 SCTP_HEADER = 12
 
 
-def compose(flow: Flow, payload: bytes = PAYLOAD) -> bytes:
+def compose(flow: PacketFields, payload: bytes = PAYLOAD) -> bytes:
     """Build a frame with the flow's fields, and with `payload` if the protocol carries one."""
     kind, data = flow[slot.ETH_TYPE], b""
     if kind == ETH_IPV4:
@@ -36,20 +36,20 @@ def compose(flow: Flow, payload: bytes = PAYLOAD) -> bytes:
     return ethernet.build(ethernet.Ethernet(flow[slot.ETH_DST], flow[slot.ETH_SRC], kind, data, vlan))
 
 
-def _ipv4(flow: Flow, payload: bytes) -> bytes:
+def _ipv4(flow: PacketFields, payload: bytes) -> bytes:
     src, dst, protocol, fragment = flow[slot.NW_SRC], flow[slot.NW_DST], flow[slot.NW_PROTO], flow[slot.NW_FRAG]
     at = (MORE_FRAGMENTS if fragment else 0) | (LATER_OFFSET if fragment & slot.FRAG_LATER else 0)
     data = _transport(flow, src, dst, payload)
     return ipv4.build(ipv4.Ipv4(src, dst, protocol, data, flow[slot.NW_TTL], flow[slot.NW_TOS], fragment=at))
 
 
-def _ipv6(flow: Flow, payload: bytes) -> bytes:
+def _ipv6(flow: PacketFields, payload: bytes) -> bytes:
     src, dst, protocol = flow[slot.IPV6_SRC], flow[slot.IPV6_DST], flow[slot.NW_PROTO]
     data = _transport(flow, src, dst, payload)
     return ipv6.build(ipv6.Ipv6(src, dst, protocol, data, flow[slot.NW_TTL], flow[slot.NW_TOS], flow[slot.IPV6_LABEL]))
 
 
-def _transport(flow: Flow, src: int, dst: int, payload: bytes) -> bytes:
+def _transport(flow: PacketFields, src: int, dst: int, payload: bytes) -> bytes:
     """Build the payload of the IP packet. It is empty for a non-first fragment."""
     protocol, first, second = flow[slot.NW_PROTO], flow[slot.TP_SRC], flow[slot.TP_DST]
     if flow[slot.NW_FRAG] & slot.FRAG_LATER:
@@ -68,7 +68,7 @@ def _transport(flow: Flow, src: int, dst: int, payload: bytes) -> bytes:
     return _icmp6(flow, src, dst, payload) if protocol == ICMPV6 else b""
 
 
-def _icmp6(flow: Flow, src: int, dst: int, payload: bytes) -> bytes:
+def _icmp6(flow: PacketFields, src: int, dst: int, payload: bytes) -> bytes:
     kind, code, data = flow[slot.TP_SRC] & 0xFF, flow[slot.TP_DST] & 0xFF, b""
     if kind in NEIGHBOR6 and not code:
         link_addresses = ((SOURCE_ADDRESS, flow[slot.ARP_SHA]), (TARGET_ADDRESS, flow[slot.ARP_THA]))

@@ -9,9 +9,10 @@ from __future__ import annotations
 from struct import Struct
 from typing import NamedTuple, TypeAlias
 
+from pyovn import forward
 from pyovn.packet import slot
 
-Flow: TypeAlias = list[int]
+PacketFields: TypeAlias = list[int]
 """One integer per slot (see `slot`); 0 if the packet does not have the field."""
 
 ETH_IPV4, ETH_ARP, ETH_VLAN, ETH_RARP, ETH_IPV6 = 0x0800, 0x0806, 0x8100, 0x8035, 0x86DD
@@ -36,7 +37,7 @@ TAGS = (slot.VLAN_TCI, slot.VLAN_TCI1)
 LABELS = (slot.MPLS_LSE, slot.MPLS_LSE1, slot.MPLS_LSE2)
 """The slots of VLAN tags and of MPLS labels, outermost first."""
 
-_EMPTY: Flow = [0] * slot.SLOTS
+_EMPTY: PacketFields = [0] * slot.SLOTS
 
 
 class Layers(NamedTuple):
@@ -50,12 +51,12 @@ class Layers(NamedTuple):
 _NO_LAYERS = Layers()
 
 
-def empty_flow() -> Flow:
+def empty_flow() -> PacketFields:
     """A flow whose fields are all zero."""
     return _EMPTY.copy()
 
 
-def parse_flow(frame: bytes, in_port: int = 0, vlan_limit: int = 1) -> Flow:
+def parse_flow(frame: bytes, in_port: int = 0, vlan_limit: int = 1) -> PacketFields:
     """Extract the fields of an Ethernet frame; never raises. At most `vlan_limit` (1 or 2) VLAN tags are parsed, and a further tag's TPID
     becomes the Ethernet type.
     """
@@ -65,7 +66,7 @@ def parse_flow(frame: bytes, in_port: int = 0, vlan_limit: int = 1) -> Flow:
     return flow
 
 
-def dissect(frame: bytes, flow: Flow, vlan_limit: int = 1) -> Layers:
+def dissect(frame: bytes, flow: PacketFields, vlan_limit: int = 1) -> Layers:
     """Fill in the header fields, which must be zero, and return the offsets of the layers."""
     if len(frame) < 14:
         return _NO_LAYERS
@@ -89,7 +90,7 @@ def dissect(frame: bytes, flow: Flow, vlan_limit: int = 1) -> Layers:
     return Layers(at)
 
 
-def _tags(frame: bytes, flow: Flow, limit: int) -> tuple[int, int]:
+def _tags(frame: bytes, flow: PacketFields, limit: int) -> tuple[int, int]:
     """Read VLAN tags; returns the start of the payload and its Ethernet type."""
     at, eth_type = 14, ETH_VLAN
     for place in TAGS[:limit]:
@@ -112,7 +113,7 @@ def _snap(frame: bytes, at: int) -> tuple[int, int]:
     return at, ETH_NONE
 
 
-def _labels(frame: bytes, flow: Flow, at: int) -> None:
+def _labels(frame: bytes, flow: PacketFields, at: int) -> None:
     """Extract the first three entries of an MPLS label stack."""
     for place in LABELS:
         if len(frame) < at + 4:
@@ -123,7 +124,7 @@ def _labels(frame: bytes, flow: Flow, at: int) -> None:
             return
 
 
-def labels_of(flow: Flow) -> list[int]:
+def labels_of(flow: PacketFields) -> list[int]:
     """The label stack entries as far as they are parsed, outermost first."""
     found: list[int] = []
     for at in LABELS if flow[slot.ETH_TYPE] in (ETH_MPLS, ETH_MPLS_MULTICAST) else ():
@@ -133,7 +134,7 @@ def labels_of(flow: Flow) -> list[int]:
     return found
 
 
-def _arp(frame: bytes, flow: Flow, at: int) -> None:
+def _arp(frame: bytes, flow: PacketFields, at: int) -> None:
     """ARP for IPv4 over Ethernet (RFC 826); anything else has no fields."""
     if len(frame) < at + 28:
         return
@@ -145,7 +146,7 @@ def _arp(frame: bytes, flow: Flow, at: int) -> None:
     flow[slot.ARP_SHA], flow[slot.ARP_THA] = sha << 32 | sha_low, tha << 32 | tha_low
 
 
-def _ipv4(frame: bytes, flow: Flow, at: int) -> Layers:
+def _ipv4(frame: bytes, flow: PacketFields, at: int) -> Layers:
     """Extract the IPv4 fields (RFC 791), if the header length and total length are consistent and fit in the frame."""
     if len(frame) < at + 20:
         return Layers(at)
@@ -166,7 +167,7 @@ def _ipv4(frame: bytes, flow: Flow, at: int) -> Layers:
     return Layers(at, l4, end)
 
 
-def _ipv6(frame: bytes, flow: Flow, at: int) -> Layers:
+def _ipv6(frame: bytes, flow: PacketFields, at: int) -> Layers:
     """Extract the IPv6 fields (RFC 8200), if the frame has the whole payload."""
     if len(frame) < at + 40:
         return Layers(at)
@@ -225,7 +226,7 @@ def fragment_header(frame: bytes, layers: Layers) -> int:
     return at if protocol == _FRAGMENT else -1
 
 
-def _transport(frame: bytes, flow: Flow, at: int, end: int, protocol: int) -> None:
+def _transport(frame: bytes, flow: PacketFields, at: int, end: int, protocol: int) -> None:
     """Extract the transport ports, or the ICMP or IGMP type and code, if the header is complete."""
     size = end - at
     if protocol == TCP:
@@ -246,7 +247,7 @@ def _transport(frame: bytes, flow: Flow, at: int, end: int, protocol: int) -> No
             _neighbor(frame, flow, at + 8, end)
 
 
-def _neighbor(frame: bytes, flow: Flow, at: int, end: int) -> None:
+def _neighbor(frame: bytes, flow: PacketFields, at: int, end: int) -> None:
     """A neighbor solicitation's or advertisement's target and link-layer addresses (RFC 4861, 4.3 and 4.4)."""
     if end - at < 16:
         return
@@ -265,3 +266,6 @@ def _neighbor(frame: bytes, flow: Flow, at: int, end: int) -> None:
         option += units * 8
     flow[slot.ND_TARGET] = target
     flow[slot.ARP_SHA], flow[slot.ARP_THA] = addresses
+
+
+forward(__name__, Flow="pyovn.packet.flow:PacketFields")

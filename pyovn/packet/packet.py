@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from pyovn.packet import offload as offloads
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV6, ETH_MPLS, ETH_MPLS_MULTICAST, ETH_VLAN, Flow, Layers, dissect
+from pyovn.packet.flow import ETH_IPV6, ETH_MPLS, ETH_MPLS_MULTICAST, ETH_VLAN, Layers, PacketFields, dissect
 from pyovn.packet.offload import Offload
 from pyovn.packet.rewrite import rewrite
 
@@ -19,7 +19,7 @@ BOTTOM, DEFAULT_TTL, EXPLICIT_NULL_6 = 0x100, 64, 2
 """The bottom-of-stack bit of an MPLS entry, the TTL for a packet without one, and the IPv6 explicit null label."""
 
 
-def new_label(flow: Flow) -> int:
+def new_label(flow: PacketFields) -> int:
     """The label stack entry to push on a packet, with its TTL and class (RFC 3032, RFC 3443)."""
     if flow[slot.ETH_TYPE] in MPLS_TYPES:
         return flow[slot.MPLS_LSE] & ~BOTTOM
@@ -41,7 +41,7 @@ class Packet:
         self.vlan_limit = vlan_limit
         self.reassembled: tuple[int, int] | None = None
         """For a reassembled packet: the length of its longest fragment, and the fragments' IP identification."""
-        self.flow: Flow = [0] * slot.SLOTS
+        self.flow: PacketFields = [0] * slot.SLOTS
         self._layers = dissect(frame, self.flow, vlan_limit)
         self._seen = self.flow[_HEADER_SLOTS]
         self.flow[slot.IN_PORT] = in_port

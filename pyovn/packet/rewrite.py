@@ -16,8 +16,8 @@ from pyovn.packet.flow import (
     SCTP,
     TCP,
     UDP,
-    Flow,
     Layers,
+    PacketFields,
 )
 from pyovn.packet.sctp import crc32c
 
@@ -25,7 +25,7 @@ _CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
 """The offset of the checksum by transport protocol."""
 
 
-def rewrite(frame: bytes, layers: Layers, before: Flow, after: Flow, is_open: bool = False) -> bytes:
+def rewrite(frame: bytes, layers: Layers, before: PacketFields, after: PacketFields, is_open: bool = False) -> bytes:
     """Return `frame` with its fields changed from `before` to `after`. Fields that the frame does not have are ignored. `is_open` means
     that the transport checksum is unfinished and holds the pseudo-header's sum (see `offload`).
     """
@@ -47,7 +47,7 @@ def rewrite(frame: bytes, layers: Layers, before: Flow, after: Flow, is_open: bo
     return bytes(_vlan(out, before, after))
 
 
-def _vlan(out: bytearray, before: Flow, after: Flow) -> bytearray:
+def _vlan(out: bytearray, before: PacketFields, after: PacketFields) -> bytearray:
     """Add, remove or change VLAN tags; inner ones first, so that offsets stay valid."""
     for place, at in ((slot.VLAN_TCI1, 18), (slot.VLAN_TCI, 14)):
         old, new = before[place], after[place]
@@ -91,7 +91,7 @@ def _add(out: bytearray, at: int, change: int) -> None:
         out[at : at + 2] = ((int.from_bytes(out[at : at + 2], "big") + change) % 0xFFFF or 0xFFFF).to_bytes(2, "big")
 
 
-def _ipv4(out: bytearray, layers: Layers, before: Flow, after: Flow, is_open: bool) -> None:
+def _ipv4(out: bytearray, layers: Layers, before: PacketFields, after: PacketFields, is_open: bool) -> None:
     l3 = layers.l3
     addresses = _store(out, l3 + 12, 4, before[slot.NW_SRC], after[slot.NW_SRC])
     addresses += _store(out, l3 + 16, 4, before[slot.NW_DST], after[slot.NW_DST])
@@ -101,7 +101,7 @@ def _ipv4(out: bytearray, layers: Layers, before: Flow, after: Flow, is_open: bo
     _transport(out, layers, before, after, addresses, is_open=is_open)
 
 
-def _ipv6(out: bytearray, layers: Layers, before: Flow, after: Flow, is_open: bool) -> None:
+def _ipv6(out: bytearray, layers: Layers, before: PacketFields, after: PacketFields, is_open: bool) -> None:
     l3 = layers.l3
     addresses = _store(out, l3 + 8, 16, before[slot.IPV6_SRC], after[slot.IPV6_SRC])
     addresses += _store(out, l3 + 24, 16, before[slot.IPV6_DST], after[slot.IPV6_DST])
@@ -111,7 +111,7 @@ def _ipv6(out: bytearray, layers: Layers, before: Flow, after: Flow, is_open: bo
     _transport(out, layers, before, after, addresses, is_open=is_open)
 
 
-def _transport(out: bytearray, layers: Layers, before: Flow, after: Flow, addresses: int, *, is_open: bool) -> None:
+def _transport(out: bytearray, layers: Layers, before: PacketFields, after: PacketFields, addresses: int, *, is_open: bool) -> None:
     """Write ports and other transport fields; `addresses` is the change of the pseudo-header's sum."""
     protocol, l4 = before[slot.NW_PROTO], layers.l4
     if l4 < 0 or not _is_whole(out, layers, protocol):
@@ -145,7 +145,7 @@ def _is_whole(out: bytearray, layers: Layers, protocol: int) -> bool:
     return size >= (12 if protocol == SCTP else 8)
 
 
-def _fix_sctp(out: bytearray, layers: Layers, before: Flow, after: Flow) -> None:
+def _fix_sctp(out: bytearray, layers: Layers, before: PacketFields, after: PacketFields) -> None:
     """Update SCTP's CRC after a change of ports (RFC 9260, 6.8). A CRC is linear, so XOR it with the CRC of the flipped bits."""
     flipped = (before[slot.TP_SRC] ^ after[slot.TP_SRC]) << 16 | before[slot.TP_DST] ^ after[slot.TP_DST]
     if flipped:
@@ -154,7 +154,7 @@ def _fix_sctp(out: bytearray, layers: Layers, before: Flow, after: Flow) -> None
         out[l4 + 8 : l4 + 12] = (int.from_bytes(out[l4 + 8 : l4 + 12], "little") ^ change).to_bytes(4, "little")
 
 
-def _neighbor(out: bytearray, layers: Layers, before: Flow, after: Flow) -> int:
+def _neighbor(out: bytearray, layers: Layers, before: PacketFields, after: PacketFields) -> int:
     """Write the target and link-layer addresses of a neighbor discovery message; returns the change of the sum."""
     at, change = layers.l4 + 8, 0
     if before[slot.TP_SRC] not in (135, 136) or before[slot.TP_DST] or layers.end - at < 16:
@@ -172,7 +172,7 @@ def _neighbor(out: bytearray, layers: Layers, before: Flow, after: Flow) -> int:
     return change
 
 
-def _arp(out: bytearray, at: int, before: Flow, after: Flow) -> None:
+def _arp(out: bytearray, at: int, before: PacketFields, after: PacketFields) -> None:
     """Write ARP's fields, if the frame has them."""
     if len(out) < at + 28 or out[at + 4 : at + 6] != b"\x06\x04":
         return

@@ -1,4 +1,4 @@
-"""The position of each base field in a `Flow`, the same for every spelling and view of it.
+"""The position of each base field in a `PacketFields`, the same for every spelling and view of it.
 
 As in Open vSwitch, fields that never occur together share a slot: ARP's addresses and operation are in IPv4's slots, ICMP's type and
 code in the transport ports', ND's link-layer addresses in ARP's.
@@ -88,7 +88,7 @@ TUN_METADATA0: Final = REG0 + REGISTERS
 TUN_OPTIONS: Final = 64
 
 SLOTS: Final = TUN_METADATA0 + TUN_OPTIONS
-"""The length of a `Flow`."""
+"""The length of a `PacketFields`."""
 
 # Bits of NW_FRAG.
 FRAG_ANY: Final = 1

@@ -71,7 +71,7 @@ WITHOUT_PACKAGES = [
 
 
 @pytest.mark.parametrize(("name", "words", "status"), WITHOUT_PACKAGES, ids=[case[0] for case in WITHOUT_PACKAGES])
-def test_a_program_finds_the_packages_that_the_launcher_leaves_out(name: str, words: list[str], status: int) -> None:
+def test_programs_run_without_site_packages_on_the_path(name: str, words: list[str], status: int) -> None:
     module, _, function = MAINS[name].partition(":")
     code = f"import sys; sys.path.append({str(ROOT)!r}); sys.argv[0] = {name!r}; from {module} import {function} as main; sys.exit(main())"
     done = subprocess.run([sys.executable, "-I", "-S", "-c", code, *words], capture_output=True, text=True, check=False)

@@ -182,7 +182,7 @@ def test_a_backup_that_cannot_be_written_fails_in_one_line(place):
     assert (done.returncode, done.stderr) == (1, "ovsdb-client: write to stdout failed (No space left on device)\n")
 
 
-def test_a_schema_that_is_not_installed_is_built_in(place):
+def test_missing_schema_file_falls_back_to_the_built_in_schema(place):
     assert shown(place, "needs-conversion", "none/ovn-nb.ovsschema") == "no\n"
 
 

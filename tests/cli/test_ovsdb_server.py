@@ -163,7 +163,7 @@ def test_a_wait_of_one_client_ends_with_a_commit_of_another(place: Place) -> Non
     assert waiting._receive() == {"id": 0, "result": [{}], "error": None}
 
 
-def test_refusals_reach_a_client_as_errors(place: Place) -> None:
+def test_unknown_database_gets_an_error_reply(place: Place) -> None:
     with pytest.raises(CallError) as caught:
         client(place).call("get_schema", ["nope"])
     assert caught.value.error == {

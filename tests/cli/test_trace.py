@@ -59,7 +59,7 @@ def test_default_remote_follows_the_run_directory() -> None:
     assert default_remote({"OVN_RUNDIR": "/tmp/x"}) == "unix:/tmp/x/ovnsb_db.sock"
 
 
-def test_a_daemon_traces_and_ends(tmp_path: Path) -> None:
+def test_daemon_answers_trace_requests_and_exits(tmp_path: Path) -> None:
     """No database runs, so a valid request reports the connection failure. A request with other than output options is refused."""
     socket, pidfile = tmp_path / "trace.ctl", tmp_path / "pid"
     daemon = [sys.executable, "-m", "pyovn.programs.ovn_trace", "--detach", f"--unixctl={socket}", f"--pidfile={pidfile}"]

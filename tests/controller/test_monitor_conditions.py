@@ -340,7 +340,7 @@ def test_other_datapaths_and_claims_do_not_wait_for_a_set(both):
     assert (has_flow(both, 88), has_flow(both, 99), both.agent.sb.count) == (False, True, written + 1)
 
 
-def test_a_datapath_waits_with_one_that_shares_its_new_flow(both):
+def test_datapath_waits_with_another_that_shares_its_new_flow(both):
     a, b = (binding_of(both, name).datapath for name in ("vm-a", "vm-b"))
     commit(both, Insert(sb.LogicalDPGroup, {"datapaths": (a, b)}, uuid_name="g"), flow(Named("g"), 50), flow(b, 88))
     both.run()

@@ -71,7 +71,7 @@ def server(tmp_path: Path) -> Iterator[Flooded]:
     place.end()
 
 
-def test_a_message_without_end_is_refused_and_takes_no_more_than_the_limit(server: Flooded) -> None:
+def test_endless_message_is_refused_within_the_memory_limit(server: Flooded) -> None:
     before, piece = server.memory(), b"x" * MEGABYTE
     with server.stranger() as stranger:
         stranger.sendall(b'{"id":1,"method":"echo","params":["')

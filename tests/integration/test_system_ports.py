@@ -184,7 +184,7 @@ def test_later_device_settings_are_applied(veths):
     assert "3 received" in veths.ping("m1", "10.0.0.2")
 
 
-def test_a_port_that_is_put_down_takes_its_device_down(veths):
+def test_port_mod_down_sets_the_device_down(veths):
     need("ovs-ofctl")
     veths.guest("a", "g1", "10.0.0.1")
     for state in ("down", "up"):

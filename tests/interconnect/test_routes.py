@@ -148,7 +148,7 @@ def test_two_routers_of_one_zone_learn_from_each_other() -> None:
     assert len(router.static_routes) == 1
 
 
-def test_a_route_of_an_earlier_version_is_learned_in_other_zones_only() -> None:
+def test_route_from_an_older_release_is_learned_only_by_other_zones() -> None:
     zones = start("az1", "az2")
     (zone,) = [row.uuid for row in zones.rows("az1", ic_sb.AvailabilityZone) if row.name == "az1"]
     zones.zones["az1"].ic.paused = True

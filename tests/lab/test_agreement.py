@@ -20,7 +20,7 @@ from pyovn.lab import Network
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.client.local import Local
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow, parse_flow
+from pyovn.packet.flow import PacketFields, parse_flow
 from tests.lab.networks import NODES, Machine, Plan, bring_up, frame_of, plan_network
 
 PACKETS = 25
@@ -44,7 +44,7 @@ UNREACHABLE = ((1, 3), (58, 1))
 TO = list(COMPARED).index("eth_dst")
 
 
-def seen(flow: Flow) -> tuple[int, ...]:
+def seen(flow: PacketFields) -> tuple[int, ...]:
     """What is compared of a packet."""
     solicits = flow[slot.ND_TARGET] and flow[slot.TP_SRC] == NEIGHBOR_SOLICITATION
     hidden = AGENT_S_OWN if solicits or flow[slot.TCP_FLAGS] & RESET else ()

@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from pyovn.logical.parser import Scope
 from pyovn.openflow.fields import FIELDS, Field, write
-from pyovn.packet.flow import Flow, empty_flow
+from pyovn.packet.flow import PacketFields, empty_flow
 
 PORTS = {"p1": 1, "p2": 2, "p3": 0x103}
 NETWORK = Scope({"few": ["10.0.0.1", "10.0.0.6", "10.0.1.0/24"]}, {"some": ["p1", "p3", "gone"]})
@@ -78,10 +78,10 @@ _VALUES: dict[str, list[int]] = {
 }  # fmt: skip
 
 
-def packets() -> st.SearchStrategy[Flow]:
+def packets() -> st.SearchStrategy[PacketFields]:
     """Packets with values in the fields that `expressions` tests."""
 
-    def build(values: dict[str, int]) -> Flow:
+    def build(values: dict[str, int]) -> PacketFields:
         flow = empty_flow()
         for name, value in values.items():
             field: Field = FIELDS[name]

@@ -13,7 +13,7 @@ from pyovn.logical.evaluate import evaluate
 from pyovn.logical.lexer import LogicalError
 from pyovn.openflow.fields import FIELDS
 from pyovn.openflow.text.match_text import format_match
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from tests.logical.expressions import NETWORK, PORTS, expressions, packets
 from tests.logical.recorded import PORTS as RECORDED_PORTS
 from tests.logical.recorded import SCOPE, parametrize
@@ -22,7 +22,7 @@ from tests.work import lines_run
 RECORDED = Lookups(RECORDED_PORTS.get, lambda port: port == "eth1", SCOPE)
 
 
-def selects(compiled: Compiled, flow: Flow) -> bool:
+def selects(compiled: Compiled, flow: PacketFields) -> bool:
     """Whether the compiled OpenFlow matches, including conjunctive ones, select the packet."""
     met: dict[int, dict[int, int]] = defaultdict(dict)
     for rule in compiled.rules:
@@ -52,7 +52,7 @@ def test_flows_equal_the_recording(text: str, expected: list[str]) -> None:
 
 @settings(deadline=None)
 @given(expressions(), packets())
-def test_compiled_flows_select_the_same_packets_as_the_expression(text: str, flow: Flow) -> None:
+def test_compiled_flows_select_the_same_packets_as_the_expression(text: str, flow: PacketFields) -> None:
     compiled = compile_match(text, Lookups(PORTS.get, lambda port: True, NETWORK))
     assert selects(compiled, flow) == evaluate(parse_match(text, NETWORK), flow, PORTS.get)
 

@@ -8,7 +8,7 @@ from pyovn.logical.annotate import annotate
 from pyovn.logical.evaluate import evaluate
 from pyovn.logical.expression import FALSE, TRUE, And, conjoin, disjoin, format_expression, negate
 from pyovn.logical.parser import parse
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from tests.logical.expressions import NETWORK, PORTS, expressions, packets
 
 
@@ -25,7 +25,7 @@ def test_nested_conjunctions_are_flattened() -> None:
 
 @settings(deadline=None)
 @given(expressions(), packets())
-def test_a_negation_holds_when_the_expression_does_not(text: str, flow: Flow) -> None:
+def test_a_negation_holds_when_the_expression_does_not(text: str, flow: PacketFields) -> None:
     expression = annotate(parse(text, NETWORK), NETWORK)
     ports = {**PORTS, "gone": 99}
     assert evaluate(negate(expression), flow, ports.get) != evaluate(expression, flow, ports.get)

@@ -11,7 +11,7 @@ from pyovn.logical.expression import format_expression
 from pyovn.logical.normalize import Clause, clause_expression, normalize
 from pyovn.logical.parser import parse
 from pyovn.logical.simplify import simplify
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from tests.logical.expressions import NETWORK, PORTS, expressions, packets
 
 
@@ -39,7 +39,7 @@ def test_normal_form_equals_the_recording(text: str, expected: str) -> None:
 
 @settings(deadline=None)
 @given(expressions(), packets())
-def test_normalization_preserves_the_meaning(text: str, flow: Flow) -> None:
+def test_normalization_preserves_the_meaning(text: str, flow: PacketFields) -> None:
     expression = annotate(parse(text, NETWORK), NETWORK)
     assert evaluate(clause_expression(form(text)), flow, PORTS.get) == evaluate(expression, flow, PORTS.get)
 

@@ -12,7 +12,7 @@ from pyovn.logical.evaluate import evaluate
 from pyovn.logical.expression import And, Compare, Expression, Or, format_expression
 from pyovn.logical.parser import parse
 from pyovn.logical.simplify import simplify
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from tests.logical.expressions import NETWORK, PORTS, expressions, packets
 from tests.logical.recorded import SCOPE, parametrize
 from tests.work import lines_run
@@ -36,7 +36,7 @@ def test_simplification_equals_the_recording(text: str, expected: list[str]) -> 
 
 @settings(deadline=None)
 @given(expressions(), packets())
-def test_simplification_preserves_the_meaning(text: str, flow: Flow) -> None:
+def test_simplification_preserves_the_meaning(text: str, flow: PacketFields) -> None:
     expression = annotate(parse(text, NETWORK), NETWORK)
     simple = simplify(expression, lambda port: True)
     assert operators(simple) <= {"=="}

@@ -170,7 +170,7 @@ def test_a_lock_has_one_owner_and_guards_transactions() -> None:
     assert allowed.error is None and len(allowed.results) == 1
 
 
-def test_a_lock_is_given_back_and_asked_for_again_on_the_same_connection() -> None:
+def test_lock_is_released_and_requested_again_on_the_same_connection() -> None:
     server = new_server(empty_database())
     first = Wire(Replica(nb, ["unix:a"], lock="ovn_northd"), {"unix:a": server})
     second = Wire(Replica(nb, ["unix:a"], lock="ovn_northd"), {"unix:a": server}, port=2000)

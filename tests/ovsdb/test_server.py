@@ -495,7 +495,7 @@ def test_commit_is_encoded_only_for_affected_clients():
     assert [port for port, session in server.sessions.items() if any(watch.view.updates for watch in session.watches.values())] == [7]
 
 
-def test_a_client_that_stops_reading_costs_no_more_than_the_history_and_its_rows():
+def test_memory_for_a_client_that_stops_reading_is_bounded():
     server = new_server(empty_database())
     writer, stuck, other = Client(server, 1), Client(server, 2), Client(server, 3)
     for each in (stuck, other):

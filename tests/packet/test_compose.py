@@ -8,7 +8,7 @@ from pyovn.logical.microflow import parse_microflow
 from pyovn.logical.parser import Scope
 from pyovn.packet import slot
 from pyovn.packet.compose import compose
-from pyovn.packet.flow import Flow, parse_flow
+from pyovn.packet.flow import PacketFields, parse_flow
 
 PAIR = "eth.src == f0:00:00:00:00:01 && eth.dst == f0:00:00:00:00:02"
 FOUR = f"{PAIR} && ip4.src == 10.0.0.1 && ip4.dst == 10.0.0.2 && ip.ttl == 64"
@@ -16,7 +16,7 @@ SIX = f"{PAIR} && ip6.src == fd00::1 && ip6.dst == fd00::2 && ip.ttl == 64"
 MACS = "f00000000002f00000000001"
 
 
-def described(text: str) -> Flow:
+def described(text: str) -> PacketFields:
     return parse_microflow(text, Scope({}, {}), lambda name: None)
 
 

@@ -7,7 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow, parse_flow
+from pyovn.packet.flow import PacketFields, parse_flow
 from tests.packet.frames import ARP, FRAMES, TCP, UDP, ethernet, ipv4, ipv6
 
 IP = {slot.NW_SRC: 0x0A000001, slot.NW_DST: 0x0A000002, slot.NW_TTL: 64, slot.ETH_TYPE: 0x0800}
@@ -43,7 +43,7 @@ def test_no_frame_raises_an_exception(frame: bytes, data: st.DataObject) -> None
     broken = bytearray(frame)
     for _ in range(data.draw(st.integers(0, 3))):
         broken[data.draw(st.integers(0, len(broken) - 1))] = data.draw(st.integers(0, 255))
-    flow: Flow = parse_flow(bytes(broken[: data.draw(st.integers(0, len(broken)))]))
+    flow: PacketFields = parse_flow(bytes(broken[: data.draw(st.integers(0, len(broken)))]))
     assert len(flow) == slot.SLOTS and all(value >= 0 for value in flow)
 
 

@@ -274,7 +274,7 @@ def test_internal_ports_have_the_lowest_mtu_of_the_others():
     assert carry_out() == {"br0": 1500, "i1": 1500}
 
 
-def test_a_port_that_is_put_down_takes_its_device_down():
+def test_port_mod_down_sets_the_device_down():
     board = make_board("p1")
     for config in (PortConfig.DOWN, PortConfig(0)):
         board.other_effects.clear()

@@ -14,7 +14,7 @@ from pyovn.openflow.match import Match, from_slots, meets
 from pyovn.openflow.message import Bucket, FlowMod, GroupCommand, GroupMod, GroupType
 from pyovn.openflow.text.action_text import parse_actions
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bits import WIDTHS, is_pipeline
@@ -51,7 +51,7 @@ DONE = (
 )  # fmt: skip
 
 
-def is_of(flow: Flow) -> dict[int, tuple[int, int]]:
+def is_of(flow: PacketFields) -> dict[int, tuple[int, int]]:
     """The prerequisites that a match needs in order to use this packet's fields."""
     asked = {slot.ETH_TYPE: (flow[slot.ETH_TYPE], 0xFFFF), slot.NW_PROTO: (flow[slot.NW_PROTO], 0xFF)}
     if flow[slot.ETH_TYPE] == 0x86DD and flow[slot.NW_PROTO] == 58:
@@ -59,7 +59,7 @@ def is_of(flow: Flow) -> dict[int, tuple[int, int]]:
     return asked
 
 
-def random_match(random: Random, flow: Flow) -> Match:
+def random_match(random: Random, flow: PacketFields) -> Match:
     """A random match that this packet usually satisfies."""
     asked: dict[int, tuple[int, int]] = {}
     for at in random.sample(SLOTS, random.choice((0, 1, 2, 6))):
@@ -87,7 +87,7 @@ def random_actions(random: Random, table: int, packet: Match) -> tuple[Action, .
     return parse_actions(text) if table < 3 or "resubmit" not in text else ()
 
 
-def random_board(random: Random, flow: Flow) -> Board:
+def random_board(random: Random, flow: PacketFields) -> Board:
     """A switch with random flows that match on this packet's fields."""
     board, packet = make_board("p1", "p2", "p3"), from_slots(is_of(flow))
     board.ask(*GROUPS)
@@ -98,7 +98,7 @@ def random_board(random: Random, flow: Flow) -> Board:
     return board
 
 
-def arriving(point: RecircPoint, frame: bytes, carried: Flow) -> Flow:
+def arriving(point: RecircPoint, frame: bytes, carried: PacketFields) -> PacketFields:
     """The packet's fields at a recirculation point, including the metadata that is valid there."""
     flow = Packet(frame).flow
     for at in CARRIED:
@@ -107,7 +107,7 @@ def arriving(point: RecircPoint, frame: bytes, carried: Flow) -> Flow:
     return flow
 
 
-def neighbors(random: Random, frame: bytes, carried: Flow) -> Iterator[tuple[bytes, Flow]]:
+def neighbors(random: Random, frame: bytes, carried: PacketFields) -> Iterator[tuple[bytes, PacketFields]]:
     """Yield packets that differ from this one in a single bit of the frame or its metadata."""
     for at in random.sample(range(8 * min(len(frame), LONGEST)), BITS):
         turned = bytearray(frame)
@@ -122,7 +122,7 @@ def neighbors(random: Random, frame: bytes, carried: Flow) -> Iterator[tuple[byt
 RESULT = attrgetter("actions", "learning", "rules")
 
 
-def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, carried: Flow) -> int:
+def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, carried: PacketFields) -> int:
     """Check that each neighbor that matches the packet's megaflow translates to the same result. Return how many matched."""
     flow, count = arriving(point, frame, carried), 0
     megaflow, xlate = translate(ofproto, point, flow)

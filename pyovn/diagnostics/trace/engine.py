@@ -23,7 +23,7 @@ from pyovn.logical.lexer import LogicalError
 from pyovn.logical.parser import Scope
 from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 
 INPORT, OUTPORT, FLAGS = slot.REG0 + 14, slot.REG0 + 15, slot.REG0 + 10
 MULTICAST_FROM = 32768
@@ -62,9 +62,9 @@ class Trace:
     lb_used: bool = False
     """Set when a load balancer has chosen the assumed backend. Later load balancers choose freely."""
     matches: dict[tuple[str, str], Expression | None] = field(default_factory=dict)
-    departures: list[tuple[LogicalPort, Flow]] = field(default_factory=list)
+    departures: list[tuple[LogicalPort, PacketFields]] = field(default_factory=list)
     """The ports by which packets left the network, each with its packet."""
-    held: list[Flow] = field(default_factory=list)
+    held: list[PacketFields] = field(default_factory=list)
     """Packets that ovn-controller buffers until the next hop's MAC address is resolved."""
 
     def next_ct_state(self) -> tuple[int, bool]:
@@ -87,7 +87,7 @@ class Step:
     datapath: Datapath
     pipeline: Pipeline
     table: int
-    flow: Flow
+    flow: PacketFields
     node: Node
     stack: list[int] = field(default_factory=list)
     depth: int = 0
@@ -240,7 +240,7 @@ def _add_openflow_flows(step: Step, flow: LogicalFlow) -> None:
         step.add_node(Kind.REMARK, "*** no OpenFlow flows")
 
 
-def enter(step: Step, node: Node, datapath: Datapath, pipeline: Pipeline, flow: Flow) -> None:
+def enter(step: Step, node: Node, datapath: Datapath, pipeline: Pipeline, flow: PacketFields) -> None:
     """Start a packet at the first table of a pipeline."""
     walk(Step(step.trace, datapath, pipeline, 0, flow, node, [], step.depth + 1), 0)
 

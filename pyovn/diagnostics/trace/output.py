@@ -8,7 +8,7 @@ from pyovn.diagnostics.trace.tree import Kind, Node
 from pyovn.logical.actions import balance, flow
 from pyovn.logical.tables import Pipeline
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 
 LOOPBACK = 1
 """The flag that allows a packet to leave by its input port."""
@@ -18,7 +18,7 @@ PAIRED = ("patch", "l3gateway")
 """The types of ports that lead to another datapath."""
 
 
-def _clear_registers(packet: Flow) -> None:
+def _clear_registers(packet: PacketFields) -> None:
     """Clear the registers, as at the start of a pipeline."""
     packet[slot.REG0 : slot.REG0 + 10] = [0] * 10
 
@@ -102,7 +102,7 @@ def _from_egress(step: Step) -> None:
         to_ingress(step, step.node, peer, step.flow)
 
 
-def to_ingress(step: Step, node: Node, port: LogicalPort, arriving: Flow) -> None:
+def to_ingress(step: Step, node: Node, port: LogicalPort, arriving: PacketFields) -> None:
     """Run the ingress pipeline behind a port, with cleared registers."""
     packet = list(arriving)
     packet[slot.REG0 : slot.REG0 + 16] = [0] * 16

@@ -10,7 +10,7 @@ from pyovn.diagnostics.trace.engine import Step, run, simulates
 from pyovn.diagnostics.trace.tree import Kind
 from pyovn.logical.actions.nested import Nested
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 
 ETH_ARP, ETH_IPV4, ETH_IPV6 = 0x0806, 0x0800, 0x86DD
 ICMP, TCP, ICMPV6, SCTP = 1, 6, 58, 132
@@ -20,12 +20,12 @@ ASKING = ("arp", "nd_ns")
 """The actions that request a next hop's MAC address."""
 
 
-def _clear_transport(packet: Flow) -> None:
+def _clear_transport(packet: PacketFields) -> None:
     for at in (slot.TP_SRC, slot.TP_DST, slot.TCP_FLAGS, slot.NW_FRAG):
         packet[at] = 0
 
 
-def _arp(packet: Flow) -> None:
+def _arp(packet: PacketFields) -> None:
     packet[slot.ARP_SHA] = packet[slot.ETH_SRC]
     packet[slot.ARP_THA] = 0
     _clear_transport(packet)
@@ -34,12 +34,12 @@ def _arp(packet: Flow) -> None:
     packet[slot.ETH_TYPE], packet[slot.NW_PROTO] = ETH_ARP, 1
 
 
-def _icmp6_message(packet: Flow, kind: int) -> None:
+def _icmp6_message(packet: PacketFields, kind: int) -> None:
     _clear_transport(packet)
     packet[slot.NW_PROTO], packet[slot.NW_TTL], packet[slot.TP_SRC] = ICMPV6, 255, kind
 
 
-def _nd_ns(packet: Flow) -> None:
+def _nd_ns(packet: PacketFields) -> None:
     target, ttl = packet[slot.IPV6_DST], packet[slot.NW_TTL]
     _icmp6_message(packet, 135)
     packet[slot.NW_TTL] = ttl
@@ -49,42 +49,42 @@ def _nd_ns(packet: Flow) -> None:
     packet[slot.ARP_SHA], packet[slot.ARP_THA] = packet[slot.ETH_SRC], 0
 
 
-def _nd_na(packet: Flow) -> None:
+def _nd_na(packet: PacketFields) -> None:
     packet[slot.ETH_DST], packet[slot.ETH_SRC] = packet[slot.ETH_SRC], packet[slot.ETH_DST]
     packet[slot.IPV6_DST], packet[slot.IPV6_SRC] = packet[slot.IPV6_SRC], packet[slot.ND_TARGET]
     _icmp6_message(packet, 136)
     packet[slot.ARP_SHA], packet[slot.ARP_THA] = 0, packet[slot.ETH_SRC]
 
 
-def _icmp4(packet: Flow) -> None:
+def _icmp4(packet: PacketFields) -> None:
     """Turn the packet into an ICMPv4 destination unreachable error, with the code host unreachable."""
     _clear_transport(packet)
     packet[slot.NW_PROTO], packet[slot.NW_TTL], packet[slot.TP_SRC], packet[slot.TP_DST] = ICMP, 255, 3, 1
 
 
-def _icmp6(packet: Flow) -> None:
+def _icmp6(packet: PacketFields) -> None:
     """Turn the packet into an ICMPv6 destination unreachable error, with the code administratively prohibited."""
     _icmp6_message(packet, 1)
     packet[slot.TP_DST] = 1
 
 
-def _tcp_reset(packet: Flow) -> None:
+def _tcp_reset(packet: PacketFields) -> None:
     packet[slot.TP_SRC], packet[slot.TP_DST] = packet[slot.TP_DST], packet[slot.TP_SRC]
     packet[slot.TCP_FLAGS], packet[slot.NW_TTL] = RST_ACK, 255
 
 
-def _sctp_abort(packet: Flow) -> None:
+def _sctp_abort(packet: PacketFields) -> None:
     packet[slot.TP_SRC], packet[slot.TP_DST] = packet[slot.TP_DST], packet[slot.TP_SRC]
     packet[slot.NW_TTL] = 255
 
 
-_MAKERS: Mapping[str, Callable[[Flow], None]] = {
+_MAKERS: Mapping[str, Callable[[PacketFields], None]] = {
     "arp": _arp, "nd_ns": _nd_ns, "nd_na": _nd_na, "nd_na_router": _nd_na, "icmp4": _icmp4, "icmp4_error": _icmp4, "icmp6": _icmp6,
     "icmp6_error": _icmp6, "tcp_reset": _tcp_reset, "sctp_abort": _sctp_abort,
 }  # fmt: skip
 
 
-def _refusal(packet: Flow) -> str:
+def _refusal(packet: PacketFields) -> str:
     """The response that the `reject` action generates."""
     if packet[slot.NW_PROTO] == TCP:
         return "tcp_reset"

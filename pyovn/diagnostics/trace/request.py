@@ -16,7 +16,7 @@ from pyovn.logical.microflow import parse_microflow
 from pyovn.logical.parser import Scope, parse
 from pyovn.logical.tables import Pipeline
 from pyovn.openflow.text.match_text import format_flow
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 
 SIMULATED = (fields, lookups, output, packets, tracking)
 """Importing these modules registers the simulations of the actions."""
@@ -59,7 +59,7 @@ def _find_datapath(network: Network, request: Request) -> Datapath:
     return network.datapaths[port.datapath]
 
 
-def _packet(network: Network, datapath: Datapath, request: Request, warn: Callable[[str], None]) -> Flow:
+def _packet(network: Network, datapath: Datapath, request: Request, warn: Callable[[str], None]) -> PacketFields:
     """The packet that the microflow describes."""
     unknown: set[str] = set()
 
@@ -93,7 +93,7 @@ def answer(network: Network, request: Request, warn: Callable[[str], None]) -> s
     return header + format_trace(root.children, list(request.forms))
 
 
-def _start(trace: Trace, datapath: Datapath, packet: Flow, root: Node) -> None:
+def _start(trace: Trace, datapath: Datapath, packet: PacketFields, root: Node) -> None:
     """Start the packet at its input port."""
     step = Step(trace, datapath, Pipeline.INGRESS, 0, packet, root)
     enter(step, step.add_node(Kind.PIPELINE, pipeline_title(step, datapath, Pipeline.INGRESS)), datapath, Pipeline.INGRESS, packet)
@@ -104,11 +104,11 @@ class Fate:
     """The outcome of a trace: the ports by which packets leave the network, with those packets, and the packets that `ovn-controller`
     buffers."""
 
-    departures: list[tuple[str, Flow]]
-    held: list[Flow]
+    departures: list[tuple[str, PacketFields]]
+    held: list[PacketFields]
 
 
-def fate(network: Network, inport: str, packet: Flow, warn: Callable[[str], None]) -> Fate:
+def fate(network: Network, inport: str, packet: PacketFields, warn: Callable[[str], None]) -> Fate:
     """The fate of a packet sent from a port. Raises UnknownName if the port does not exist."""
     port = network.port(inport)
     if port is None:

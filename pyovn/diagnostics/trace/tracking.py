@@ -10,7 +10,7 @@ from pyovn.logical.actions.reader import format_ref, subfield_of
 from pyovn.openflow.fields import FIELDS, write, write_bits
 from pyovn.packet import slot
 from pyovn.packet.address import parse_ipv4, parse_ipv6
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 
 CT_FLAGS = {"new": 0x01, "est": 0x02, "rel": 0x04, "rpl": 0x08, "inv": 0x10, "trk": 0x20, "snat": 0x40, "dnat": 0x80}
 """The bits of ct_state by name."""
@@ -25,7 +25,7 @@ _ORIGINAL = {
 """Maps each slot of the connection's original tuple to the packet field that it is copied from."""
 
 
-def _track(packet: Flow, state: int, before: Flow) -> None:
+def _track(packet: PacketFields, state: int, before: PacketFields) -> None:
     """Mark the packet as tracked, with the fields it had `before`."""
     packet[slot.CT_STATE] = state
     for at, source in _ORIGINAL.items():

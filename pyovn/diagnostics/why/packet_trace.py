@@ -17,7 +17,7 @@ from pyovn.diagnostics.reach.walk import MAX_HOPS, WalkContext
 from pyovn.diagnostics.trace.network import Datapath, LogicalPort, Row
 from pyovn.diagnostics.why.stages import stage_named
 from pyovn.northd.pipeline import Stage
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.schemas.sb_settings import FlowIds
 
 MAX_CHOICES = 16
@@ -28,7 +28,7 @@ class TraceStep(Value, frozen=True):
     """One table of a trace: the packet before the actions, and the flow that it matched. The flow's texts are empty if none matched."""
 
     datapath: Datapath
-    packet: Flow
+    packet: PacketFields
     uuid: str = ""
     priority: int = 0
     match: str = ""
@@ -148,7 +148,7 @@ def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] =
     tables = []
     for datapath, flow, fields in steps:
         row = notes.get(flow["_uuid"], {"external_ids": {}, "flow_desc": []})
-        seen = [number_in(value, packet) for value in fields] if packet else cast("Flow", fields)
+        seen = [number_in(value, packet) for value in fields] if packet else cast("PacketFields", fields)
         stage, hint = FlowIds.stage_name(row["external_ids"]), FlowIds.stage_hint(row["external_ids"])
         if "match" in flow:
             columns = flow["_uuid"], flow["priority"], flow["match"], flow["actions"]

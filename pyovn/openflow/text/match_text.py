@@ -21,7 +21,7 @@ if TYPE_CHECKING:
 
     from pyovn.openflow.fields import Field
     from pyovn.openflow.ports import Names
-    from pyovn.packet.flow import Flow
+    from pyovn.packet.flow import PacketFields
 
     ValuePrinter = Callable[[int, int, int], str]
 
@@ -123,7 +123,7 @@ _TUNNEL = range(slot.TUN_SRC, slot.TUN_GBP_FLAGS + 1)
 _WIDTHS = {slot.VLAN_TCI: 0xFFFF, slot.VLAN_TCI1: 0xFFFF, slot.MPLS_LSE1: 0xFFFFFFFF, slot.MPLS_LSE2: 0xFFFFFFFF}
 
 
-def format_flow(flow: Flow, names: Names = None) -> str:
+def format_flow(flow: PacketFields, names: Names = None) -> str:
     """Format a packet: all header fields of its protocols, and any other fields that are nonzero."""
     shown = {at for at, value in enumerate(flow) if value and not slot.NW_SRC <= at < slot.REG0}
     original = set(_ORIGINAL.get(flow[slot.ETH_TYPE], ()))
@@ -134,7 +134,7 @@ def format_flow(flow: Flow, names: Names = None) -> str:
     return format_match(Match(tuple((at, flow[at], _WIDTHS.get(at, -1)) for at in shown)), names=names)
 
 
-def _headers(flow: Flow) -> Iterator[int]:
+def _headers(flow: PacketFields) -> Iterator[int]:
     """Yield the slots of the header fields that this packet's protocols have."""
     eth_type, protocol = flow[slot.ETH_TYPE], flow[slot.NW_PROTO]
     yield from (slot.VLAN_TCI, slot.ETH_SRC, slot.ETH_DST, slot.ETH_TYPE, *([slot.VLAN_TCI1] if flow[slot.VLAN_TCI] else []))

@@ -13,7 +13,7 @@ from pyovn.openflow.text.action_text import parse_actions
 from pyovn.openflow.text.match_text import format_match, parse_match
 from pyovn.packet import slot
 from pyovn.packet.compose import PAYLOAD, compose
-from pyovn.packet.flow import Flow, empty_flow
+from pyovn.packet.flow import PacketFields, empty_flow
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.commands.command import Command, CommandRefused, bridge_of
 from pyovn.vswitch.commands.datapaths import datapaths
@@ -124,7 +124,7 @@ def _bytes(digits: str) -> bytes:
         raise ValueError("Trailing garbage in packet data") from None
 
 
-def _by_match(switch: Switch, name: str, text: str) -> tuple[FrozenState, Flow]:
+def _by_match(switch: Switch, name: str, text: str) -> tuple[FrozenState, PacketFields]:
     bridge = bridge_of(switch, name, f"{name}: unknown bridge")
     try:
         match = parse_match(text, {number: port.name for number, port in bridge.ports.items()})
@@ -139,7 +139,7 @@ def _by_match(switch: Switch, name: str, text: str) -> tuple[FrozenState, Flow]:
     return _resumed(switch, flow) or _first_state(bridge, flow), flow
 
 
-def _by_key(switch: Switch, where: list[str]) -> tuple[FrozenState, Flow]:
+def _by_key(switch: Switch, where: list[str]) -> tuple[FrozenState, PacketFields]:
     """Parse a flow in datapath syntax. Its input port determines the bridge."""
     if len(where) > 1 and not any(where[0] in (name, name.partition("@")[2]) for name in datapaths(switch)):
         raise ValueError("Cannot find the datapath")
@@ -157,7 +157,7 @@ def _by_key(switch: Switch, where: list[str]) -> tuple[FrozenState, Flow]:
     return state, flow
 
 
-def _first_state(bridge: Bridge, flow: Flow) -> FrozenState:
+def _first_state(bridge: Bridge, flow: PacketFields) -> FrozenState:
     """The initial state of a packet that enters a bridge with these header and pipeline fields."""
     flow[slot.ACTSET_OUTPUT] = ports.UNSET
     return FrozenState(
@@ -167,7 +167,7 @@ def _first_state(bridge: Bridge, flow: Flow) -> FrozenState:
     )  # fmt: skip
 
 
-def _resumed(switch: Switch, flow: Flow) -> FrozenState | None:
+def _resumed(switch: Switch, flow: PacketFields) -> FrozenState | None:
     """The state at which a recirculated packet resumes, or None if the flow has no recirculation id."""
     if not flow[slot.RECIRC_ID]:
         return None
@@ -177,7 +177,7 @@ def _resumed(switch: Switch, flow: Flow) -> FrozenState | None:
     return point.state
 
 
-def _arrives_at(ofproto: Ofproto, flow: Flow) -> IngressPort:
+def _arrives_at(ofproto: Ofproto, flow: PacketFields) -> IngressPort:
     """The OpenFlow port that corresponds to the flow's datapath input port and tunnel fields."""
     sharing = [
         ingress

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, SCTP, TCP, UDP, Flow, Layers, dissect, empty_flow
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, SCTP, TCP, UDP, Layers, PacketFields, dissect, empty_flow
 from pyovn.vswitch.model.tuples import maker
 
 _ECHO = {
@@ -39,7 +39,7 @@ class Key(NamedTuple):
 make_key = maker(Key)
 
 
-def key_of(flow: Flow, frame: bytes, layers: Layers, zone: int) -> Key | None:
+def key_of(flow: PacketFields, frame: bytes, layers: Layers, zone: int) -> Key | None:
     """The key of a packet; None if it cannot be tracked: not IP, truncated, a later fragment, or an ICMP message that is neither request
     nor reply."""
     eth_type, protocol = flow[slot.ETH_TYPE], flow[slot.NW_PROTO]
@@ -78,7 +78,7 @@ class Inner(NamedTuple):
     l4: int
 
 
-def quoted(flow: Flow, frame: bytes, layers: Layers, zone: int) -> Inner | None:
+def quoted(flow: PacketFields, frame: bytes, layers: Layers, zone: int) -> Inner | None:
     """The packet quoted by an ICMP error; None if the frame is not one or quotes too little (RFC 1122, 3.2.2: 8 bytes of transport
     header)."""
     protocol = flow[slot.NW_PROTO]

@@ -9,7 +9,7 @@ from zlib import crc32
 
 from pyovn.packet import slot
 from pyovn.packet.checksum import adjust, checksum
-from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, UDP, Flow, Layers
+from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, UDP, Layers, PacketFields
 from pyovn.vswitch.conntrack.key import WITH_PORTS, Inner, Key, make_key
 from pyovn.vswitch.datapath.actions import Nat
 
@@ -92,7 +92,7 @@ def _scattered(first: int, last: int, seed: bytes) -> Iterator[int]:
         yield first + (hashed + number * step) % size
 
 
-def rewrite_flow(flow: Flow, old: Key, new: Key) -> None:
+def rewrite_flow(flow: PacketFields, old: Key, new: Key) -> None:
     """Replace the addresses and ports of `old` by those of `new`."""
     if flow[slot.ETH_TYPE] == ETH_IPV4:
         flow[slot.NW_SRC], flow[slot.NW_DST] = new.src, new.dst

@@ -12,7 +12,7 @@ from typing import TypeAlias
 
 from pyovn.core.coverage import counter
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, Flow
+from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, PacketFields
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.conntrack import nat
 from pyovn.vswitch.conntrack.entry import Conntrack, CtEntry, advance, begin, find, has_share, remove, write_marks
@@ -116,7 +116,7 @@ def _find_again(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
     return connection if connection is not None and connection.state == stages.Stage.TCP_CLOSE else find(tracker, key, now)
 
 
-def _has_ct_state(flow: Flow, connection: CtEntry, *, is_reply: bool) -> bool:
+def _has_ct_state(flow: PacketFields, connection: CtEntry, *, is_reply: bool) -> bool:
     """Whether the ct fields are those of this connection and direction."""
     return is_reply == bool(flow[slot.CT_STATE] & REPLY) and tuple(flow[_ORIGINAL_SLOTS]) == _fields_of(connection.original)
 
@@ -139,7 +139,7 @@ def _track_new(tracker: Conntrack, packet: Packet, key: Key, segment: Segment, h
         _set_ct_state(packet, key, connection, how, NEW)
 
 
-def _set_invalid(flow: Flow, zone: int) -> None:
+def _set_invalid(flow: PacketFields, zone: int) -> None:
     forget(flow)
     flow[slot.CT_STATE], flow[slot.CT_ZONE] = TRACKED | INVALID, zone
 
@@ -208,7 +208,7 @@ def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, n
         flow[slot.CT_STATE] |= _nat_bits(connection, reply=reply)
 
 
-def _describe(flow: Flow, state: int, original: Key, mark: int, label: int) -> None:
+def _describe(flow: PacketFields, state: int, original: Key, mark: int, label: int) -> None:
     """Set all ct fields of a packet."""
     flow[_CT_SLOTS] = state, original.zone, mark, label, *_fields_of(original)
 
@@ -236,7 +236,7 @@ def _nat_bits(connection: CtEntry, *, reply: bool) -> int:
     return DNAT * source | SNAT * destination if reply else SNAT * source | DNAT * destination
 
 
-def forget(flow: Flow) -> None:
+def forget(flow: PacketFields) -> None:
     """Clear all ct fields of a packet."""
     flow[_CT_SLOTS] = _UNTRACKED
 

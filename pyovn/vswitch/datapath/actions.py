@@ -6,7 +6,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from enum import Enum
 from typing import NamedTuple, TypeAlias
 
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.model.frozen_state import FrozenState
@@ -22,7 +22,7 @@ class SetFields(NamedTuple):
 
     slots: tuple[tuple[int, int, int], ...]
 
-    def apply(self, flow: Flow) -> None:
+    def apply(self, flow: PacketFields) -> None:
         for at, keep, value in self.slots:
             flow[at] = flow[at] & keep | value
 

@@ -11,7 +11,7 @@ from enum import IntFlag, auto
 from typing import Any, NamedTuple, Protocol
 
 from pyovn.openflow.message import CtFlush
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.conntrack.key import Key
 from pyovn.vswitch.datapath.actions import DpAction
 from pyovn.vswitch.datapath.megaflow import Megaflow
@@ -39,7 +39,7 @@ class DpPacket(NamedTuple):
     """A packet between the datapath and the switch."""
 
     frame: bytes
-    flow: Flow
+    flow: PacketFields
     """Its headers, `pkt_mark`, `dp_hash` and conntrack fields, as the datapath matches on them. The switch adds the tunnel's fields."""
     port: str = ""
     """The datapath port that received it (`dp_ports.datapath_name`). Empty if the switch generated it."""

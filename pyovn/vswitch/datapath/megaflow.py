@@ -9,7 +9,7 @@ from typing import Any, NamedTuple, TypeAlias
 from pyovn.core.coverage import Counter
 from pyovn.openflow.message import FlowMod
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.datapath.actions import DpAction
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bits import REGISTERS_END, Terms
@@ -68,7 +68,7 @@ class Megaflow:
     """The actions for the packets at `point` that equal `key` under `mask`."""
 
     point: RecircPoint
-    key: Flow
+    key: PacketFields
     """The fields of the packet whose miss created the megaflow."""
     mask: Terms
     """The slots that translation has read, with their bits."""

@@ -10,11 +10,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, Generic, TypeAlias, TypeVar
 
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.model.bits import Terms, extractor
 
 Result = TypeVar("Result")
-Extract: TypeAlias = Callable[[Flow], Any]
+Extract: TypeAlias = Callable[[PacketFields], Any]
 
 
 @dataclass(slots=True, eq=False)
@@ -34,7 +34,7 @@ class Cache(Generic[Result]):
     count: int = 0
 
 
-def find(cache: Cache[Result], flow: Flow) -> Result | None:
+def find(cache: Cache[Result], flow: PacketFields) -> Result | None:
     """The megaflow for a packet, if there is one."""
     for group in cache.groups.values():
         megaflow = group.megaflows.get(group.extract(flow))
@@ -43,7 +43,7 @@ def find(cache: Cache[Result], flow: Flow) -> Result | None:
     return None
 
 
-def keep(cache: Cache[Result], flow: Flow, terms: Terms, megaflow: Result) -> Terms:
+def keep(cache: Cache[Result], flow: PacketFields, terms: Terms, megaflow: Result) -> Terms:
     """Store the result for `flow`, which depends on the bits in `terms`. Returns a shared copy of `terms`, to save memory."""
     group = cache.groups.get(terms)
     if group is None:
@@ -54,7 +54,7 @@ def keep(cache: Cache[Result], flow: Flow, terms: Terms, megaflow: Result) -> Te
     return group.mask
 
 
-def drop(cache: Cache[Result], flow: Flow, terms: Terms) -> None:
+def drop(cache: Cache[Result], flow: PacketFields, terms: Terms) -> None:
     """Remove the result that `keep` has stored."""
     group = cache.groups[terms]
     del group.megaflows[group.extract(flow)]

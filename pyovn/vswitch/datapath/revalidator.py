@@ -17,7 +17,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, islice
 
 from pyovn.core.coverage import counter
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.datapath import megaflow_cache
 from pyovn.vswitch.datapath.actions import Controller
 from pyovn.vswitch.datapath.counters import credit_flows, settle
@@ -121,7 +121,7 @@ def forget_points(ofproto: Ofproto, bridge: str | None = None) -> None:
             forget_id(ofproto, number)
 
 
-def find(ofproto: Ofproto, point: RecircPoint, flow: Flow) -> Megaflow | None:
+def find(ofproto: Ofproto, point: RecircPoint, flow: PacketFields) -> Megaflow | None:
     """The megaflow for a packet, if there is one that agrees with the tables."""
     changes = ofproto.changes
     if changes.revalidated == changes.version:

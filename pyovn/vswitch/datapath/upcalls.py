@@ -7,7 +7,7 @@ from collections.abc import Callable, Sequence
 
 from pyovn.core.coverage import counter
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.datapath.actions import (
     Clone,
@@ -80,7 +80,7 @@ def ingress_of(ofproto: Ofproto, packet: DpPacket) -> IngressPort | None:
     return max(fits, key=fits.__getitem__, default=None)
 
 
-def write_tunnel(flow: Flow, tunnel: TunnelKey, ingress: IngressPort | None) -> bool:
+def write_tunnel(flow: PacketFields, tunnel: TunnelKey, ingress: IngressPort | None) -> bool:
     """Write a tunnel's outer headers and options to a packet's fields. Returns False if the packet must be dropped."""
     got = encap.Decapsulated(tunnel.key, b"", tunnel.options, tunnel.oam)
     encap.write_fields(flow, got, family=tunnel.family, remote=tunnel.remote, local=tunnel.local)
@@ -96,7 +96,7 @@ def _handle_miss(ofproto: Ofproto, point: RecircPoint, packet: DpPacket, now: fl
     _follow(ofproto, megaflow, packet, now)
 
 
-def new_megaflow(ofproto: Ofproto, point: RecircPoint, flow: Flow, length: int, now: float) -> Megaflow:
+def new_megaflow(ofproto: Ofproto, point: RecircPoint, flow: PacketFields, length: int, now: float) -> Megaflow:
     """Translate a packet of `length` bytes, and keep the result if there is room."""
     megaflow, xlate = translate(ofproto, point, flow)
     megaflow.first_bytes, megaflow.used = length, now
@@ -177,7 +177,7 @@ _SHAPES: dict[Shape, Callable[[Packet, int], None]] = {
 }
 
 
-def to_userspace(ofproto: Ofproto, action: Userspace, flow: Flow, frames: Sequence[bytes], now: float) -> None:
+def to_userspace(ofproto: Ofproto, action: Userspace, flow: PacketFields, frames: Sequence[bytes], now: float) -> None:
     """Pass the frames of a packet to controllers, a port's protocol, an exporter or observers."""
     if isinstance(action, SlowPath):
         _to_protocol(ofproto, action, frames[0], now)

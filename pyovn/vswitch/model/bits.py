@@ -13,10 +13,10 @@ from typing import TypeAlias
 
 from pyovn.openflow.fields import ALL_FIELDS
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 
 Masks: TypeAlias = list[int]
-"""A mask for each slot of a `Flow`."""
+"""A mask for each slot of a `PacketFields`."""
 Terms: TypeAlias = tuple[tuple[int, int], ...]
 """(slot, mask) pairs."""
 
@@ -71,8 +71,8 @@ def terms_of(masks: Masks) -> Terms:
 
 
 @lru_cache(maxsize=4096)
-def extractor(terms: Terms) -> Callable[[Flow], tuple[int, ...]]:
+def extractor(terms: Terms) -> Callable[[PacketFields], tuple[int, ...]]:
     """A function that returns a packet's values under these masks."""
     values = "".join(f"flow[{at}] & {mask:#x}, " for at, mask in terms)
-    function: Callable[[Flow], tuple[int, ...]] = eval(f"lambda flow: ({values})", {})
+    function: Callable[[PacketFields], tuple[int, ...]] = eval(f"lambda flow: ({values})", {})
     return function

@@ -18,7 +18,7 @@ from typing import TypeAlias, TypeVar
 
 from pyovn.openflow.match import Match
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.model.bits import WIDTHS, Terms, is_pipeline
 from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.model.search_code import search_function
@@ -28,7 +28,7 @@ T = TypeVar("T")
 
 Found: TypeAlias = tuple[Rule | None, int]
 """The matching flow or None, and the packet bits that this result depends on, in the integer form of `bits`."""
-Search: TypeAlias = Callable[["Partition", Flow], Found]
+Search: TypeAlias = Callable[["Partition", PacketFields], Found]
 
 BUSY_SEARCHES = 20
 """Code is generated for a partition after this many look-ups."""
@@ -183,18 +183,18 @@ def overlap(one: Match, other: Match) -> bool:
     return not any((value ^ asked[at][0]) & mask & asked[at][1] for at, value, mask in one.terms if at in asked)
 
 
-def partition_of(classifier: Classifier, flow: Flow) -> Partition:
+def partition_of(classifier: Classifier, flow: PacketFields) -> Partition:
     """The partition in which a packet is looked up."""
     return classifier.partitions.get(flow[slot.METADATA], classifier.common)
 
 
-def lookup(partition: Partition, flow: Flow) -> Found:
+def lookup(partition: Partition, flow: PacketFields) -> Found:
     """The matching flow with the highest priority."""
     best, bits, clauses = _best(partition, flow)
     return _with_conjunctions(partition, flow, clauses, best, bits) if clauses else (best, bits)
 
 
-def _search_until_busy(partition: Partition, flow: Flow) -> Found:
+def _search_until_busy(partition: Partition, flow: PacketFields) -> Found:
     order, generated = _order_of(partition), partition.table.generated
     partition.searches += 1
     if order not in generated and partition.searches >= BUSY_SEARCHES and len(order) <= MAX_SUBTABLES:
@@ -226,7 +226,7 @@ def _order_of(partition: Partition) -> tuple[Subtable, ...]:
     return partition.order
 
 
-def _best(partition: Partition, flow: Flow) -> tuple[Rule | None, int, list[Rule]]:
+def _best(partition: Partition, flow: PacketFields) -> tuple[Rule | None, int, list[Rule]]:
     """The best matching non-conjunctive flow, the bits read, and the matching conjunction clauses that may outrank it."""
     best, floor, bits, clauses = None, -1, 0, []
     for subtable in _order_of(partition):
@@ -246,7 +246,7 @@ def _best(partition: Partition, flow: Flow) -> tuple[Rule | None, int, list[Rule
     return best, bits, clauses
 
 
-def _with_conjunctions(partition: Partition, flow: Flow, clauses: Sequence[Rule], best: Rule | None, bits: int) -> Found:
+def _with_conjunctions(partition: Partition, flow: PacketFields, clauses: Sequence[Rule], best: Rule | None, bits: int) -> Found:
     """The flow of the best conjunctive match whose clauses all appear in `clauses`, if it outranks `best`; otherwise `best`."""
     if len(clauses) < 2:
         return best, bits

@@ -8,7 +8,7 @@ from pyovn.openflow import ports
 from pyovn.openflow.action import Actions, GotoTable
 from pyovn.openflow.message import NO_COOKIE, PacketInReason
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.model.bits import PIPELINE_END, REGISTERS_END
 from pyovn.vswitch.model.bridge import Bridge
 
@@ -63,7 +63,7 @@ class FrozenState(NamedTuple):
     """Whether the packet may have connection tracking fields from the host's own stack."""
 
 
-def thaw(flow: Flow, state: FrozenState) -> None:
+def thaw(flow: PacketFields, state: FrozenState) -> None:
     """Restore the pipeline's state in the fields of a packet from the datapath."""
     kept = flow[slot.PKT_MARK], flow[slot.DP_HASH]
     flow[:PIPELINE_END] = state.head
@@ -77,12 +77,12 @@ def thaw(flow: Flow, state: FrozenState) -> None:
         flow[at] = flow[at] & ~mask | value
 
 
-def clear_tunnel(flow: Flow) -> None:
+def clear_tunnel(flow: PacketFields) -> None:
     """Set all tunnel fields to zero."""
     flow[slot.TUN_ID : slot.CT_STATE], flow[slot.TUN_METADATA0 :] = _NO_TUNNEL, _NO_OPTIONS
 
 
-def head_of(flow: Flow) -> tuple[int, ...]:
+def head_of(flow: PacketFields) -> tuple[int, ...]:
     """`FrozenState.head` for a packet in the pipeline."""
     head = flow[:PIPELINE_END]
     head[slot.PKT_MARK] = head[slot.DP_HASH] = 0

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.model.bits import extractor
 from pyovn.vswitch.model.changes import FlowChanges, unlist
 from pyovn.vswitch.model.classifier import Classifier, Partition
@@ -29,7 +29,7 @@ class Segments:
     partition: Partition
     read: dict[int, int] = field(default_factory=dict)
     """All bits that any of the segments depends on, by slot."""
-    key_of: Callable[[Flow], Any] = field(default_factory=lambda: extractor(()))
+    key_of: Callable[[PacketFields], Any] = field(default_factory=lambda: extractor(()))
     known: dict[Any, Any] = field(default_factory=dict)
     """The segments, keyed by the values of the bits in `read`."""
     tables: set[Classifier] = field(default_factory=set)
@@ -44,7 +44,7 @@ class SegmentCache:
     """The segments, keyed by each table that they pass, and by `metadata`."""
     count: int = 0
 
-    def add(self, partition: Partition, flow: Flow, read: Mapping[int, int], tables: Iterable[Classifier], segment: object) -> None:
+    def add(self, partition: Partition, flow: PacketFields, read: Mapping[int, int], tables: Iterable[Classifier], segment: object) -> None:
         """Cache a packet's segment, which depends on the bits in `read` and on the flows of `tables`."""
         if self.count >= MAX_SEGMENTS:
             self.clear()

@@ -16,7 +16,7 @@ from operator import itemgetter
 from typing import NamedTuple, TypeAlias
 
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.model.bits import SHIFTS, Terms, packed
 from pyovn.vswitch.model.rule import Rule
 
@@ -95,7 +95,7 @@ class Subtable:
         """For each stage but the last, the number of keys that begin with these values."""
         self.prefixes = {at: Prefixes(mask, _PREFIX_STEPS[at]) for stage in self.stages for at, mask in stage.tracked}
 
-    def probe(self, flow: Flow) -> tuple[Sequence[Rule], int]:
+    def probe(self, flow: PacketFields) -> tuple[Sequence[Rule], int]:
         """The flows that match a packet, and the bits that were read."""
         key: Key = ()
         bits = 0

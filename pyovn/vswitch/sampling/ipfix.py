@@ -9,7 +9,7 @@ from typing import NamedTuple, TypeAlias
 
 from pyovn.core.machine import NEVER
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, SCTP, TCP, UDP, Flow, dissect, empty_flow
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, SCTP, TCP, UDP, PacketFields, dissect, empty_flow
 from pyovn.vswitch.datapath.actions import FlowSample
 from pyovn.vswitch.effects import Export
 
@@ -133,7 +133,7 @@ def _set(number: int, body: bytes) -> bytes:
     return _SET.pack(number, _SET.size + len(body)) + body
 
 
-def _fields(sample: FlowSample, flow: Flow) -> Iterator[tuple[Element, int]]:
+def _fields(sample: FlowSample, flow: PacketFields) -> Iterator[tuple[Element, int]]:
     tag = flow[slot.VLAN_TCI]
     yield (138, 4), sample.point  # observationPointId
     yield (61, 1), sample.is_egress  # flowDirection
@@ -149,7 +149,7 @@ def _fields(sample: FlowSample, flow: Flow) -> Iterator[tuple[Element, int]]:
         yield from _ip_fields(flow, is_ipv4=flow[slot.ETH_TYPE] == ETH_IPV4)
 
 
-def _ip_fields(flow: Flow, *, is_ipv4: bool) -> Iterator[tuple[Element, int]]:
+def _ip_fields(flow: PacketFields, *, is_ipv4: bool) -> Iterator[tuple[Element, int]]:
     protocol = flow[slot.NW_PROTO]
     yield (60, 1), 4 if is_ipv4 else 6  # ipVersion
     yield (192, 1), flow[slot.NW_TTL]  # ipTTL

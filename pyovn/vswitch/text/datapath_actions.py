@@ -12,7 +12,7 @@ from typing import Any
 from pyovn.openflow.text.value_text import hexadecimal, masked_hex
 from pyovn.packet import slot
 from pyovn.packet.address import format_ipv4, format_ipv6
-from pyovn.packet.flow import ETH_VLAN, TAGS, Flow, labels_of, parse_flow
+from pyovn.packet.flow import ETH_VLAN, TAGS, PacketFields, labels_of, parse_flow
 from pyovn.vswitch.datapath.actions import (
     CheckPktLen,
     Clone,
@@ -78,7 +78,7 @@ class Words:
         return next((number for number, other in enumerate(every) if other is meter), 0)
 
 
-def datapath_actions(actions: Sequence[DpAction], flow: Flow, words: Words) -> str:
+def datapath_actions(actions: Sequence[DpAction], flow: PacketFields, words: Words) -> str:
     """The actions for a packet with these fields; `drop` for none."""
     return _Writer(words, flow.copy(), flow.copy()).text(actions)
 
@@ -86,9 +86,9 @@ def datapath_actions(actions: Sequence[DpAction], flow: Flow, words: Words) -> s
 @dataclass(slots=True)
 class _Writer:
     words: Words
-    base: Flow
+    base: PacketFields
     """The packet's fields after the actions printed so far."""
-    flow: Flow
+    flow: PacketFields
     """The packet's fields including changes that have not been printed yet."""
     written: dict[int, int] = field(default_factory=dict)
     outer_type: int = ETH_VLAN
@@ -177,13 +177,13 @@ def _outer(old: list[int], new: list[int]) -> tuple[list[int], list[int]]:
     return old, new
 
 
-def _send(op: Output, words: Words, flow: Flow) -> list[str]:
+def _send(op: Output, words: Words, flow: PacketFields) -> list[str]:
     inside = popped(words.ofproto, op.port, flow.__getitem__)
     sent = f"tnl_pop({words.port(inside)})" if inside is not None else words.port(op.port)
     return [*([f"trunc({op.max_len})"] if op.max_len else []), sent]
 
 
-def _encapsulate(op: TunnelOutput, words: Words, flow: Flow) -> list[str]:
+def _encapsulate(op: TunnelOutput, words: Words, flow: PacketFields) -> list[str]:
     config = op.port.tunnel
     assert config is not None
     tos, ttl = outer_of(config, flow[slot.NW_TOS], flow[slot.NW_TTL])
@@ -217,7 +217,7 @@ def _push(op: TunnelOutput, words: Words, tos: int, ttl: int) -> list[str]:
     return [*([f"trunc({op.max_len})"] if op.max_len else []), f"clone({inside})"]
 
 
-def _track(op: Ct, words: Words, flow: Flow) -> list[str]:
+def _track(op: Ct, words: Words, flow: PacketFields) -> list[str]:
     inside = [*(["force_commit" if op.force else "commit"] if op.commit else []), *([f"zone={op.zone}"] if op.zone else [])]
     inside += [f"mark={hexadecimal(op.mark[0])}/{op.mark[1]:#x}"] if op.mark else []
     inside += [f"label={masked_hex(op.label[0], op.label[1] & _LABEL, _LABEL)}"] if op.label else []
@@ -238,17 +238,17 @@ def _translation(nat: Nat) -> str:
     return f"nat({nat.kind}={text}{',hash' if nat.hashed else ''}{',random' if nat.random else ''})"
 
 
-def _recirc(op: Recirc, words: Words, flow: Flow) -> list[str]:
+def _recirc(op: Recirc, words: Words, flow: PacketFields) -> list[str]:
     hashed = [] if op.hash_basis is None else [f"hash(sym_l4({op.hash_basis}))"]
     hashed += [] if op.choice is None else [f"hash(fields({op.choice.seed}),buckets({len(op.choice.bucket_ids)}))"]
     return [*hashed, f"recirc({op.then.recirc_id:#x})"]
 
 
-def _by_length(op: CheckPktLen, words: Words, flow: Flow) -> list[str]:
+def _by_length(op: CheckPktLen, words: Words, flow: PacketFields) -> list[str]:
     return [f"check_pkt_len(size={op.length},gt(recirc({op.longer.recirc_id:#x})),le(recirc({op.other.recirc_id:#x})))"]
 
 
-def _controller_text(op: Controller, words: Words, flow: Flow) -> list[str]:
+def _controller_text(op: Controller, words: Words, flow: PacketFields) -> list[str]:
     """Format a controller action. Its recirculation id identifies the pipeline state that the controller gets, for `ofproto/trace`."""
     point = op.resume or recirc_point(words.ofproto, op.state._replace(action_set=()))
     inside = (
@@ -259,7 +259,7 @@ def _controller_text(op: Controller, words: Words, flow: Flow) -> list[str]:
     return [text if op.meter is None else f"sample(sample=100.0%,actions(meter({words.meter(op.meter)}),{text}))"]
 
 
-def _sample(op: Sample, words: Words, flow: Flow) -> list[str]:
+def _sample(op: Sample, words: Words, flow: PacketFields) -> list[str]:
     if not isinstance(cookie := op.cookie, FlowSample):
         return [f"userspace(pid=0,observe({cookie.fate.value}))"]
     ids = f"collector_set_id={cookie.collector_set_id},obs_domain_id={cookie.domain},obs_point_id={cookie.point}"
@@ -268,7 +268,7 @@ def _sample(op: Sample, words: Words, flow: Flow) -> list[str]:
     return [text if op.probability == 1 else f"sample(sample={100 * op.probability:.1f}%,actions({text}))"]
 
 
-_WRITE: dict[type[object], Callable[[Any, Words, Flow], list[str]]] = {
+_WRITE: dict[type[object], Callable[[Any, Words, PacketFields], list[str]]] = {
     Output: _send,
     TunnelOutput: _encapsulate,
     Ct: _track,

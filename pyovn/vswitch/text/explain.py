@@ -15,7 +15,7 @@ from pyovn.openflow.text.match_text import format_flow, format_match
 from pyovn.openflow.text.value_text import CT_STATES, masked_flags
 from pyovn.packet import slot
 from pyovn.packet.address import format_ipv4, format_ipv6
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TAGS, Flow
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TAGS, PacketFields
 from pyovn.vswitch.conntrack import table as ct
 from pyovn.vswitch.datapath.actions import CheckPktLen, Clone, Ct, DpAction, Output, Recirc, Reshape, SetFields
 from pyovn.vswitch.datapath.dp_hash import dp_hash
@@ -42,21 +42,21 @@ class Round(NamedTuple):
 
     title: str
     state: FrozenState
-    start: Flow
+    start: PacketFields
     xlate: Xlate
     megaflow: Megaflow
 
 
-def explain(ofproto: Ofproto, state: FrozenState, flow: Flow, ct_next: Sequence[int] = (), *, names: bool = False) -> str:
+def explain(ofproto: Ofproto, state: FrozenState, flow: PacketFields, ct_next: Sequence[int] = (), *, names: bool = False) -> str:
     """The trace of a packet that enters in this state. `ct_next` has the `ct_state` for each pass through conntrack. With `names`, ports
     are printed by name."""
     return "".join(f"{line}\n" for each in passes(ofproto, state, flow, ct_next) for line in _lines(each, Words(ofproto, names)))
 
 
-def passes(ofproto: Ofproto, state: FrozenState, flow: Flow, ct_next: Sequence[int] = ()) -> Iterator[Round]:
+def passes(ofproto: Ofproto, state: FrozenState, flow: PacketFields, ct_next: Sequence[int] = ()) -> Iterator[Round]:
     """The passes through the pipeline, in order."""
     states = iter(ct_next)
-    waiting: list[tuple[str, FrozenState, Flow]] = [("", state, flow)]
+    waiting: list[tuple[str, FrozenState, PacketFields]] = [("", state, flow)]
     for _ in range(MAX_RECIRC_DEPTH):
         if not waiting:
             return
@@ -71,7 +71,7 @@ def passes(ofproto: Ofproto, state: FrozenState, flow: Flow, ct_next: Sequence[i
         waiting += _later_passes(megaflow.actions, packet.copy(), states)
 
 
-def _translate(ofproto: Ofproto, state: FrozenState, flow: Flow) -> tuple[Megaflow, Xlate]:
+def _translate(ofproto: Ofproto, state: FrozenState, flow: PacketFields) -> tuple[Megaflow, Xlate]:
     """Translate one pass, after the tunnel port has copied the outer header's congestion mark or dropped the packet."""
     marked = flow.copy()
     if state.todo is FROM_THE_START and not take_congestion(marked, flow[slot.TUN_TOS]):
@@ -84,7 +84,9 @@ def _translate(ofproto: Ofproto, state: FrozenState, flow: Flow) -> tuple[Megafl
     return megaflow, xlate
 
 
-def _later_passes(actions: Sequence[DpAction], flow: Flow, states: Iterator[int]) -> Iterator[tuple[str, FrozenState, Flow]]:
+def _later_passes(
+    actions: Sequence[DpAction], flow: PacketFields, states: Iterator[int]
+) -> Iterator[tuple[str, FrozenState, PacketFields]]:
     """Yield the title, state and packet fields of each later pass that a megaflow's actions lead to."""
     for op in actions:
         if isinstance(op, SetFields):
@@ -104,7 +106,7 @@ def _later_passes(actions: Sequence[DpAction], flow: Flow, states: Iterator[int]
                 flow[at] = value
 
 
-def _tracked(op: Ct, then: RecircPoint, flow: Flow, given: int | None) -> tuple[str, FrozenState, Flow]:
+def _tracked(op: Ct, then: RecircPoint, flow: PacketFields, given: int | None) -> tuple[str, FrozenState, PacketFields]:
     """The packet as it leaves connection tracking, with the first address and port of a NAT range."""
     flow = _at(then, flow)
     flow[slot.CT_STATE], flow[slot.CT_ZONE] = ct.TRACKED | (ct.NEW if given is None else given), op.zone
@@ -120,14 +122,14 @@ def _tracked(op: Ct, then: RecircPoint, flow: Flow, given: int | None) -> tuple[
     return title, then.state, flow
 
 
-def _hashed(then: RecircPoint, basis: int, flow: Flow) -> tuple[str, FrozenState, Flow]:
+def _hashed(then: RecircPoint, basis: int, flow: PacketFields) -> tuple[str, FrozenState, PacketFields]:
     flow = _at(then, flow)
     flow[slot.DP_HASH] = dp_hash(flow, basis)
     title = f"recirc({then.recirc_id:#x}) - resume with dp_hash={flow[slot.DP_HASH]:#x} (the kernel's datapaths compute another)"
     return title, then.state, flow
 
 
-def _ends(flow: Flow) -> str:
+def _ends(flow: PacketFields) -> str:
     if flow[slot.ETH_TYPE] == ETH_IPV4:
         source, target = f"nw_src={format_ipv4(flow[slot.NW_SRC])}", f"nw_dst={format_ipv4(flow[slot.NW_DST])}"
     else:
@@ -135,7 +137,7 @@ def _ends(flow: Flow) -> str:
     return f"{source},tp_src={flow[slot.TP_SRC]},{target},tp_dst={flow[slot.TP_DST]}"
 
 
-def _at(point: RecircPoint, flow: Flow) -> Flow:
+def _at(point: RecircPoint, flow: PacketFields) -> PacketFields:
     """A packet's fields at a recirculation point."""
     flow = flow.copy()
     flow[slot.RECIRC_ID] = point.recirc_id
@@ -172,7 +174,7 @@ def _lines(trace_round: Round, words: Words) -> Iterator[str]:
         yield f"Translation failed ({trace_round.xlate.failed.value[0]}), packet is dropped."
 
 
-def flow_text(flow: Flow, names: Mapping[int, str] | None = None) -> str:
+def flow_text(flow: PacketFields, names: Mapping[int, str] | None = None) -> str:
     """A packet's fields in the pipeline; after recirculation, its packet type is printed as well."""
     flow = [0 if (at, value) == (slot.ACTSET_OUTPUT, ports.UNSET) else value for at, value in enumerate(flow)]
     words = format_flow(flow, names).split(",")

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from pyovn.openflow.text.value_text import CT_STATES, TCP_FLAGS, hexadecimal, masked_flags, masked_hex, parse_ipv4, parse_ipv6, parse_mac
 from pyovn.packet import slot
 from pyovn.packet.address import format_ipv4, format_ipv6, format_mac
-from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_NONE, ETH_RARP, ETH_VLAN, ICMP, ICMPV6, LABELS, SCTP, TCP, UDP, Flow
+from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_NONE, ETH_RARP, ETH_VLAN, ICMP, ICMPV6, LABELS, SCTP, TCP, UDP, PacketFields
 
 
 class Form(NamedTuple):
@@ -125,7 +125,7 @@ class FlowKey(NamedTuple):
     options: list[tuple[int, int, bytes]]
     """Geneve options as (class, type, data)."""
 
-    def flow(self, vlan_limit: int = 2) -> Flow:
+    def flow(self, vlan_limit: int = 2) -> PacketFields:
         """The fields of a packet with these values, if `vlan_limit` VLAN tags are parsed."""
         values = {slot.ETH_TYPE: ETH_NONE, **self.values}
         if vlan_limit == 1 and values.get(slot.VLAN_TCI1):
@@ -266,7 +266,7 @@ def format_key(name: str, values: Mapping[int, int], masks: Mapping[int, int], *
 _TRANSPORT = {TCP: ("tcp", "tcp_flags"), UDP: ("udp",), SCTP: ("sctp",), ICMP: ("icmp",), ICMPV6: ("icmpv6",)}
 
 
-def payload_keys(flow: Flow) -> tuple[str, ...]:
+def payload_keys(flow: PacketFields) -> tuple[str, ...]:
     """The keys for the headers of a packet from the network layer on."""
     kind, protocol = flow[slot.ETH_TYPE], flow[slot.NW_PROTO]
     if kind not in (ETH_IPV4, ETH_IPV6):

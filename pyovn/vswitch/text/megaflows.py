@@ -9,7 +9,7 @@ from uuid import UUID
 
 from pyovn.openflow.text.value_text import hexadecimal
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_NONE, LABELS, TAGS, Flow, labels_of
+from pyovn.packet.flow import ETH_IPV4, ETH_NONE, LABELS, TAGS, PacketFields, labels_of
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.text.datapath_actions import Words, datapath_actions
@@ -83,7 +83,7 @@ def _tag(tci: int, mask: int) -> str:
     return f"vlan({inside})"
 
 
-def _labels(flow: Flow, masks: Mapping[int, int]) -> str:
+def _labels(flow: PacketFields, masks: Mapping[int, int]) -> str:
     entries = [(entry, masks.get(at, 0)) for at, entry in zip(LABELS, labels_of(flow))]
     is_exact = all(mask == 0xFFFFFFFF for _, mask in entries)
     return f"mpls({_join(label_text(entry, None if is_exact else mask) for entry, mask in entries)})" if entries else ""

@@ -9,7 +9,7 @@ from zlib import crc32
 
 from pyovn.openflow.message import TlvMapping
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP, UDP, Flow
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP, UDP, PacketFields
 from pyovn.packet.malformed import Malformed
 from pyovn.vswitch.datapath.actions import TunnelOutput
 from pyovn.vswitch.effects import Udp
@@ -168,7 +168,7 @@ def _inner(frame: bytes) -> tuple[int, int, bytes]:
     return 0, 0, frame[:12]
 
 
-def take_congestion(flow: Flow, tos: int) -> bool:
+def take_congestion(flow: PacketFields, tos: int) -> bool:
     """Copy ECN congestion marks to the inner packet (RFC 6040, 4.2); False if it must be dropped instead."""
     outer, inner = tos & ECN, flow[slot.NW_TOS] & ECN
     if outer not in (_CAPABLE_1, _CONGESTED) or flow[slot.ETH_TYPE] not in (ETH_IPV4, ETH_IPV6):
@@ -180,7 +180,7 @@ def take_congestion(flow: Flow, tos: int) -> bool:
     return True
 
 
-def write_fields(flow: Flow, got: Decapsulated, *, family: int, remote: int, local: int) -> None:
+def write_fields(flow: PacketFields, got: Decapsulated, *, family: int, remote: int, local: int) -> None:
     """Write the tunnel's fields to a packet's flow."""
     flow[slot.TUN_ID] = got.key
     if family == 4:
@@ -190,7 +190,7 @@ def write_fields(flow: Flow, got: Decapsulated, *, family: int, remote: int, loc
     flow[slot.TUN_FLAGS] = 1 if got.oam else 0
 
 
-def write_options(flow: Flow, got: Decapsulated, mappings: Iterable[TlvMapping]) -> bool:
+def write_options(flow: PacketFields, got: Decapsulated, mappings: Iterable[TlvMapping]) -> bool:
     """Write the options to the flow; False if a critical one is unknown (RFC 8926, 3.5)."""
     by_kind = {(mapping.option_class, mapping.option_type): mapping for mapping in mappings}
     for option_class, option_type, data in got.options:

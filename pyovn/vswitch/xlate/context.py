@@ -15,7 +15,7 @@ from pyovn.openflow.action import Action, Actions
 from pyovn.openflow.fields import Field, Subfield, read_bits
 from pyovn.openflow.message import PacketInReason
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, Flow
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, PacketFields
 from pyovn.vswitch.conntrack.table import TRACKED
 from pyovn.vswitch.datapath.actions import Clone, DpAction, Recirc, SetFields, Userspace, leaves_as_it_is, without_final_copy
 from pyovn.vswitch.datapath.megaflow import Learning
@@ -127,7 +127,7 @@ TraceEvent: TypeAlias = Hit | Did | Remark | Branch
 class Xlate:
     """The state of a packet in the pipeline. It starts at a recirculation point, with a copy of the packet's fields."""
 
-    def __init__(self, ofproto: Ofproto, state: FrozenState, packet_flow: Flow, *, explain: bool = False) -> None:
+    def __init__(self, ofproto: Ofproto, state: FrozenState, packet_flow: PacketFields, *, explain: bool = False) -> None:
         self.ofproto = ofproto
         self.bridge = ofproto.bridges[state.bridge]
         self.flow = packet_flow.copy()
@@ -175,7 +175,7 @@ class Xlate:
         self.patches: list[tuple[BridgePort, BridgePort]] = []
 
 
-def _always_matched(flow: Flow) -> Masks:
+def _always_matched(flow: PacketFields) -> Masks:
     """The bits that every megaflow matches, because the meaning of other slots depends on them."""
     masks = [0] * slot.SLOTS
     masks[slot.ETH_TYPE] = 0xFFFF

@@ -7,7 +7,7 @@ from typing import NamedTuple
 from pyovn.openflow.match import Match
 from pyovn.openflow.message import PacketIn
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.datapath.actions import Controller
 from pyovn.vswitch.datapath.recirc import RecircPoint
@@ -32,7 +32,7 @@ class Punt(NamedTuple):
     metadata: Match
 
 
-def metadata_of(action: Controller, packet_flow: Flow) -> Match:
+def metadata_of(action: Controller, packet_flow: PacketFields) -> Match:
     """The metadata of a packet-in for a packet that has these fields in the datapath."""
     flow = packet_flow.copy()
     thaw(flow, action.state)

@@ -11,7 +11,7 @@ from pyovn.openflow.match import Match
 from pyovn.openflow.message import PacketInReason, PortConfig, TableMiss
 from pyovn.openflow.text.match_text import format_match
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.datapath.actions import IMPLICIT_MISS
 from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.action_set import in_order
@@ -145,7 +145,7 @@ def begin_flow(xlate: Xlate, rule: Rule, depth: int, reason: int) -> ActionFrame
     return frame
 
 
-def _as_tables_see(xlate: Xlate, in_port: int) -> Flow:
+def _as_tables_see(xlate: Xlate, in_port: int) -> PacketFields:
     flow = xlate.flow.copy()
     flow[slot.IN_PORT] = in_port
     xlate.writes += slot.IN_PORT, in_port
@@ -154,7 +154,7 @@ def _as_tables_see(xlate: Xlate, in_port: int) -> Flow:
     return flow
 
 
-def _clauses(table: OpenFlowTable, rule: Rule | None, flow: Flow) -> Iterator[str]:
+def _clauses(table: OpenFlowTable, rule: Rule | None, flow: PacketFields) -> Iterator[str]:
     """The matches by which a packet fulfills the conjunctive match of a flow."""
     conj_id = rule.match.at(slot.CONJ_ID) if rule else 0
     for part in classifier.every_rule(table) if conj_id else ():

@@ -6,7 +6,7 @@ from pyovn.openflow import action as act
 from pyovn.openflow import ports
 from pyovn.openflow.message import GroupType
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_QINQ, ETH_VLAN, LABELS, TAGS, Flow, labels_of
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_QINQ, ETH_VLAN, LABELS, TAGS, PacketFields, labels_of
 from pyovn.packet.packet import BOTTOM, DEFAULT_TTL, MPLS_TYPES, new_label
 from pyovn.vswitch.datapath.actions import Reshape, Shape
 from pyovn.vswitch.datapath.megaflow import UNKNOWN
@@ -15,7 +15,7 @@ from pyovn.vswitch.xlate.context import Xlate, commit, consult, peek, store
 VLAN_TYPES = (ETH_VLAN, ETH_QINQ)
 
 
-def reshaped(flow: Flow, op: Reshape) -> dict[int, int]:
+def reshaped(flow: PacketFields, op: Reshape) -> dict[int, int]:
     """The slots of tags, labels and Ethernet type that an operation changes, with their new values."""
     if op.shape is Shape.PUSH_VLAN:
         return dict(zip(TAGS, (slot.VLAN_PRESENT, flow[slot.VLAN_TCI])))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from pyovn.core.coverage import counter
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.vswitch.datapath.actions import without_final_copy
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.recirc import RecircPoint
@@ -29,7 +29,7 @@ DROPS = {
 }
 
 
-def translate(ofproto: Ofproto, point: RecircPoint, flow: Flow, *, explain: bool = False) -> tuple[Megaflow, Xlate]:
+def translate(ofproto: Ofproto, point: RecircPoint, flow: PacketFields, *, explain: bool = False) -> tuple[Megaflow, Xlate]:
     """The megaflow for a packet at a point, and the translation's final state. Nothing is learned or counted."""
     TRANSLATIONS.count += 1
     xlate = Xlate(ofproto, point.state, flow, explain=explain)

@@ -28,7 +28,7 @@ def reaches(host):
     return host.net.sh("node1", "ip netns exec a ping -c 1 -W 1 10.0.0.2").status == 0
 
 
-def test_containers_on_a_bridge_are_separated_by_a_vlan(host):
+def test_containers_on_a_bridge_can_ping_until_a_vlan_separates_them(host):
     assert not ovs_docker(host, "add-port br0 eth1 a --ipaddress=10.0.0.1/24 --gateway=10.0.0.2 --macaddress=02:00:00:00:00:0A --mtu=1400")
     assert not ovs_docker(host, "add-port br0 eth1 b --ipaddress=10.0.0.2/24")
     assert not ovs_docker(host, "add-port br0 eth2 b")
@@ -62,7 +62,7 @@ MISTAKES = [
 ]
 
 
-def test_a_mistake_is_named_and_changes_nothing(host):
+def test_invalid_command_reports_the_error_and_changes_nothing(host):
     ovs_docker(host, "add-port br0 eth1 a")
     state = "ovs-vsctl show; ip -br link; ip -n a -br link"
     before = host.sh(state)

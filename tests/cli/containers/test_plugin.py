@@ -31,7 +31,7 @@ def test_device_and_port_names_match_earlier_releases():
     assert (attachment.device, attachment.port("h1")) == ("cni60c6ab1cbf45", "0123456789ab-ec1e770d492f")
 
 
-def test_a_container_cannot_take_another_address(host):
+def test_port_security_blocks_a_changed_address(host):
     cni(host, "ADD")
     host.sh("ip -n a address del 10.5.0.2/24 dev eth0; ip -n a address add 10.5.0.99/24 dev eth0")
     assert not reaches(host, "a", "10.5.0.1")
@@ -190,7 +190,7 @@ MISTAKES = [
 ]
 
 
-def test_mistakes_get_the_codes_of_the_specification_and_change_nothing(host):
+def test_invalid_requests_get_cni_error_codes_and_change_nothing(host):
     for env, fields, code, words in MISTAKES:
         answer = cni(host, "ADD", "a", env, **fields)
         assert answer.get("code") == code and words in answer["msg"], (env, fields, answer)

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from pyovn.lab import Network
 from pyovn.packet import arp, ethernet, icmp4, icmp6, ipv4, ipv6, slot, tcp, udp
 from pyovn.packet.ethernet import Ethernet
-from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, TCP, UDP, Flow, parse_flow
+from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, TCP, UDP, PacketFields, parse_flow
 from tests.lab.networks import Machine, Plan, _solicitation
 
 
@@ -47,7 +47,7 @@ class Packet(NamedTuple):
         return ethernet.build(Ethernet(hop, mac, ethernet.TYPE_IPV4, ipv4.build(ipv4.Ipv4(src, dst, protocol, body))))
 
 
-def packet_in(flow: Flow, *, is_reply: bool) -> Packet | None:
+def packet_in(flow: PacketFields, *, is_reply: bool) -> Packet | None:
     """The packet in a frame; None for ARP, errors, resets and the like."""
     ends = (flow[slot.IPV6_SRC], flow[slot.IPV6_DST]) if flow[slot.ETH_TYPE] == ETH_IPV6 else (flow[slot.NW_SRC], flow[slot.NW_DST])
     if flow[slot.ETH_TYPE] == ETH_ARP or flow[slot.TCP_FLAGS] & 4:
@@ -63,7 +63,7 @@ class Wires:
     def __init__(self, network: Network, plan: Plan) -> None:
         self.network, self.plan = network, plan
         self.machines = {machine.name: machine for machine in plan.machines}
-        self._heard: list[tuple[Machine, Flow]] = []
+        self._heard: list[tuple[Machine, PacketFields]] = []
         for node in network.nodes.values():
             node.taps[:] = [self._tap]
 
@@ -78,10 +78,10 @@ class Wires:
         """The addresses with which a machine takes part in ARP and neighbor discovery."""
         return machine
 
-    def _accepts(self, machine: Machine, flow: Flow) -> bool:
+    def _accepts(self, machine: Machine, flow: PacketFields) -> bool:
         return True
 
-    def _send(self, sender: Machine, frame: bytes) -> list[tuple[Machine, Flow]]:
+    def _send(self, sender: Machine, frame: bytes) -> list[tuple[Machine, PacketFields]]:
         """Send a frame, and return the frames that VMs then receive at their own MAC addresses. VMs answer ARP and ND
         requests meanwhile.
         """
@@ -136,7 +136,7 @@ class Wires:
         return there is not None, is_answered
 
 
-def _answers(machine: Machine, flow: Flow) -> Iterator[bytes]:
+def _answers(machine: Machine, flow: PacketFields) -> Iterator[bytes]:
     """The reply to a request for a machine's MAC address."""
     if flow[slot.ETH_TYPE] == ETH_ARP and (flow[slot.NW_PROTO], flow[slot.NW_DST]) == (1, machine.v4):
         reply = arp.build(arp.Arp(2, machine.mac, machine.v4, flow[slot.ARP_SHA], flow[slot.NW_SRC]))

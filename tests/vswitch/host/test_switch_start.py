@@ -73,7 +73,7 @@ def test_unavailable_database_delays_the_start_only_briefly(tmp_path: Path) -> N
     assert "the configuration is not fully applied after 0.5 s; continuing in the background" in started.stderr
 
 
-def test_the_start_that_open_vswitchs_suites_use_logs_only_what_they_expect(host: Host) -> None:
+def test_start_with_upstream_test_options_logs_only_expected_modules(host: Host) -> None:
     kill(host, f"{SWITCH}.pid")
     host.vsctl("--no-wait", "del-br", "br0")
     started = host.run(SWITCH, *OTHER, "--disable-system", "--disable-system-route")

@@ -25,7 +25,7 @@ from pyovn.logical.lexer import quote
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac
-from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, Flow
+from pyovn.packet.flow import ETH_ARP, ETH_IPV6, ICMP, ICMPV6, PacketFields
 from pyovn.schemas.nb_settings import ACLOptions
 
 ALIKE = ("priority", "direction", "action", "tier")
@@ -171,7 +171,7 @@ def make_room(table: str, row: Columns) -> tuple[str, ...]:
     return ("set", table, row["_uuid"], f"priority={HIGHEST - 1}", "--") if row["priority"] == HIGHEST else ()
 
 
-def match_for(packet: Flow, sides: tuple[str, ...], *, is_reply: bool, is_turned: bool = False) -> str:
+def match_for(packet: PacketFields, sides: tuple[str, ...], *, is_reply: bool, is_turned: bool = False) -> str:
     """A match on a packet's service and some of its addresses. With `is_turned`, it matches the request that the packet replies to."""
     if packet[slot.ETH_TYPE] == ETH_ARP:
         return "arp"

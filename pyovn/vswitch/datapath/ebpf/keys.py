@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from pyovn.ebpf.language import sizeof
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV6, Flow
+from pyovn.packet.flow import ETH_IPV6, PacketFields
 from pyovn.vswitch.datapath.ebpf.program.key import WORDS, Key
 from pyovn.vswitch.datapath.interface import TunnelKey
 from pyovn.vswitch.tunnel.encap import decode_geneve, encode_geneve
@@ -108,7 +108,7 @@ def whole_fields(mask: int, key: int) -> int:
     return mask | sum(each.bits for each in fields_for(ETH_TYPE.of(key)).values() if each.of(mask))
 
 
-def read_metadata(key: int, flow: Flow) -> TunnelKey | None:
+def read_metadata(key: int, flow: PacketFields) -> TunnelKey | None:
     """Copy the key's metadata into a packet's flow; returns its tunnel."""
     fields = fields_for(flow[slot.ETH_TYPE])
     for at in _METADATA:
@@ -122,7 +122,7 @@ def read_metadata(key: int, flow: Flow) -> TunnelKey | None:
     return TunnelKey(*ends, _TOS.of(key), _TTL.of(key), bool(_IS_OAM.of(key)), decode_geneve(header).options)
 
 
-def metadata_of(flow: Flow) -> int:
+def metadata_of(flow: PacketFields) -> int:
     """The key bits for a flow's metadata: the inverse of `read_metadata`, without the tunnel."""
     fields = fields_for(flow[slot.ETH_TYPE])
     key = sum(flow[at] << fields[at].shift for at in _METADATA if at in fields)

@@ -9,7 +9,7 @@ from functools import lru_cache
 from typing import TypeAlias
 
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_VLAN, SCTP, TCP, UDP, Flow
+from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_VLAN, SCTP, TCP, UDP, PacketFields
 from pyovn.runtime.linux.netlink import attribute
 from pyovn.vswitch.datapath import actions as dp
 from pyovn.vswitch.datapath.module import uapi
@@ -43,7 +43,7 @@ class Kernel:
 
     port_number: Callable[[BridgePort], int]
     meter_id: Callable[[MeterState], int]
-    timeout_policy: Callable[[int, Flow], bytes | None]
+    timeout_policy: Callable[[int, PacketFields], bytes | None]
     """Returns the name of a packet's time-out policy (`KernelConnections.timeout_policy`)."""
     hash_algorithm: int
     bfd_pid: int = 0
@@ -55,7 +55,7 @@ class Encoder:
     """Encodes the actions for one packet, and tracks their changes to its fields. Raises `Unsupported`."""
 
     kernel: Kernel
-    flow: Flow
+    flow: PacketFields
     pid: int
     """The netlink port id of the socket for upcalls."""
     needs: dict[int, int] = field(default_factory=dict)

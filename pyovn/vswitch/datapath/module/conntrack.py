@@ -10,7 +10,7 @@ from itertools import starmap
 
 from pyovn.openflow.message import CtFlush
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, UDP, Flow
+from pyovn.packet.flow import ETH_IPV4, ICMP, ICMPV6, TCP, UDP, PacketFields
 from pyovn.runtime.linux.genetlink import Channel, Request
 from pyovn.runtime.linux.netlink import CREATE, REPLACE, attribute, attributes
 from pyovn.vswitch.conntrack.key import Key
@@ -198,7 +198,7 @@ class KernelConnections:
         except OSError as error:
             log.warning("the kernel refuses the timeout policy of conntrack zone %d (%s)", zone, error.strerror)
 
-    def timeout_policy(self, zone: int, flow: Flow) -> bytes | None:
+    def timeout_policy(self, zone: int, flow: PacketFields) -> bytes | None:
         """The name of the timeout policy for a packet: empty if its protocol has none, and None if the zone has no policy at all."""
         if not self._policies or not any((zone, *kind) in self._policies for kind in _KINDS):
             return None

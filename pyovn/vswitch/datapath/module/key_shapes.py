@@ -12,7 +12,7 @@ from struct import Struct
 from typing import Literal, NamedTuple
 
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_NONE, LABELS, TAGS, Flow, empty_flow
+from pyovn.packet.flow import ETH_NONE, LABELS, TAGS, PacketFields, empty_flow
 from pyovn.runtime.linux.netlink import attribute_spans, attributes
 from pyovn.vswitch.datapath.interface import TunnelKey
 from pyovn.vswitch.datapath.module.keys import LAYOUTS, NATIVE, is_matchable, mask_for, parse_tunnel
@@ -29,7 +29,7 @@ _FRAGMENTS = (0, slot.FRAG_ANY, slot.FRAG_ANY | slot.FRAG_LATER)
 class ParsedKey(NamedTuple):
     """The packet fields and metadata of a kernel flow key."""
 
-    flow: Flow
+    flow: PacketFields
     in_port: int
     recirc_id: int
     tunnel: TunnelKey | None

@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import Final, NamedTuple
 
 from pyovn.packet import slot
-from pyovn.packet.flow import Flow
+from pyovn.packet.flow import PacketFields
 from pyovn.runtime.linux.netlink import attribute, attributes
 from pyovn.vswitch.datapath.interface import TunnelKey
 from pyovn.vswitch.datapath.module.uapi import Key, Tunnel
@@ -132,7 +132,7 @@ def is_matchable(key: bytes, bits: Mapping[int, int]) -> bool:
     return has_tuple or _ORIGINAL_TUPLE.isdisjoint(bits) or slot.CT_STATE in bits
 
 
-def metadata_key(flow: Flow) -> bytes:
+def metadata_key(flow: PacketFields) -> bytes:
     """The key for a packet that the switch generated. It holds only metadata, because the kernel parses the headers itself."""
     kinds = (Key.SKB_MARK, Key.CT_STATE, Key.CT_ZONE, Key.CT_MARK, Key.CT_LABELS)
     values = ((kind, at, flow[at]) for kind in kinds for at, _, _ in LAYOUTS[kind].fields)
