@@ -133,14 +133,15 @@ def _record(data: bytes, at: int) -> tuple[Record, int]:
 def _any_name(data: bytes, at: int) -> tuple[str, int]:
     """Parse a possibly compressed name (RFC 1035, 4.1.4). Returns the name and its end offset."""
     labels: list[str] = []
-    end = 0
+    end, start = 0, at
     while at < len(data) and data[at]:
         size = data[at]
         if size >= 0xC0 and at + 1 < len(data):
             earlier = int.from_bytes(data[at : at + 2], "big") & 0x3FFF
-            if earlier >= at:
-                raise Malformed("dns", "a name refers to a later one")
-            end, at = end or at + 2, earlier
+            # Each pointer must lead to a place before the labels that were just read, so pointers cannot form a loop.
+            if earlier >= start:
+                raise Malformed("dns", "a name refers to itself or to a later one")
+            end, at, start = end or at + 2, earlier, earlier
         elif size < 64 and at + 1 + size <= len(data):
             labels.append(data[at + 1 : at + 1 + size].decode("ascii", "replace").lower())
             at += 1 + size

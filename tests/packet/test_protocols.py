@@ -79,3 +79,9 @@ def test_dns_answers_have_the_expected_bytes() -> None:
     assert dns.build(reply).hex() == "00078400000100010000000003766d310000010001c00c0001000100000e1000040a000005"
     with pytest.raises(Malformed):
         dns.parse(dns.build(reply))
+
+
+@pytest.mark.parametrize("name", ["0161 c00c", "c00c", "c00e 00", "3f" + "61" * 63 + "c00c"])
+def test_dns_name_with_a_compression_loop_or_forward_pointer_is_malformed(name: str) -> None:
+    with pytest.raises(Malformed):
+        dns.parse_reply(bytes.fromhex("0007 8400 0001 0000 0000 0000" + name + "0001 0001"))
