@@ -114,3 +114,16 @@ def test_command_line_values_are_parsed() -> None:
     assert excluded_tables("a:x,a:y,b:z") == {"a": frozenset({"x", "y"}), "b": frozenset({"z"})}
     with pytest.raises(ValueError, match="DB:TABLE"):
         excluded_tables("a")
+
+
+def with_one_value_replaced(document: Any, value: Any) -> list[Any]:
+    """Copies of `document`, each with `value` in the place of another member at any depth."""
+    members = document.items() if isinstance(document, dict) else ()
+    return [value] + [{**document, key: changed} for key, member in members for changed in with_one_value_replaced(member, value)]
+
+
+@pytest.mark.parametrize("value", [None, True, 1.5, -1, "", "x", [], [{}], {}, {"x": []}], ids=json.dumps)
+def test_a_value_of_any_type_in_any_place_is_accepted_or_reported(value: Any) -> None:
+    for document in with_one_value_replaced(COMPLEX, value):
+        configuration, messages = parse(document)
+        assert configuration is not None or messages

@@ -108,7 +108,7 @@ def _part(given: Mapping[str, Any], name: str, warn: Warn, read: Callable[[str, 
 def _database(name: str, entry: Any, warn: Warn) -> DatabaseConfig:
     what = f"database {name}"
     model = entry.get("service-model", "") if type(entry) is dict else ""
-    if model not in DATABASE_MEMBERS:
+    if type(model) is not str or model not in DATABASE_MEMBERS:
         warn(f"Unrecognized database service model: '{model}'")
         raise refused(entry, what, f"'{model}' is not a valid service model")
     required, optional = DATABASE_MEMBERS[model]
