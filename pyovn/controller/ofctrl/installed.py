@@ -498,7 +498,7 @@ def _unlearned(changes: list[Difference]) -> list[FlowMod]:
 def _name_of(message: Message) -> str:
     """A description of a message for the log."""
     inner = message.message if isinstance(message, BundleAdd) else message
-    return f"the rules of the logical flow {inner.cookie:08x}" if isinstance(inner, FlowMod) else type(inner).__name__
+    return f"the OpenFlow flows of the logical flow {inner.cookie:08x}" if isinstance(inner, FlowMod) else type(inner).__name__
 
 
 def _uses(flows: list[Actions]) -> Counter[tuple[int, int]]:
