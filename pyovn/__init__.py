@@ -1,6 +1,7 @@
-"""Open Virtual Network in Python: databases, compiler, host agent, switch and tools.
+"""Open Virtual Network in Python: ovsdb-server, ovn-northd, ovn-controller, ovs-vswitchd and their tools.
 
-docs/api.md says what programs may rely on. This module keeps earlier import paths working, and loads nothing until one is used.
+docs/api.md lists the interfaces that programs may rely on. This module keeps earlier import paths working, and loads nothing until one
+is used.
 """
 
 import sys

@@ -12,7 +12,7 @@ from pyovn.ovsdb.row import Table, make
 
 
 def recognized(operation: InsertRows, told: Mapping[str, msgspec.Raw]) -> Iterator[tuple[str, Table]]:
-    """The operation's rows that a server reports as they were sent."""
+    """The operation's rows whose JSON in the server's update (`told`) is identical to the JSON that was sent."""
     texts = encoded_values(operation.table, [values for _, values in operation.rows])
     for (uuid, values), text in zip(operation.rows, texts):
         if bytes(told.get(uuid, b"")) == text:

@@ -8,7 +8,7 @@ from importlib import import_module
 
 
 def _run(program: str, argv: list[str] | None = None) -> None:
-    """Become the program; it ends the process."""
+    """Run the program's `main` with these arguments. It exits the process."""
     if argv is not None:
         sys.argv[1:] = argv
     import_module(f"pyovn.programs.{program}").main()

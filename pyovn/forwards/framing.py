@@ -1,4 +1,4 @@
-"""OpenFlow messages with encoders and decoders of a program's own. Types have the numbers of OpenFlow 1.3, also for OpenFlow 1.0."""
+"""Registration of a program's own OpenFlow encoders and decoders. Message types use OpenFlow 1.3's numbers, even for 1.0."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ _TYPES10 = {16: 15, 18: 16, 19: 17, 20: 18, 21: 19}
 
 
 def frame(kind: int, version: int, xid: int, body: bytes) -> bytes:
-    """A message of a standard type."""
+    """Prepend the OpenFlow header to the body of a standard message."""
     size = HEAD.size + len(body)
     if size > MAX_SIZE:
         raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"a message of {size} bytes")
@@ -28,17 +28,17 @@ def frame(kind: int, version: int, xid: int, body: bytes) -> bytes:
 
 
 def vendor_frame(subtype: int, version: int, xid: int, body: bytes, experimenter: int = NICIRA) -> bytes:
-    """A message of an experimenter."""
+    """Prepend the OpenFlow and experimenter headers to a body."""
     return frame(EXPERIMENTER, version, xid, pack(">II", experimenter, subtype) + body)
 
 
 def part_frame(direction: int, kind: int, version: int, xid: int, body: bytes, *, more: bool = False) -> bytes:
-    """A part of a multipart request or reply."""
+    """Prepend the headers of a multipart request or reply to a body."""
     return frame(direction, version, xid, pack(">HH" if version == OF10 else ">HH4x", kind, more) + body)
 
 
 def vendor_part_frame(direction: int, subtype: int, xid: int, body: bytes, *, more: bool = False) -> bytes:
-    """A part of Nicira's statistics in OpenFlow 1.0."""
+    """Prepend the headers of an OpenFlow 1.0 Nicira statistics message to a body."""
     return part_frame(direction, MULTIPART_EXPERIMENTER, OF10, xid, pack(">II4x", NICIRA, subtype) + body, more=more)
 
 
@@ -58,7 +58,7 @@ def encodes(*kinds: type) -> Callable[[F], F]:
 
 
 class _Decoder(WireForm):
-    """A form that is read by a function."""
+    """A wire form that a registered function decodes."""
 
     def __init__(self, decoder: Callable[..., Message], versions: str, direction: str) -> None:
         super().__init__(f"OFPT_{decoder.__name__} {direction}".strip(), versions, 0)

@@ -1,4 +1,4 @@
-"""Modules of earlier releases that have no file. Each is the import statements in this table."""
+"""Modules of earlier releases that no longer have a file. The tables give the source code that is run in place of each."""
 
 from __future__ import annotations
 
@@ -74,7 +74,7 @@ MOVED = {
     "pyovn.packet.untold_offload": "pyovn.packet.infer_offload",
     "pyovn.runtime.lab.lab_sockets": "pyovn.lab.real.lab_sockets",
 }
-"""Modules that have moved whole. The earlier name stands for the same module object."""
+"""The new name of each module that has moved. Importing the old name gives the same module object."""
 MODULES |= {old: f"import sys, {new} as moved; sys.modules[__name__] = moved" for old, new in MOVED.items()}
 MODULES["pyovn.runtime.lab"] = "__path__ = []"
 
@@ -119,6 +119,6 @@ class _Loader(InspectLoader):
 
 
 def find_spec(name: str) -> ModuleSpec | None:
-    """How Python loads a module of these tables; None for others."""
+    """The import spec of a module in these tables, or None for any other module."""
     source = _source(name)
     return ModuleSpec(name, _Loader(), is_package="__path__" in source) if source else None

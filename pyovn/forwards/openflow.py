@@ -1,4 +1,4 @@
-"""OpenFlow's functions for single messages and their parts, by the declarations in `pyovn.openflow.messages`."""
+"""The OpenFlow encoding and decoding functions of earlier releases, implemented with `pyovn.openflow.messages`."""
 
 from __future__ import annotations
 
@@ -42,11 +42,7 @@ def _decoded(data: bytes) -> Any:
     return decode(data)[2]
 
 
-# Text
-
-
 def parse_action(text: str, names: Names = None) -> Action:
-    """Parse one action."""
     (action,) = parse_actions(text, names)
     return action
 
@@ -56,9 +52,6 @@ def split_list(text: str) -> list[str]:
     if text.count("(") != text.count(")"):
         raise ValueError(f"{text}: unbalanced parentheses")
     return [part for _, part in tokens.split_list(text)]
-
-
-# Matches of OpenFlow 1.0
 
 
 def encode_match10(match: Match) -> bytes:
@@ -78,19 +71,17 @@ def can_encode(match: Match) -> bool:
     return decode_match10(encode_match10(match)) == match
 
 
-# Flows
-
 _COUNTERS = {0: Struct(">II"), 1: Struct(">II"), 3: Struct(">I"), 4: Struct(">Q"), 5: Struct(">Q")}
 """OpenFlow 1.5's counters by number: duration, idle time, flows, packets, bytes."""
 
 
 def encode_flow_mod(message: FlowMod, version: int, xid: int) -> bytes:
-    """A FLOW_MOD; in OpenFlow 1.0 Nicira's."""
+    """Encode a FLOW_MOD, or Nicira's NXT_FLOW_MOD in OpenFlow 1.0."""
     return encode(message, version, xid)
 
 
 def encode_stats(flow: FlowStats, version: int) -> bytes:
-    """A flow with its counters, as in a reply."""
+    """Encode one entry of a flow statistics reply."""
     return _body(encode(FlowStatsReply((flow,)), version, 0))
 
 
@@ -136,8 +127,6 @@ def encode_aligned(kind: int, payload: bytes) -> bytes:
     return encode_property(kind, bytes(4) + payload)
 
 
-# Packets
-
 NXT_PACKET_IN2 = 30
 
 
@@ -159,18 +148,15 @@ def decode_packet_in2(data: bytes) -> PacketIn:
     return packet
 
 
-# Ports
-
 MULTIPART_REPLY, PORT_DESC = 19, 13
 
 
 def encode_ports(ports: tuple[PortDesc, ...], version: int) -> bytes:
-    """Descriptions of ports, one after the other."""
+    """Encode port descriptions as in the body of a PORT_DESC reply."""
     return _body(encode(PortDescReply(ports), version, 0))
 
 
 def encode_port(port: PortDesc, version: int) -> bytes:
-    """The description of a port."""
     return encode_ports((port,), version)
 
 

@@ -27,7 +27,7 @@ class Step:
 
 @dataclass(frozen=True, slots=True)
 class Played:
-    """A step, its outcome, and whether that is what the page says."""
+    """A step, its outcome, and whether the outcome matches the page."""
 
     step: Step
     outcome: Outcome
@@ -42,7 +42,7 @@ def parse(page: str) -> list[Step]:
 
 
 def play(steps: list[Step], run: Callable[[str, str], Outcome]) -> Iterator[Played]:
-    """Run the steps by `run(host, command)`. One that fails is as written only if the page shows its message."""
+    """Run the steps with `run(host, command)`. A step that fails counts as matching only if the page shows its error message."""
     for step in steps:
         outcome = run(step.host, step.command)
         yield Played(step, outcome, matches(step.expected, outcome.out + outcome.err) if step.expected else outcome.status == 0)

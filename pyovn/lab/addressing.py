@@ -1,4 +1,4 @@
-"""The subnets of a logical switch, and which of their addresses routers and VMs get."""
+"""The subnets of a logical switch, and the assignment of their addresses to routers and VMs."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class LabSwitch:
     gateways: tuple[Address, ...] = ()
     """The addresses of its first router."""
     owners: dict[Address | str, str] = field(default_factory=dict)
-    """The owner of each IP and MAC address."""
+    """The name of the VM or router that has each IP and MAC address."""
     _free: int = 2
 
     def free_addresses(self) -> tuple[Address, ...]:

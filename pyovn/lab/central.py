@@ -13,7 +13,7 @@ from pyovn.schemas import ic_nb, ic_sb, nb, sb
 
 
 class Central:
-    """Both databases on one server, with northd; with `shared`, also the interconnection databases."""
+    """The northbound and southbound databases on one server, and ovn-northd. `shared` adds the interconnection databases."""
 
     def __init__(self, host: Host, *, shared: bool = False) -> None:
         self.databases = Databases(host, nb, sb)

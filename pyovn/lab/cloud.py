@@ -1,5 +1,6 @@
-"""Switches, routers and VMs, made by the command lines that an administrator would type, so that they are the same on simulated and real
-hosts."""
+"""Logical switches, routers and VMs. They are created with the command lines that an administrator would type, so simulated and real hosts
+get the same configuration.
+"""
 
 from __future__ import annotations
 
@@ -20,9 +21,9 @@ from pyovn.lab.site import LabSite
 from pyovn.lab.vm import Vm
 
 NAME = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,12}")
-"""Names of switches, routers and VMs: those of VMs are also names of network devices, which have 15 characters at most."""
+"""Valid names of switches, routers and VMs. A VM's name is also the name of its network device, which Linux limits to 15 characters."""
 OUTSIDE = "outside"
-"""The physical network that routers with an `outside` address are connected to, and the machine there."""
+"""The name of the physical network that routers with an `outside` address connect to, and of the external machine on it."""
 RESERVED = ("all", "default", "lo", "ens3", "eth0", "eth1", "br-int", "br-ex", "br-phy", OUTSIDE)
 """Names that the lab or the kernel reserves."""
 
@@ -37,7 +38,7 @@ class Cloud(LabSite):
         super().__init__()
         self.switches: dict[str, LabSwitch] = {}
         self.routers: dict[str, str] = {}
-        """Each router's gateway: the host of its outside address, or ""."""
+        """For each router, the gateway host that has its outside address; "" if it has none."""
         self.vms: dict[str, Vm] = {}
 
     def device(self, name: str) -> Guest:
@@ -50,8 +51,9 @@ class Cloud(LabSite):
         return (vm.host, f"ip netns exec {name} sh -c {shlex.quote(line)}") if vm else (name, line)
 
     def why_not(self, source: str, destination: str, traffic: str = "icmp") -> str:
-        """The reason why traffic from a VM to a VM or an address is blocked: a host that is off, a row, or a cable. Empty if none
-        is found."""
+        """Why traffic from a VM to a VM or an address is blocked: a stopped host, a faulty cable, or the answer of `pyovn why`. Empty if no
+        reason is found.
+        """
         ends = [vm for vm in self.vms.values() if vm.name == source or destination in (vm.name, *map(str, vm.addresses))]
         hosts = sorted({vm.host for vm in ends})
         for host in self.stopped.intersection(hosts):
@@ -76,17 +78,15 @@ class Cloud(LabSite):
         if name not in self.addresses:
             raise Mistake(f"there is no host {name}; the hosts are {', '.join(self.hosts())}")
 
-    # Switches
-
     def switch(self, name: str, *subnets: str, dhcp: bool = False) -> LabSwitch:
         """Add a logical switch. Its subnets give addresses to routers and VMs; with `dhcp`, VMs request theirs."""
         self._check_name(name)
-        made = LabSwitch(name, tuple(map(parse_subnet, subnets)))
+        added = LabSwitch(name, tuple(map(parse_subnet, subnets)))
         if dhcp:
-            made.dhcp = self._offer_dhcp(made)
+            added.dhcp = self._offer_dhcp(added)
         self.nbctl("ls-add", name)
-        self.switches[name] = made
-        return made
+        self.switches[name] = added
+        return added
 
     def _offer_dhcp(self, switch: LabSwitch) -> str:
         subnet = next((subnet for subnet in switch.subnets if subnet.version == 4 and subnet.num_addresses > 2), None)
@@ -113,24 +113,25 @@ class Cloud(LabSite):
         vip, *ends = (f"[{each}]:{port}" if version == 6 else f"{each}:{port}" for each in (address, *own))
         self.nbctl("lb-add", f"{name}-{vip}", vip, ",".join(ends), "--", "ls-lb-add", name, f"{name}-{vip}")
 
-    # VMs
-
     def vm(self, name: str, switch: LabSwitch | str, *, host: str = "", address: str = "", mac: str = "", image: str = "") -> Vm:
-        """Start a VM on a port of a switch, which has the VM's name. Without `host`, the host with the fewest VMs is taken; without
-        `address`, the next free one of each subnet. With an `image`, a real network starts a container."""
-        on = self.find_switch(switch)
+        """Start a VM on a new switch port of the same name.
+
+        `host` defaults to the host with the fewest VMs, and `address` to the next free address of each subnet. With an `image`, a real
+        network starts a container.
+        """
+        logical_switch = self.find_switch(switch)
         self._check_name(name)
         host = host or min(self.hosts(), key=Counter(vm.host for vm in self.vms.values()).__getitem__)
         self.check_host(host)
-        addresses = (parse_address(address),) if address else on.free_addresses()
-        fixed = [each for each in on.with_length(addresses) if not on.dhcp or ":" in each]
+        addresses = (parse_address(address),) if address else logical_switch.free_addresses()
+        fixed = [each for each in logical_switch.with_length(addresses) if not logical_switch.dhcp or ":" in each]
         mac = parse_mac(mac) if mac else mac_for(addresses, len(self.vms))
-        on.give(name, *addresses, mac)
-        options = ("--", "lsp-set-dhcpv4-options", name, on.dhcp) if on.dhcp else ()
-        self.nbctl("lsp-add", on.name, name, "--", "lsp-set-addresses", name, " ".join([mac, *map(str, addresses)]), *options)
+        logical_switch.give(name, *addresses, mac)
+        options = ("--", "lsp-set-dhcpv4-options", name, logical_switch.dhcp) if logical_switch.dhcp else ()
+        self.nbctl("lsp-add", logical_switch.name, name, "--", "lsp-set-addresses", name, " ".join([mac, *map(str, addresses)]), *options)
         self.add_namespace(host, name, image)
         self.plug(host, name, mac, fixed, port=name)
-        vm = self.vms[name] = Vm(self, name, host, on, mac, addresses)
+        vm = self.vms[name] = Vm(self, name, host, logical_switch, mac, addresses)
         if len(fixed) < len(addresses):
             self.sync()
             self.must(host, f"ip netns exec {name} dhclient {name}")
@@ -138,7 +139,6 @@ class Cloud(LabSite):
         return vm
 
     def add_namespace(self, host: str, name: str, image: str = "") -> None:
-        """Make the network namespace of a VM."""
         self.must(host, f"ip netns add {name}")
 
     def plug(self, host: str, name: str, mac: str, addresses: Sequence[str], *, port: str) -> None:
@@ -162,11 +162,12 @@ class Cloud(LabSite):
             if any(own in subnet for own in vm.addresses) and not (vm.switch.dhcp and gateway.version == 4):
                 self.must(vm.host, f"ip -n {vm.name} route replace default via {gateway}")
 
-    # Routers
-
     def router(self, name: str, *switches: LabSwitch | str, outside: str = "", gateway: str = "") -> None:
-        """Add a router between switches. With an `outside` address, such as 172.16.0.10/24, VMs reach the physical network `outside`
-        through it, by way of the host `gateway`; a machine there has the network's first address."""
+        """Add a router between switches.
+
+        With an `outside` address, such as 172.16.0.10/24, the router also connects to the physical network `outside` through the host
+        `gateway`, with SNAT. An external machine there has the network's first address.
+        """
         self._check_name(name)
         connected = [self.find_switch(switch) for switch in switches]
         beyond = [self._outside(name, outside)] if outside else []
@@ -206,7 +207,7 @@ class Cloud(LabSite):
         return switch
 
     def _leave(self, router: str, switches: Sequence[LabSwitch], physical: LabSwitch, own: Address) -> None:
-        """Connect a router to the physical network."""
+        """Connect a router to the physical network, with a gateway chassis, a default route and SNAT for its switches."""
         if OUTSIDE not in self.switches:
             self.connect_outside(physical.with_length(physical.numbered(1))[0])
             self.nbctl("ls-add", OUTSIDE, "--", "lsp-add-localnet-port", OUTSIDE, f"{OUTSIDE}-wire", OUTSIDE)

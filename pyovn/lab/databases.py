@@ -24,7 +24,7 @@ from pyovn.ovsdb.storage.database_file import create_file
 
 _PASSIVE = re.compile(r"p(?:tcp|ssl):([0-9]{0,5})(?::|$)")
 PATIENCE_S = 60.0
-"""How long a command line waits for an answer."""
+"""How long a command line waits for the server's reply, in simulated seconds."""
 
 PLACES = {
     "Open_vSwitch": ("/etc/openvswitch/conf.db", "db.sock", "Open_vSwitch,manager_options"),
@@ -38,13 +38,13 @@ PLACES = {
 
 
 class Databases(LabDaemon[DatabaseServer]):
-    """An ovsdb-server, whose files are on its host's disk."""
+    """A simulated ovsdb-server. Its database files are on the host's simulated disk."""
 
     def __init__(self, host: Host, *modules: ModuleType) -> None:
         super().__init__(host, "ovsdb-server", ovsdb_server.setup, ovsdb_server.OPTIONS)
         self.world = host.world
         self.watchers: list[Callable[[Committed], None]] = []
-        """Callbacks for each commit to the databases that a process opens at its start."""
+        """Callbacks for each commit. They see only the databases that the server opened at its start."""
         for module in modules:
             self.add(module)
 
@@ -60,11 +60,11 @@ class Databases(LabDaemon[DatabaseServer]):
 
     @property
     def server(self) -> Server:
-        """The machine that serves the databases."""
+        """The `Server` state machine of the current process."""
         return self.machine.server
 
     def add(self, module: ModuleType) -> None:
-        """Serve a new database of a schema, unless there is one."""
+        """Create and serve the database of a schema module, unless it is served already."""
         file, socket, column = PLACES[module.SCHEMA]
         if file in self.words:
             return
@@ -87,7 +87,7 @@ class Databases(LabDaemon[DatabaseServer]):
         return self.process.loop.listeners if self.running else {}
 
     def database_at(self, port: int) -> str | None:
-        """The database whose row of Connection or Manager asks for this port."""
+        """The name of the database whose Connection or Manager table has a passive target with this TCP port."""
         for name, served in self.server.databases.items():
             table = served.database.tables.get("Connection") or served.database.tables.get("Manager")
             targets = (_PASSIVE.match(getattr(row, "target", "")) for row in (table.rows.values() if table is not None else ()))
@@ -134,7 +134,7 @@ class Session:
 
 
 class LabClient(Session):
-    """A command line's session with a server; while it waits, virtual time passes."""
+    """A command line's JSON-RPC session with a server. Simulated time passes while it waits."""
 
     def __init__(self, databases: Databases, peer: str) -> None:
         super().__init__(databases, peer)

@@ -1,4 +1,4 @@
-"""The network devices of one host, by name: its own, and those of the guests on it."""
+"""The network devices of a simulated host, in all its namespaces, and IP forwarding between them."""
 
 from __future__ import annotations
 
@@ -19,8 +19,6 @@ FORWARDING = {4: "net.ipv4.ip_forward", 6: "net.ipv6.conf.all.forwarding"}
 
 
 class Devices:
-    """A host's devices, in all its namespaces."""
-
     def __init__(self, world: World, host: str) -> None:
         self.world = world
         self.host = host
@@ -83,7 +81,7 @@ class Devices:
         """The devices in a network namespace; the host's own is ""."""
         return [guest for guest in self.guests.values() if guest.namespace == namespace]
 
-    # Each device has a stack of its own; these functions make those of a namespace act as one.
+    # Each device has its own stack. The following methods make the stacks of one namespace behave like a single one.
 
     def owner(self, address: Address, namespace: str = "") -> Guest | None:
         """The device that has an address."""

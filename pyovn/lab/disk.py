@@ -9,14 +9,14 @@ from dataclasses import dataclass, field
 
 @dataclass(slots=True, eq=False)
 class DiskFile:
-    """The bytes of a file, of which `synced` are on disk for certain; see `ovsdb.log.File`."""
+    """A file's contents. The first `synced` bytes survive a power cut. Implements `pyovn.ovsdb.storage.log.File`."""
 
     disk: Disk
     data: bytearray = field(default_factory=bytearray)
     synced: int = 0
 
     def append(self, data: bytes) -> None:
-        """Write at the end; on a full disk, only half of it."""
+        """Append data. On a full disk, write half of it and raise ENOSPC."""
         self.data += data[: len(data) // 2] if self.disk.is_full else data
         if self.disk.is_full:
             raise OSError(errno.ENOSPC, "No space left on device")

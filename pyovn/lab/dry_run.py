@@ -13,7 +13,7 @@ from pyovn.lab.world import World
 
 
 class DryRun(Cloud):
-    """See `LabSite` for the methods."""
+    """A site that only records command lines. `LabSite` documents the methods."""
 
     def __init__(self) -> None:
         super().__init__()

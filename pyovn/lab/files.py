@@ -1,4 +1,4 @@
-"""A simulated host's files: texts that command lines write and read. The machine's own files are never touched."""
+"""The files that command lines read and write on a simulated host. They are in memory; the real file system is never touched."""
 
 from __future__ import annotations
 
@@ -65,7 +65,7 @@ class Files:
         self.write(name, data.decode(errors="surrogateescape"), append=append)
 
     def check(self, name: str) -> None:
-        """FileError if the file cannot be written."""
+        """Raise `FileError` if the file cannot be written."""
         path = self.path(name)
         if path in self.folders:
             raise FileError("Is a directory")
@@ -77,7 +77,7 @@ class Files:
         return sorted({basename(path) for path in (*self.texts, *self.folders) if dirname(path) == folder and path != "/"})
 
     def matching(self, pattern: re.Pattern[str]) -> list[str]:
-        """The names of the current directory, or absolute paths, that match a pattern."""
+        """The names in the current directory that match a pattern or, if there are none, the absolute paths that do."""
         paths = sorted((*self.texts, *self.folders))
         names = [name for name in self.inside(self.here) if pattern.match(name) and not name.startswith(".")]
         return names or [path for path in paths if pattern.match(path)]

@@ -29,7 +29,7 @@ ICMP_HEADER = 8
 
 
 def matcher(match: str) -> Callable[[bytes], bool]:
-    """A function that says whether a frame fits a match."""
+    """Compile a match into a predicate on frames. Raises `Mistake` if the match is invalid."""
     try:
         expression = annotate(parse(match, NO_SCOPE), NO_SCOPE)
     except LogicalError as error:
@@ -101,7 +101,6 @@ class CapturedFrames(list[CapturedFrame]):
         self.stop()
 
     def stop(self) -> None:
-        """Stop recording."""
         self._capture.stop()
 
     def pcap(self) -> bytes:

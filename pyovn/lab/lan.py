@@ -13,7 +13,7 @@ LATENCY_S = 0.000_05
 
 @dataclass(slots=True)
 class Lan:
-    """The ends by (host, device), each with its receiver."""
+    """A segment. `ends` has the receive callback of each attached (host, device)."""
 
     world: World
     ends: dict[tuple[str, str], Hear] = field(default_factory=dict)

@@ -73,7 +73,7 @@ UNITS = {
 
 
 def change(link: Link, words: Sequence[str]) -> Link:
-    """Change a cable by words such as loss=5%, delay=20ms or down. `Mistake` for an unknown one; then nothing changes."""
+    """Apply settings such as loss=5%, delay=20ms or down to a cable. If one is invalid, raise `Mistake` and change nothing."""
     for name, value in [_setting(word) for word in words]:
         setattr(link, name, value)
     return link

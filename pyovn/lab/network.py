@@ -39,7 +39,7 @@ class Network(Cloud):
 
     @property
     def now(self) -> float:
-        """The simulated seconds since the network began."""
+        """The simulated seconds since the network was created."""
         return self.world.now
 
     def node(self, name: str, address: str, *, central: bool = False, shared: bool = False, uplink: str = UPLINK) -> Node:
@@ -84,7 +84,7 @@ class Network(Cloud):
         return self.host(host).shell.files.read_bytes(path)
 
     def wait(self, seconds: float) -> None:
-        """Let simulated time pass. Between calls it stands still."""
+        """Advance simulated time. It does not advance between calls to the network."""
         with self.lock:
             self.world.run(seconds)
 
@@ -101,7 +101,7 @@ class Network(Cloud):
         self._change(host, daemon, Node.stop)
 
     def start(self, host: str, daemon: str = "") -> None:
-        """Start the stopped daemons again."""
+        """Start a stopped node, or one of its daemons, again."""
         self._change(host, daemon, Node.start)
 
     def _change(self, host: str, daemon: str, act: Callable[[Node, str], None]) -> None:
@@ -124,7 +124,7 @@ class Network(Cloud):
         return change(self.device(name).link, settings)
 
     def capture(self, name: str, match: str = "1") -> CapturedFrames:
-        """Record the frames that pass the cable of a node or VM from now on, and fit a match."""
+        """Start to record the frames on the cable of a node or VM that satisfy an OVN match."""
         return CapturedFrames(self.device(name), match)
 
     def rows(self, table: type[T]) -> list[T]:

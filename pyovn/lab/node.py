@@ -1,4 +1,4 @@
-"""A simulated host: Open_vSwitch database, switch, ovn-controller, guests and a shell. The host and its daemons can be stopped."""
+"""A simulated hypervisor: Open_vSwitch database, ovs-vswitchd, ovn-controller, guests and a shell."""
 
 from __future__ import annotations
 
@@ -42,7 +42,7 @@ REFUSED, MISSING, NO_ROUTE = "Connection refused", "No such file or directory", 
 
 
 class Node(Machine):
-    """A host; also the central node if `central` is given."""
+    """A simulated hypervisor. With `central`, it also runs the OVN databases and ovn-northd."""
 
     def __init__(self, name: str, address: str, underlay: Underlay, central: Central | None = None, *, uplink: str = UPLINK) -> None:
         super().__init__(name, underlay.world)
@@ -51,7 +51,7 @@ class Node(Machine):
         self.central = central
         self.running = True
         self.disk = Disk()
-        """The files of its databases."""
+        """The disk that holds the host's database files."""
         self.new_uuid = uuid_source(f"{name} {self.world.seed}")
         self.databases = Databases(self, vswitch)
         self.ovn_controller = OvnController(self, self.databases)
@@ -60,7 +60,7 @@ class Node(Machine):
         """Daemons that only some hosts run, such as ovn-ic."""
         self.uplink = self._connect_uplink(uplink)
         self.start()
-        # The system's start script does this too.
+        # Set the external ids that ovs-ctl sets on a real host.
         external_ids = {"hostname": name, "rundir": "/var/run/openvswitch", "system-id": uuid_source(name, SYSTEM_ID)()}
         self.ovs.transact([Insert(vswitch.OpenvSwitch, {"external_ids": external_ids})])
 
@@ -104,8 +104,6 @@ class Node(Machine):
         """Wake the switch after a change from outside."""
         self.vswitchd.ring()
 
-    # Stopping and starting
-
     @property
     def daemons(self) -> dict[str, LabDaemon[Any]]:
         """The daemons besides the database servers by name, running or not, in the order in which they start."""
@@ -141,10 +139,8 @@ class Node(Machine):
             raise Mistake(f"{name}: not a daemon of {self.name}; there are {', '.join(self.daemons)}")
         return [self.daemons[name]] if name else [each for each in (*self.servers, *self.daemons.values()) if each.host is self]
 
-    # Connections
-
     def dial(self, process: LabLoop, remote: Remote, name: str, user: StreamUser) -> LabStream:
-        """Open a daemon's stream. The host's certificate has the name of its chassis."""
+        """Open a stream for one of this host's daemons. Over SSL, the server sees the chassis name as the certificate's name."""
         server, way = self._find(remote)
         stream = LabStream(process, way, name, user)
         peer = "unix" if remote.file else f"{remote.scheme}:{IPv4Address(self.address)}"
@@ -217,7 +213,7 @@ class Node(Machine):
 
     @property
     def servers(self) -> list[Databases]:
-        """The database servers here."""
+        """The database servers that run on this host."""
         return [*([self.central.databases] if self.central else []), self.databases]
 
     def listening(self, port: int) -> Databases | None:

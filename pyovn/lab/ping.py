@@ -20,7 +20,7 @@ class Options:
 
 
 class RunningPing:
-    """The numbers of requests and replies so far."""
+    """A ping that runs in the background, with its requests and replies so far."""
 
     def __init__(self, options: Options, ping: Ping) -> None:
         self.options, self.started, self.sent, self._ping = options, ping.started, ping.sent, ping
@@ -28,7 +28,7 @@ class RunningPing:
 
     @property
     def finished(self) -> float | None:
-        """When it ended; None while it runs."""
+        """The time at which the ping ended; None while it runs."""
         return self._ping.finished
 
     def received(self) -> int:

@@ -40,7 +40,7 @@ def _no_files(name: str, data: bytes) -> None:
 
 @dataclass(slots=True)
 class Prompt:
-    """A network with the history of its prompt."""
+    """The interactive prompt of one network, with its history and running captures."""
 
     cloud: Cloud
     topology: Topology
@@ -51,7 +51,7 @@ class Prompt:
     open_map: Callable[[], str] | None = None
     """Serves the map to browsers; returns its address."""
     typed: list[str] = field(default_factory=list)
-    """The lines that changed something."""
+    """The lines that changed the configuration, which `save` writes to the topology file."""
     captures: dict[str, Watched] = field(default_factory=dict)
 
     def introduction(self) -> str:
@@ -124,7 +124,7 @@ def _printed(lines: list[str], status: int = 0) -> Outcome:
 
 
 def show(prompt: Prompt, words: list[str]) -> Outcome:
-    """Hosts with their VMs, switches and routers."""
+    """List the hosts with their VMs, the switches and the routers."""
     cloud, lines = prompt.cloud, []
     for host in cloud.hosts():
         there = (f"{vm.name} ({vm.address or vm.mac})" for vm in cloud.vms.values() if vm.host == host)
@@ -156,7 +156,7 @@ def ping_all(prompt: Prompt, words: list[str]) -> Outcome:
 
 
 def on_central_node(command: str) -> Callable[[Prompt, list[str]], Outcome]:
-    """`pyovn COMMAND`."""
+    """A prompt command that runs `pyovn COMMAND` on the central node."""
 
     def run(prompt: Prompt, words: list[str]) -> Outcome:
         prompt.cloud.sync()
@@ -166,7 +166,7 @@ def on_central_node(command: str) -> Callable[[Prompt, list[str]], Outcome]:
 
 
 def show_map(prompt: Prompt, words: list[str]) -> Outcome:
-    """The address of the map."""
+    """Start to serve the network map, and print its URL."""
     if prompt.open_map is None:
         raise Mistake("this prompt cannot serve the map; `graph` draws the network")
     prompt.cloud.sync()
@@ -174,7 +174,7 @@ def show_map(prompt: Prompt, words: list[str]) -> Outcome:
 
 
 def tcpdump(prompt: Prompt, words: list[str]) -> Outcome:
-    """Begin to watch a cable, or end all captures."""
+    """Start to show the packets of a VM or host, or end all captures with `off`."""
     cloud, (name, *rest) = prompt.cloud, words or [""]
     if name not in ("off", *cloud.vms, *cloud.shells()):
         raise Mistake("name a VM or a host, as in `tcpdump vm1 icmp`; `tcpdump off` ends it")
@@ -239,7 +239,7 @@ def start(prompt: Prompt, words: list[str]) -> Outcome:
 
 
 def links(prompt: Prompt, words: list[str]) -> Outcome:
-    """The cables with their faults; or change one."""
+    """List the cables with their faults, or change the settings of one."""
     names = [*prompt.cloud.hosts(), *prompt.cloud.vms]
     if words and words[0] not in names:
         raise Mistake(f"{words[0]}: no such cable; the names are {', '.join(names)}")
@@ -248,7 +248,7 @@ def links(prompt: Prompt, words: list[str]) -> Outcome:
 
 
 def save(prompt: Prompt, words: list[str]) -> Outcome:
-    """The topology file of this network, including its cables and the commands that were typed."""
+    """Write or print the topology file of this network, including its cables and the commands that were typed."""
     cloud, file = prompt.cloud, " ".join(words)
     if file and not file.lower().endswith(SUFFIXES):
         file += SUFFIXES[0]

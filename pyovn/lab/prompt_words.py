@@ -21,7 +21,7 @@ DAEMONS = ("ovn-controller", "ovn-northd", "ovs-vswitchd")
 
 
 def is_ovn_program(word: str) -> bool:
-    """Whether it is a program of this package."""
+    """Whether a command name is one of the OVN and Open vSwitch programs."""
     return word in MAINS
 
 
@@ -31,7 +31,7 @@ def changes(command: str) -> bool:
 
 
 def with_addresses(cloud: Cloud, command: str) -> str:
-    """The command line with addresses in place of the names that ping, curl and other clients are given."""
+    """Replace VM and host names by their addresses in the arguments of ping, curl and other network clients."""
     known = {name: [address] for name, address in cloud.addresses.items()}
     known |= {name: list(map(str, vm.addresses)) for name, vm in cloud.vms.items()}
     if OUTSIDE in cloud.switches:

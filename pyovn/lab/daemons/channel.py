@@ -18,7 +18,6 @@ class WakingChannel:
 
     @property
     def connected(self) -> bool:
-        """Whether the session is up."""
         return self._inner.connected
 
     @property
@@ -28,7 +27,6 @@ class WakingChannel:
 
     @property
     def version(self) -> int:
-        """The OpenFlow version of the session."""
         return self._inner.version
 
     @property
@@ -37,7 +35,7 @@ class WakingChannel:
         return self._inner.skipped
 
     def send(self, message: Message, xid: int | None = None) -> int:
-        """Send messages and wake the peer."""
+        """Send a message and wake the peer."""
         self._bell()
         xid = self._inner.send(message, xid)
         self._tap(message, xid)

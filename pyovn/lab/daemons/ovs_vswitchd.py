@@ -1,4 +1,4 @@
-"""ovs-vswitchd on a simulated host. The devices are the host's, and stay with their settings when the daemon ends."""
+"""ovs-vswitchd on a simulated host. The network devices belong to the host, and keep their settings when the daemon exits."""
 
 from __future__ import annotations
 
@@ -33,11 +33,11 @@ from pyovn.vswitch.sessions.session import Session
 from pyovn.vswitch.switch import Switch
 
 SYSTEM = "system"
-"""The kind of devices that exist without the switch."""
+"""The interface type of devices that exist independently of the switch."""
 
 
 class Vswitchd(LabDaemon[Switch]):
-    """The switch, and the task that runs it on the host's devices. `wake_agent` is called when a bridge comes or goes."""
+    """The switch, and the task that connects it to the host's devices. `wake_agent` is called when a bridge is added or removed."""
 
     def __init__(self, host: Host, devices: Devices, underlay: Underlay, address: int, wake_agent: Callable[[], None]) -> None:
         super().__init__(host, "ovs-vswitchd", self._set_up)
@@ -78,7 +78,7 @@ class Vswitchd(LabDaemon[Switch]):
         return self.running and name in self.switch.applied.bridges and self.switch.applied.bridges[name].is_offered
 
     def attach_agent(self, bridge: str, end: LocalChannel, channel: Channel) -> None:
-        """Serve ovn-controller's session, in place of an earlier one; `channel` sends by `end`."""
+        """Serve a new OpenFlow session of ovn-controller, and close the previous one. `channel` wraps `end`, the switch's side."""
         self._end_session(bridge)
         self._agents[bridge] = end, self.switch.attach(bridge, channel)
         self.ring()
@@ -140,7 +140,7 @@ class Vswitchd(LabDaemon[Switch]):
             device.hear(frame)
 
     def _open(self, wanted: OpenDevice) -> None:
-        """Open a device. A physical device must exist already. Any other is created with a guest, and stays down until it is set up."""
+        """Open a device. One of type `system` must exist already. Any other is created with its own network stack, and starts down."""
         name = wanted.interface
         device = self._made.get(name) or self.devices.find(name)
         if device is None and wanted.kind == SYSTEM:

@@ -45,7 +45,7 @@ class Host(Protocol):
         """A session with a bridge of this host."""
 
     def announce_listener(self) -> None:
-        """Announce that a process has begun to listen."""
+        """Tell clients that are waiting to reconnect that a process has begun to listen."""
 
 
 def stored_world(host: Host) -> database_file.World:
@@ -54,7 +54,7 @@ def stored_world(host: Host) -> database_file.World:
 
 
 class LabLoop:
-    """The `TaskLoop` and the `Transport` of a process, as a machine of the world. An iteration takes no time."""
+    """The `TaskLoop` and `Transport` of a simulated process, driven by the `World`. An iteration takes no simulated time."""
 
     rundir = ovs_paths({}).rundir
     default_port = OVSDB_PORT
@@ -111,7 +111,7 @@ class LabLoop:
     # The `Machine` interface
 
     def receive(self, port: object, data: object, now: float) -> None:
-        """Unused: events are posted."""
+        """Does nothing: events reach a process through `post`."""
 
     def tick(self, now: float) -> None:
         """One iteration: the posted calls, then a turn for each task."""
@@ -129,7 +129,7 @@ class LabLoop:
         return NEVER if self.is_frozen else min([task.due() for task in self._tasks], default=NEVER)
 
     def take(self) -> list[object]:
-        """Unused: the tasks carry out effects."""
+        """Always empty: the tasks carry out their own effects."""
         return []
 
 
@@ -172,7 +172,7 @@ class LabProcess(DaemonProcess):
             raise OSError(0, str(error)) from None
 
     def is_running(self, name: str) -> bool:
-        """Whether a daemon is running. Simulated hosts have only the daemons of this package."""
+        """Always false. It is asked only about third-party daemons, which simulated hosts do not have."""
         return False
 
     def trim(self) -> None:

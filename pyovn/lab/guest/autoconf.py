@@ -48,11 +48,11 @@ class Autoconf:
     mtu: int = 0
 
     def start(self, now: float) -> None:
-        """The device was set up: send router solicitations."""
+        """Begin to send router solicitations, when the device comes up."""
         self.due, self.requests = now, 0
 
     def stop(self) -> None:
-        """The device was set down."""
+        """Stop sending router solicitations, when the device goes down."""
         self.due = NEVER
 
     def tick(self, now: float, mac: int, own: IPv6Address) -> Packet | None:

@@ -52,7 +52,7 @@ class Connections:
     opened: int = 0
 
     def open(self, ends: tuple[Address, Address, int], mtu: int, now: float, *, port: int = 0) -> TcpSocket:
-        """Open a connection from an address to an address and port."""
+        """Open a connection. `ends` is (local address, remote address, remote port), and `port` the local port (0: ephemeral)."""
         local, remote, remote_port = ends
         own = Ends(local, port or EPHEMERAL[self.opened % len(EPHEMERAL)], remote, remote_port)
         self.opened += 1
@@ -61,7 +61,7 @@ class Connections:
         return connection
 
     def receive(self, ends: Ends, segment: Tcp, mtu: int, now: float) -> Tcp | None:
-        """Receive a segment; returns the reset if it belongs to no connection."""
+        """Receive a segment. Returns the RST to send if no connection or server accepts it."""
         connection = self.by_ends.get(ends)
         begins = segment.flags & (SYN | ACK | RST) == SYN
         if connection is None or (connection.over and begins):

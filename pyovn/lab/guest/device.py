@@ -38,13 +38,13 @@ class Device:
         self.name = name
         self.namespace = ""
         self.is_virtual = False
-        """Whether a switch has created it."""
+        """Whether ovs-vswitchd created the device, as for an internal port."""
         self.index = 0
         """The device's ifindex."""
         self.peer: Device | None = None
         """The other end of a veth pair."""
         self.vlans: dict[int, Device] = {}
-        """The devices that get the frames of each VLAN."""
+        """The VLAN subinterfaces, by VLAN ID."""
         self.sent, self.received = Counter(), Counter()
         self.world = world
         self.far = far
@@ -58,11 +58,10 @@ class Device:
         """Called after the device's state, MAC address or MTU has changed."""
         self.stack = Stack(name, mac)
         self.wake = world.join(self.stack, self._send_all)
-        """Runs the stack after a change from outside."""
+        """A callback that schedules the stack to run. Call it after changing the stack from outside."""
 
     @property
     def up(self) -> bool:
-        """Whether the device is set up."""
         return self.stack.up
 
     @up.setter
@@ -103,8 +102,6 @@ class Device:
         self.namespace = namespace
         self.stack.routing.clear()
 
-    # Frames
-
     def send(self, frame: bytes) -> None:
         """Send a raw frame on the device."""
         self.see(frame, outwards=True)
@@ -114,7 +111,7 @@ class Device:
             self._leave(frame)
 
     def send_tagged(self, vlan: int, frame: bytes) -> None:
-        """Send a frame of one of the `vlans`."""
+        """Send a frame with an 802.1Q tag."""
         self.send(frame[:12] + TAG + vlan.to_bytes(2, "big") + frame[12:])
 
     def _leave(self, frame: bytes) -> None:
@@ -149,8 +146,6 @@ class Device:
         for frame in frames:
             self.send(frame)
 
-    # Addresses and routes
-
     @property
     def addresses(self) -> list[Interface]:
         """The addresses with their prefix lengths."""
@@ -158,7 +153,7 @@ class Device:
 
     @property
     def address(self) -> Address | None:
-        """The first address, or None."""
+        """The first address that is not link-local, or None."""
         return next((interface.ip for interface in self.stack.routing.addresses if not interface.ip.is_link_local), None)
 
     def add_address(self, text: str) -> None:

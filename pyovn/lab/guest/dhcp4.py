@@ -43,7 +43,7 @@ class Lease:
 
 @dataclass(slots=True)
 class Dhcp4Client:
-    """Gets an address, and renews it."""
+    """A DHCP client that obtains a lease and renews it."""
 
     mac: int
     xid: int

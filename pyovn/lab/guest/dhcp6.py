@@ -33,7 +33,7 @@ NAMES = {SOLICIT: "Solicit", REQUEST: "Request", ADVERTISE: "Advertise", REPLY: 
 
 @dataclass(slots=True)
 class Dhcp6Client:
-    """One attempt to get an address."""
+    """A DHCPv6 client that makes one attempt to obtain an address. It does not renew it."""
 
     mac: int
     xid: int

@@ -94,7 +94,7 @@ class Ping:
         return Packet(source, self.destination, ICMP6, body, self.ttl)
 
     def answered(self, answer: Answer, now: float) -> None:
-        """Note an answer; the run ends when every request has one."""
+        """Record a reply or an error. The run ends when every request has one."""
         if self.finished is not None or answer.sequence not in self.sent:
             return
         self.answers.append(answer)

@@ -15,7 +15,7 @@ HOST_UNREACHABLE = {4: (icmp4.UNREACHABLE, 1), 6: (icmp6.UNREACHABLE, 3)}
 TOO_BIG = {4: (icmp4.UNREACHABLE, 4), 6: (icmp6.TOO_BIG, 0)}
 EXPIRED = {4: (icmp4.TIME_EXCEEDED, 0), 6: (icmp6.TIME_EXCEEDED, 0)}
 QUOTED = {4: 548, 6: 1232}
-"""How much of the packet an error quotes at most."""
+"""The maximum number of bytes of the original packet that an ICMP error quotes, by IP version."""
 
 
 class Words(NamedTuple):
@@ -59,7 +59,7 @@ class Failure(NamedTuple):
     about: Packet
     """The packet, with at least the first eight bytes of its payload."""
     ttl: int = 64
-    """The time to live of the error itself."""
+    """The TTL of the ICMP error packet, rather than of the quoted one."""
 
     @property
     def text(self) -> str:
@@ -83,7 +83,7 @@ class Failure(NamedTuple):
 
     @property
     def too_big(self) -> bool:
-        """Whether the packet exceeds an MTU on its way."""
+        """Whether the packet exceeded the path MTU."""
         return self.kind == TOO_BIG[self.version]
 
 

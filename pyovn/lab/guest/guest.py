@@ -23,7 +23,7 @@ Client = TypeVar("Client", Dhcp4Client, Dhcp6Client)
 CONNECT_S = 10.0
 UDP_S = 1.0
 FIRST_PORT, MAX_HOPS = 33434, 30
-"""The UDP ports that traceroute sends to. They are assumed to be closed."""
+"""traceroute's first destination UDP port, which is assumed to be closed, and its hop limit."""
 
 
 class NoRoute(Exception):
@@ -48,10 +48,10 @@ class Hop(NamedTuple):
 
 
 class Guest(ReleasedGuest):
-    """A VM or container behind a network device; a host's own device is one, too."""
+    """A network device with its stack: that of a VM, of a container or of the host itself."""
 
     name_servers: tuple[Address, ...] = ()
-    """DNS servers besides those that DHCP and routers name."""
+    """Static DNS servers, used before those from DHCP and router advertisements."""
 
     def ping(
         self, destination: str, *, count: int = 1, interval: float = 1.0, timeout: float = LINGER_S, size: int = 56, ttl: int = 64,
@@ -65,7 +65,7 @@ class Guest(ReleasedGuest):
         return ping
 
     def begin_ping(self, ping: Ping) -> None:
-        """Pass a ping to the stack."""
+        """Start a ping in the background. Raises `NoRoute`."""
         self._source(ping.destination)
         ping.started = self.world.now
         self.stack.pings[len(self.stack.pings) + 1] = ping
@@ -77,8 +77,6 @@ class Guest(ReleasedGuest):
         self.begin_ping(ping)
         ping.started = ping.started if now is None else now
         return RunningPing(options, ping)
-
-    # TCP
 
     def tcp_connect(self, destination: str, port: int, data: bytes = b"", *, timeout: float = CONNECT_S) -> TcpSocket:
         """Connect, send `data` if there is any, and wait for the peer to close. In the result, `connected` says whether the handshake
@@ -110,8 +108,6 @@ class Guest(ReleasedGuest):
         """Serve TCP connections. `answer` gets the data that the client has sent so far, and returns None until the request is complete."""
         self.stack.tcp.servers[port] = answering(answer)
 
-    # UDP
-
     def ask_udp(self, destination: str, port: int, data: bytes, *, timeout: float = UDP_S) -> Datagram | None:
         """Send a datagram and wait for one that comes back; None if there is none. `NoRoute` without a route."""
         to = address(destination)
@@ -131,11 +127,9 @@ class Guest(ReleasedGuest):
         """Serve a UDP port. `answer` returns the reply to a datagram, or None to send no reply."""
         self.stack.udp.open(port, answer)
 
-    # Addresses and names
-
     @property
     def dhcp(self) -> Dhcp:
-        """`dhcp()` asks for an IPv4 address by DHCP; it returns the address, or None if there was no answer for a minute."""
+        """A callable that obtains an IPv4 address by DHCP. It returns the address, or None after a minute without an answer."""
         return Dhcp(lambda: self.run_dhcp(self.start_dhcp()).address, self.stack.leases.v4)
 
     def dhcp6(self) -> Interface | None:
@@ -180,8 +174,6 @@ class Guest(ReleasedGuest):
                 lookup.receive(datagram.source, datagram.payload)
         self.stack.udp.close(socket)
         return lookup
-
-    # Routes
 
     def trace(self, destination: str, *, timeout: float = 5.0) -> list[Hop]:
         """The hops to an address, as traceroute finds them."""

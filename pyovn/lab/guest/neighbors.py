@@ -51,7 +51,7 @@ class Neighbor:
 
 @dataclass(slots=True)
 class Neighbors:
-    """The table, and the requests to send."""
+    """The neighbor cache, and the ARP and ND requests that are waiting to be sent."""
 
     known: dict[Address, Neighbor] = field(default_factory=dict)
     questions: list[Question] = field(default_factory=list)

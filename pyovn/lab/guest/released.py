@@ -1,4 +1,4 @@
-"""The members that guests had in the first release, where a guest was its own IPv4 stack and addresses were numbers."""
+"""The `Guest` interface of the first release, kept for compatibility. It is IPv4 only and takes addresses as integers."""
 
 from __future__ import annotations
 
@@ -21,7 +21,9 @@ from pyovn.packet.address import format_mac
 
 
 class Dhcp:
-    """`guest.dhcp`: a call asks for an address; the attributes, such as `lease`, are those of the latest client. False without one."""
+    """The value of `guest.dhcp`. Calling it requests an address. Attributes such as `lease` are those of the latest DHCP client, and it is
+    false if there has been none.
+    """
 
     def __init__(self, ask: Callable[[], Interface | None], client: Dhcp4Client | None) -> None:
         self._ask, self._client = ask, client
@@ -37,7 +39,7 @@ class Dhcp:
 
 
 class ReleasedGuest(Device):
-    """Each member forwards to `stack`."""
+    """The first release's members of `Guest`, each implemented with `stack`."""
 
     def __init__(
         self, name: str, mac: int, world: World | str = "", far: Hear | None = None, *, host: str = "", namespace: str = ""
@@ -63,7 +65,6 @@ class ReleasedGuest(Device):
 
     @property
     def neighbors(self) -> Neighbors:
-        """The table of neighbors."""
         return self.stack.neighbors
 
     @property

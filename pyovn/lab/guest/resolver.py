@@ -20,7 +20,7 @@ ADDRESSES = {4: dns.A, 6: dns.AAAA}
 
 @dataclass(slots=True)
 class Lookup:
-    """One question to a list of servers, each asked in turn."""
+    """One DNS query, sent to each server in turn until one replies."""
 
     name: str
     type: int

@@ -1,4 +1,4 @@
-"""A guest's addresses and routes: which next hop leads to a destination, and from which address."""
+"""A guest's addresses and routes, with route lookup and source address selection."""
 
 from __future__ import annotations
 
@@ -110,11 +110,10 @@ class Routing:
         return Way(hop, source, route) if source is not None else None
 
     def is_own(self, address: Address) -> bool:
-        """Whether it is one of the device's addresses."""
         return address in self.local or any(own.ip == address for own in self.addresses)
 
     def is_broadcast(self, address: Address) -> bool:
-        """Whether it is an IPv4 broadcast address."""
+        """Whether an address is 255.255.255.255 or the broadcast address of one of the device's subnets."""
         if address.version != 4:
             return False
         return int(address) == 0xFFFFFFFF or any(

@@ -1,4 +1,4 @@
-"""A guest's network stack behind one device: Ethernet, ARP, IPv4, IPv6, ICMP, UDP and TCP as one machine."""
+"""The network stack of one device, as a state machine: Ethernet, ARP, IPv4, IPv6, ICMP, UDP and TCP."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ PATH_S = 600.0
 
 
 class Stack:
-    """Frames arrive by `receive` and leave by `take`."""
+    """A network stack without I/O: `receive` takes frames in, and `take` returns the frames to send."""
 
     def __init__(self, name: str, mac: int) -> None:
         self.name, self.mac, self.mtu, self.up = name, mac, 1500, False
@@ -59,7 +59,7 @@ class Stack:
         """Packets from this guest to itself."""
 
     def set_up(self, up: bool, now: float) -> None:
-        """Set the device up or down. Routes and IPv6 addresses go with it, as in Linux."""
+        """Set the device up or down. As in Linux, setting it down removes its routes and IPv6 addresses."""
         if up == self.up:
             return
         self.up = up
@@ -127,8 +127,6 @@ class Stack:
         """The frames to send."""
         frames, self._frames = self._frames, []
         return frames if self.up else []
-
-    # Sending
 
     def way(self, destination: Address) -> Way | None:
         """The route to a destination; None if there is none."""
@@ -212,8 +210,6 @@ class Stack:
                 self._receive(self._own.popleft(), now)
         self._ask(now)
 
-    # Receiving
-
     def _receive_neighbor(self, received: discovery.NeighborMessage, now: float) -> None:
         is_for_us = received.asked is not None and self.routing.is_own(received.asked)
         known = self.neighbors.known.get(received.address)
@@ -296,8 +292,6 @@ class Stack:
             data = tcp.build(refusal, int(packet.dst), int(packet.src))
             self.send(Packet(packet.dst, packet.src, tcp.PROTOCOL, data), now)
 
-    # Pings and errors
-
     def _continue_ping(self, ident: int, ping: Ping, now: float) -> None:
         """Send the ping's next request, if it is due."""
         if now < ping.due():
@@ -335,5 +329,5 @@ class Stack:
 
 
 def _bytes(packet: Packet) -> bytes:
-    """A packet as it is quoted in an error."""
+    """Encode a packet without fragmenting it."""
     return build(packet, 1 << 16)[0]

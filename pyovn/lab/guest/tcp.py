@@ -42,11 +42,11 @@ class State(Enum):
     CLOSED = auto()
     REFUSED = auto()
     RESET = auto()
-    """The peer has aborted it."""
+    """The peer has reset the connection."""
     UNREACHABLE = auto()
     """The network reports that the peer cannot be reached."""
     LOST = auto()
-    """The peer does not answer."""
+    """All retransmissions have timed out."""
 
 
 def near(reference: int, number: int) -> int:
@@ -81,7 +81,7 @@ class TcpSocket:
     """Out-of-order data, each piece with its FIN flag."""
 
     done: bool = False
-    """Whether nothing more will be sent."""
+    """Whether the application has closed its side, so that FIN follows the remaining data."""
     acked: int = 0
     """The first unacknowledged sequence number (SND.UNA)."""
     _data: bytearray = field(default_factory=bytearray)
@@ -122,7 +122,7 @@ class TcpSocket:
 
     @property
     def unsent(self) -> int:
-        """How many bytes wait to be acknowledged."""
+        """The number of bytes not acknowledged yet, including those not sent."""
         return len(self._data)
 
     @property
@@ -207,7 +207,7 @@ class TcpSocket:
             self.push(now)
 
     def fail(self, why: str) -> None:
-        """The network reports that the peer cannot be reached; an established connection keeps trying."""
+        """Handle an ICMP unreachable error. It ends a connection attempt, but an established connection keeps retransmitting."""
         if self.state is State.SYN_SENT:
             self.state, self.due, self.failure = State.UNREACHABLE, NEVER, why
 

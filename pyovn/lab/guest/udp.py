@@ -34,7 +34,7 @@ class Socket:
     received: list[Datagram] = field(default_factory=list)
     failures: list[Failure] = field(default_factory=list)
     address: Address | None = None
-    """The address that it is bound to."""
+    """The local address that the socket is bound to; None for any."""
 
 
 @dataclass(slots=True)

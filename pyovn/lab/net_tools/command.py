@@ -43,11 +43,11 @@ class Names(NamedTuple):
 
     def target(self, name: str, namespace: str, version: int = 0) -> Target:
         """Resolve a host name or address, and choose the output device."""
-        found = self.address(name, namespace, version)
-        guest = self.devices.towards(found, namespace)
+        destination = self.address(name, namespace, version)
+        guest = self.devices.towards(destination, namespace)
         if guest is None:
             raise ToolError("connect: Network is unreachable", 2)
-        return Target(guest, found)
+        return Target(guest, destination)
 
     def address(self, name: str, namespace: str, version: int = 0) -> Address:
         """Resolve a host name or address; `version` 0 allows both IPv4 and IPv6."""
@@ -122,7 +122,7 @@ Tool = Callable[[Call], Outcome]
 
 
 def program(name: str, tool: Tool, names: Names) -> Program:
-    """A program of the shell, whose errors are one line that begins with its name."""
+    """Wrap a tool as a shell program. A `ToolError` becomes one line on stderr that begins with the program's name."""
 
     def run(words: list[str], namespace: str, stdin: str) -> Outcome:
         try:

@@ -107,5 +107,5 @@ def _failed(url: http.Url, seconds: float, why: str) -> str:
 
 
 def _curl_outcome(given: dict[str, str], result: Outcome) -> Outcome:
-    """`-s` hides errors unless `-S` is given, too."""
+    """Hide the error output if `-s` is given without `-S`."""
     return Outcome(result.out, "" if "s" in given and "S" not in given else result.err, result.status, result.absent)

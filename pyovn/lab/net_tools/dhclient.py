@@ -11,7 +11,7 @@ from pyovn.lab.shell.arguments import parse
 
 
 def dhclient(call: Call) -> Outcome:
-    # The client keeps no files, and no time passes for others while it runs.
+    # Ignore -pf, -lf and -nw: the simulated client keeps no files, and always runs to completion.
     words = [word for before, word in pairwise(["", *call.words]) if not {before, word} & {"-pf", "-lf"} and word != "-nw"]
     options = parse(words, "146diINqrvx", "", {"no-pid": "no-pid"})
     options.at_most(1)

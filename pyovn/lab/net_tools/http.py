@@ -45,7 +45,7 @@ def parse_url(text: str) -> Url:
 
 
 def request(url: Url, method: str, headers: dict[str, str]) -> bytes:
-    """The client's request up to its body."""
+    """The request line and headers of an HTTP/1.0 request."""
     lines = (f"{name}: {value}\r\n" for name, value in {"Host": url.authority, "User-Agent": "", "Accept": "*/*", **headers}.items())
     return f"{method} {url.path} HTTP/1.0\r\n{''.join(lines)}\r\n".encode()
 

@@ -14,7 +14,7 @@ ONLY = "the lab's Python runs only `-m http.server [PORT]`"
 
 
 def server_arguments(words: list[str]) -> tuple[int, str, str]:
-    """The port, the directory and the address of a command line of Python 3 or 2."""
+    """Parse a `python -m http.server` (or `SimpleHTTPServer`) command line into port, directory and bind address."""
     if words[:2] not in (["-m", "http.server"], ["-m", "SimpleHTTPServer"]):
         raise ToolError(ONLY, 2, absent=ONLY)
     options = parse(words[2:], "", "bd", {"bind": "b", "directory": "d"})

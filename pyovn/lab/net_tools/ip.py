@@ -81,7 +81,7 @@ class Namespaces:
         if kind == "netns" and "all" in view.flags and command not in SHOW:
             return sum((self._netns(command, [name, *rest], stdin) for name in sorted(self.names)), Outcome())
         if kind == "tuntap":
-            # No program holds the other side of a TAP device.
+            # A TAP device becomes a dummy device, because no simulated program can open its other side.
             names, values = settings(rest, ("dev", "name", "mode", "user"))
             if values.get("mode", "tap") != "tap":
                 raise unsupported(f"mode {values['mode']}")

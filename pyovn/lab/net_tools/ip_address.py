@@ -96,9 +96,14 @@ def _own(guest: Guest, interface: Interface, now: float) -> Record:
     lifetime = guest.stack.routing.lifetimes.get(interface)
     if lifetime is None:
         return record
-    made = {"mngtmpaddr": True} if interface.version == 6 and interface.network.prefixlen == 64 else {}
+    flags = {"mngtmpaddr": True} if interface.version == 6 and interface.network.prefixlen == 64 else {}
     ends = {"valid_life_time": lifetime.valid, "preferred_life_time": lifetime.preferred}
-    return {**record, "dynamic": True, **made, **{name: FOR_EVER if end == NEVER else max(int(end - now), 0) for name, end in ends.items()}}
+    return {
+        **record,
+        "dynamic": True,
+        **flags,
+        **{name: FOR_EVER if end == NEVER else max(int(end - now), 0) for name, end in ends.items()},
+    }
 
 
 def _record(interface: Interface, label: str, scope: str) -> dict[str, Any]:

@@ -34,7 +34,7 @@ def link(view: View, command: str, words: list[str], loopbacks: dict[str, list[s
 
 
 def loopback(*, up: bool) -> Record:
-    """The record of `lo`, which every namespace has."""
+    """The `ip -j link` record of `lo`, which every namespace has."""
     flags = ["LOOPBACK", "UP", "LOWER_UP"] if up else ["LOOPBACK"]
     return {
         "ifindex": 1, "ifname": "lo", "flags": flags, "mtu": 65536, "qdisc": "noqueue" if up else "noop",
@@ -44,7 +44,7 @@ def loopback(*, up: bool) -> Record:
 
 
 def device(guest: Guest) -> Record:
-    """The record of a device."""
+    """The `ip -j link` record of a device."""
     connected = guest.up and guest.link.up
     flags = ["BROADCAST", "MULTICAST", *(["UP"] if guest.up else []), *(["LOWER_UP"] if connected else [])]
     if guest.up and not connected:
@@ -94,7 +94,7 @@ def hardware(record: Record) -> str:
 
 
 def brief_line(record: Record, rest: str) -> str:
-    """The line of `-br`."""
+    """A device's line in the `ip -brief` format."""
     return f"{_name(record):<16} {record['operstate']:<14} {rest}"
 
 

@@ -36,14 +36,14 @@ def add_link(view: View, words: list[str], known: set[str]) -> None:
         raise IpError('Not enough information: "type" argument is required', 2)
     if kind not in KINDS:
         raise IpError("Error: Unknown device type.", 2, absent=f"the lab's kernel has no {kind} devices, only {', '.join(KINDS)}")
-    made: list[Guest] = []
+    created: list[Guest] = []
     try:
         for name, own in map(link_settings, (words[:at], words[at + 1 :]) if kind == "veth" else (words,)):
-            made.append(_new(view, name, kind, _namespace(own.pop("netns"), known) if "netns" in own else view.namespace))
-            set_link(view, made[-1], own, known)
-        _connect(view, made, values)
+            created.append(_new(view, name, kind, _namespace(own.pop("netns"), known) if "netns" in own else view.namespace))
+            set_link(view, created[-1], own, known)
+        _connect(view, created, values)
     except IpError:
-        for guest in made:
+        for guest in created:
             view.devices.remove(guest)
         raise
 
@@ -56,7 +56,7 @@ def _new(view: View, name: str, kind: str, namespace: str) -> Guest:
 
 
 def _connect(view: View, made: list[Guest], values: dict[str, str]) -> None:
-    """Give new devices their other side."""
+    """Wire up new devices: a veth to its peer, a VLAN to its lower device, a bridge to a new `LinuxBridge`."""
     match values["type"]:
         case "veth":
             for end, other in (made, made[::-1]):
@@ -70,7 +70,7 @@ def _connect(view: View, made: list[Guest], values: dict[str, str]) -> None:
 
 
 def set_link(view: View, guest: Guest, values: dict[str, str], known: set[str]) -> None:
-    """Change a device. As in Linux, it is moved first."""
+    """Apply `ip link set` to a device. As in Linux, the move to another namespace happens before the other changes."""
     name, namespace = values.get("name", guest.name), _namespace(values["netns"], known) if "netns" in values else guest.namespace
     if view.devices.find(name, namespace) not in (None, guest):
         raise IpError(EXISTS, 2)

@@ -22,9 +22,9 @@ def neighbor(view: View, command: str, words: list[str]) -> str:
     if command == "flush":
         for guest in guests:
             known = guest.stack.neighbors.known
-            learned = [found for found, entry in known.items() if not entry.permanent and view.family in (0, found.version)]
-            for found in (found for found in learned if alone in ([], [str(found)])):
-                del known[found]
+            learned = [ip for ip, entry in known.items() if not entry.permanent and view.family in (0, ip.version)]
+            for ip in (ip for ip in learned if alone in ([], [str(ip)])):
+                del known[ip]
         return ""
     if not alone or "dev" not in values:
         raise IpError("Device and destination are required arguments.")

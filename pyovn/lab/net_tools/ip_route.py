@@ -18,9 +18,9 @@ VALUES = {
     **dict.fromkeys((*SHOW, "flush"), ("dev", "table")), "get": (), "del": ("via", "dev", "metric", "table"),
     **dict.fromkeys(("add", "append", "change", "replace"), ("via", "dev", "metric", "proto", "src", "scope", "table")),
 }  # fmt: skip
-"""The keywords of each command."""
+"""The keywords that each subcommand accepts with a value."""
 UNNAMED = ("boot", "dhcp")
-"""Routes of these origins have no `proto`."""
+"""Routes with these origins are printed without `proto`."""
 
 
 def route(view: View, command: str, words: list[str]) -> str:
@@ -70,10 +70,10 @@ def _add(view: View, new: Route, values: dict[str, str], command: str) -> None:
             raise IpError("Error: Device for nexthop is not specified." if guests else "RTNETLINK answers: No such device", 2)
         guest = guests[0]
     else:
-        found = [each for each in guests if "onlink" in values or ((way := each.stack.way(new.via)) and way.route.via is None)]
-        if not found:
+        candidates = [each for each in guests if "onlink" in values or ((way := each.stack.way(new.via)) and way.route.via is None)]
+        if not candidates:
             raise IpError("Error: Nexthop has invalid gateway.", 2)
-        guest = found[0]
+        guest = candidates[0]
     if not guest.up:
         raise IpError("Error: Device for nexthop is not up." if name else "RTNETLINK answers: Network is unreachable", 2)
     if "src" in values and [values["src"]] != [str(own.ip) for own in guest.addresses if own.version == new.network.version][:1]:

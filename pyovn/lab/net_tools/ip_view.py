@@ -24,7 +24,7 @@ class IpError(ToolError):
 
 @dataclass(frozen=True, slots=True)
 class View:
-    """A namespace as one command line sees it."""
+    """The context of one `ip` command: the host's devices, the selected namespace and the global flags."""
 
     devices: Devices
     namespace: str
@@ -32,7 +32,7 @@ class View:
 
     @property
     def family(self) -> int:
-        """The IP version that was asked for; 0 for both."""
+        """The IP version selected by `-4` or `-6`; 0 for both."""
         return 4 if "4" in self.flags else 6 if "6" in self.flags else 0
 
     @property
@@ -44,14 +44,14 @@ class View:
         return [self.device(name)] if name else self.devices.within(self.namespace)
 
     def device(self, name: str) -> Guest:
-        """A device of the namespace."""
+        """The device with this name in the namespace. Raises `IpError` if there is none."""
         guest = self.devices.find(name, self.namespace)
         if guest is None:
             raise IpError(f'Cannot find device "{name}"')
         return guest
 
     def printed(self, records: Iterable[Record], text: Iterable[str]) -> str:
-        """Records as JSON if that was asked for, else the lines."""
+        """The command's output: `records` as JSON with `-j`, or else the lines of `text`."""
         if "json" not in self.flags:
             return "".join(f"{line}\n" for line in text)
         indent, separators = (4, None) if "pretty" in self.flags else (None, (",", ":"))

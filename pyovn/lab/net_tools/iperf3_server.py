@@ -49,7 +49,7 @@ class Received:
 
 @dataclass(slots=True)
 class Server:
-    """The tests of one device."""
+    """The iperf3 server on one device, with the counters of its tests."""
 
     tests: list[Received] = field(default_factory=list)
     datagrams: dict[int, Received] = field(default_factory=dict)

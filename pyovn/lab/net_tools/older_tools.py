@@ -1,4 +1,4 @@
-"""route(8), arp(8) and brctl(8), which older pages use where newer ones use ip(8)."""
+"""route(8), arp(8) and brctl(8), which older tutorials use instead of ip(8). They mostly call `ip`."""
 
 from __future__ import annotations
 

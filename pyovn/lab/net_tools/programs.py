@@ -34,5 +34,5 @@ TOOLS: dict[str, Tool] = {
 
 
 def net_tools(names: Names) -> dict[str, Program]:
-    """The programs of one host."""
+    """The network tools of one host, by command name."""
     return {name: program(name, tool, names) for name, tool in TOOLS.items()}

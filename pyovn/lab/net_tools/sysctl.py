@@ -1,4 +1,4 @@
-"""sysctl(8). Of the settings of IPv4 and IPv6 only forwarding can be changed; those of other parts of the kernel are kept and shown."""
+"""sysctl(8). Forwarding is the only IPv4 or IPv6 setting that can be changed. Other settings are stored but have no effect."""
 
 from __future__ import annotations
 

@@ -98,7 +98,7 @@ def _finish(options: ToolArguments, capture: Capture) -> Outcome:
 
 
 def _read(call: Call, options: ToolArguments, wanted: Wanted) -> Outcome:
-    """The frames of a file."""
+    """Print the frames of a capture file (`-r`)."""
     files, name = call.names.files, options.given["r"]
     if files.path(name) not in files.texts:
         raise ToolError(f"{name}: No such file or directory")
@@ -123,7 +123,7 @@ def _lines(frames: Iterable[tuple[float, bytes]], options: ToolArguments) -> Ite
 
 
 def _time(at: float, marks: int) -> str:
-    """The time of day; none with `-t`, the seconds with `-tt`."""
+    """A line's time stamp: the time of day, nothing with `-t`, or seconds with `-tt`. `marks` is the number of t's."""
     if marks == 1:
         return ""
     if marks == 2:

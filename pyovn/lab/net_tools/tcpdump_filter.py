@@ -16,7 +16,7 @@ from pyovn.packet.malformed import Malformed
 
 
 class FilterError(ValueError):
-    """A filter that is not understood."""
+    """A filter expression has a syntax error or is not supported."""
 
 
 @dataclass
@@ -69,7 +69,7 @@ RELATIONS = {"=": eq, "==": eq, "!=": ne, "<": lt, ">": gt, "<=": le, ">=": ge}
 
 
 def compile_filter(words: Sequence[str]) -> Callable[[bytes], bool]:
-    """The test for frames that an expression describes; FilterError if it is not understood."""
+    """Compile a filter expression into a predicate on frames. Raises `FilterError`."""
     parser = Parser(WORD.findall(" ".join(words)))
     test = parser.any_of() if parser.words else (lambda seen: True)
     if parser.words:
@@ -86,7 +86,7 @@ def compile_filter(words: Sequence[str]) -> Callable[[bytes], bool]:
 
 @dataclass
 class Parser:
-    """Reads an expression word by word."""
+    """A recursive-descent parser that turns a filter's tokens into a predicate."""
 
     words: list[str]
     before: tuple[str, str, str] = ("", "", "host")
@@ -219,7 +219,7 @@ class Parser:
         return self.words.pop(0)
 
     def _take(self, *wanted: str) -> bool:
-        """Take the next word if it is one of these."""
+        """Consume the next token if it is one of `wanted`. Returns whether it was."""
         if self.words[:1] and self.words[0] in wanted:
             self.words.pop(0)
             return True
@@ -231,7 +231,7 @@ class Parser:
 
 
 def _is(protocol: str) -> Test:
-    """Whether a frame is of a protocol."""
+    """A predicate for frames of a protocol."""
     if protocol in ("", "ether"):
         return lambda seen: True
     if protocol in ETHER:

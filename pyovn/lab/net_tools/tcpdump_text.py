@@ -36,8 +36,10 @@ Numbers = tuple[int, int]
 
 
 class Printer:
-    """Prints frames; sequence numbers of TCP count from the first one seen. With `link`, each frame begins with its MAC addresses, with
-    `verbose`, each packet with the fields of its IP header."""
+    """Formats frames as text. It keeps state, because TCP sequence numbers are printed relative to the first ones seen.
+
+    `link` adds the Ethernet header (`-e`), and `verbose` the fields of the IP header (`-v`).
+    """
 
     def __init__(self, *, link: bool = False, verbose: bool = False) -> None:
         self.link, self.verbose = link, verbose
@@ -45,7 +47,7 @@ class Printer:
         """The initial sequence numbers of each connection: of its lower endpoint, then of the other one."""
 
     def frame(self, data: bytes) -> str:
-        """The text of a frame."""
+        """tcpdump's text for a frame, without the time stamp."""
         try:
             frame = ethernet.parse(data)
             return self._ethernet(frame, len(data))
@@ -147,7 +149,7 @@ class Printer:
 
 
 def hex_lines(data: bytes, *, characters: bool = True) -> Iterator[str]:
-    """Bytes as hexadecimal numbers, and perhaps as characters."""
+    """A hex dump with 16 bytes per line; `characters` adds the ASCII column."""
     for at in range(0, len(data), 16):
         row = data[at : at + 16]
         words = " ".join(row[n : n + 2].hex() for n in range(0, len(row), 2))

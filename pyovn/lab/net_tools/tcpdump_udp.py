@@ -35,7 +35,7 @@ DHCP6 = {
 }  # fmt: skip
 
 Inner = Callable[[bytes], str]
-"""The text of a frame inside a tunnel."""
+"""A function that formats the inner frame of a tunnel packet."""
 
 
 def udp_text(packet: Packet, inner: Inner, *, link: bool) -> str:

@@ -72,11 +72,11 @@ def tracepath(call: Call) -> Outcome:
     last = None
     while ttl <= max_ttl and not (last and last.reached):
         hop = _probe(guest, destination, ttl, port, size)
-        found = guest.stack.path_mtu(destination, call.world.now)
+        path_mtu = guest.stack.path_mtu(destination, call.world.now)
         if hop.router is None:
             lines.append(f"{ttl:2}:  no reply")
-        elif found < size:
-            size = found
+        elif path_mtu < size:
+            size = path_mtu
             lines.append(f"{ttl:2}:  {hop.router!s:<{HOST_WIDTH}}{hop.seconds * 1000:7.3f}ms pmtu {size}")
             continue
         else:

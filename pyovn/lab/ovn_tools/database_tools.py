@@ -40,7 +40,7 @@ class _OneDatabase(LabClient):
 
 
 def ovsdb_client(run: NodeRun) -> int:
-    """Run a command; monitors and locks go on in the background."""
+    """Run `ovsdb-client`. Monitors and locks continue as background jobs."""
     options, jobs = parse_options(run.words, OPTIONS), run.node.shell.jobs
     if "help" in options:
         run.out.write(usage(OPTIONS))
@@ -74,7 +74,7 @@ def ovsdb_client(run: NodeRun) -> int:
 
 
 def ovsdb_tool(run: NodeRun) -> int:
-    """Run a command on the node's files."""
+    """Run `ovsdb-tool` on the node's files."""
     given, world = parse_options(run.words, tool.OPTIONS), _stored(run.node)
     invocation = tool.Invocation(
         world, run.out, "/etc/openvswitch/conf.db", "/usr/share/openvswitch/vswitch.ovsschema", schemas.schema_of_file,
@@ -84,7 +84,7 @@ def ovsdb_tool(run: NodeRun) -> int:
 
 
 def graph(run: NodeRun) -> int:
-    """Draw the network."""
+    """`pyovn graph`: draw the network."""
     # Imported late, because most networks never need it.
     from pyovn.cli import graph as command
 
@@ -105,7 +105,7 @@ def graph(run: NodeRun) -> int:
 
 
 def undo(run: NodeRun) -> int:
-    """List or revert commits."""
+    """`pyovn undo`: list or revert commits."""
     from pyovn.cli import undo as command
 
     options = parse_options(run.words, (*COMMON, *command.OPTIONS))

@@ -14,7 +14,7 @@ from pyovn.lab.node import Node
 
 @dataclass(frozen=True, slots=True)
 class NodeFile:
-    """See `ovsdb.log.File`."""
+    """A database file in a node's `Files`. Implements `pyovn.ovsdb.storage.log.File`."""
 
     files: Files
     path: str
@@ -33,7 +33,7 @@ class NodeFile:
 
 
 class NodeStorage:
-    """See `ovsdb.log.Storage`."""
+    """Implements `pyovn.ovsdb.storage.log.Storage` on a node's `Files`. The files of running servers are read-only."""
 
     def __init__(self, node: Node) -> None:
         self._node, self._files = node, node.shell.files

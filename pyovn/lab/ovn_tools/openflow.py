@@ -26,7 +26,7 @@ HINT = "ovs-ofctl: goes on in the background; `fg` ends it and shows the message
 
 
 class BridgeSocket:
-    """A connection to a bridge's management socket, or to the one that copies ovn-controller's session."""
+    """A socket-like connection to a bridge's `.mgmt` socket, or to its `.snoop` socket, which copies ovn-controller's session."""
 
     def __init__(self, node: Node, name: str, suffix: str = "mgmt") -> None:
         bridge, daemon = basename(name.removeprefix("unix:")).removesuffix(f".{suffix}"), node.vswitchd
@@ -46,13 +46,12 @@ class BridgeSocket:
         self._connection.receive(None, Opened(name), self._world.now)
 
     def sendall(self, data: bytes) -> None:
-        """Send bytes to the switch."""
         self._connection.receive(None, data, self._world.now)
         self._daemon.ring()
         self._ring()
 
     def recv(self, size: int) -> bytes:
-        """Let time pass until bytes have come; returns all of them."""
+        """Advance simulated time until bytes arrive, and return all of them. Returns b"" after `PATIENCE_S`."""
         self._world.run_until(lambda: bool(self._received), self._world.now + PATIENCE_S)
         data, self._received = bytes(self._received), bytearray()
         return data
@@ -63,7 +62,6 @@ class BridgeSocket:
         return self._opened.pop_all()
 
     def close(self) -> None:
-        """End the session."""
         self._opened.close()
 
     def _copy(self, connection: SnoopConnection, data: bytes) -> None:
@@ -77,7 +75,7 @@ class BridgeSocket:
 
 
 def open_switch(node: Node, remote: str, tls: Mapping[str, str]) -> OpenFlowClient:
-    """A session for the option `--ovs`."""
+    """Open the OpenFlow session that a tool's `--ovs` option asks for."""
     try:
         return OpenFlowClient(BridgeSocket(node, remote), remote)
     except CommandError:
@@ -85,7 +83,7 @@ def open_switch(node: Node, remote: str, tls: Mapping[str, str]) -> OpenFlowClie
 
 
 def ofctl(run: NodeRun) -> int:
-    """Run a command; `monitor` and `snoop` go on in the background."""
+    """Run `ovs-ofctl`. `monitor` and `snoop` continue as background jobs."""
     shell = run.node.shell
 
     def serve(watcher: SwitchWatcher) -> int:

@@ -1,4 +1,4 @@
-"""Which programs of this package a node has."""
+"""The table of OVN and Open vSwitch programs that a node's shell offers."""
 
 from __future__ import annotations
 

@@ -9,7 +9,7 @@ from pyovn.lab.ovn_tools.run import NodeRun
 
 
 class NodeAccess(HostAccess):
-    """The files of a node."""
+    """Gives `pyovn why` and `pyovn check` access to a simulated node's files and daemons."""
 
     def __init__(self, run: NodeRun) -> None:
         self._run = run

@@ -1,4 +1,4 @@
-"""One run of a program of this package on a node, and how its errors are printed."""
+"""The context in which an OVN or Open vSwitch program runs on a node, and the printing of its errors."""
 
 from __future__ import annotations
 
@@ -57,7 +57,7 @@ Main = Callable[[NodeRun], int]
 
 
 def as_program(node: Node, name: str, main: Main) -> Program:
-    """A program of the node's shell."""
+    """Wrap a `Main` function as a program of the node's shell."""
     return lambda words, namespace, stdin: outcome_of(main, NodeRun(node, name, words, stdin))
 
 

@@ -19,7 +19,7 @@ from pyovn.schemas import vtep
 
 DAEMONS = ("ovn-central", "ovn-controller", "ovn-controller-vtep", "ovn-ic", "ovn-northd", "ovs-vswitchd", "ovsdb-server")
 SERVICES = {"northd": "ovn-northd", "controller": "ovn-controller", "ic": "ovn-ic", "controller_vtep": "ovn-controller-vtep"}
-"""The name of each daemon in `ovn-ctl`."""
+"""The daemon for each service name of `ovn-ctl`."""
 DATABASES = ("ovsdb", "nb_ovsdb", "sb_ovsdb", "ovnnb", "ovnsb", "ic_ovsdb", "ic_nb_ovsdb", "ic_sb_ovsdb")
 ACTIONS = ("start", "stop", "restart", "status")
 PORTS = {"nb": 6641, "sb": 6642, "ic-nb": 6645, "ic-sb": 6646}
@@ -49,7 +49,7 @@ def daemon(run: NodeRun) -> int:
 
 
 def ovn_ctl(run: NodeRun) -> int:
-    """ovn-ctl(8). Databases that were started once go on running."""
+    """The lab's ovn-ctl(8). It can start databases but not stop them."""
     _check_options(run)
     command, *rest = _operands(run)
     if not command:
@@ -134,9 +134,9 @@ def _start(run: NodeRun, name: str) -> None:
     node, options = run.node, _options(run)
     is_remote = all(not options.get(option, "unix:").startswith("unix:") for option in ("ovnnb-db", "ovnsb-db"))
     if name == "ovn-northd" and (node.central or not is_remote):
-        compiler = _central(node).ovn_northd
-        if not compiler.running:
-            compiler.words = _words(options, ovn_northd.OPTIONS)
+        northd = _central(node).ovn_northd
+        if not northd.running:
+            northd.words = _words(options, ovn_northd.OPTIONS)
     elif name in ("ovn-northd", "ovn-ic", "ovn-controller-vtep"):
         _replace(node, name, options)
     node.databases.start()

@@ -19,7 +19,7 @@ _FLOWS = re.compile(r"lflow-list|dump-flows")
 
 
 class Causes:
-    """Tracks the commands that the page has run so far."""
+    """Remembers the steps run so far, to guess the causes of differences and errors."""
 
     def __init__(self, cast: Inventory, steps: list[Step]) -> None:
         self.cast = cast
@@ -31,7 +31,7 @@ class Causes:
         """Hosts that have joined the overlay, each with the line that joins it, or 0 if the page assumes that it has joined."""
 
     def of_difference(self, step: Step, difference: Difference, printed: str) -> str:
-        """Why output differs."""
+        """A guess why a step's output differs from the page; empty if there is none."""
         return next(self._differences(step, difference, printed), "")
 
     def _differences(self, step: Step, difference: Difference, printed: str) -> Iterator[str]:
@@ -74,7 +74,7 @@ class Causes:
             yield f"{cause} {', '.join(sorted(names & self.joined.keys()))} {'join' if min(lines) else 'in the overlay'}, too"
 
     def of_refusal(self, step: Step, message: str) -> str:
-        """The parts of the page that may have caused an error message."""
+        """A guess why a command failed, from the earlier commands of the page; empty if there is none."""
         first = first_line(message)
         words = set(_WORD.findall(step.command)) - {step.command.split()[0]}
         if _EXISTS.search(message):
@@ -82,17 +82,17 @@ class Causes:
             cause = next(causes, None)
             return f"line {cause} made it" if cause else ""
         named = words & set(_WORD.findall(first.partition(":")[2])) if _UNKNOWN.search(first) else set()
-        made = "\n".join(each.command for each in self.done if _MAKES.search(each.command))
-        for found in sorted(named):
-            if re.search(r"[-\d]", found) and found not in made:
-                return f"no command before makes {found}"
-        for found in re.findall(UUID, step.command):
-            if found not in self.uuids.values():
-                return f"no command before makes {found}"
+        creations = "\n".join(each.command for each in self.done if _MAKES.search(each.command))
+        for word in sorted(named):
+            if re.search(r"[-\d]", word) and word not in creations:
+                return f"no command before makes {word}"
+        for word in re.findall(UUID, step.command):
+            if word not in self.uuids.values():
+                return f"no command before makes {word}"
         return ""
 
     def of_silence(self, step: Step) -> str:
-        """Why packets got no answer, if the page is the cause."""
+        """A guess why packets got no reply: no earlier command assigned their address. Otherwise empty."""
         given = {address for each in self.done if each.command != step.command for address in ADDRESS.findall(each.command)}
         given |= {address for each in self.done if "dhclient" in each.command for address in ADDRESS.findall(" ".join(each.expected))}
         for address in ADDRESS.findall(step.command):

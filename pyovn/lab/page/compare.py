@@ -34,7 +34,7 @@ _MORE = re.compile(
     r', local_ip="[^"]*"|local_ip="[^"]*", |nw_frag=no,|^\s*(?:fail_mode: secure|datapath_type: system)$'
     r"|^\s*reg\d+\[\d+\] = check_(?:in|out)_port_sec\(\);$|^\s*(?:ipv6-lla|router-port): .*|^\s*type: router$|^Route Table <main>:$"
 )
-"""Parts of lines that older releases do not print."""
+"""Parts of output lines that only newer releases print."""
 _BANNER = re.compile(r"^(?:Internet Systems|Copyright|All rights|For info, please|Created duid).*")
 
 
@@ -124,7 +124,7 @@ def steady(line: str) -> str:
 
 
 def _explained(missing: tuple[str, ...], added: tuple[str, ...], *, shares_lines: bool) -> Difference:
-    """A difference with the reason or the guesses that cover all of it."""
+    """Build a `Difference`, with a verified reason or with guesses if they explain all differing lines."""
     shown, printed = (_columns(lines) for lines in (missing, added))
     if {"_uuid", "name"} & (shown ^ printed) or not shares_lines:
         # Whole rows differ, so do not report differences between columns.
@@ -158,6 +158,6 @@ def _without_columns(lines: tuple[str, ...], columns: set[str]) -> list[str]:
 
 
 def _has_more_titles(old: str, new: str) -> bool:
-    """Whether a table's head has the same titles in the same order, and others between them."""
+    """Whether the table header `new` has all column titles of `old` in the same order, possibly with others."""
     titles = iter(new.split())
     return new.isupper() and all(title in titles for title in old.split())

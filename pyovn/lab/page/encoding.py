@@ -1,4 +1,4 @@
-"""The text of a page, however it was saved."""
+"""Decodes a saved page into text: detects the character encoding, unpacks MHTML and removes terminal escape codes."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ FREQUENT = (*"的在是上机機网網节節点個个のをにはでしますー
 """Frequent characters: the encoding that yields the most of them is chosen."""
 GUESSED_FROM = 100_000
 _INVISIBLE = re.compile(r"\x00|\x1b\[[0-9;?]*[A-Za-z]|\x1b\][^\x07\x1b\n]*\x07")
-"""Colors and window titles in the log of a terminal."""
+"""NUL bytes, and the escape sequences for colors and window titles that terminal logs contain."""
 _CHARSET = re.compile(rb"charset\s*=\s*[\"']?([\w-]+)", re.IGNORECASE)
 
 

@@ -25,12 +25,12 @@ def split_examples(steps: list[Step]) -> list[list[Step]]:
 
 
 def _repetitions(steps: list[Step]) -> Iterator[int]:
-    """The starts of the sections that recreate something from an earlier section."""
-    made: dict[str, int] = {}
+    """The index of the first step of each section that creates a switch or router of an earlier section again."""
+    section_of: dict[str, int] = {}
     for step in steps:
         for name in _ENDS.findall(step.command):
-            made.pop(name, None)
-        if any(made.setdefault(name, step.section) != step.section for name in _BEGINS.findall(step.command)):
+            section_of.pop(name, None)
+        if any(section_of.setdefault(name, step.section) != step.section for name in _BEGINS.findall(step.command)):
             yield next(place for place, each in enumerate(steps) if each.section == step.section)
 
 

@@ -1,4 +1,4 @@
-"""HTML as lines of Markdown, each with the number of the line that it begins on."""
+"""Converts HTML into Markdown lines, each with its line number in the HTML source."""
 
 from __future__ import annotations
 
@@ -81,7 +81,7 @@ class _Reader(HTMLParser):
             self._text += line
 
     def end_line(self) -> None:
-        """Finish a line, if it has text or stands in a block."""
+        """Finish the current line, if it has text or is inside `<pre>`."""
         if self._text.strip() or (self._pre and self.lines and not self.lines[-1][1].startswith("```")):
             self.lines.append((self._line, self._text.replace("\xa0", " ").rstrip()))
         self._text = ""

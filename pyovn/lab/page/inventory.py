@@ -13,7 +13,7 @@ from pyovn.lab.underlay import UPLINK
 
 MAX_HOSTS = 50
 ALONE = "node1"
-"""The only host of a page that names none."""
+"""The host name used for a page that names no hosts."""
 
 _IP = r"(?<![\w.])(\d{1,3}(?:\.\d{1,3}){3})(?![\w.]*\d)"
 ADDRESS = re.compile(_IP, re.ASCII)
@@ -56,23 +56,23 @@ ALL = re.compile(
     r"(?:knoten|hosts?|n[oœ]e?uds?|nodos?|nodi|узл\w+|server)\b",
     re.IGNORECASE,
 )
-"""`all nodes` in several languages."""
+"""Matches phrases such as `all nodes`, in several languages."""
 
 
 @dataclass(slots=True)
 class Inventory:
-    """The hosts of a page by name, each with its address; "" if the page gives none."""
+    """The hosts and devices that a page mentions. `hosts` maps each name to its address, or to "" if the page gives none."""
 
     hosts: dict[str, str] = field(default_factory=dict)
     central: str = ""
     remotes: tuple[str, ...] = ()
     """The addresses at which the page reaches the databases."""
     uplink: str = UPLINK
-    """The card with a host's own address."""
+    """The name of the network card that has a host's underlay address."""
     cards: tuple[str, ...] = ()
-    """Other cards, which the page adds to bridges."""
+    """The network cards that the page adds to bridges, other than the uplink."""
     taps: tuple[str, ...] = ()
-    """Devices of VMs that the page does not start."""
+    """The TAP devices that the page adds to bridges without creating them."""
     machines: frozenset[str] = frozenset()
     """Hosts outside the overlay."""
     chassis: dict[str, str] = field(default_factory=dict)
@@ -81,7 +81,7 @@ class Inventory:
     full_names: dict[str, str] = field(default_factory=dict)
     """The names of hosts with their domains, where the page shows both."""
     has_zones: bool = False
-    """Whether it connects availability zones, each of which has its own databases."""
+    """Whether the page uses OVN interconnection, where each availability zone has its own databases."""
 
     def network_of(self, address: str) -> IPv4Network:
         """An address's subnet as the page gives it, or else its /24."""
@@ -89,7 +89,7 @@ class Inventory:
         return next((prefix for prefix in self.prefixes if own in prefix), IPv4Network((address, 24), strict=False))
 
     def named(self, text: str) -> list[str]:
-        """The hosts that a text names beside each other, such as `node1, node2 and node3`."""
+        """The first run of host names in a text, such as `node1, node2 and node3`."""
         mentioned: list[str] = []
         end = 0
         names = "|".join(re.escape(name) for name in sorted(self.hosts, key=len, reverse=True))
@@ -102,13 +102,13 @@ class Inventory:
 
 
 def find_cast(text: str, steps: list[Step]) -> Inventory:
-    """Read a page's hosts."""
+    """Infer the `Inventory` of a page from its text and its commands."""
     commands = "\n".join(step.command.replace("\\\n", " ") for step in steps)
-    made = {name.strip("\"'") for match in _MADE.findall(commands) for name in match if name}
+    created = {name.strip("\"'") for match in _MADE.findall(commands) for name in match if name}
     addresses = [address for address in _REMOTE.findall(commands) if _valid(address)]
     cast = Inventory(remotes=tuple(dict.fromkeys(addresses)), prefixes=tuple(dict.fromkeys(_prefixes(text))))
     for name, address in _hosts(text, steps, commands):
-        if name in made or _NO_HOST.fullmatch(name) or ALL.fullmatch(name) or len(cast.hosts) >= MAX_HOSTS:
+        if name in created or _NO_HOST.fullmatch(name) or ALL.fullmatch(name) or len(cast.hosts) >= MAX_HOSTS:
             continue
         if not ADDRESS.fullmatch(name) and "." in name and name.partition(".")[0] in cast.hosts:
             cast.full_names[name.partition(".")[0]] = name
@@ -175,7 +175,7 @@ def _encap_of(name: str, steps: Iterable[Step]) -> str:
 
 
 def _encap_after(name: str, steps: Iterable[Step]) -> str:
-    """The hosts that the text above a command names."""
+    """The `ovn-encap-ip` set by a command whose nearest text above names this host."""
     found = (match[1] for step in steps if any(name in line for line in step.above[:1]) and (match := _ENCAP.search(step.command)))
     return next(found, "")
 
@@ -202,7 +202,7 @@ def _machines(cast: Inventory, steps: list[Step]) -> Iterator[str]:
 
 
 def _central(cast: Inventory, steps: list[Step]) -> str:
-    """The host with the databases."""
+    """Guess which host runs the databases."""
     nodes = [name for name in cast.hosts if name not in cast.machines]
     typed = [step.host for step in steps if re.search(r"set-connection|start_northd|ovn-central", step.command) and step.host in nodes]
     reached = [name for name in nodes if cast.hosts[name] in cast.remotes]

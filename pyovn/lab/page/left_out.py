@@ -12,10 +12,10 @@ from pyovn.lab.page.steps import Step
 
 
 class LeftOut(NamedTuple):
-    """The parts of a page that gave no step."""
+    """The parts of a page that are not run."""
 
     blocks: tuple[int, ...] = ()
-    """The first line of each block from which nothing is played."""
+    """The number of the first line of each block that has no command to run."""
     commands: tuple[Step, ...] = ()
     """Lines that look like commands, in such blocks or between them."""
 

@@ -34,12 +34,12 @@ class Page:
     text: str
     steps: list[Step]
     topology: str | None
-    """The description of the network, in a page written for the lab."""
+    """The topology text of a page written for the lab; None for other pages."""
     left_out: LeftOut
 
     @property
     def examples(self) -> list[list[Step]]:
-        """The commands for each network."""
+        """The steps, grouped into examples that each need their own network."""
         return [] if not self.steps else [self.steps] if self.topology is not None else split_examples(self.steps)
 
 

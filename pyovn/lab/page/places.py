@@ -20,7 +20,7 @@ LABEL = 80
 
 
 class Places:
-    """Assigns commands to hosts, from prompts, the text above them, and their needs."""
+    """Assigns commands to hosts, using prompts, the text above the commands, and the namespaces and databases that they need."""
 
     def __init__(self, cast: Inventory, site: LabSite, steps: list[Step]) -> None:
         self.cast = cast
@@ -46,7 +46,7 @@ class Places:
         return name in self.site.shells()
 
     def _using(self, command: str) -> list[str]:
-        """The host that is going to use a namespace which the command makes or fills."""
+        """For a command that creates a namespace or moves a device into one, the host on which the page later uses that namespace."""
         found = re.search(r"\bnetns (?:add )?(\S+)", command)
         return list(filter(self._exists, [self._shown.get(found[1], "")])) if found else []
 
@@ -76,7 +76,7 @@ class Places:
         return []
 
     def _able(self, command: str, hosts: list[str]) -> list[str]:
-        """Those hosts that can run the command: with its namespace, the databases, or a switch."""
+        """Narrow `hosts` to those that have the namespace, databases or switch that the command needs, or else choose one that has."""
         nodes = self.site.addresses
         if match := _NAMESPACE.search(command):
             name = match[1] or match[2]

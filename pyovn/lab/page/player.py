@@ -124,7 +124,7 @@ class Player:
         self._join([name for name in self._waiting if name in chassis | shown | uses])
 
     def _provide_databases(self, command: str, host: str) -> None:
-        """All hosts share the databases; in a page about zones, a host that uses them has its own."""
+        """Give a host access to the databases that a command needs. With availability zones, start its own."""
         if not self.cast.has_zones:
             if DATABASES.search(command) or re.search("northd|ovn-central", command):
                 self.site.share_databases(host)
@@ -174,8 +174,6 @@ class Player:
         for line in expected:
             own = re.findall(UUID, lines.get(steady(line), ""))
             self.causes.uuids.update(zip(re.findall(UUID, line), own))
-
-    # Verdicts
 
     def _judge(self, step: Step, host: str, outcome: Outcome) -> Played:
         printed = outcome.out + outcome.err

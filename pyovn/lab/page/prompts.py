@@ -27,7 +27,7 @@ _COMPOUND = re.compile(
     r"for \w+ in |for ?\(\(|(?:while|until) (?:\[|:|true|read|!|.*;\s*do\b)"
     r"|if (?:\[|!|.*;\s*then\b)|case \S+ in\b|[({](?:\s|$)"
 )
-"""How a command with a keyword begins; other lines with such a word are text."""
+"""The beginning of a compound shell command. Other lines that start with `for`, `if` and the like are prose."""
 _KEYWORDS = {"for", "while", "until", "if", "case", "{", "("}
 _PROSE = re.compile(r"(?<![\s.:$/])[.。:：,，!?]\s*$|\s(?:is|are|the|was|will|can|you|we|this|that)\s|[^\x00-\x7f]{4}")
 WEAK = frozenset(
@@ -35,7 +35,7 @@ WEAK = frozenset(
     arp clear let local su
     read route service set source sort ss sync tail test time timeout top touch type unset wait watch which""".split()  # noqa: SIM905
 )
-"""Programs whose names are also words, so that they alone do not show that a block has commands."""
+"""Programs whose names are also English words, so that the name alone does not prove that a line is a command."""
 
 
 class Prompted(NamedTuple):
@@ -46,8 +46,10 @@ class Prompted(NamedTuple):
 
 
 def named_prompt(line: str, known: Set[str], hosts: Set[str] = frozenset()) -> Prompted | None:
-    """A prompt that names its host, such as `[root@node1 ~]# `, `node1:~$ ` or `node1# `. After the last form, and if the name is not one
-    of the hosts, a known command must follow."""
+    """Parse a prompt that names its host, such as `[root@node1 ~]# `, `node1:~$ ` or `node1# `.
+
+    The last form is ambiguous, so it needs one of `hosts` or a known command.
+    """
     for pattern in (_BRACKETS, _LOGIN, _PATH):
         if match := pattern.fullmatch(line):
             return Prompted(match["host"], match["command"].strip())
@@ -60,13 +62,13 @@ def named_prompt(line: str, known: Set[str], hosts: Set[str] = frozenset()) -> P
 
 
 def prompting_hosts(lines: Iterable[str], known: Set[str]) -> frozenset[str]:
-    """The hosts that prompts with a command name."""
+    """The host names in all prompts that are followed by a command."""
     found = (named_prompt(line.strip(), known) for line in lines)
     return frozenset(prompt.host for prompt in found if prompt and prompt.command)
 
 
 def bare_prompt(line: str) -> tuple[str, str] | None:
-    """The mark and the command of a prompt without a name."""
+    """Split a line with a bare prompt such as `$ ` into the prompt character and the command."""
     match = _BARE.fullmatch(line)
     return (match["mark"], match["command"]) if match else None
 

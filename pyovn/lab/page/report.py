@@ -32,7 +32,7 @@ class Report:
 
     @property
     def fine(self) -> bool:
-        """Whether every command ran with the expected result. A page written for the lab marks the blocks that must run."""
+        """Whether every command ran with the expected result. Skipped commands count as failures unless the page was written for the lab."""
         is_whole = not self.stopped and not (self.page.left_out.commands and self.page.topology is None)
         return bool(self.played) and is_whole and all(each.fine for each in self.played)
 
@@ -98,7 +98,7 @@ class Report:
 
 
 _LABELS = {verdict: verdict.value for verdict in Verdict} | {Verdict.ABSENT: "unsupported"}
-"""For the text output. `--json` has the values themselves."""
+"""The names of verdicts in the text report. `--json` prints the `Verdict` values unchanged."""
 _PHRASES = _LABELS | {Verdict.DIFFERS: "with other output"}
 
 
@@ -121,7 +121,7 @@ def _json(played: Played) -> dict[str, Any]:
 
 
 def harmless(text: str) -> str:
-    """A text without the control characters by which a page could operate the terminal."""
+    """Escape control characters, so that a page's text cannot send commands to the terminal."""
     return _CONTROL.sub(lambda found: found[0].encode("unicode_escape").decode(), text)
 
 

@@ -52,7 +52,7 @@ def _free_addresses(cast: Inventory) -> Iterator[str]:
 
 
 def _add_outside(site: LabSite, cast: Inventory) -> None:
-    """Connect the machines and the cards for bridges by a physical network."""
+    """Add the external machines, and connect them and the hosts' extra network cards to one LAN."""
     ends = [(name, card) for name in site.hosts() for card in cast.cards]
     for name in sorted(cast.machines):
         site.machine(name)

@@ -30,16 +30,16 @@ class Step:
     command: str
     expected: tuple[str, ...] = ()
     line: int = 0
-    """Its line number on the page."""
+    """The command's line number on the page."""
     host: str = ""
-    """The host that its prompt names."""
+    """The host named in the command's prompt; empty if there is none."""
     above: tuple[str, ...] = ()
     """The paragraphs above the command, the nearest first."""
     section: int = 0
 
     @property
     def pings(self) -> bool:
-        """Whether it runs ping, by its text."""
+        """Whether the command's text contains a ping."""
         return _PING.search(self.command) is not None and not defined_functions([self.command.partition("\n")[0]])
 
 
@@ -122,7 +122,7 @@ class _Reader:
             self.found[-1][1].append(text)
 
     def _whole(self, command: str, at: int) -> tuple[str, int]:
-        """The command with the lines that belong to it, and where the next begins."""
+        """Join a command with its continuation lines. Returns it and the index of the next line."""
         text = command
         for end in range(at, min(at + MAX_LINES, len(self.block.lines)) + 1):
             try:

@@ -1,4 +1,4 @@
-"""Sockets into a simulated network: clients of OVSDB, such as a cloud system's driver, find its databases as on a real host."""
+"""Real Unix sockets for the databases of a simulated network, so that OVSDB clients such as a CMS driver can connect."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ READ_SIZE = 256 * 1024
 
 @dataclass(frozen=True, slots=True)
 class Sockets:
-    """The remotes, as options such as `--db` take them."""
+    """The remotes of a simulated network's databases, in the syntax of options such as `--db`."""
 
     northbound: str
     southbound: str
@@ -33,7 +33,7 @@ class Sockets:
 
 
 class Client(Session):
-    """A connection with the bytes that wait to be sent."""
+    """A real client's connection. `waiting` holds the server's data that the socket has not accepted yet."""
 
     def __init__(self, sock: socket.socket, databases: Databases) -> None:
         super().__init__(databases, "unix")
@@ -41,7 +41,6 @@ class Client(Session):
         self.waiting = b""
 
     def arrived(self, stream: ByteStream, data: bytes) -> None:
-        """Buffer the server's data until the client reads it."""
         self.waiting += data
 
 
@@ -49,21 +48,21 @@ class Client(Session):
 def serving(network: Network, folder: Path) -> Iterator[Sockets]:
     """Serve the databases of a network at sockets in a directory, in a thread of their own, until the end of the block."""
     (central,) = (node.central for node in network.nodes.values() if node.central is not None)
-    places = {"ovnnb_db.sock": central.databases, "ovnsb_db.sock": central.databases}
-    places |= {f"{name}.sock": node.databases for name, node in network.nodes.items()}
-    doors = LabSockets(network, {str(folder / name): databases for name, databases in places.items()})
-    thread = threading.Thread(target=doors.run, name="lab sockets", daemon=True)
+    servers = {"ovnnb_db.sock": central.databases, "ovnsb_db.sock": central.databases}
+    servers |= {f"{name}.sock": node.databases for name, node in network.nodes.items()}
+    sockets = LabSockets(network, {str(folder / name): databases for name, databases in servers.items()})
+    thread = threading.Thread(target=sockets.run, name="lab sockets", daemon=True)
     thread.start()
-    northbound, southbound, *hosts = (f"unix:{folder / name}" for name in places)
+    northbound, southbound, *hosts = (f"unix:{folder / name}" for name in servers)
     try:
         yield Sockets(northbound, southbound, dict(zip(network.nodes, hosts)))
     finally:
-        doors.stop()
+        sockets.stop()
         thread.join()
 
 
 class LabSockets:
-    """The listening sockets, their clients, and the clock."""
+    """Relays between real sockets and simulated database servers, and advances simulated time with the real clock."""
 
     def __init__(self, network: Network, places: dict[str, Databases]) -> None:
         self._network = network
@@ -81,7 +80,7 @@ class LabSockets:
             self._selector.register(listener, selectors.EVENT_READ, databases)
 
     def stop(self) -> None:
-        """End `run`."""
+        """Make `run` return. Safe to call from another thread."""
         self._stopped = True
         self._wake.send(b"!")
 

@@ -21,7 +21,7 @@ from pyovn.lab.shell import Outcome
 NEEDED = ("unshare", "nsenter", "ip", "mount")
 ENGINES = ("podman", "docker")
 STAY = "echo ready; cat > /dev/null; exit"
-"""While the shell waits for `cat`, it also reaps the orphaned processes of its namespace."""
+"""The script that keeps a namespace alive until its stdin closes. While the shell waits for `cat`, it also reaps orphans."""
 
 
 def check_machine() -> None:
@@ -64,7 +64,7 @@ def _text(file: IO[bytes]) -> str:
 
 
 def run_watched(command: Sequence[str], env: Mapping[str, str]) -> int:
-    """Run a program with this process's output and terminal; Ctrl-C is for it alone. Returns the exit status."""
+    """Run a program on this process's terminal, and return its exit status. Ctrl-C interrupts only that program."""
     before, was_foreground = signal.signal(signal.SIGINT, lambda number, frame: None), _is_foreground()
     try:
         return subprocess.call(command, env=env, stdin=None if sys.stdin.isatty() else subprocess.DEVNULL)
@@ -89,7 +89,7 @@ def _take_terminal() -> None:
 
 
 class Kept:
-    """A command that ends with `STAY`. It has its own session, so that Ctrl-C at the prompt does not reach it."""
+    """A process that runs the `STAY` script until `close`. It has its own session, so that Ctrl-C at the prompt does not reach it."""
 
     def __init__(self, command: Sequence[str], failure: str) -> None:
         with TemporaryFile() as errors:
@@ -104,7 +104,7 @@ class Kept:
 
 
 class KernelHost(Kept):
-    """Namespaces for devices, mounts, processes and the host name. `script` prepares them."""
+    """A host made of new network, mount, PID, UTS and IPC namespaces. `script` runs in them first."""
 
     def __init__(self, name: str, script: str = ":") -> None:
         unshare = ["unshare", "--mount", "--net", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]

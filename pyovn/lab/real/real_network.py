@@ -29,7 +29,7 @@ SERVICES = {
     "ovs-vswitchd": ("ovs-ctl start --system-id=$(hostname)", "ovs-appctl -t ovs-vswitchd exit"),
     "ovn-controller": ("ovn-ctl start_controller", "ovn-appctl -t ovn-controller exit --restart"),
 }
-"""The commands that start each daemon of a host with its databases, and that stop it."""
+"""For each daemon, the command that starts it (with its database server) and the command that stops it."""
 PREPARE = """
 mount -t tmpfs tmpfs /run
 mount -t sysfs sysfs /sys && mount -t bpf bpf /sys/fs/bpf || true
@@ -68,7 +68,7 @@ def search_path(*, uses_own: bool) -> str:
 
 
 class RealNetwork(Cloud):
-    """See `LabSite` for the methods. With `read_only`, hosts cannot change the files of this machine."""
+    """A site of real daemons; `LabSite` documents the methods. With `read_only`, hosts cannot change the files of this machine."""
 
     def __init__(self, *, uses_own: bool, read_only: bool = False) -> None:
         super().__init__()
@@ -81,10 +81,10 @@ class RealNetwork(Cloud):
         self._shells: dict[str, RealShell] = {}
         self._central: list[str] = []
         self._halted: set[tuple[str, str]] = set()
-        """Hosts with the daemons that were stopped."""
+        """The (host, daemon) pairs that were stopped."""
         self._cables: dict[str, Link] = {}
         self._wires: dict[str, list[str]] = {}
-        """The far ends of each host's devices, the one in the underlay first."""
+        """For each host, the veth peers of its devices in the wiring namespace. The underlay's comes first."""
         self._numbers = count(1)
         self._room = KernelHost("the wires")
         self._wiring(f"ip link add {UNDERLAY} up type bridge")
@@ -93,8 +93,6 @@ class RealNetwork(Cloud):
         """Remove all namespaces and processes. This also happens when this process ends."""
         for kept in (*self._hosts.values(), *self._containers.values(), self._room):
             kept.close()
-
-    # Hosts and wires
 
     def machine(self, name: str) -> None:
         self._hosts[name] = KernelHost(name, self._script)
@@ -180,8 +178,6 @@ class RealNetwork(Cloud):
             f"ovs-vsctl add-port br-int {name} -- set interface {name} external_ids:iface-id={port}",
         )
 
-    # Commands
-
     def sh(self, host: str, line: str) -> Outcome:
         return Launched(self._command(host, line), self._environment).outcome()
 
@@ -210,13 +206,11 @@ class RealNetwork(Cloud):
         time.sleep(seconds)
 
     def sync(self) -> bool:
-        """If a daemon is stopped or a node is cut off, wait only briefly and return False."""
+        """Wait for the hosts to catch up. If a daemon is stopped or a node is cut off, wait only briefly and return False."""
         if self._halted or any(not cable.up for name, cable in self._cables.items() if name in self.addresses):
             self.wait(SETTLING_S)
             return False
         return super().sync()
-
-    # Faults
 
     def stop(self, host: str, daemon: str = "") -> None:
         names = [name for name in self._services(host, daemon) if (host, name) not in self._halted]

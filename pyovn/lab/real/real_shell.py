@@ -101,7 +101,7 @@ def _ends(launched: Launched, seconds: float) -> bool:
 
 
 def _interrupted(launched: Launched) -> Outcome:
-    """End a program as Ctrl-C does, and give it time for its last lines."""
+    """Interrupt a program as Ctrl-C does, give it time to print its summary, and then kill it."""
     if launched.process.poll() is not None:
         return launched.outcome()
     os.killpg(launched.process.pid, signal.SIGINT)

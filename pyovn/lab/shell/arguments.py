@@ -41,7 +41,7 @@ class ToolArguments:
         return {name: values[-1] for name, values in self.every.items()}
 
     def refuse(self, letters: str, when: str) -> None:
-        """Refuse options that have no effect together with others."""
+        """Raise `ToolError` if one of these options was given. `when` says in which case they are unsupported."""
         for letter in letters:
             if letter in self:
                 raise unsupported(f"-{letter} {when}")
@@ -80,10 +80,11 @@ class ToolArguments:
 
 
 def parse(words: Sequence[str], flags: str, valued: str, long: Mapping[str, str] = {}, *, first: bool = False) -> ToolArguments:
-    """Read options, which may stand between operands unless they come `first`: letters of `flags` alone, those of `valued` with a value.
-    `long` has the letter for each long name; if there is none, the name itself, followed by `=` if it takes a value.
+    """Parse a tool's options. An option that is not declared raises `ToolError`, so none is silently ignored.
 
-    A tool declares only the options that it obeys; the others are refused."""
+    `flags` has the letters of options without a value, and `valued` those with one. `long` maps each long name to its letter or, if it
+    has none, to itself, with `=` appended if it takes a value. With `first`, parsing stops at the first operand.
+    """
     keys = {**{f"-{letter}": letter for letter in flags + valued}, **long}
     known = [Option(f"-{letter}", "required" if letter in valued else "no", letter) for letter in flags + valued]
     known += (Option(name, "required" if key.endswith("=") or key in set(valued) else "optional") for name, key in long.items())

@@ -36,7 +36,7 @@ def let(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def shift(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """Drop the first arguments."""
+    """`shift [N]`: drop the first positional parameters."""
     count, arguments = _number(words, "1"), shell.expansion.arguments
     shell.set_arguments(arguments[count:] if count <= len(arguments) else arguments)
     return int(count > len(arguments))
@@ -71,7 +71,7 @@ def evaluate(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def source(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`source FILE [ARGUMENT…]`: run a file's commands here."""
+    """`source FILE [ARGUMENT…]`: run a file's commands in the current shell."""
     outer = shell.expansion.arguments
     try:
         text = shell.files.read(words[0] if words else "")
@@ -90,7 +90,7 @@ def source(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def test(end: str) -> Builtin:
-    """test(1), or `[` or `[[` with the word that ends them."""
+    """The builtin `test`, `[` or `[[`. `end` is the closing argument that it requires."""
 
     def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
         if end and words[-1:] != [end]:
@@ -119,7 +119,7 @@ def open_shell(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def su(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """su(1), to root."""
+    """su(1). Only root exists."""
     options = leading([word for word in words if word not in ("-", "root")], "l", "c")
     _only_root(*options.operands)
     return open_shell(shell, ["-c", options.given["c"]] if "c" in options else [], streams)
@@ -131,12 +131,12 @@ def _only_root(*users: str) -> None:
 
 
 def prefix(flags: str = "", valued: str = "") -> Builtin:
-    """A program that runs another one, and whose options concern priorities, buffers or terminals, which the lab does not have."""
+    """A builtin such as `nice` or `nohup` that just runs its command. The lab has no priorities, buffers or terminals to change."""
     return lambda shell, words, streams: shell.invoke(leading(words, flags, valued).operands, streams)
 
 
 def sudo(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """sudo(8). Everybody is root, and keeps the environment."""
+    """sudo(8). The user is root already, and the environment is kept."""
     options = leading(words, "EHins", "u")
     _only_root(*options.every.get("u", ()))
     return env(shell, ["--", *options.operands], streams) if options.operands else open_shell(shell, [], streams)
@@ -159,7 +159,7 @@ def env(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def execute(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`exec PROGRAM…`: the shell ends with the program."""
+    """`exec PROGRAM…`: run the program, then exit the shell with its status."""
     if not words:
         raise unsupported("redirections without a program")
     raise Left("exit", shell.invoke(leading(words, "").operands, streams))
@@ -186,7 +186,7 @@ def xargs(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def _portions(text: str, options: ToolArguments) -> list[list[str]]:
-    """The words for each run of xargs."""
+    """The arguments for each run of the program that xargs starts."""
     delimiter = "\0" if "0" in options else options.given.get("d", "").replace("\\n", "\n").replace("\\t", "\t")
     if delimiter:
         items = [[word] for word in text.removesuffix(delimiter).split(delimiter) if text]
@@ -244,7 +244,7 @@ def nothing(status: int) -> Builtin:
 
 
 def lacking(what: str) -> Builtin:
-    """A builtin of bash that is refused."""
+    """A bash builtin that the lab does not implement, and refuses with a message."""
 
     def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
         raise unsupported(what)

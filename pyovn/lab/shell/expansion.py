@@ -37,7 +37,7 @@ _REPLACE = re.compile(r"(//?)((?:\\.|[^/\\])+)(?:/(.*))?", re.DOTALL)
 _BRACES = re.compile(r"(?<!\$)\{(?:([^{},\s'\"=]*(?:,[^{},\s'\"=]*)+)|(-?\d{1,9})\.\.(-?\d{1,9}))\}")
 _OTHER_RANGE = re.compile(r"(?<!\$)\{(?:[a-zA-Z]\.\.[a-zA-Z]|-?\d+\.\.-?\d+\.\.-?\d+)\}")
 _OF_BASH = ("BASH_REMATCH", "BASH_SOURCE", "EPOCHSECONDS", "FUNCNAME", "LINENO", "PIPESTATUS", "RANDOM", "SECONDS", "-")
-"""Variables that bash sets by itself."""
+"""Variables that bash sets by itself. The lab does not, so reading one is refused instead of giving an empty value."""
 _SPECIAL = re.compile(r"([*?[])")
 _ESCAPES = {"n": "\n", "t": "\t", "r": "\r", "0": "\0", "a": "\a", "b": "\b", "e": "\x1b", "f": "\f", "v": "\v"}
 
@@ -49,7 +49,7 @@ class Expansion:
     output: Callable[[str], str]
     """Runs a script and returns its output."""
     matching: Callable[[re.Pattern[str]], list[str]]
-    """The file names that match."""
+    """Returns the file names that match a glob pattern."""
     variables: Variables
     arguments: list[str] = field(default_factory=list)
     """The positional parameters, `$@`."""
@@ -57,7 +57,7 @@ class Expansion:
     """The shell's options, keyed by names for `set -o`."""
 
     def words(self, typed: tuple[str, ...]) -> list[str]:
-        """The words of a command."""
+        """Fully expand the words of a command into its arguments."""
         expanded: list[str] = []
         for word in typed:
             for part in braces(word):
@@ -72,11 +72,11 @@ class Expansion:
         return _limited([text for text, _ in self._pieces(_home(typed))])
 
     def document(self, typed: str) -> str:
-        """The text of a here-document, or within double quotes."""
+        """Expand the text of a here-document, or text within double quotes."""
         return _limited([text for text, _ in self._quoted(typed)])
 
     def pattern(self, typed: str) -> re.Pattern[str]:
-        """A word as a pattern of `case`; quoted characters stand for themselves."""
+        """Compile a word into a `case` pattern. Quoted characters match literally."""
         return re.compile(translate(self.glob(typed)))
 
     def glob(self, typed: str) -> str:
@@ -116,8 +116,6 @@ class Expansion:
         elements = self._elements(array["name"])
         return {"": list(elements.values()), "!": list(elements), "#": [str(len(elements))]}[array["what"]]
 
-    # Pieces
-
     def _word(self, typed: str) -> list[str]:
         if typed.startswith('"${') and typed.endswith('[@]}"') and (array := _WHOLE_ARRAY.fullmatch(typed[3:-2])):
             return self._whole(array)
@@ -145,7 +143,7 @@ class Expansion:
         return [literal]
 
     def _pieces(self, text: str) -> Iterator[tuple[str, str]]:
-        """The pieces of a word without quotes around it."""
+        """Split a word into expanded pieces, each with its kind (`QUOTED`, `TYPED` or `FOUND`)."""
         at = 0
         while at < len(text):
             plain = _PLAIN.match(text, at)
@@ -181,8 +179,6 @@ class Expansion:
                 value, end = self._value(text, at)
             yield value, QUOTED
             at = end
-
-    # Values
 
     def _value(self, text: str, at: int) -> tuple[str, int]:
         """Expand the substitution that begins with `$` or a backquote. Returns its value and its end."""
@@ -301,7 +297,7 @@ def braces(word: str) -> list[str]:
 
 
 def _between(word: str) -> Iterator[tuple[int, int]]:
-    """Where the text before, between and after braces is."""
+    """The (start, end) offsets of the text before, between and after the brace expressions."""
     at = 0
     for match in _BRACES.finditer(word):
         yield at, match.start()

@@ -35,7 +35,7 @@ Builtin = Callable[["Interpreter", list[str], Streams], int]
 
 
 class Interpreter:
-    """The host's programs, files and shell variables."""
+    """Runs parsed shell scripts, and holds the host's programs, files and shell variables."""
 
     def __init__(self, builtins: Mapping[str, Builtin], now: Callable[[], float]) -> None:
         self.now = now
@@ -46,7 +46,7 @@ class Interpreter:
         self.files = Files()
         self.exported: set[str] = set()
         self.entered: list[str] = []
-        """The namespaces in which shells were opened, and not left."""
+        """The namespace of each interactive shell that was opened and not exited yet, the innermost last."""
         self.expansion = Expansion(self._output, self.files.matching, Variables(VARIABLES))
         self.frames: list[dict[str, dict[str, str]]] = []
         """For each running function, the values that its local variables hide."""
@@ -123,8 +123,6 @@ class Interpreter:
         self._substituted = self._run_in_subshell(parse(script), inner, without={"errexit"})
         return "".join(inner.out)
 
-    # Nodes
-
     def execute(self, node: Node, streams: Streams) -> int:
         """Run a part of a script; returns the exit status."""
         self._streams = streams
@@ -180,7 +178,7 @@ class Interpreter:
         return status
 
     def _background(self, node: Node, streams: Streams) -> int:
-        """Servers, captures and pings become jobs; everything else ends before the next command begins."""
+        """Run `COMMAND &`. Servers, captures and pings become jobs; any other command finishes before the next one begins."""
         outer, self.jobs.in_background = self.jobs.in_background, True
         try:
             status = self._run_in_subshell(node, streams)
@@ -267,8 +265,6 @@ class Interpreter:
             if isinstance(node, While) and node.step is not None:
                 self._tested(node.step, streams)
 
-    # Simple commands
-
     def _simple(self, node: Simple, streams: Streams) -> int:
         self._substituted = 0
         words, arrays = self._expanded(node.words)
@@ -311,7 +307,7 @@ class Interpreter:
         return words, arrays
 
     def _assign_arrays(self, arrays: dict[str, str]) -> None:
-        """Fill arrays that were just declared, also as read-only."""
+        """Assign the arrays that a declaration has just named, even if it made them read-only."""
         readonly = self.variables.readonly & arrays.keys()
         self.variables.readonly -= readonly
         for name, typed in arrays.items():
