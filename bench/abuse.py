@@ -1,9 +1,9 @@
-"""The latency of one client's small transactions while other clients flood the database server, compared with the reference's.
+"""The latency of one client's small transactions while other clients flood the database server, compared with upstream.
 
     python bench/abuse.py [MEGABYTES [CONNECTIONS]]
 
-`PYOVN_REFERENCE` names the reference's programs. For each flood, the well-behaved client's latency (median and 99th percentile,
-milliseconds) before and during it, and the memory that the server has grown by.
+`PYOVN_REFERENCE` names the directory of upstream's programs. For each flood, this prints the well-behaved client's latency
+(median and 99th percentile, in ms) before and during the flood, and the growth of the server's memory.
 """
 
 from __future__ import annotations
@@ -35,26 +35,26 @@ MEGABYTE = 1 << 20
 NUMBERS = iter(range(10**9))
 
 
-def waits(server: Running, count: int, going_on: Callable[[], bool] = lambda: False) -> list[float]:
-    """What one client waits for each of so many small transactions, or as long as something goes on; milliseconds, sorted."""
-    found = []
+def measure_latencies(server: Running, count: int, going_on: Callable[[], bool] = lambda: False) -> list[float]:
+    """Sorted latencies in ms of at least `count` small transactions, sent for as long as `going_on` is true."""
+    latencies = []
     with server.connect() as connection:
-        while len(found) < count or going_on():
+        while len(latencies) < count or going_on():
             data = small(next(NUMBERS))
             start = time.perf_counter()
             ask(connection, data)
-            found.append((time.perf_counter() - start) * 1000)
-    return sorted(found)
+            latencies.append((time.perf_counter() - start) * 1000)
+    return sorted(latencies)
 
 
-def told(found: list[float]) -> str:
+def format_latencies(latencies: list[float]) -> str:
     """Median and 99th percentile."""
-    return f"{statistics.median(found):.2f} / {found[len(found) * 99 // 100]:.2f} ms"
+    return f"{statistics.median(latencies):.2f} / {latencies[len(latencies) * 99 // 100]:.2f} ms"
 
 
 @contextlib.contextmanager
 def flood_of(action: Callable[[], None]) -> Iterator[Callable[[], bool]]:
-    """Do something in a process of its own, so that the client that measures is not slowed by it here; whether it goes on."""
+    """Run `action` in a child process, so that it does not slow the measuring client. Yields a test of whether it is still running."""
     pid = os.fork()
     if pid == 0:
         with contextlib.suppress(OSError):
@@ -72,7 +72,7 @@ def flood_of(action: Callable[[], None]) -> Iterator[Callable[[], bool]]:
 
 
 def one_message(server: Running, megabytes: int, piece: bytes) -> None:
-    """A request that is too long, sent as fast as the server takes it."""
+    """Send an oversized request as fast as the server accepts it."""
     with server.connect() as connection:
         connection.sendall(b'{"id":1,"method":"echo","params":["')
         for _ in range(megabytes):
@@ -82,7 +82,7 @@ def one_message(server: Running, megabytes: int, piece: bytes) -> None:
 
 
 def slow_readers(server: Running) -> None:
-    """Clients that ask for everything again and again and read nothing."""
+    """Connect clients that request the whole database repeatedly and never read the replies."""
     connections = [server.connect() for _ in range(READERS)]
     for connection in connections:
         connection.settimeout(0.1)
@@ -107,29 +107,33 @@ def measure(programs: Path, folder: Path, megabytes: int, connections: int) -> N
             f"{READERS} clients that do not read": lambda: slow_readers(server),
         }
         for name, flood in floods.items():
-            before, memory = waits(server, SAMPLES), server.memory()
+            before, memory = measure_latencies(server, SAMPLES), server.memory()
             with flood_of(flood) as going_on:
                 most = peak(server, going_on)
-                during = waits(server, SAMPLES, going_on)
-            print(f"  {name}: {told(before)} before, {told(during)} during; {(most() - memory) / MEGABYTE:.0f} MB", flush=True)
-        before, memory = waits(server, SAMPLES), server.memory()
+                during = measure_latencies(server, SAMPLES, going_on)
+            print(
+                f"  {name}: {format_latencies(before)} before, {format_latencies(during)} during; {(most() - memory) / MEGABYTE:.0f} MB",
+                flush=True,
+            )
+        before, memory = measure_latencies(server, SAMPLES), server.memory()
         idle = [server.connect() for _ in range(connections)]
         for each in idle:
             each.sendall(request("echo"))
-        during = waits(server, SAMPLES)
+        during = measure_latencies(server, SAMPLES)
         grown = (server.memory() - memory) / max(connections, 1)
-        print(f"  {connections} idle connections: {told(before)} before, {told(during)} during; {grown / 1024:.1f} KB each")
+        latencies = f"{format_latencies(before)} before, {format_latencies(during)} during"
+        print(f"  {connections} idle connections: {latencies}; {grown / 1024:.1f} KB each")
         for each in idle:
             each.close()
 
 
 def peak(server: Running, going_on: Callable[[], bool]) -> Callable[[], int]:
-    """The most memory that the server holds as long as something goes on."""
-    found = [server.memory()]
+    """Sample the server's memory while `going_on` is true. The returned function waits for the end and gives the peak in bytes."""
+    samples = [server.memory()]
 
     def look() -> None:
         while going_on():
-            found.append(server.memory())
+            samples.append(server.memory())
             time.sleep(0.02)
 
     watcher = threading.Thread(target=look)
@@ -137,13 +141,12 @@ def peak(server: Running, going_on: Callable[[], bool]) -> Callable[[], int]:
 
     def most() -> int:
         watcher.join()
-        return max(found)
+        return max(samples)
 
     return most
 
 
 def main() -> None:
-    """Print the figures."""
     megabytes, connections = (int(word) for word in (*sys.argv[1:], *(MEGABYTES, CONNECTIONS)[len(sys.argv) - 1 :]))
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))
@@ -153,7 +156,7 @@ def main() -> None:
         print("ours:")
         measure(OURS, Path(name) / "ours", megabytes, connections)
         if root:
-            print("the reference:")
+            print("upstream:")
             try:
                 measure(Path(root), Path(name) / "theirs", megabytes, connections)
             except OSError as error:

@@ -62,7 +62,7 @@ def masks(megaflows: Iterable[str]) -> int:
 
 
 def first_packets(site: Site, asked: argparse.Namespace) -> dict[str, float]:
-    """All traffic once, and again as new connections that the megaflows cover. The difference is the cost of the misses."""
+    """Send all traffic, then send it again as new connections that the megaflows cover. The CPU difference is the cost of the misses."""
 
     def traffic(port: int) -> Packets:
         return [*between_vms(asked.vms, port), *from_clients(asked.vms, range(asked.clients), port)]
@@ -85,7 +85,7 @@ def first_packets(site: Site, asked: argparse.Namespace) -> dict[str, float]:
 
 
 def unrelated_port(site: Site) -> dict[str, float]:
-    """A VM starts in a network without traffic."""
+    """Measure the megaflows lost and the CPU time used when a VM starts in a network without traffic."""
     site.nbctl("ls-add other", "lsp-add other first", "lsp-add other second")
     site.plug(["first"])
     before = set(map(_key, site.megaflows()))
@@ -102,7 +102,7 @@ def _key(megaflow: str) -> str:
 
 
 def steady_state(site: Site, asked: argparse.Namespace) -> dict[str, float]:
-    """New clients and exchanges all the time, with the default idle time of megaflows, and a VM that starts or stops each second."""
+    """Measure a constant stream of new connections, with the default megaflow idle time, while a VM starts or stops each second."""
     site.host.vsctl("remove", "Open_vSwitch", ".", "other_config", "max-idle")
     site.appctl("revalidator/purge")
     random, memory = Random(1), []
@@ -140,7 +140,7 @@ def provider_ports(site: Site, count: int) -> dict[str, float]:
 
 
 def unchanged_flows(site: Site) -> dict[str, float]:
-    """`ovs-ofctl replace-flows` of the same maker as the switch; the CPU time is that of both."""
+    """Measure an `ovs-ofctl replace-flows` that changes nothing: the CPU time of the switch and of its own ovs-ofctl together."""
     path = site.host.path / "flows"
     flow = "cookie={0},priority=110,tcp,in_port=1,nw_dst=172.30.{1}.{2},tp_dst=80,actions=ct(commit,zone=9,nat(dst=10.1.{1}.{2}),table=6)\n"
     path.write_text("".join(flow.format(number, *divmod(number, 256)) for number in range(UNCHANGED_FLOWS)))
@@ -155,7 +155,7 @@ def unchanged_flows(site: Site) -> dict[str, float]:
 
 
 def results(programs: Path, asked: argparse.Namespace) -> dict[str, float]:
-    """All results of one switch."""
+    """Run every measurement on the ovs-vswitchd in `programs`."""
     if asked.kernel and ctypes.CDLL(None).unshare(CLONE_NEWNET):
         raise SystemExit("--kernel needs root")
     with TemporaryDirectory(prefix="busy") as work, running(Path(work), programs, asked.vms, is_dummy=not asked.kernel) as site:

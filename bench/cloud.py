@@ -1,19 +1,20 @@
-"""A cloud of tenants on separate daemons: all ours, beside all the reference's in the same run where `PYOVN_REFERENCE` names it.
+"""Measure a cloud of tenants on separate daemons: pyovn's and, if `PYOVN_REFERENCE` names their directory, upstream's.
 
-    python bench/cloud.py [--of MAKER] [--only PART,...] [--hosts N] [--clients N] [--seconds N] [--ports N] [--keep DIR] [TENANTS]
+    python bench/cloud.py [--of NAME] [--only PART,...] [--hosts N] [--clients N] [--seconds N] [--ports N] [--keep DIR] [TENANTS]
 
-Each tenant has a router, a switch, 20 ports with port security, and a port group with two ACLs. Each host has an agent, a switch with dummy
-devices, and one VM of five tenants. The compiler is measured with any of the first five parts, or with none:
+Each tenant has a router, a switch, 20 ports with port security, and a port group with two ACLs. Each host runs ovn-controller and
+ovs-vswitchd with dummy devices, and has one VM from each of five tenants. ovn-northd is measured with any of the first five parts, or
+with none:
 
-    writing   the northbound is written by `ovn-nbctl`; without this part our programs do that once, in `--keep` for the next time too
-    central   the compiler's start again, for ours as `ovn-central`, which is one process with both servers
-    hosts     the agents start, and another tenant gets ports
+    writing   `ovn-nbctl` writes the northbound; without this part, pyovn writes it once and `--keep` saves it for the next run
+    central   ovn-northd's start again, for pyovn as `ovn-central`, which is one process with both servers
+    hosts     ovn-controller starts on each host, and an unrelated tenant gets ports
     clients   the southbound server is restarted under the light clients of `crowd.py`, while ports are added for the hosts
-    relays    the same with two relays in front of a RAFT cluster, whose members are the reference's for both makers
-    provider  all routers share a provider network and have a floating IP; for `--seconds`, two hosts get ACLs and ports amid other changes
-    turnover  `--ports` ports come and go on the host of one tenant
+    relays    like `clients`, with two relays in front of a RAFT cluster whose members are always upstream's
+    provider  all routers share a provider network and have a floating IP; for `--seconds`, two hosts get ACLs and ports amid churn
+    turnover  `--ports` ports are added and removed on the host of one tenant
 
-`--of` measures one maker (`ours` or `reference`). Each figure goes to stderr when it is known.
+`--of` measures one implementation (`ours` or `reference`). Each figure goes to stderr as soon as it is known.
 """
 
 from __future__ import annotations
@@ -35,7 +36,7 @@ from crowd import Crowd, requests
 from host import OURS, TIMEOUT_MS
 from provider import GATEWAYS, Churn, Proxy, floating_operations, gateway_operations, network_commands, turnover
 from reference import resident_megabytes, transact
-from tenants import PORTS, VMS, Central, Figures, Host, Node, await_row, balancer_operations, commands, port_operations, rest, vms_of
+from tenants import PORTS, VMS, Central, Figures, Host, Node, await_idle, await_row, balancer_operations, commands, port_operations, vms_of
 
 import pyovn
 from pyovn.schemas import nb, sb
@@ -54,7 +55,7 @@ def children_cpu_s() -> float:
 
 
 def written(central: Central, tenants: int) -> Figures:
-    """Write the northbound."""
+    """Time writing the northbound with `ovn-nbctl`."""
     start, cpu = time.perf_counter(), children_cpu_s() + central.cpu_s("nb")
     for first in range(0, tenants, TENANTS_A_CALL):
         some = range(first, min(first + TENANTS_A_CALL, tenants))
@@ -64,7 +65,7 @@ def written(central: Central, tenants: int) -> Figures:
 
 
 def prepare(kept: Path, tenants: int) -> Path:
-    """A file with the northbound."""
+    """The northbound database file for this number of tenants, created in `kept` on first use."""
     file = kept / f"nb{tenants}.db"
     if not file.exists():
         with TemporaryDirectory(prefix="cloud") as work, closing(Central(Path(work, "central"), OURS)) as central:
@@ -76,13 +77,13 @@ def prepare(kept: Path, tenants: int) -> Path:
 
 
 def compiled(central: Central) -> Figures:
-    """Fill the southbound."""
+    """Measure how ovn-northd fills an empty southbound."""
     start, servers = time.perf_counter(), central.cpu_s("nb", "sb")
     central.compile()
     yield "from an empty southbound until --wait=sb returns, s", time.perf_counter() - start
     yield "  CPU of ovn-northd, s", central.cpu_s("northd")
     yield "  CPU of both servers, s", central.cpu_s("nb", "sb") - servers
-    rest(lambda: central.cpu_s(*central.running))
+    await_idle(lambda: central.cpu_s(*central.running))
     yield "ovn-northd's memory, MB", resident_megabytes(central.running["northd"].pid)
     yield "the southbound server's memory, MB", resident_megabytes(central.running["sb"].pid)
 
@@ -92,9 +93,9 @@ def balanced(central: Central, tenants: int) -> Figures:
     spent = []
     for tenant in range(tenants)[-BALANCERS:]:
         start = time.perf_counter()
-        central.say(balancer_operations(tenant))
+        central.commit_and_wait(balancer_operations(tenant))
         spent.append(time.perf_counter() - start)
-        rest(lambda: central.cpu_s(*central.running))
+        await_idle(lambda: central.cpu_s(*central.running))
     yield "a switch's first load balancer until --wait=sb, median, ms", 1e3 * statistics.median(spent)
 
 
@@ -108,12 +109,12 @@ def in_one_process(path: Path, northbound: Path) -> tuple[float, float]:
         node.run("ovs-appctl", "-t", path / "central.ctl", "resume")
         node.nbctl("--wait=sb", "sync")
         spent = time.perf_counter() - start
-        rest(lambda: node.cpu_s("central"))
+        await_idle(lambda: node.cpu_s("central"))
         return spent, resident_megabytes(node.running["central"].pid)
 
 
 def started(central: Central, hosts: Sequence[Host], tenants: int, proxies: Sequence[Proxy] = ()) -> Figures:
-    """Start all agents at once. Hosts with proxies are on the provider network."""
+    """Start ovn-controller on all hosts at once. Hosts with proxies are on the provider network."""
     ports = [[f"p{tenant}-{vm}" for tenant, vm in vms_of(number, tenants)] for number in range(len(hosts))]
     for number, host in enumerate(hosts):
         host.begin(number, proxies[number].remote if proxies else central.remote("sb"), ports[number])
@@ -127,26 +128,26 @@ def started(central: Central, hosts: Sequence[Host], tenants: int, proxies: Sequ
             host.await_installed(name)
     yield "until all hosts have their ports up, s", time.perf_counter() - start
     yield "  CPU of the southbound server, s", central.cpu_s("sb") - server
-    yield "an agent's start, CPU, s", rest(lambda: agents_cpu_s(hosts))
-    yield "an agent's memory, MB", statistics.mean(resident_megabytes(host.running["agent"].pid) for host in hosts)
+    yield "ovn-controller's start, CPU, s", await_idle(lambda: controllers_cpu_s(hosts))
+    yield "ovn-controller's memory, MB", statistics.mean(resident_megabytes(host.running["agent"].pid) for host in hosts)
 
 
-def agents_cpu_s(hosts: Sequence[Host]) -> float:
-    """The mean processor time of the agents."""
+def controllers_cpu_s(hosts: Sequence[Host]) -> float:
+    """The mean CPU time of the hosts' ovn-controllers, in seconds."""
     return statistics.mean(host.cpu_s("agent") for host in hosts)
 
 
 def elsewhere(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
     """Add ports to a tenant that has no VM on any host."""
-    rest(lambda: central.cpu_s(*central.running))
+    await_idle(lambda: central.cpu_s(*central.running))
     for number in range(PORTS, PORTS + MORE_PORTS + 1):
         if number == PORTS + 1:
-            # The first one may have made indexes.
-            agents, server = agents_cpu_s(hosts), central.cpu_s("sb")
+            # The first port is not counted, because it may build indexes.
+            agents, server = controllers_cpu_s(hosts), central.cpu_s("sb")
         transact(central.nb, nb.SCHEMA, port_operations(tenants - 1, number))
         time.sleep(REST_S)
     await_row(central.sb, sb.SCHEMA, "Port_Binding", [["logical_port", "==", f"p{tenants - 1}-{number}"]])
-    yield "an agent's CPU for a port of another tenant, ms", 1e3 * (agents_cpu_s(hosts) - agents) / MORE_PORTS
+    yield "ovn-controller's CPU for a port of another tenant, ms", 1e3 * (controllers_cpu_s(hosts) - agents) / MORE_PORTS
     yield "the southbound server's CPU for that port, ms", 1e3 * (central.cpu_s("sb") - server) / MORE_PORTS
 
 
@@ -160,7 +161,7 @@ class Storm:
         self._next = PORTS + MORE_PORTS + 1
 
     def restart(self, title: str, node: Node, servers: dict[str, str]) -> Figures:
-        """Restart servers, given with their databases."""
+        """Restart `servers` (database by server name), and measure how fast the clients catch up and new ports come up."""
         numbers, self._next = range(self._next, self._next + VMS), self._next + VMS
         for host, tenant in zip(self._hosts, self._tenants):
             host.plug([f"p{tenant}-{number}" for number in numbers])
@@ -189,7 +190,7 @@ def clustered(central: Central, hosts: Sequence[Host], cluster: Node, front: Nod
     central.stop("northd")
     central.stop("sb")
     raft = [f"unix:{cluster.path}/{number}.raft" for number in range(3)]
-    # A member that is busy with all rows must not be voted out.
+    # A long election timer, so that a member that is busy loading all rows does not lose its leadership.
     cluster.run("ovsdb-tool", "--election-timer=16000", "create-cluster", cluster.path / "sb0.db", central.path / "sb.db", raft[0])
     for number in (1, 2):
         cluster.run("ovsdb-tool", "join-cluster", cluster.path / f"sb{number}.db", sb.SCHEMA, raft[number], raft[0])
@@ -249,7 +250,7 @@ def with_turnover(programs: Path, asked: argparse.Namespace) -> Figures:
 
 
 def measured(programs: Path, asked: argparse.Namespace) -> Figures:
-    """The chosen figures of one maker."""
+    """The selected figures of the implementation in `programs`."""
     if not asked.only or not asked.only.isdisjoint(PARTS[:5]):
         yield from of_separate_tenants(programs, asked)
     if "provider" in asked.only:
@@ -270,7 +271,7 @@ def of_separate_tenants(programs: Path, asked: argparse.Namespace) -> Figures:
             apart = first[0][1], sum(resident_megabytes(process.pid) for process in central.running.values())
             spent, held = in_one_process(Path(work, "one"), prepare(asked.keep, asked.tenants)) if programs == OURS else apart
             yield "from an empty southbound, ours by ovn-central, s", spent
-            yield "  memory of the compiler with both databases, MB", held
+            yield "  memory of ovn-northd with both databases, MB", held
         yield from balanced(central, asked.tenants)
         if asked.only.isdisjoint(PARTS[2:5]) or not asked.hosts:
             return
@@ -286,17 +287,16 @@ def of_separate_tenants(programs: Path, asked: argparse.Namespace) -> Figures:
             yield from storm.restart("by relays", front, clustered(central, hosts, cluster, front))
 
 
-def told(maker: str, figures: Figures) -> Figures:
-    """The figures, each also written to stderr: a run takes minutes."""
+def with_progress(implementation: str, figures: Figures) -> Figures:
+    """Pass the figures on and print each to stderr, because a run takes minutes."""
     for title, figure in figures:
-        print(f"{maker}: {title}: {figure:.2f}", file=sys.stderr, flush=True)
+        print(f"{implementation}: {title}: {figure:.2f}", file=sys.stderr, flush=True)
         yield title, figure
 
 
 def options(kept: Path) -> argparse.Namespace:
-    """What the command line asks for."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--of", default="", metavar="MAKER")
+    parser.add_argument("--of", default="", metavar="NAME")
     parser.add_argument("--only", type=lambda text: set(filter(None, text.split(","))), default=set(PARTS), metavar="PART,...")
     parser.add_argument("--hosts", type=int, default=10)
     parser.add_argument("--clients", type=int, default=1000)
@@ -311,14 +311,15 @@ def options(kept: Path) -> argparse.Namespace:
 
 
 def main() -> None:
-    """Measure each maker, and print."""
-    # As an installation does.
+    # Compile the bytecode first, as an installation does.
     compileall.compile_dir(Path(pyovn.__file__).parent, quiet=1)
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    makers = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
+    implementations = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
     with TemporaryDirectory(prefix="northbound") as kept:
         asked = options(Path(kept))
-        columns = {name: list(told(name, measured(programs, asked))) for name, programs in makers.items() if asked.of in name}
+        columns = {
+            name: list(with_progress(name, measured(programs, asked))) for name, programs in implementations.items() if asked.of in name
+        }
     print(f"{f'{asked.tenants} tenants':66}" + "".join(f"{name:>11}" for name in columns))
     for line in zip(*columns.values()):
         ratio = f"{line[0][1] / line[1][1]:9.2f} ×" if len(line) > 1 and line[1][1] else ""

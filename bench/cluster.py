@@ -1,4 +1,4 @@
-"""The northbound database of a container platform's cluster, on which the compiler is benchmarked.
+"""The northbound database of a container platform's cluster, on which ovn-northd is benchmarked.
 
 Each node has a switch with its pods, a gateway router that translates their addresses, and a switch to the outside; one
 router joins the nodes' switches, one switch the routers. Services are load balancers in a group that every node's switch
@@ -22,17 +22,17 @@ BACKENDS = 3
 
 @dataclass(frozen=True, slots=True)
 class Shape:
-    """How large the cluster is."""
+    """The size of the cluster."""
 
     nodes: int = 250
     pods: int = 40
-    """On each node."""
+    """The number of pods on each node."""
     services: int = 500
     policies: int = 100
 
 
 def uuid(kind: int, *numbers: int) -> str:
-    """The uuid of a row of the cluster."""
+    """A deterministic row UUID, built from the kind of row and its indexes."""
     value = kind
     for number in numbers:
         value = value << 16 | number
@@ -60,38 +60,37 @@ def join_ip(node: int) -> str:
 
 
 def outside_ip(node: int) -> str:
-    """The address by which a node's pods are known outside."""
+    """The external address to which a node's pods are SNATed."""
     return f"172.18.{node >> 8}.{node & 255}"
 
 
 def mac(kind: int, node: int, pod: int = 0) -> str:
-    """A MAC of a machine or a router's port."""
+    """A deterministic MAC address for a pod or a router port."""
     return f"0a:{kind:02x}:{node >> 8:02x}:{node & 255:02x}:{pod >> 8:02x}:{pod & 255:02x}"
 
 
 def insert(table: type[Table], ref: str, **columns: Any) -> Insert:
-    """A row of the cluster; sets are put in order."""
+    """An insert operation. Lists are sorted into OVSDB sets."""
     return Insert(table, {name: tuple(sorted(value)) if type(value) is list else value for name, value in columns.items()}, uuid=ref)
 
 
 def pod(node: int, number: int) -> Insert:
     """A pod's port."""
-    lives = (f"{mac(POD, node, number)} {pod_ip(node, number)}",)
-    return insert(nb.LogicalSwitchPort, uuid(POD, node, number), name=f"pod-{node}-{number}", addresses=lives, port_security=lives)
+    addresses = (f"{mac(POD, node, number)} {pod_ip(node, number)}",)
+    return insert(nb.LogicalSwitchPort, uuid(POD, node, number), name=f"pod-{node}-{number}", addresses=addresses, port_security=addresses)
 
 
 def side(name: str, ref: str, end: str) -> Insert:
-    """A switch's port towards a router's."""
+    """A switch port of type `router`, connected to the router port `end`."""
     return insert(nb.LogicalSwitchPort, ref, name=name, type="router", addresses=["router"], options={"router-port": end})
 
 
 def end(name: str, kind: int, node: int, network: str) -> Insert:
-    """A router's port towards a switch's."""
+    """A router port with one network."""
     return insert(nb.LogicalRouterPort, uuid(kind, node), name=name, mac=mac(kind, node), networks=[network])
 
 
 def route(kind: int, node: int, prefix: str, next_hop: str, **columns: Any) -> Insert:
-    """A static route."""
     return insert(nb.LogicalRouterStaticRoute, uuid(kind, node), ip_prefix=prefix, nexthop=next_hop, **columns)
 
 
@@ -135,7 +134,7 @@ GROUPED = uuid(GROUP)
 def joining(shape: Shape) -> Iterator[Insert]:
     """The cluster's router and the switch between the routers."""
     nodes = range(shape.nodes)
-    # A server that is busy with the whole network is not to be taken for dead.
+    # A long probe interval, so that ovn-northd does not disconnect from a server that is busy with the whole network.
     yield insert(nb.NBGlobal, uuid(BETWEEN, 2), options={"northd_probe_interval": "600000"})
     yield insert(nb.LogicalRouterPort, uuid(BETWEEN, 1), name="rtoj", mac=mac(BETWEEN, 1), networks=["100.64.0.1/16"])
     yield insert(
@@ -156,7 +155,7 @@ def service(shape: Shape, number: int) -> Insert:
 
 
 def policy(shape: Shape, number: int) -> Iterator[Insert]:
-    """A policy: who may speak to its pods, and to whom they may."""
+    """The rows of a network policy: an address set, and a port group with four ACLs."""
     total = shape.nodes * shape.pods
     chosen = [divmod(each, shape.pods) for each in range(total) if number in {each % shape.policies, (each // 7) % shape.policies}]
     yield insert(nb.AddressSet, uuid(SET, number), name=f"as{number}", addresses=[pod_ip(*each) for each in chosen])

@@ -37,7 +37,7 @@ def sh(script: str) -> str:
 
 
 def call(plugin: Path, config: dict[str, object], command: str, container: str) -> tuple[float, str]:
-    """The time in ms, and the answer."""
+    """Run a CNI command. Returns its duration in ms and its output."""
     env = {"CNI_COMMAND": command, "CNI_CONTAINERID": container, "CNI_IFNAME": "eth0", "CNI_NETNS": f"/run/netns/{container}"}
     env["CNI_ARGS"] = f"IgnoreUnknown=1;K8S_POD_NAME={container}"
     text, start = json.dumps({"cniVersion": "1.0.0", "type": plugin.name, **config}), time.perf_counter()
@@ -58,7 +58,7 @@ def measure(plugin: Path, config: dict[str, object], containers: int) -> None:
         if reply := re.search(r"time=([\d.]+)", sh(f"ip netns exec {name} ping -n -c 1 -W 2 {peer} || true")):
             passed.append(added[-1] + float(reply[1]))
         deleted.append(call(plugin, config, "DEL", name)[0])
-        # The next ADD is not to wait for what this DEL has caused.
+        # Let the daemons finish this DEL, so that it does not delay the next ADD.
         time.sleep(0.1)
     figures = {"ADD": added, "until the first reply": passed, "DEL": deleted, "the last ADDs in a row": in_a_row[-RUNS:]}
     shown = (f"{what} {statistics.median(times):.0f} ms (at most {max(times):.0f})" for what, times in figures.items() if times)

@@ -1,4 +1,4 @@
-"""Light clients of a southbound database. Each asks what an agent with five tenants asks when it reconnects, and discards what it gets."""
+"""Light southbound clients. Each sends the monitor request of a reconnecting ovn-controller with five tenants, and discards the rows."""
 
 from __future__ import annotations
 
@@ -24,15 +24,15 @@ from pyovn.schemas import sb
 MARK = b'"in step"'
 """The id of an echo request that follows the monitor request; its reply follows the rows."""
 FLOW = b'"stage-name"'
-"""What only the rows of logical flows contain."""
+"""A string that occurs only in Logical_Flow rows."""
 
 READ_SIZE = 256 * 1024
 BACKOFF_S = 4.0
-"""How long a client waits after it was turned away; an agent waits 1 to 8 s."""
+"""How long a client waits after a failed attempt; ovn-controller waits 1 to 8 s."""
 
 
 def requests(southbound: BlockingClient, count: int, tenants: int) -> Iterator[bytes]:
-    """The requests of so many clients."""
+    """The encoded requests of `count` clients, each for different tenants."""
     selects = (("Datapath_Binding", ["_uuid", "tunnel_key", "external_ids"]), ("Logical_DP_Group", ["_uuid", "datapaths"]))
     operations = [{"op": "select", "table": table, "where": [], "columns": columns} for table, columns in selects]
     datapaths, groups = (result["rows"] for result in transact(southbound, sb.SCHEMA, operations))
@@ -73,7 +73,7 @@ def _conditions(vms: list[tuple[int, int]], local: list[Any], groups: list[Any])
 
 @dataclass
 class _Client:
-    """A client on its way to being in step; `tail` has its last bytes."""
+    """A client that has not received all its rows yet. `tail` holds the last bytes read, to find markers that span two reads."""
 
     path: str
     request: bytes
@@ -83,7 +83,9 @@ class _Client:
 
 
 class Crowd:
-    """Connects the clients, in turn to each of some sockets, and reads for all but one: that asks for all ports, and never reads."""
+    """Connects the clients to the sockets in `paths`, round robin, and reads their replies. One extra client monitors all ports and never
+    reads.
+    """
 
     def __init__(self, paths: Sequence[str], asked: Sequence[bytes]) -> None:
         self._waiting = deque(_Client(paths[number % len(paths)], request) for number, request in enumerate(asked))
@@ -95,7 +97,7 @@ class Crowd:
         self._is_over = False
         self._thread = ThreadPoolExecutor(1)
         self.in_step = self._thread.submit(self._catch_up)
-        """The time at which the last client has its rows."""
+        """A future for the time at which the last client has received its rows."""
         self._thread.submit(self._follow)
 
     def _catch_up(self) -> float:
@@ -139,7 +141,6 @@ class Crowd:
             self._waiting.append(_Client(client.path, client.request, time.perf_counter() + BACKOFF_S))
 
     def close(self) -> None:
-        """Disconnect all."""
         self._is_over = True
         self._thread.shutdown()
         for sock in filter(None, (self._stuck, *(key.fileobj for key in self._selector.get_map().values()))):
@@ -148,7 +149,7 @@ class Crowd:
 
 
 def _connected(client: _Client) -> socket.socket | None:
-    """A connection with the request sent; None if the server takes none yet."""
+    """A connection on which the request was sent, or None if the server does not accept connections yet."""
     sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM | socket.SOCK_NONBLOCK)
     try:
         sock.connect(client.path)

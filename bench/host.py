@@ -1,12 +1,13 @@
-"""One host's agent in a large cluster, beside the reference's in the same run where `PYOVN_REFERENCE` names it.
+"""Measure one host's ovn-controller in a large cluster: pyovn's and, if `PYOVN_REFERENCE` names its directory, upstream's.
 
-    python bench/host.py [--of AGENT] [--only WORD] [--rounds N] [--json] [--switch] [--keep DIR] [NODES [PODS [SERVICES [POLICIES]]]]
+    python bench/host.py [--of NAME] [--only WORD] [--rounds N] [--json] [--switch] [--keep DIR] [NODES [PODS [SERVICES [POLICIES]]]]
 
-Northbound, southbound and compiler are one `ovn-central` from here, and everything else is the same for both agents too: the other
-hosts are there and have their pods, the switch takes every rule and acknowledges at once (`--switch`: it is the reference's, without a
-data plane). Each agent is started on the same network, and then told changes of every kind: from the northbound's transaction until the
-host says that it has it, which is what `ovn-nbctl --wait=hv sync` waits for. For who tunes: `--of` measures one agent (`ours` or
-`reference`), `--only` the kinds of change whose name has the word, `--keep` leaves the network in a folder for the next time.
+Both get the same surroundings: pyovn's `ovn-central`, the chassis and port bindings of the other hosts, and a fake switch that
+acknowledges every OpenFlow flow at once (with `--switch`, upstream's ovs-vswitchd with a dummy datapath). After the start, each kind of
+change is timed from the northbound transaction until `hv_cfg` follows, as with `ovn-nbctl --wait=hv sync`.
+
+`--of` measures one ovn-controller (`ours` or `reference`), `--only` selects the kinds of change whose name contains WORD, and `--keep`
+saves the databases in a directory for the next run.
 """
 
 from __future__ import annotations
@@ -31,7 +32,7 @@ from typing import Any
 from changes import CHANGES
 from cluster import Shape, cluster, pod
 from reference import resident_megabytes, transact
-from startup import found, reached
+from startup import find_program, reached
 
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation
 from pyovn.ovsdb.protocol.wire import operation_to_json
@@ -47,7 +48,7 @@ ELSEWHERE = {"DHCP", "DNS", "number of the state"}
 
 
 class Folder:
-    """Programs that run in one folder, each with its socket there."""
+    """Background programs that keep their sockets and logs in one directory."""
 
     def __init__(self, path: Path) -> None:
         self.path = path
@@ -63,7 +64,7 @@ class Folder:
         return self.running[name]
 
     def stop(self, name: str) -> None:
-        """End one."""
+        """Stop a program with SIGTERM, or kill it after 20 seconds."""
         process = self.running.pop(name)
         process.send_signal(signal.SIGTERM)
         try:
@@ -75,17 +76,17 @@ class Folder:
 
 @contextmanager
 def folder(path: Path) -> Iterator[Folder]:
-    """A folder whose programs end with the block."""
-    made = Folder(path)
+    """A `Folder` whose programs are stopped at the end of the block."""
+    programs = Folder(path)
     try:
-        yield made
+        yield programs
     finally:
-        for name in reversed(list(made.running)):
-            made.stop(name)
+        for name in reversed(list(programs.running)):
+            programs.stop(name)
 
 
 def await_file(path: Path) -> None:
-    """Return once somebody has made it."""
+    """Wait until the file exists."""
     end = time.monotonic() + TIMEOUT_MS / 1000
     while not path.exists():
         assert time.monotonic() < end, f"{path} does not come up"
@@ -93,7 +94,7 @@ def await_file(path: Path) -> None:
 
 
 class Network:
-    """The central node, and what changes it and waits for the host."""
+    """A running `ovn-central`, with methods that change the northbound and wait for the host."""
 
     def __init__(self, node: Folder) -> None:
         options = (f"--unixctl={node.path}/central.ctl", "-vconsole:off", f"--log-file={node.path}/central.log", "--no-chdir")
@@ -106,25 +107,27 @@ class Network:
         self.cfg: int = rows[0]["nb_cfg"] if rows else 0
 
     def describe(self, operations: Sequence[Operation]) -> None:
-        """Change the northbound, and wish to know when hosts have it."""
+        """Commit operations to the northbound and increment `nb_cfg`."""
         self.cfg += 1
         step = Mutate(nb.NBGlobal, [], [Mutation("nb_cfg", "+=", 1)])
         transact(self.nb, "OVN_Northbound", [operation_to_json(operation) for operation in (*operations, step)])
 
     def follow(self, column: str = "hv_cfg") -> None:
-        """Wait until they have."""
+        """Wait until a column of NB_Global has caught up with `nb_cfg`."""
         row = {"op": "wait", "table": "NB_Global", "where": [], "columns": [column], "until": "==", "rows": [{column: self.cfg}]}
         transact(self.nb, "OVN_Northbound", [row | {"timeout": TIMEOUT_MS}])
 
-    def say(self, operations: Sequence[Operation]) -> float:
-        """Make a change; seconds until the host has it."""
+    def commit_and_wait(self, operations: Sequence[Operation]) -> float:
+        """Commit a change, and return the seconds until the host has applied it."""
         start = time.perf_counter()
         self.describe(operations)
         self.follow()
         return time.perf_counter() - start
 
     def populate(self, shape: Shape) -> None:
-        """The other hosts, each with its pods; they say nothing of how far they are, so that nobody waits for them, but for ours."""
+        """Add the other hosts' chassis and bind their pods. Only the measured host gets a Chassis_Private row, so `hv_cfg` follows it
+        alone.
+        """
         select = {"op": "select", "table": "Port_Binding", "where": [], "columns": ["_uuid", "logical_port", "type"]}
         bindings = {row["logical_port"]: row["_uuid"] for row in transact(self.sb, "OVN_Southbound", [select])[0]["rows"]}
         for node in range(1, shape.nodes):
@@ -139,10 +142,10 @@ class Network:
 
 
 def describe_network(path: Path, shape: Shape) -> None:
-    """Have the compiler fill a folder with the network's databases."""
+    """Create the cluster's northbound and southbound databases in a directory."""
     with folder(path) as node:
         network = Network(node)
-        # The central node has made its own row already.
+        # ovn-central has already created the NB_Global row.
         network.describe([row for row in cluster(shape) if row.table is not nb.NBGlobal])
         network.follow("sb_cfg")
         network.populate(shape)
@@ -172,10 +175,10 @@ def host_rows(shape: Shape, remote: str) -> Iterator[Operation]:
 
 
 def start_host(host: Folder, shape: Shape, remote: str, switch: Path | None) -> None:
-    """The host's database, and its switch."""
+    """Start the host's database server and its switch: the ovs-vswitchd in `switch`, or else the fake one."""
     schema = host.path / "schema"
     schema.write_text(json.dumps(schema_of(vswitch).to_json()))
-    subprocess.run([found(OURS, "ovsdb-tool"), "create", host.path / "conf.db", schema], check=True)
+    subprocess.run([find_program(OURS, "ovsdb-tool"), "create", host.path / "conf.db", schema], check=True)
     options = (f"--remote=punix:{host.path}/db.sock", f"--unixctl={host.path}/db.ctl", "-vconsole:off", "--no-chdir")
     host.start("db", OURS / "ovsdb-server", *options, host.path / "conf.db")
     client = reached(f"unix:{host.path}/db.sock")
@@ -185,11 +188,11 @@ def start_host(host: Folder, shape: Shape, remote: str, switch: Path | None) -> 
         threading.Thread(target=number_interfaces, args=(client, shape.pods + 1), daemon=True).start()
         return
     programs = ("--enable-dummy=system", "--disable-system", f"--unixctl={host.path}/switch.ctl", "-vconsole:off", "--no-chdir")
-    host.start("switch", found(switch, "ovs-vswitchd"), *programs, f"unix:{host.path}/db.sock")
+    host.start("switch", find_program(switch, "ovs-vswitchd"), *programs, f"unix:{host.path}/db.sock")
 
 
 def number_interfaces(client: BlockingClient, first: int) -> None:
-    """Give new interfaces OpenFlow ports, as a switch does, until the database ends: agents wait for those of their tunnels."""
+    """Assign OpenFlow port numbers to new interfaces until the database closes. ovn-controller waits for those of its tunnels."""
     new = {"table": "Interface", "where": [["ofport", "==", ["set", []]]], "columns": ["_uuid"]}
     ofports = count(first)
     with suppress(ConnectError):
@@ -205,7 +208,7 @@ def cpu_s(pid: int) -> float:
 
 
 def measured(programs: Path, kept: Path, shape: Shape, asked: argparse.Namespace) -> dict[str, Any]:
-    """One agent's figures: seconds, megabytes, and for each kind of change milliseconds: the median, the worst, the agent's CPU."""
+    """One ovn-controller's figures: its start, and for each kind of change the median, maximum and CPU time in ms."""
     with TemporaryDirectory(prefix="host") as work, folder(Path(work)) as node:
         for file in kept.glob("*.db"):
             shutil.copy(file, work)
@@ -217,17 +220,22 @@ def measured(programs: Path, kept: Path, shape: Shape, asked: argparse.Namespace
 
 
 def started(programs: Path, host: Folder, network: Network) -> dict[str, Any]:
-    """Start the agent: seconds until the host has everything, of the clock and of the CPU, and megabytes."""
+    """Start ovn-controller and wait until it has caught up. Returns elapsed and CPU seconds, megabytes and the number of flows."""
     start = time.perf_counter()
     options = (f"--unixctl={host.path}/agent.ctl", "-vconsole:off", f"--log-file={host.path}/agent.log", "--no-chdir")
-    agent = host.start("agent", found(programs, "ovn-controller"), *options, f"unix:{host.path}/db.sock")
-    network.say([])
+    agent = host.start("agent", find_program(programs, "ovn-controller"), *options, f"unix:{host.path}/db.sock")
+    network.commit_and_wait([])
     wall = time.perf_counter() - start
-    return {"start": round(wall, 2), "cpu": round(cpu_s(agent.pid), 2), "megabytes": resident_megabytes(agent.pid), "rules": told(host)}
+    return {
+        "start": round(wall, 2),
+        "cpu": round(cpu_s(agent.pid), 2),
+        "megabytes": resident_megabytes(agent.pid),
+        "rules": count_flows(host),
+    }
 
 
-def told(host: Folder) -> int | None:
-    """How many rules the switch was given, if it says."""
+def count_flows(host: Folder) -> int | None:
+    """The number of OpenFlow flows that the fake switch has received, or None with a real switch."""
     path = host.path / "br-int.rules"
     if path.with_suffix(".mgmt").exists() and host.running["switch"].args[0] == sys.executable:  # type: ignore[index]
         host.running["switch"].send_signal(signal.SIGUSR1)
@@ -237,17 +245,17 @@ def told(host: Folder) -> int | None:
 
 
 def timed(host: Folder, network: Network, operations: Sequence[Operation]) -> tuple[float, float]:
-    """Make a change: seconds until the host has it, and of the agent's CPU."""
+    """Commit a change. Returns the seconds until the host has applied it, and ovn-controller's CPU seconds."""
     pid = host.running["agent"].pid
     before = cpu_s(pid)
-    spent = network.say(operations)
-    # The agent still reads the replies to its reports.
+    spent = network.commit_and_wait(operations)
+    # Include the CPU time in which ovn-controller reads the replies to its own transactions.
     time.sleep(REST_S)
     return spent, cpu_s(pid) - before
 
 
 def changed(host: Folder, network: Network, shape: Shape, asked: argparse.Namespace) -> dict[str, Any]:
-    """Make every kind of change that is asked for."""
+    """Time every selected kind of change."""
     figures: dict[str, Any] = {}
     for name in CHANGES:
         if asked.only in name and name not in ELSEWHERE:
@@ -257,9 +265,8 @@ def changed(host: Folder, network: Network, shape: Shape, asked: argparse.Namesp
 
 
 def options() -> argparse.Namespace:
-    """What the command line asks for."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("--of", default="", metavar="AGENT")
+    parser.add_argument("--of", default="", metavar="NAME")
     parser.add_argument("--only", default="", metavar="WORD")
     parser.add_argument("--rounds", type=int, default=9)
     parser.add_argument("--json", action="store_true")
@@ -270,7 +277,6 @@ def options() -> argparse.Namespace:
 
 
 def main() -> None:
-    """Build the network once, measure each agent on it, print."""
     asked = options()
     shape = Shape(*asked.shape)
     with TemporaryDirectory(prefix="network") as made:

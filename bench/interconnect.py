@@ -2,7 +2,7 @@
 
     PYOVN_REFERENCE=DIR python bench/interconnect.py [ROUTES]
 
-The databases and compilers are the reference's in both runs; only `ovn-ic` differs.
+The databases and ovn-northd are upstream's in both runs; only `ovn-ic` differs.
 """
 
 from __future__ import annotations
@@ -36,13 +36,13 @@ def cpu_s(pid: int) -> float:
 
 
 def memory_mb(pid: int) -> int:
-    """The memory that a process takes."""
+    """The resident memory of a process."""
     lines = Path(f"/proc/{pid}/status").read_text().splitlines()
     return next(int(line.split()[1]) for line in lines if line.startswith("VmRSS")) // 1024
 
 
 def build(world: World) -> None:
-    """A router in each of two zones, on one transit switch."""
+    """Create a router in each of two zones, and connect both to one transit switch."""
     lines = ["az1: ovn-ic-nbctl ts-add ts1"]
     for number, name in enumerate(world.zones, 1):
         lines += [
@@ -70,7 +70,7 @@ def add(world: World, first: int, last: int) -> None:
 
 
 def measure(name: str, command: str | None, routes: int) -> None:
-    """One run."""
+    """Measure one ovn-ic (`command`, or upstream's if None) and print its figures."""
     with reference("az1", "az2", joined_by=command) as world:
         build(world)
         pids = [int((zone.folder / "ic.pid").read_text()) for zone in world.zones.values()]
@@ -91,7 +91,7 @@ def measure(name: str, command: str | None, routes: int) -> None:
 
 if __name__ == "__main__":
     if not is_there():
-        sys.exit("PYOVN_REFERENCE does not name a folder of the reference's programs and schemas")
+        sys.exit("PYOVN_REFERENCE does not name a directory of upstream's programs and schemas")
     wanted = int(sys.argv[1]) if len(sys.argv) > 1 else ROUTES
     measure("reference", None, wanted)
     measure("ours", str(OURS), wanted)

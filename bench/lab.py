@@ -1,4 +1,4 @@
-"""How much processor time it takes to build a simulated network, and to ping in it."""
+"""The CPU time to build a simulated network and to ping in it."""
 
 from __future__ import annotations
 

@@ -26,30 +26,28 @@ def best(subject: Callable[[], object], repeat: int = 15) -> float:
 
 
 def matches() -> list[str]:
-    """The different matches of a recorded southbound database that mean the same everywhere."""
-    found = []
+    """The distinct matches of a recorded southbound database that parse without address sets or port groups."""
+    texts = []
     for text in sorted({row["match"] for row in json.loads(RECORDED.read_text())["Logical_Flow"]}):
         try:
             parse_match(text, NO_SCOPE)
         except LogicalError:
             continue
-        found.append(text)
-    return found
+        texts.append(text)
+    return texts
 
 
 def compiled(text: str) -> object:
-    """A match's rules, without anything remembered."""
+    """Compile a match to OpenFlow matches, bypassing the cache."""
     return compile_clauses(normalize(simplify(parse_match(text, NO_SCOPE), lambda port: True)), lambda name: 1)
 
 
 def every(subject: Callable[[str], object], texts: list[str]) -> None:
-    """Do it to each."""
     for text in texts:
         subject(text)
 
 
 def main() -> None:
-    """Print one line a figure."""
     texts = matches()
     expanded = partial(parse_match, scope=NO_SCOPE)
     for name, subject in (("parsed", parse), ("parsed and expanded", expanded), ("compiled", compiled)):

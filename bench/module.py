@@ -1,9 +1,9 @@
-"""Our switch beside Open vSwitch's on Linux's openvswitch module, with the flows that OVN makes for a router, ACLs and a load balancer.
+"""Compare pyovn's ovs-vswitchd with upstream's on Linux's openvswitch module, with OVN's flows for a router, ACLs and a load balancer.
 
     python bench/module.py [KERNEL]
 
-Without KERNEL, it only measures the daemon's part of a miss. With 6.1 or 6.12, both switches then run in turn under that kernel of
-Debian's in QEMU, whose clock counts instructions. `PYOVN_REFERENCE` names another Open vSwitch than Debian's, which `make system` unpacks.
+Without KERNEL, only the daemon's part of a miss is measured. With 6.1 or 6.12, both switches then run in turn on that Debian kernel in
+QEMU, whose clock counts instructions. `PYOVN_REFERENCE` selects an Open vSwitch other than Debian's, which `make system` unpacks.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ VIP, ROUNDS = "10.96.0.1", 50
 
 
 def network() -> Network:
-    """One host, whose first VM has talked to the others."""
+    """A simulated host whose first VM has made a direct and a load-balanced connection."""
     net = load(TOPOLOGY)
     for switch in ("web", "db"):
         net.acl(switch, "ip", "allow-related", direction="from-lport")
@@ -57,7 +57,7 @@ def network() -> Network:
 
 
 def kernel_key(flow: PacketFields) -> bytes:
-    """What the module passes up for a TCP segment."""
+    """The netlink flow key that the kernel module sends in an upcall for a TCP segment."""
     kinds = (Key.DP_HASH, Key.SKB_MARK, Key.CT_STATE, Key.CT_ZONE, Key.CT_MARK, Key.CT_LABELS, Key.CT_ORIG_TUPLE_IPV4, Key.ETHERNET)
     found = (attribute(kind, keys.LAYOUTS[kind].pack(dict(enumerate(flow)))) for kind in (*kinds, Key.IPV4, Key.TCP, Key.TCP_FLAGS))
     numbers = (attribute(kind, bytes(4)) for kind in (Key.RECIRC_ID, Key.PRIORITY, Key.IN_PORT))
@@ -70,7 +70,7 @@ def misses(net: Network) -> list[float]:
         net.nodes["node1"].switch.ofproto,
         Kernel(lambda port: port.number, lambda meter: 1, lambda zone, flow: None, hash_algorithm=0),
     )
-    found = []
+    seconds = []
     for old in [megaflow for megaflow in ofproto.changes.every if megaflow.key[slot.NW_PROTO] == TCP]:
         key, began = kernel_key(old.key), time.process_time()
         for _ in range(ROUNDS):
@@ -78,8 +78,8 @@ def misses(net: Network) -> list[float]:
             new = translate(ofproto, old.point, flow)[0]
             Encoder(kernel, flow.copy(), 1).encode(new.actions)
             key_shapes.kernel_mask(key_shapes.shape_of(key, 1), new.mask, is_first_pass=not old.point.recirc_id).apply(key)
-        found.append((time.process_time() - began) / ROUNDS)
-    return found
+        seconds.append((time.process_time() - began) / ROUNDS)
+    return seconds
 
 
 def in_guest(net: Network, kernel: str) -> int:
@@ -104,11 +104,10 @@ def in_guest(net: Network, kernel: str) -> int:
 
 
 def main() -> int:
-    """Print the figures."""
     net = network()
-    each = [1000 * seconds for seconds in misses(net)]
-    told = f"{statistics.mean(each):.2f} ms on average, {max(each):.2f} ms at most"
-    print(f"a miss parsed, translated and encoded: {told}, over the {len(each)} of a direct and a balanced connection", flush=True)
+    times_ms = [1000 * seconds for seconds in misses(net)]
+    summary = f"{statistics.mean(times_ms):.2f} ms on average, {max(times_ms):.2f} ms at most"
+    print(f"a miss parsed, translated and encoded: {summary}, over the {len(times_ms)} of a direct and a balanced connection", flush=True)
     return in_guest(net, sys.argv[1]) if sys.argv[1:] else 0
 
 

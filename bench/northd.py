@@ -1,10 +1,10 @@
-"""The compiler's figures on a cluster, beside the reference's in the same run where `PYOVN_REFERENCE` names it.
+"""Measure ovn-northd on a cluster: pyovn's and, if `PYOVN_REFERENCE` names its directory, upstream's.
 
     python bench/northd.py [--daemons] [--only WORD] [--rounds N] [NODES [PODS [SERVICES [POLICIES]]]]
 
-Databases and compiler are in this process; with `--daemons` they are three, like the reference's. Each line says how long it takes from a
-northbound change until the southbound has it, in wall and CPU time: the median and the maximum for each kind of change, or for the kinds
-whose name has a word.
+The databases and ovn-northd run in this process; with `--daemons` they are three processes, as upstream's are. Each line shows the
+median and maximum time, elapsed and CPU, from a northbound change until the southbound has it. `--only` selects the kinds of change
+whose name contains WORD.
 """
 
 from __future__ import annotations
@@ -32,18 +32,17 @@ from pyovn.ovsdb.row import schema_of, tables_of
 from pyovn.runtime.process.collector import Collector
 from pyovn.schemas import nb, sb
 
-Say = Callable[[list[Operation]], float]
+TimedCommit = Callable[[list[Operation]], float]
 """Makes a change; returns the seconds until the southbound database has it."""
 
 
 def new_database(module: ModuleType) -> Database:
-    """An empty database."""
     numbers = count(1)
     return Database(schema_of(module), tables_of(module), lambda: str(UUID(int=next(numbers) << 64 | 0x8000 << 48)))
 
 
 class Ours:
-    """Two databases and the compiler between them."""
+    """pyovn's northbound database, southbound database and ovn-northd, all in this process."""
 
     def __init__(self) -> None:
         self.before = resident_megabytes(os.getpid())
@@ -52,10 +51,10 @@ class Ours:
         self.northd: Northd | None = None
         self.collector = Collector()
         self.cpu: list[float] = []
-        """What each change took of the CPU: the same as by the clock where nobody else wants it."""
+        """The CPU seconds of each change. On an idle machine they equal the elapsed time."""
 
-    def say(self, operations: list[Operation]) -> float:
-        """Change the northbound, and follow."""
+    def commit_and_wait(self, operations: list[Operation]) -> float:
+        """Commit to the northbound and run ovn-northd. Returns the elapsed seconds."""
         start, cpu = time.perf_counter(), time.process_time()
         outcome = self.store.transact(operations)
         assert outcome.error is None, outcome.error
@@ -64,37 +63,36 @@ class Ours:
         self.store.take_changes()
         spent = time.perf_counter() - start
         self.cpu.append(time.process_time() - cpu)
-        # As the daemon's loop does.
+        # Give the garbage collector its turn, as the daemon's loop does.
         self.collector.turn(0.0)
         return spent
 
     def build(self, shape: Shape) -> tuple[float, float]:
-        """Describe the cluster, and compile it: seconds, and seconds of CPU."""
-        self.say(list(cluster(shape)))
+        """Write the cluster to the northbound and compile it. Returns the elapsed and CPU seconds of compiling."""
+        self.commit_and_wait(list(cluster(shape)))
         self.northd = Northd(Local(self.northbound), Local(self.southbound))
         start, cpu = time.perf_counter(), time.process_time()
         self.northd.tick(0.0)
         return time.perf_counter() - start, time.process_time() - cpu
 
     def report(self, shape: Shape) -> None:
-        """Build the cluster, and print what that took."""
+        """Build the cluster, and print the time and memory that it took."""
         wall, cpu = self.build(shape)
         flows, held = len(self.southbound.tables["Logical_Flow"].rows), resident_megabytes(os.getpid()) - self.before
         print(f"ours: {flows} flows from empty in {wall:.2f} s ({cpu:.2f} s of CPU); {held} MB with both databases")
 
 
-def measured(say: Say, shape: Shape, name: str, rounds: int) -> str:
+def measured(commit_and_wait: TimedCommit, shape: Shape, name: str, rounds: int) -> str:
     """Median and worst, in milliseconds, of a kind of change."""
-    return shown([say(CHANGES[name](shape, number)) for number in range(rounds + 1)])
+    return shown([commit_and_wait(CHANGES[name](shape, number)) for number in range(rounds + 1)])
 
 
 def shown(spent: list[float]) -> str:
-    """Median and worst, in milliseconds; the first time brings indexes into being and is not counted."""
+    """The median and maximum in ms. The first value is left out, because that run builds indexes."""
     return f"{1e3 * statistics.median(spent[1:]):8.2f} {1e3 * max(spent[1:]):8.2f}"
 
 
 def options() -> argparse.Namespace:
-    """What the command line asks for."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--daemons", action="store_true")
     parser.add_argument("--only", default="", metavar="WORD")
@@ -104,22 +102,21 @@ def options() -> argparse.Namespace:
 
 
 def in_process(shape: Shape, names: list[str], rounds: int) -> dict[str, list[str]]:
-    """The columns of our compiler in this process."""
+    """The table columns for pyovn's ovn-northd in this process."""
     ours = Ours()
     ours.report(shape)
-    spent = [(measured(ours.say, shape, name, rounds), shown(ours.cpu[-rounds - 1 :])) for name in names]
+    spent = [(measured(ours.commit_and_wait, shape, name, rounds), shown(ours.cpu[-rounds - 1 :])) for name in names]
     return {"ours": [wall for wall, _ in spent], "of the CPU": [cpu for _, cpu in spent]}
 
 
-def with_daemons(maker: str, programs: Path, shape: Shape, names: list[str], rounds: int) -> dict[str, list[str]]:
-    """The column of a maker's daemons."""
+def with_daemons(implementation: str, programs: Path, shape: Shape, names: list[str], rounds: int) -> dict[str, list[str]]:
+    """The table column for the daemons in `programs`."""
     with central(programs) as node:
-        report_daemons(maker, node, shape)
-        return {maker: [measured(node.say, shape, name, rounds) for name in names]}
+        report_daemons(implementation, node, shape)
+        return {implementation: [measured(node.commit_and_wait, shape, name, rounds) for name in names]}
 
 
 def main() -> None:
-    """Build, change, print."""
     asked = options()
     shape, names = Shape(*asked.shape), [name for name in CHANGES if asked.only in name]
     columns = with_daemons("ours", OURS, shape, names, asked.rounds) if asked.daemons else in_process(shape, names, asked.rounds)
@@ -130,14 +127,16 @@ def main() -> None:
         print(f"{name:30}", *figures)
 
 
-def report_daemons(maker: str, node: Central, shape: Shape) -> None:
+def report_daemons(implementation: str, node: Central, shape: Shape) -> None:
     """Build the cluster with daemons, and print what that took."""
     node.describe(list(cluster(shape)))
     start = time.perf_counter()
     node.compile()
     node.follow()
     wall = time.perf_counter() - start
-    print(f"{maker}: {node.flows()} flows from empty in {wall:.2f} s; {node.megabytes()} MB in compiler and southbound's server")
+    print(
+        f"{implementation}: {node.flows()} flows from empty in {wall:.2f} s; {node.megabytes()} MB in ovn-northd and the southbound server"
+    )
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""`ovs-ofctl` as a whole process: short commands, and `dump-flows` of many flows. Where `PYOVN_REFERENCE` names the reference's programs,
+"""`ovs-ofctl` as a whole process: short commands, and `dump-flows` of many flows. Where `PYOVN_REFERENCE` names upstream's programs,
 both clients are run against both switches.
 
     python bench/ofctl.py [FLOWS [ours|reference]]
@@ -17,7 +17,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from startup import OURS, found, own_work, shown
+from startup import OURS, children_cpu_s, find_program, shown
 
 from pyovn.schemas.__main__ import write
 
@@ -42,34 +42,35 @@ def flows(count: int) -> Iterator[str]:
 
 @contextmanager
 def bridge(programs: Path) -> Iterator[Path]:
-    """A switch of these programs with an empty bridge br0; yields its folder."""
+    """Run the switch in `programs` with an empty bridge br0 during the block. Yields its run directory."""
     with tempfile.TemporaryDirectory() as folder, ExitStack() as running:
         os.environ.update(dict.fromkeys(("OVS_RUNDIR", "OVS_LOGDIR", "OVS_DBDIR"), folder))
         write(Path(folder))
-        subprocess.run([found(programs, "ovsdb-tool"), "create", f"{folder}/conf.db", f"{folder}/vswitch.ovsschema"], check=True)
+        subprocess.run([find_program(programs, "ovsdb-tool"), "create", f"{folder}/conf.db", f"{folder}/vswitch.ovsschema"], check=True)
         for name, *words in (("ovsdb-server", f"--remote=punix:{folder}/db.sock"), ("ovs-vswitchd", "--enable-dummy", "--disable-system")):
-            running.callback(running.enter_context(subprocess.Popen([found(programs, name), "-vconsole:off", *words])).terminate)
+            running.callback(running.enter_context(subprocess.Popen([find_program(programs, name), "-vconsole:off", *words])).terminate)
         settings = ["--", "set", "bridge", "br0", "datapath_type=dummy", "fail_mode=secure"]
-        subprocess.run([found(programs, "ovs-vsctl"), "--retry", "--timeout=60", "init", "--", "add-br", "br0", *settings], check=True)
+        subprocess.run(
+            [find_program(programs, "ovs-vsctl"), "--retry", "--timeout=60", "init", "--", "add-br", "br0", *settings], check=True
+        )
         yield Path(folder)
 
 
 def best_ms(command: list[str | Path], runs: int) -> tuple[float, float]:
-    """The least time of a whole process, and of its own work."""
+    """The shortest elapsed time and the shortest CPU time of several runs of a command."""
     times, works = [], []
     for _ in range(runs):
-        start, before = time.perf_counter(), own_work()
+        start, before = time.perf_counter(), children_cpu_s()
         subprocess.run(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, check=True)
         times.append(time.perf_counter() - start)
-        works.append(own_work() - before)
+        works.append(children_cpu_s() - before)
     return min(times) * 1e3, min(works) * 1e3
 
 
 def main() -> None:
-    """Print the table."""
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 100_000
     folders = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
-    clients = {name: found(folder, "ovs-ofctl") for name, folder in folders.items()}
+    clients = {name: find_program(folder, "ovs-ofctl") for name, folder in folders.items()}
 
     def measure(words: list[str], runs: int) -> None:
         figures = (f"{name} {shown(best_ms([client, *words], runs))}" for name, client in clients.items())

@@ -24,7 +24,7 @@ BYTES = encode(RULE, OF15, 1)
 
 
 def lower_ttl() -> bytes:
-    """Take one from the TTL of a copy and make its frame."""
+    """Decrement the TTL in a copy of the packet and serialize it."""
     packet = PACKET.copy()
     packet.flow[slot.NW_TTL] -= 1
     return packet.frame

@@ -30,7 +30,7 @@ from tempfile import TemporaryDirectory
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from forwarding.peers import put_first
-from startup import found
+from startup import find_program
 from turns import longest_in
 
 from pyovn.controller.pinctrl.dhcp4 import COOKIE
@@ -96,7 +96,7 @@ def mac(vm: int) -> bytes:
 
 
 def udp(macs: tuple[bytes, bytes], source: int, target: int, ports: tuple[int, int], data: bytes = bytes(18)) -> bytes:
-    """A frame; all pairs are source and destination."""
+    """An Ethernet frame with a UDP datagram. `macs` and `ports` are (source, destination)."""
     return ethernet(macs[1], macs[0], IPV4, ipv4(source, target, UDP, struct.pack(">4H", *ports, 8 + len(data), 0) + data))
 
 
@@ -107,17 +107,16 @@ def dhcp_request(vm: int, number: int) -> bytes:
 
 
 def dns_query(number: int) -> bytes:
-    """The question for the address of `db`."""
+    """A DNS query for the A record of `db`."""
     return struct.pack(">6H", number & 0xFFFF, 0x100, 1, 0, 0, 0) + b"\2db\0\0\1\0\1"
 
 
 def arp_request(vm: int, target: int) -> bytes:
-    """A broadcast."""
     return ethernet(BROADCAST, mac(vm), ARP, struct.pack(">HHBBH6sI6xI", 1, IPV4, 6, 4, 1, mac(vm), NET + vm, target))
 
 
 def stranger(number: int) -> int:
-    """Scattered addresses in 100.65.0.0 to 100.127.255.255."""
+    """The n-th of a sequence of addresses scattered over 100.65.0.0 to 100.127.255.255."""
     return SERVERS + 0x10000 + number * 2654435761 % 0x3F0000
 
 
@@ -127,13 +126,13 @@ def to_vm(sender: int, port: int, number: int) -> bytes:
 
 
 def scan(number: int) -> bytes:
-    """Every tenth address is on the provider network, where the router has to resolve it."""
+    """The n-th frame of an address scan. Every tenth target is on the provider network, where the router has to resolve it."""
     target = stranger(number) if number % 10 else PUBLIC + 20 + number // 10 % 200
     return udp((mac(NOISY), ROUTER), NET + NOISY, target, (40000, CLOSED))
 
 
 def dhcp_or_dns(number: int) -> bytes:
-    """Both in turn."""
+    """Alternately a DHCPDISCOVER and a DNS query."""
     query = udp((mac(NOISY), ROUTER), NET + NOISY, NET + 1, (1024 + number % 1000, 53), dns_query(number))
     return query if number % 2 else dhcp_request(NOISY, number)
 
@@ -154,7 +153,7 @@ OVERLOADS: dict[str, tuple[str, Callable[[int], bytes] | None]] = {
     "macs": (f"vm{BRIDGE}", new_mac),
     "broadcasts": (f"vm{NOISY}", lambda number: arp_request(NOISY, stranger(number))),
 }
-"""The machine that sends, and its frames by their number."""
+"""For each overload, the sending machine and a function that builds its n-th frame."""
 
 
 def wire(net: Network, machine: str, eth_type: int = 0) -> socket.socket:
@@ -178,7 +177,7 @@ def flood(sender: socket.socket, frames: list[bytes], rate: int, going: Going) -
 
 
 def receive_until(sock: socket.socket, is_answer: Callable[[bytes], bool]) -> None:
-    """`TimeoutError` after the deadline."""
+    """Read until `is_answer` accepts a packet. Raises `TimeoutError` after `DEADLINE_S`."""
     end = time.monotonic() + DEADLINE_S
     while True:
         sock.settimeout(max(end - time.monotonic(), 1e-6))
@@ -209,20 +208,20 @@ def exchange(sock: socket.socket, request: bytes, is_answer: Callable[[bytes], b
 
 
 def ask_dhcp(net: Network, number: int) -> None:
-    """Wait for an offer."""
+    """Send a DHCPDISCOVER and wait for the offer."""
     offer = b"\0\x43\0\x44", number.to_bytes(4)
     exchange(quiet_wire(net, IPV4), dhcp_request(QUIET, number), lambda frame: (frame[34:38], frame[46:50]) == offer)
 
 
 def ask_dns(net: Network, number: int) -> None:
-    """Wait for an address."""
+    """Send a DNS query and wait for the answer."""
     with socket.socket(type=socket.SOCK_DGRAM) as sock:
         sock.sendto(dns_query(number), ("10.0.0.1", 53))
         receive_until(sock, lambda answer: answer.endswith((NET + NEIGHBOR).to_bytes(4)))
 
 
 def ask_arp(net: Network, number: int) -> None:
-    """Wait for the Ethernet address of the router or of another VM."""
+    """Send an ARP request for the router or another VM, and wait for the reply."""
     target = NET + (1, NOISY, NEIGHBOR, REMOTE)[number % 4]
     exchange(quiet_wire(net, ARP), arp_request(QUIET, target), lambda frame: frame[28:32] == target.to_bytes(4))
 
@@ -254,7 +253,7 @@ def probe(net: Network, ask: Callable[[Network, int], None], going: Going) -> li
 
 
 def accept(listener: socket.socket, going: Going) -> None:
-    """Close each connection."""
+    """Accept connections and close them at once."""
     listener.settimeout(0.1)
     while going():
         with suppress(OSError):
@@ -300,7 +299,7 @@ exec {python} {turns} --watched "$OVS_RUNDIR/turn" ovs-vswitchd "$@"
 
 
 def walks(net: Network) -> Iterator[list[str]]:
-    """The rows for a full conntrack table."""
+    """Fill the conntrack table, then yield a table row for each command that walks it."""
     net.run("on hv1 ovs-vsctl -- --id=@d create Datapath datapath_version=0 -- set Open_vSwitch . datapaths:system=@d")
     net.run("on hv1 ovs-vsctl add-zone-tp system zone=999 udp_first=900")
     net.run(f"on hv1 ovs-ofctl add-flow br-int 'priority=999,udp,in_port=vm{NOISY},actions=ct(commit,zone=999)'")
@@ -318,13 +317,13 @@ def walks(net: Network) -> Iterator[list[str]]:
 
 
 def implementations() -> dict[str, dict[str, str]]:
-    """The settings of `hosts.sh`, by name."""
-    made = {"ebpf": {"SWITCH_CONFIG": "datapath-provider=ebpf"}, "python": {"SWITCH_CONFIG": "datapath-provider=python"}}
+    """The `hosts.sh` settings of each implementation, by name."""
+    settings = {"ebpf": {"SWITCH_CONFIG": "datapath-provider=ebpf"}, "python": {"SWITCH_CONFIG": "datapath-provider=python"}}
     if (root := os.environ.get("PYOVN_REFERENCE")) and "conntrack" not in sys.argv:
         programs = "ovs-vswitchd", "ovs-vsctl", "ovsdb-server", "ovn-controller", "ovn-northd", "ovn-nbctl"
-        folders = dict.fromkeys(str(found(Path(root), name).parent) for name in programs)
-        made["reference"] = {"PATH": ":".join((*folders, SYSTEM_PATH)), "DATAPATH": "netdev"}
-    return made
+        folders = dict.fromkeys(str(find_program(Path(root), name).parent) for name in programs)
+        settings["reference"] = {"PATH": ":".join((*folders, SYSTEM_PATH)), "DATAPATH": "netdev"}
+    return settings
 
 
 def rows(settings: dict[str, str], overloads: list[str], options: argparse.Namespace) -> Iterator[list[str]]:
@@ -348,7 +347,6 @@ def rows(settings: dict[str, str], overloads: list[str], options: argparse.Names
 
 
 def main() -> None:
-    """Set up the networks one after the other, measure, print."""
     available = implementations()
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     names = [*OVERLOADS, "conntrack", *available]

@@ -1,9 +1,9 @@
-"""The database server at the size of a large southbound database, beside the reference's where `PYOVN_REFERENCE` names it.
+"""Measure ovsdb-server with a large southbound database: pyovn's and, if `PYOVN_REFERENCE` names its directory, upstream's.
 
     python bench/ovsdb.py [ROWS]
 
-Each server is a process of its own, spoken to over a unix socket by the same driver, whose requests are made beforehand. Wall
-time is what a client waits; CPU time is the server's own, which other work on the machine disturbs less.
+Each server is a separate process, driven over a Unix socket with the same pre-encoded requests. Wall time is the client's wait; CPU time
+is the server's own, which other work on the machine disturbs less.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ from pyovn.schemas import sb
 ROWS = 206_000
 SMALL = 10_000
 WINDOW = 50
-"""Requests that a pipelining client has under way."""
+"""The number of outstanding requests of a pipelining client."""
 PIECE = 256 * 1024
 DATAPATH = "dddddddd-0000-4000-8000-000000000001"
 WHOLE = [{"columns": list(columns.__columns__)} for columns in [sb.LogicalFlow]]
@@ -47,7 +47,7 @@ OURS = Path(sys.executable).parent
 
 @dataclass
 class Figure:
-    """What something took: seconds a client waited, seconds of the server's processor."""
+    """The cost of an operation: the client's wait and the server's CPU time, in seconds."""
 
     wall: float
     cpu: float
@@ -61,13 +61,12 @@ class Running:
     pid: int
 
     def connect(self) -> socket.socket:
-        """A new client's connection."""
         made = socket.socket(socket.AF_UNIX)
         made.connect(str(self.folder / "sock"))
         return made
 
     def answers(self) -> bool:
-        """Whether it takes connections yet."""
+        """Whether the server accepts connections yet."""
         try:
             self.connect().close()
         except OSError:
@@ -75,36 +74,36 @@ class Running:
         return True
 
     def cpu_s(self) -> float:
-        """Processor time that it has used."""
+        """The server's CPU time so far."""
         fields = Path(f"/proc/{self.pid}/stat").read_text().rpartition(")")[2].split()
         return (int(fields[11]) + int(fields[12])) / TICKS
 
     def memory(self) -> int:
-        """Bytes that it holds."""
+        """The server's resident memory in bytes."""
         found = re.search(r"VmRSS:\s+(\d+) kB", Path(f"/proc/{self.pid}/status").read_text())
         return int(found[1]) * 1024 if found else 0
 
     def timed(self, action: Callable[[], object]) -> Figure:
-        """What a call takes."""
+        """Run `action` and measure its cost."""
         cpu, start = self.cpu_s(), time.perf_counter()
         action()
         return Figure(time.perf_counter() - start, self.cpu_s() - cpu)
 
 
-def found(programs: Path, name: str) -> str:
-    """A program, wherever in its folder it is."""
+def find_program(programs: Path, name: str) -> str:
+    """The path of a program in `programs` or in its `bin` or `sbin`."""
     return str(next(programs / place / name for place in (".", "bin", "sbin") if (programs / place / name).exists()))
 
 
 @contextlib.contextmanager
 def served(programs: Path, folder: Path) -> Iterator[Running]:
-    """A server on the southbound database of the folder, which is made if there is none."""
+    """Run a server on `sb.db` in the directory, which is created if it is missing."""
     database = folder / "sb.db"
     if not database.exists():
         (folder / "schema").write_text(json.dumps(schema_of(sb).to_json()))
-        subprocess.run([found(programs, "ovsdb-tool"), "create", database, folder / "schema"], check=True)
+        subprocess.run([find_program(programs, "ovsdb-tool"), "create", database, folder / "schema"], check=True)
     options = [f"--remote=punix:{folder}/sock", f"--unixctl={folder}/ctl", "-vconsole:off", "--no-chdir"]
-    server = subprocess.Popen([found(programs, "ovsdb-server"), *options, database])
+    server = subprocess.Popen([find_program(programs, "ovsdb-server"), *options, database])
     try:
         running = Running(folder, server.pid)
         while not running.answers():
@@ -116,11 +115,8 @@ def served(programs: Path, folder: Path) -> Iterator[Running]:
         (folder / "sock").unlink(missing_ok=True)
 
 
-# Requests
-
-
 def flows(count: int) -> list[Insert]:
-    """As many logical flows of one datapath, alike in size to real ones."""
+    """Insert operations for `count` logical flows of one datapath, about as large as real ones."""
     return [
         Insert(
             sb.LogicalFlow,
@@ -139,12 +135,12 @@ def flows(count: int) -> list[Insert]:
 
 
 def request(method: str, *params: Any) -> bytes:
-    """A request as bytes."""
+    """An encoded JSON-RPC request."""
     return json.dumps({"id": 1, "method": method, "params": params}).encode()
 
 
 def transaction(*operations: Any) -> bytes:
-    """A transaction as bytes."""
+    """An encoded southbound `transact` request."""
     return request("transact", "OVN_Southbound", *map(operation_to_json, operations))
 
 
@@ -160,11 +156,8 @@ MONITOR = request("monitor_cond_since", "OVN_Southbound", "bench", {"Logical_Flo
 ECHO = request("echo")
 
 
-# What a client does
-
-
 def ask(connection: socket.socket, data: bytes) -> bytes:
-    """One request, until its whole reply is there."""
+    """Send a request and return its reply. Exits if the reply is an error."""
     connection.sendall(data)
     framer, whole = Framer(), list[bytes]()
     while not whole:
@@ -175,7 +168,7 @@ def ask(connection: socket.socket, data: bytes) -> bytes:
 
 
 def pipelined(connections: list[socket.socket], requests: list[bytes], window: int) -> None:
-    """Ask each of the requests on one of the connections, so many at a time on each, until all are answered."""
+    """Spread the requests over the connections, with up to `window` outstanding on each, until all are answered."""
     shares = [requests[start :: len(connections)] for start in range(len(connections))]
     waiting, sent, tails = [0] * len(connections), [0] * len(connections), [b""] * len(connections)
     by_fd = {connection.fileno(): index for index, connection in enumerate(connections)}
@@ -215,9 +208,6 @@ def longest_pause(server: Running, during: subprocess.Popen[bytes]) -> float:
     return longest
 
 
-# Figures
-
-
 def measured(programs: Path, folder: Path, rows: int) -> dict[str, Figure]:
     """The figures of one server."""
     folder.mkdir()
@@ -234,7 +224,7 @@ def measured(programs: Path, folder: Path, rows: int) -> dict[str, Figure]:
             share = smalls[number * SMALL : (number + 1) * SMALL]
             figures[name] = per(SMALL, server.timed(lambda: pipelined(connections, share, window)))  # noqa: B023
         figures["monitor"] = server.timed(lambda: ask(one, MONITOR))
-        command = [found(programs, "ovs-appctl"), "-t", str(folder / "ctl"), "ovsdb-server/compact"]
+        command = [find_program(programs, "ovs-appctl"), "-t", str(folder / "ctl"), "ovsdb-server/compact"]
         figures["pause"] = Figure(longest_pause(server, subprocess.Popen(command, stdout=subprocess.DEVNULL)), 0)
         for each in eight:
             each.close()
@@ -256,12 +246,12 @@ def measured(programs: Path, folder: Path, rows: int) -> dict[str, Figure]:
 
 
 def per(count: int, figure: Figure) -> Figure:
-    """A share of a figure."""
+    """The cost of one of `count` operations."""
     return Figure(figure.wall / count, figure.cpu / count)
 
 
 def copied(reply: bytes) -> Figure:
-    """What a replica takes from the bytes of its first copy, in pieces as they arrive, to the rows."""
+    """The time that a replica needs to turn its first monitor reply, arriving in pieces, into rows."""
     classes = tables_of(sb)
     copy = Copy(sb.SCHEMA, classes, dict.fromkeys(classes, EVERYTHING))
     cpu, start = time.process_time(), time.perf_counter()
@@ -290,25 +280,23 @@ LINES = {
 }
 
 
-def told(figure: Figure, unit: str, scale: float) -> str:
-    """A figure as text."""
+def format_figure(figure: Figure, unit: str, scale: float) -> str:
     wall = f"{figure.wall * scale:.2f} {unit}" if figure.wall else ""
     cpu = f"{figure.cpu * scale:.2f} {unit}{' CPU' if wall else ''}" if figure.cpu else ""
     return ", ".join(filter(None, [wall, cpu]))
 
 
 def main() -> None:
-    """Print the figures."""
     rows = int(sys.argv[1]) if len(sys.argv) > 1 else ROWS
     root = os.environ.get("PYOVN_REFERENCE", "")
     with tempfile.TemporaryDirectory() as name:
         ours = measured(OURS, Path(name) / "ours", rows)
         theirs = measured(Path(root), Path(name) / "theirs", rows) if root else {}
     for key, (what, unit, scale) in LINES.items():
-        line = f"{what.format(rows=rows)}: {told(ours[key], unit, scale)}"
+        line = f"{what.format(rows=rows)}: {format_figure(ours[key], unit, scale)}"
         if (other := theirs.get(key)) is not None:
             ratios = [f"{one / two:.2f}" for one, two in ((other.wall, ours[key].wall), (other.cpu, ours[key].cpu)) if two]
-            line += f"; the reference {told(other, unit, scale)}; ratio {', '.join(ratios)}"
+            line += f"; upstream {format_figure(other, unit, scale)}; ratio {', '.join(ratios)}"
         print(line)
 
 

@@ -29,44 +29,43 @@ from tests.integration.network import Network, NetworkError
 
 PLACES = {"one-host": 1, "two-hosts": 2}
 TARGETS = {1: ("vm2", "172.18.200.20"), 2: ("vm3", "172.18.200.30")}
-"""The machine that the first one talks to, by the number of hosts."""
+"""The name and address of the VM that vm1 talks to, by the number of hosts."""
 
 
-def say(text: str) -> None:
-    """Tell whoever waits."""
+def print_progress(text: str) -> None:
+    """Print a progress message to stderr."""
     print(text, file=sys.stderr, flush=True)
 
 
 def chosen(all_of: dict[str, object], only: list[str]) -> list[str]:
-    """Those that were named, or all if none was."""
+    """The keys that `only` names, or all keys if it names none."""
     return [name for name in all_of if name in only] or list(all_of)
 
 
 def measure(nets: dict[str, Network], figures: list[str], hosts: int, options: argparse.Namespace) -> Measured:
-    """For each figure several rounds, in each of which every network has its turn."""
+    """Measure each figure in several rounds. The networks take turns within a round, so that drift affects all alike."""
     measured: Measured = {}
     for figure, turn, (name, network) in itertools.product(figures, range(options.rounds), nets.items()):
         if (figure == "restart" and not has_switch(network)) or (figure in ("observed", "million") and (name, hosts) != ("ebpf", 1)):
             continue
-        found = attempt(figure, Way(network, *TARGETS[hosts]), options.seconds)
-        told = ", ".join(f"{row} {value:.4g}" for row, value in found.items())
-        say(f"  round {turn + 1}, {name}: {told or f'{figure} failed'}")
-        for row, value in found.items():
+        values = attempt(figure, Way(network, *TARGETS[hosts]), options.seconds)
+        summary = ", ".join(f"{row} {value:.4g}" for row, value in values.items())
+        print_progress(f"  round {turn + 1}, {name}: {summary or f'{figure} failed'}")
+        for row, value in values.items():
             measured.setdefault(row, {}).setdefault(name, []).append(value)
     return measured
 
 
 def attempt(figure: str, way: Way, seconds: float) -> dict[str, float]:
-    """A figure, or nothing if the network did not carry it."""
+    """The values of one measurement, or an empty dict if it failed."""
     try:
         return FIGURES[figure](way, seconds)
     except (OSError, ArithmeticError, LookupError, AssertionError, NetworkError) as error:
-        say(f"  {figure}: {type(error).__name__}: {error}")
+        print_progress(f"  {figure}: {type(error).__name__}: {error}")
         return {}
 
 
 def main() -> None:
-    """Set up the networks, measure, print."""
     available = peers()
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     names = [*FIGURES, *available, *PLACES]
@@ -77,7 +76,7 @@ def main() -> None:
     parser.add_argument("--json", action="store_true", help="print every value of every round")
     options = parser.parse_args()
     if reason := missing("ping", "ethtool", "nft", "cc"):
-        say(f"packets: {reason}")
+        print_progress(f"packets: {reason}")
         return
     signal.signal(signal.SIGTERM, lambda number, frame: sys.exit(128 + number))
     os.nice(-20)
@@ -86,10 +85,10 @@ def main() -> None:
     for place in chosen(PLACES, options.only):
         hosts = PLACES[place]
         wanted = {name: available[name] for name in chosen(available, options.only) if hosts in available[name].hosts}
-        say(f"{place}: {', '.join(wanted)}")
+        print_progress(f"{place}: {', '.join(wanted)}")
         figures = chosen(FIGURES, options.only)
         if options.internal and "restart" not in options.only:
-            figures.remove("restart")  # a machine may lose a device that is the switch's own
+            figures.remove("restart")  # A VM can lose an internal port's device when the switch restarts.
         with networks(wanted, hosts, "internal" if options.internal else "veth") as nets:
             results[place] = measure(nets, figures, hosts, options)
         if not options.json:

@@ -2,8 +2,8 @@
 
     python bench/peer.py SOCKET
 
-It stores no flows, and answers only the requests of an agent's start-up. On SIGUSR1 it writes the number of flows received to a file next
-to its socket.
+It stores no flows, and answers only the requests of ovn-controller's start-up. On SIGUSR1 it writes the number of flows received to a
+file next to its socket.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ ANSWERS = {
 
 
 class Session:
-    """One controller's stream."""
+    """The connection from one OpenFlow controller."""
 
     def __init__(self, stream: socket.socket) -> None:
         self.stream = stream
@@ -51,7 +51,7 @@ class Session:
         stream.sendall(encode(Hello((VERSION,)), VERSION, 0))
 
     def read(self) -> bool:
-        """Take what has come; whether there may be more."""
+        """Read and answer the available messages. Returns False at the end of the stream."""
         data = self.stream.recv(PIECE)
         data, at, answers = self._rest + data if self._rest else data, 0, []
         while len(data) - at >= 8:
@@ -71,19 +71,19 @@ class Session:
 
 
 def answer(kind: int, message: bytes) -> bytes:
-    """What a switch says to it: nothing to most."""
+    """The reply to an OpenFlow message; empty for most types."""
     if kind in (ECHO, BARRIER):
         return bytes((message[0], kind + 1)) + message[2:]
     if kind not in (VENDOR, FEATURES, PARTS, BUNDLE):
         return b""
-    _, xid, said = decode(message)
-    if isinstance(said, BundleControl):
-        return encode(BundleControl(said.bundle_id, BundleKind(said.kind + 1), said.flags), VERSION, xid)
-    return encode(ANSWERS[type(said)], VERSION, xid) if type(said) in ANSWERS else b""
+    _, xid, request = decode(message)
+    if isinstance(request, BundleControl):
+        return encode(BundleControl(request.bundle_id, BundleKind(request.kind + 1), request.flags), VERSION, xid)
+    return encode(ANSWERS[type(request)], VERSION, xid) if type(request) in ANSWERS else b""
 
 
 def serve(listener: socket.socket, sessions: list[Session]) -> None:
-    """Take controllers and what they say, for ever."""
+    """Accept controllers and answer their messages forever."""
     with selectors.DefaultSelector() as selector:
         selector.register(listener, selectors.EVENT_READ)
         while True:
@@ -92,7 +92,7 @@ def serve(listener: socket.socket, sessions: list[Session]) -> None:
 
 
 def turn(selector: selectors.BaseSelector, session: Session | None, listener: socket.socket, sessions: list[Session]) -> None:
-    """Take a new controller, or what one has said."""
+    """Accept a new controller if `session` is None, or else read from that session."""
     if session is None:
         sessions.append(Session(listener.accept()[0]))
         selector.register(sessions[-1].stream, selectors.EVENT_READ, sessions[-1])
@@ -102,7 +102,7 @@ def turn(selector: selectors.BaseSelector, session: Session | None, listener: so
 
 
 def is_open(session: Session) -> bool:
-    """Take what has come; whether there may be more."""
+    """Read from a session. Returns False if the controller has disconnected."""
     try:
         return session.read()
     except ConnectionError:
@@ -110,7 +110,7 @@ def is_open(session: Session) -> bool:
 
 
 def main() -> None:
-    """Serve until told to end."""
+    """Serve until the process is killed."""
     path = Path(sys.argv[1])
     listener = socket.socket(socket.AF_UNIX)
     listener.bind(str(path))

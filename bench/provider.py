@@ -16,7 +16,7 @@ from typing import Any
 
 from host import TIMEOUT_MS
 from reference import resident_megabytes, transact
-from tenants import PORTS, Central, Figures, Host, Node, addresses, port_operations, rest, vms_of
+from tenants import PORTS, Central, Figures, Host, Node, addresses, await_idle, port_operations, vms_of
 
 from pyovn.schemas import nb, sb, vswitch
 
@@ -86,7 +86,7 @@ def acl_operations(tenant: int, number: int) -> Json:
 
 
 def foreign_changes(tenants: int) -> Iterator[Json]:
-    """In turn a new router on the provider network, a floating IP, an ACL and two ports, all of the later half of the tenants."""
+    """An endless cycle of changes by the upper half of the tenants: a router on the provider network, a floating IP, an ACL, two ports."""
     half = tenants // 2
     for number in count():
         tenant, again = half + number % half, number // half
@@ -97,7 +97,7 @@ def foreign_changes(tenants: int) -> Iterator[Json]:
 
 
 class Proxy:
-    """A way to a server on which its messages are delayed, and the client's bytes are counted."""
+    """A Unix socket proxy that delays the server's messages by `delay_s` and counts the client's bytes."""
 
     def __init__(self, path: Path, remote: str) -> None:
         self.remote, self.delay_s, self.sent = f"unix:{path}", 0.0, 0
@@ -158,7 +158,7 @@ class Arrivals:
                 operations = [{"op": "wait", **self._row, "until": "!=", "rows": rows, "timeout": TIMEOUT_MS}, select]
 
     def of(self, cfg: int) -> float:
-        """When it reached a value."""
+        """The time at which the column first reached `cfg`."""
         return next(at for reached, at in self._times if reached >= cfg)
 
 
@@ -175,7 +175,7 @@ def _installed_at(host: Host, port: str) -> float:
 
 @dataclass
 class Probe:
-    """A change for each host's first tenant: ports with a number, or ACLs."""
+    """A timed change for each host's first tenant: a new port with the number `port`, or an ACL if that is None."""
 
     cfg: int
     committed_at: float
@@ -183,7 +183,7 @@ class Probe:
 
 
 class Churn:
-    """Changes of other tenants, and what they cost two hosts. The second host's server answers late."""
+    """Measures how other tenants' changes affect two hosts. In `delays`, the second host gets its southbound messages late."""
 
     def __init__(self, central: Central, hosts: Sequence[Host], proxies: Sequence[Proxy], tenants: int) -> None:
         self._central, self._hosts, self._proxies = central, hosts, proxies
@@ -192,10 +192,10 @@ class Churn:
 
     def _rest(self) -> None:
         self._central.nbctl("--wait=sb", "sync")
-        rest(lambda: self._central.cpu_s(*self._central.running) + sum(host.cpu_s("agent") for host in self._hosts))
+        await_idle(lambda: self._central.cpu_s(*self._central.running) + sum(host.cpu_s("agent") for host in self._hosts))
 
     def costs(self) -> Figures:
-        """Make foreign changes at the usual rate."""
+        """Measure the traffic and CPU time that a change by another tenant causes."""
         self._rest()
         server, agent, sent = self._central.cpu_s("sb"), self._hosts[0].cpu_s("agent"), self._proxies[0].sent
         for _ in range(QUIET_CHANGES):
@@ -204,7 +204,7 @@ class Churn:
         self._rest()
         yield "a foreign change: bytes from a host", (self._proxies[0].sent - sent) / QUIET_CHANGES
         yield "  CPU of the southbound server, ms", 1e3 * (self._central.cpu_s("sb") - server) / QUIET_CHANGES
-        yield "  CPU of an agent, ms", 1e3 * (self._hosts[0].cpu_s("agent") - agent) / QUIET_CHANGES
+        yield "  CPU of ovn-controller, ms", 1e3 * (self._hosts[0].cpu_s("agent") - agent) / QUIET_CHANGES
 
     def delays(self, seconds: int) -> Figures:
         """Add an ACL and a port a second for each host, while the foreign changes go on."""
@@ -244,7 +244,7 @@ class Churn:
 
 
 def turnover(central: Central, host: Host, tenant: int, ports: int) -> Figures:
-    """Let ports with ever new addresses come and go on a host; its agent's memory after a fifth of them, and at the end."""
+    """Add and remove ports with new addresses on a host. Yields ovn-controller's memory after a fifth of them and at the end."""
     rounds = max(ports // PORTS_A_ROUND, 5)
     for done in range(1, rounds + 1):
         names = [f"t{done}-{number}" for number in range(PORTS_A_ROUND)]
@@ -259,5 +259,8 @@ def turnover(central: Central, host: Host, tenant: int, ports: int) -> Figures:
         host.vsctl(*(word for name in names for word in ("--", "del-port", name)))
         central.nbctl(*(word for name in names for word in ("--", "lsp-del", name)))
         if done in (rounds // 5, rounds):
-            rest(lambda: host.cpu_s("agent"))
-            yield f"an agent's memory after {done * PORTS_A_ROUND} ports came and went, MB", resident_megabytes(host.running["agent"].pid)
+            await_idle(lambda: host.cpu_s("agent"))
+            yield (
+                f"ovn-controller's memory after {done * PORTS_A_ROUND} ports came and went, MB",
+                resident_megabytes(host.running["agent"].pid),
+            )

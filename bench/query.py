@@ -22,14 +22,14 @@ CHANGES = 200
 
 @dataclass(frozen=True, slots=True)
 class Port:
-    """A row such as a compiler reads."""
+    """A minimal input row."""
 
     uuid: str
     name: str
 
 
 class Change(NamedTuple):
-    """What the engine is fed."""
+    """A row change, as `Engine.feed` takes it."""
 
     table: type[Any]
     uuid: str
@@ -38,7 +38,7 @@ class Change(NamedTuple):
 
 
 class Flow(NamedTuple):
-    """What a generator yields."""
+    """A minimal logical flow, the output of a generator."""
 
     priority: int
     match: str
@@ -46,7 +46,7 @@ class Flow(NamedTuple):
 
 
 def generator(number: int) -> Callable[[Engine, str], Iterator[Flow]]:
-    """A generator of one flow a port, as most of a compiler's are."""
+    """A generator that yields one flow per port, like most in ovn-northd."""
 
     def flows(db: Engine, port: str) -> Iterator[Flow]:
         row = db.get(Port, port)

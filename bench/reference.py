@@ -1,4 +1,4 @@
-"""Two database servers and a compiler, the reference's or ours, for figures side by side."""
+"""Two database servers and ovn-northd, upstream's or pyovn's, for side-by-side measurements."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 from types import ModuleType
 from typing import Any
 
-from startup import found, reached
+from startup import find_program, reached
 
 from pyovn.ovsdb.operation import Operation, Update
 from pyovn.ovsdb.protocol.wire import operation_to_json
@@ -26,7 +26,7 @@ TIMEOUT_MS = 600_000
 
 
 class Central:
-    """Running servers and compiler, and a connection to each server."""
+    """The running daemons, and a connection to each database server."""
 
     def __init__(self, programs: Path, work: Path) -> None:
         self.programs, self.work = programs, work
@@ -41,34 +41,34 @@ class Central:
         folders = ("OVN_RUNDIR", "OVS_RUNDIR", "OVN_LOGDIR", "OVS_LOGDIR", "OVN_DBDIR")
         environment = {**os.environ, **dict.fromkeys(folders, str(self.work))}
         options = (f"--unixctl={self.work}/{name}.ctl", "-vconsole:off", "--no-chdir")
-        self.running[name] = subprocess.Popen([found(self.programs, str(command[0])), *options, *command[1:]], env=environment)
+        self.running[name] = subprocess.Popen([find_program(self.programs, str(command[0])), *options, *command[1:]], env=environment)
 
     def serve(self, name: str, module: ModuleType) -> None:
         """Start a server with an empty database."""
         schema = self.work / f"{name}.schema"
         schema.write_text(json.dumps(schema_of(module).to_json()))
-        subprocess.run([found(self.programs, "ovsdb-tool"), "create", self.work / f"{name}.db", schema], check=True)
+        subprocess.run([find_program(self.programs, "ovsdb-tool"), "create", self.work / f"{name}.db", schema], check=True)
         self.start(name, "ovsdb-server", f"--remote=punix:{self.work}/{name}.sock", self.work / f"{name}.db")
 
     def compile(self) -> None:
-        """Start the compiler."""
+        """Start ovn-northd."""
         self.start("northd", "ovn-northd", f"--ovnnb-db=unix:{self.work}/nb.sock", f"--ovnsb-db=unix:{self.work}/sb.sock")
 
     def describe(self, operations: Sequence[Operation]) -> None:
-        """Change the northbound."""
+        """Commit operations to the northbound and increment `nb_cfg`."""
         self.cfg += 1
         count = Update(nb.NBGlobal, [], {"nb_cfg": self.cfg})
         transact(self.nb, "OVN_Northbound", [operation_to_json(operation) for operation in (*operations, count)])
 
-    def say(self, operations: Sequence[Operation]) -> float:
-        """Change the northbound; how long it takes, in seconds, until the southbound has it, as `ovn-nbctl --wait=sb` waits."""
+    def commit_and_wait(self, operations: Sequence[Operation]) -> float:
+        """Commit a change, and return the seconds until the southbound has it (as `ovn-nbctl --wait=sb` waits)."""
         start = time.perf_counter()
         self.describe(operations)
         self.follow()
         return time.perf_counter() - start
 
     def follow(self) -> None:
-        """Wait until the southbound has all that was said."""
+        """Wait until `sb_cfg` has caught up with the last change."""
         row = {"op": "wait", "table": "NB_Global", "where": [], "columns": ["sb_cfg"], "until": "==", "rows": [{"sb_cfg": self.cfg}]}
         transact(self.nb, "OVN_Northbound", [row | {"timeout": TIMEOUT_MS}])
 
@@ -78,11 +78,10 @@ class Central:
         return len(transact(self.sb, "OVN_Southbound", [select])[0]["rows"])
 
     def megabytes(self) -> int:
-        """What the compiler and the southbound's server hold together."""
+        """The resident memory of ovn-northd and the southbound server together."""
         return sum(resident_megabytes(self.running[name].pid) for name in ("northd", "sb"))
 
     def stop(self) -> None:
-        """End what was started."""
         for process in reversed(self.running.values()):
             process.send_signal(signal.SIGTERM)
             process.wait()
@@ -96,14 +95,13 @@ def transact(client: BlockingClient, database: str, operations: list[dict[str, A
 
 
 def resident_megabytes(pid: int) -> int:
-    """How much memory of a process is resident."""
     pages = int(Path(f"/proc/{pid}/statm").read_text().split()[1])
     return pages * os.sysconf("SC_PAGE_SIZE") // (1 << 20)
 
 
 @contextmanager
 def central(programs: Path) -> Iterator[Central]:
-    """The servers of a folder of programs."""
+    """Run a `Central` with the programs of a directory during the block."""
     with TemporaryDirectory(prefix="bench") as work:
         node = Central(programs, Path(work))
         try:

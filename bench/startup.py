@@ -1,4 +1,4 @@
-"""Command lines as whole processes, on an almost empty and on a large database, beside the reference's where `PYOVN_REFERENCE` names it.
+"""Command lines as whole processes, on an almost empty and on a large database, beside upstream's where `PYOVN_REFERENCE` names it.
 
     python bench/startup.py [PORTS]
 
@@ -30,31 +30,31 @@ RUNS = 30
 PORTS = 10_000
 PORTS_A_SWITCH = 40
 TABLES = 25
-"""Logical tables that each packet goes through; a datapath has one flow in each, and one a port in five of them."""
+"""The number of logical tables. A datapath has one flow in each, and one flow per port in five of them."""
 
 OURS = Path(sys.executable).parent
 MICROFLOW = 'inport == "lsp0" && eth.src == 0a:00:00:00:00:00 && eth.dst == 0a:00:00:00:00:01'
 NEW = "new%d"
-"""A name of its own for each run."""
+"""A placeholder in a command's arguments that becomes a new name in each run."""
 
 FILES = (("nb", nb), ("sb", sb), ("vs", vswitch))
 
 
-def found(folder: Path, name: str) -> Path:
-    """A program, wherever in its folder it is."""
+def find_program(folder: Path, name: str) -> Path:
+    """The path of a program in `folder` or in its `bin` or `sbin`."""
     return next(folder / place / name for place in (".", "bin", "sbin") if (folder / place / name).exists())
 
 
 @contextmanager
 def served(programs: Path, work: Path) -> Iterator[str]:
-    """A server of these programs with three empty databases; its remote."""
+    """Run an ovsdb-server with three empty databases during the block. Yields its remote."""
     for name, module in FILES:
         schema = work / f"{name}.schema"
         schema.write_text(json.dumps(schema_of(module).to_json()))
-        subprocess.run([found(programs, "ovsdb-tool"), "create", work / f"{name}.db", schema], check=True)
+        subprocess.run([find_program(programs, "ovsdb-tool"), "create", work / f"{name}.db", schema], check=True)
     remote = f"unix:{work}/sock"
     options = [f"--remote=p{remote}", f"--unixctl={work}/ctl", "-vconsole:off", "--no-chdir"]
-    server = subprocess.Popen([found(programs, "ovsdb-server"), *options, *(work / f"{name}.db" for name, _ in FILES)])
+    server = subprocess.Popen([find_program(programs, "ovsdb-server"), *options, *(work / f"{name}.db" for name, _ in FILES)])
     try:
         yield remote
     finally:
@@ -79,8 +79,8 @@ def transact(client: BlockingClient, database: str, operations: list[dict[str, A
 
 
 def fill(remote: str, ports: int) -> None:
-    """One switch of so many ports in the northbound database, and as many ACLs, routes and load balancers, none of them on the rows that
-    commands name; in the southbound one, datapaths of PORTS_A_SWITCH with their flows.
+    """Fill the databases. The northbound gets one switch with `ports` ports, and as many unrelated ACLs, routes and load balancers. The
+    southbound gets datapaths of `PORTS_A_SWITCH` ports with their flows.
     """
     client = reached(remote)
     names = [f"lsp{number}" for number in range(ports)]
@@ -96,7 +96,7 @@ def fill(remote: str, ports: int) -> None:
 
 
 def crowd(number: int) -> list[dict[str, Any]]:
-    """Rows that a command on one row has nothing to do with, and a switch, a router and a port group that it names."""
+    """Insert operations for `number` unrelated ACLs, routes and load balancers, and for the rows that the measured commands name."""
     operations: list[dict[str, Any]] = []
     holders = {"acl": ("Port_Group", "acls", "ACL"), "route": ("Logical_Router", "static_routes", "Logical_Router_Static_Route")}
     for kind, (table, column, member) in holders.items():
@@ -118,7 +118,7 @@ def crowd(number: int) -> list[dict[str, Any]]:
 
 
 def datapath(first: int, ports: int) -> list[dict[str, Any]]:
-    """Operations that make one switch."""
+    """Insert operations for one southbound datapath with its port bindings and flows."""
     name = f"dp{first}"
     row = {"tunnel_key": first + 1, "external_ids": ["map", [["name", name], ["logical-switch", f"00000000-0000-4000-8000-{first:012x}"]]]}
     operations: list[dict[str, Any]] = [{"op": "insert", "table": "Datapath_Binding", "uuid-name": name, "row": row}]
@@ -132,7 +132,6 @@ def datapath(first: int, ports: int) -> list[dict[str, Any]]:
 
 
 def flow(name: str, table: int, priority: int, match: str, actions: str, *, pipeline: str = "ingress") -> dict[str, Any]:
-    """The operation that makes a logical flow."""
     row = {"logical_datapath": ["named-uuid", name], "pipeline": pipeline, "table_id": table, "priority": priority}
     return {"op": "insert", "table": "Logical_Flow", "row": {**row, "match": match, "actions": actions}}
 
@@ -143,9 +142,9 @@ def mac(number: int) -> str:
 
 
 def commands(programs: Path, remote: str) -> dict[str, list[str | Path]]:
-    """What is measured."""
-    nbctl: list[str | Path] = [found(programs, "ovn-nbctl"), f"--db={remote}"]
-    vsctl: list[str | Path] = [found(programs, "ovs-vsctl"), f"--db={remote}", "--no-wait"]
+    """The measured command lines, by title."""
+    nbctl: list[str | Path] = [find_program(programs, "ovn-nbctl"), f"--db={remote}"]
+    vsctl: list[str | Path] = [find_program(programs, "ovs-vsctl"), f"--db={remote}", "--no-wait"]
     return {
         "ovn-nbctl ls-list": [*nbctl, "ls-list"],
         "ovn-nbctl lsp-add": [*nbctl, "lsp-add", "sw0", NEW],
@@ -156,42 +155,45 @@ def commands(programs: Path, remote: str) -> dict[str, list[str | Path]]:
         "ovn-nbctl lr-route-add": [*nbctl, "--ecmp", "--may-exist", "lr-route-add", "r1", "10.0.0.0/8", "10.0.0.1"],
         "ovn-nbctl lb-add": [*nbctl, "lb-add", NEW, "10.0.0.1:80", "10.0.0.2:80"],
         "ovn-nbctl pg-set-ports": [*nbctl, "pg-set-ports", "pg1", "lsp1", "lsp2"],
-        "ovn-sbctl lflow-list": [found(programs, "ovn-sbctl"), f"--db={remote}", "lflow-list", "dp0"],
+        "ovn-sbctl lflow-list": [find_program(programs, "ovn-sbctl"), f"--db={remote}", "lflow-list", "dp0"],
         "ovs-vsctl get": [*vsctl, "get", "Open_vSwitch", ".", "_uuid"],
-        "ovs-ofctl parse-flow": [found(programs, "ovs-ofctl"), "parse-flow", "priority=10,tcp,tp_dst=80 actions=load:1->reg0,output:2"],
-        "ovn-trace": [found(programs, "ovn-trace"), f"--db={remote}", "--minimal", "dp0", MICROFLOW],
+        "ovs-ofctl parse-flow": [
+            find_program(programs, "ovs-ofctl"),
+            "parse-flow",
+            "priority=10,tcp,tp_dst=80 actions=load:1->reg0,output:2",
+        ],
+        "ovn-trace": [find_program(programs, "ovn-trace"), f"--db={remote}", "--minimal", "dp0", MICROFLOW],
     }
 
 
 def median_ms(command: list[str | Path]) -> tuple[float, float]:
-    """The median time of a whole process, and of its own work; one that fails is shown."""
+    """The median elapsed time and median CPU time of a command, which must succeed."""
     environment = {key: value for key, value in os.environ.items() if key != "PYTHONDONTWRITEBYTECODE"}
     times, works = [], []
     for run in range(RUNS):
         words = [word % run if isinstance(word, str) and NEW in word else word for word in command]
-        start, before = time.perf_counter(), own_work()
+        start, before = time.perf_counter(), children_cpu_s()
         done = subprocess.run(words, capture_output=True, text=True, env=environment, check=False)
         times.append(time.perf_counter() - start)
-        works.append(own_work() - before)
+        works.append(children_cpu_s() - before)
         assert done.returncode == 0, done.stderr
     return statistics.median(times) * 1e3, statistics.median(works) * 1e3
 
 
-def own_work() -> float:
-    """The processor time, in seconds, of the processes that were run and have ended."""
+def children_cpu_s() -> float:
+    """The CPU seconds of all child processes that have ended."""
     used = resource.getrusage(resource.RUSAGE_CHILDREN)
     return used.ru_utime + used.ru_stime
 
 
 def measure(programs: Path, ports: int) -> dict[str, tuple[float, float]]:
-    """Every command's median on a database of so many ports."""
+    """The elapsed and CPU time of every command, on databases with `ports` ports."""
     with tempfile.TemporaryDirectory() as work, served(programs, Path(work)) as remote:
         fill(remote, ports)
         return {name: median_ms(command) for name, command in commands(programs, remote).items()}
 
 
 def main() -> None:
-    """Print the table."""
     large = int(sys.argv[1]) if len(sys.argv) > 1 else PORTS
     folders = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
     bare = [median_ms([sys.executable, *flags, "-c", "pass"]) for flags in ([], ["-I", "-S"])]
@@ -203,7 +205,7 @@ def main() -> None:
 
 
 def shown(figure: tuple[float, float]) -> str:
-    """A time and the work in it."""
+    """Format an elapsed time and a CPU time."""
     return f"{figure[0]:7.1f} ms ({figure[1]:.1f} of work)"
 
 

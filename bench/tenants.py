@@ -1,4 +1,4 @@
-"""A cloud of tenants, as OpenStack and Incus make them, on daemons of one maker; `cloud.py` measures it."""
+"""A cloud of tenants, as OpenStack and Incus create them, on pyovn's or upstream's daemons. `cloud.py` measures it."""
 
 from __future__ import annotations
 
@@ -14,16 +14,16 @@ from typing import Any
 
 from host import TIMEOUT_MS, Folder, await_file, cpu_s
 from reference import transact
-from startup import found, reached
+from startup import find_program, reached
 
 from pyovn.ovsdb.row import schema_of
 from pyovn.programs.client.blocking import BlockingClient
 from pyovn.schemas import nb, sb, vswitch
 
 PORTS = 20
-"""Of each tenant."""
+"""The number of ports of each tenant."""
 VMS = 5
-"""On each host, each of another tenant."""
+"""The number of VMs on each host. Each belongs to a different tenant."""
 QUIET = ("-vconsole:off", "--no-chdir")
 
 Figures = Iterator[tuple[str, float]]
@@ -56,7 +56,7 @@ def vms_of(host: int, tenants: int) -> list[tuple[int, int]]:
 
 
 def port_operations(tenant: int, number: int) -> list[dict[str, Any]]:
-    """One more port of a tenant, in its port group."""
+    """The operations that add a port to a tenant's switch and port group."""
     row = {"name": f"p{tenant}-{number}", "addresses": addresses(tenant, number), "port_security": addresses(tenant, number)}
     joins = {"op": "mutate", "mutations": [["ports", "insert", ["named-uuid", "p"]]]}
     return [
@@ -67,7 +67,7 @@ def port_operations(tenant: int, number: int) -> list[dict[str, Any]]:
 
 
 def balancer_operations(tenant: int) -> list[dict[str, Any]]:
-    """The first load balancer of a tenant's switch."""
+    """The operations that give a tenant's switch its first load balancer."""
     vips = ["map", [[f"172.30.{tenant >> 8}.{tenant & 255}:80", f"{addresses(tenant, 0).split()[1]}:8080"]]]
     attach = [["load_balancer", "insert", ["named-uuid", "b"]]]
     return [
@@ -77,13 +77,13 @@ def balancer_operations(tenant: int) -> list[dict[str, Any]]:
 
 
 def await_row(client: BlockingClient, database: str, table: str, where: list[Any]) -> None:
-    """Return once there is such a row."""
+    """Wait until a row matches `where`."""
     wait = {"op": "wait", "table": table, "where": where, "columns": ["_uuid"], "until": "!=", "rows": [], "timeout": TIMEOUT_MS}
     transact(client, database, [wait])
 
 
-def rest(cpu_s: Callable[[], float]) -> float:
-    """Wait until some daemons are idle; their processor time."""
+def await_idle(cpu_s: Callable[[], float]) -> float:
+    """Wait until the CPU time that `cpu_s` reports stops growing, and return it."""
     before = -1.0
     while (spent := cpu_s()) - before > 0.002:
         before = spent
@@ -92,7 +92,7 @@ def rest(cpu_s: Callable[[], float]) -> float:
 
 
 class Node(Folder):
-    """A machine with the programs of one maker."""
+    """A machine that runs the programs of one directory: pyovn's or upstream's."""
 
     def __init__(self, path: Path, programs: Path) -> None:
         path.mkdir()
@@ -100,14 +100,13 @@ class Node(Folder):
         self.programs = programs
 
     def daemon(self, name: str, program: str, *words: str | Path) -> None:
-        """Start a daemon."""
         logged = (f"--unixctl={self.path}/{name}.ctl", f"--log-file={self.path}/{name}.log")
-        self.start(name, found(self.programs, program), *QUIET, *logged, *words)
+        self.start(name, find_program(self.programs, program), *QUIET, *logged, *words)
 
     def run(self, program: str, *words: str | Path) -> None:
-        """Run a command."""
+        """Run a program to completion and discard its output."""
         environment = {**os.environ, "OVS_RUNDIR": str(self.path), "OVN_RUNDIR": str(self.path)}
-        subprocess.run([found(self.programs, program), *words], check=True, env=environment, stdout=subprocess.DEVNULL)
+        subprocess.run([find_program(self.programs, program), *words], check=True, env=environment, stdout=subprocess.DEVNULL)
 
     def create(self, name: str, module: ModuleType) -> None:
         """Make an empty database."""
@@ -116,11 +115,11 @@ class Node(Folder):
         self.run("ovsdb-tool", "create", self.path / f"{name}.db", schema)
 
     def remote(self, name: str) -> str:
-        """Where a server listens."""
+        """The address at which the server `name` listens."""
         return f"unix:{self.path}/{name}.sock"
 
     def serve(self, name: str, database: str = "") -> None:
-        """Start a server, by default of the file with its name."""
+        """Start an ovsdb-server for `database`, by default the file `NAME.db`."""
         self.daemon(name, "ovsdb-server", f"--remote=p{self.remote(name)}", database or self.path / f"{name}.db")
 
     def client(self, name: str) -> BlockingClient:
@@ -133,13 +132,12 @@ class Node(Folder):
         return sum(cpu_s(self.running[name].pid) for name in names)
 
     def close(self) -> None:
-        """End all daemons."""
         for name in reversed(list(self.running)):
             self.stop(name)
 
 
 class Central(Node):
-    """Two servers and a compiler, as `ovn-ctl start_northd` runs them."""
+    """Two database servers and ovn-northd, as `ovn-ctl start_northd` runs them."""
 
     def begin(self, northbound: Path | None = None) -> None:
         """Start the servers, empty or with a copy of a northbound's file."""
@@ -151,7 +149,6 @@ class Central(Node):
         self.nb, self.sb = self.client("nb"), self.client("sb")
 
     def nbctl(self, *words: str) -> None:
-        """Run `ovn-nbctl`."""
         self.run("ovn-nbctl", "-vconsole:err", f"--db={self.remote('nb')}", *words)
 
     def count_up(self, operations: list[dict[str, Any]]) -> int:
@@ -160,21 +157,21 @@ class Central(Node):
         count, read = top | {"op": "mutate", "mutations": [["nb_cfg", "+=", 1]]}, top | {"op": "select", "columns": ["nb_cfg"]}
         return int(transact(self.nb, nb.SCHEMA, [*operations, count, read])[-1]["rows"][0]["nb_cfg"])
 
-    def say(self, operations: list[dict[str, Any]]) -> None:
+    def commit_and_wait(self, operations: list[dict[str, Any]]) -> None:
         """Change the northbound, and wait until the southbound has it."""
         await_row(self.nb, nb.SCHEMA, "NB_Global", [["sb_cfg", ">=", self.count_up(operations)]])
 
     def compile(self, southbound: str = "") -> None:
-        """Start the compiler, and wait until the southbound has everything."""
+        """Start ovn-northd, and wait until the southbound has everything."""
         self.daemon("northd", "ovn-northd", f"--ovnnb-db={self.remote('nb')}", f"--ovnsb-db={southbound or self.remote('sb')}")
         self.nbctl("--wait=sb", "sync")
 
 
 class Host(Node):
-    """A database, a switch with dummy devices, and an agent."""
+    """A hypervisor: ovsdb-server, ovs-vswitchd with dummy devices, and ovn-controller."""
 
     def begin(self, number: int, southbound: str, ports: Sequence[str]) -> None:
-        """Start all but the agent."""
+        """Start the database and the switch, but not ovn-controller."""
         self.create("db", vswitch)
         self.serve("db")
         self.db = self.client("db")
@@ -186,7 +183,6 @@ class Host(Node):
         self.plug(ports)
 
     def vsctl(self, *words: str) -> None:
-        """Run `ovs-vsctl`."""
         self.run("ovs-vsctl", f"--db={self.remote('db')}", *words)
 
     def point_to(self, southbound: str) -> None:
@@ -199,6 +195,6 @@ class Host(Node):
         self.vsctl(*(word for port in ports for word in each.format(port).split()))
 
     def await_installed(self, port: str) -> None:
-        """Return once the agent says that the switch has a port's flows."""
+        """Wait until ovn-controller has set `ovn-installed` on a port's interface."""
         installed = ["external_ids", "includes", ["map", [["ovn-installed", "true"]]]]
         await_row(self.db, vswitch.SCHEMA, "Interface", [["name", "==", port], installed])

@@ -29,7 +29,7 @@ from itertools import pairwise
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from cloud import rest
+from cloud import await_idle
 from host import OURS
 from hypervisor.network import OUTSIDE, datagram
 from reference import resident_megabytes, transact
@@ -48,13 +48,13 @@ IDLE_S = 10
 
 
 def longest_in(file: Path) -> memoryview[float]:
-    """A number of seconds that processes share."""
+    """A float in a file, memory-mapped so that a daemon and the benchmark share it."""
     with file.open("r+b") as opened:
         return memoryview(mmap.mmap(opened.fileno(), 8)).cast("d")
 
 
 def run_watched(file: str, program: str, *words: str) -> None:
-    """Be a daemon that notes its longest turn in a file."""
+    """Run a daemon in this process, and record its longest loop iteration in `file`."""
     longest, wait, began = longest_in(Path(file)), Loop._dispatch, [0.0]
 
     def timed(loop: Loop, wait_s: float) -> None:
@@ -83,7 +83,7 @@ class Watched(Node):
 
 
 class WatchedCentral(Watched, Central):
-    """The central node."""
+    """A central node whose daemons record their longest turns."""
 
 
 class DummyHost(Watched, Host):
@@ -104,7 +104,7 @@ class VethHost(DummyHost):
 
 
 def describe(central: Central, ports: int, tunnels: int) -> list[str]:
-    """The network and the other hosts; returns the names of the ports."""
+    """Create the logical network and the other chassis. Returns the port names."""
     places = [divmod(number, ON_A_SWITCH) for number in range(ports)]
     words = [word for switch in sorted({switch for switch, _ in places}) for word in ("--", "ls-add", f"s{switch}")]
     for switch, number in places:
@@ -121,7 +121,7 @@ def describe(central: Central, ports: int, tunnels: int) -> list[str]:
 
 
 def phases(central: Central, host: Host, asked: argparse.Namespace) -> Iterator[str]:
-    """Do one thing after another; the name of each when it is done."""
+    """Run the phases of the benchmark in order, and yield each one's name when it is done."""
     ports = describe(central, asked.ports, asked.tunnels)
     host.begin(0, central.remote("sb"), ports[:-AT_ONCE] or ports[:1])
     host.daemon("agent", "ovn-controller", host.remote("db"))
@@ -184,21 +184,20 @@ def revalidator(count: int) -> None:
     """Print the switch's longest turns with many megaflows."""
     with TemporaryDirectory(prefix="turns") as work, closing(DummyHost(Path(work, "host"), OURS)) as host:
         for name in megaflow_phases(host, count):
-            rest(lambda: host.cpu_s("switch"))
+            await_idle(lambda: host.cpu_s("switch"))
             print(f"{name:24}", *host.take_turns(), f"{resident_megabytes(host.running['switch'].pid)} MB", sep="  ", flush=True)
 
 
 def one_more_port(host: Host) -> float:
-    """What a port that nothing is bound to costs the switch, in seconds."""
-    spent = [rest(lambda: host.cpu_s("switch"))]
+    """The switch's CPU seconds for adding an interface that has no logical port."""
+    spent = [await_idle(lambda: host.cpu_s("switch"))]
     for number in range(5):
         host.plug([f"more{number}"])
-        spent.append(rest(lambda: host.cpu_s("switch")))
+        spent.append(await_idle(lambda: host.cpu_s("switch")))
     return statistics.median(after - before for before, after in pairwise(spent))
 
 
 def main() -> None:
-    """Measure, and print."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--veth", action="store_true")
     parser.add_argument("--megaflows", type=int, default=0, metavar="COUNT")
@@ -219,7 +218,7 @@ def main() -> None:
         print("longest turns in ms")
         for name in phases(central, host, asked):
             central.nbctl("--wait=hv", "sync")
-            rest(lambda: host.cpu_s("agent", "switch"))
+            await_idle(lambda: host.cpu_s("agent", "switch"))
             print(f"{name:24}", *host.take_turns(), *central.take_turns(), sep="  ", flush=True)
         print(f"one more port costs the switch {1e3 * one_more_port(host):.1f} ms")
         before = host.cpu_s("switch")

@@ -23,7 +23,7 @@ FRAMES, CONNECTIONS = 40_000, 4_000
 
 
 def pipeline(board: Board, *, tracked: bool) -> None:
-    """Table 0 sets registers by port; 29 tables ask for metadata and pass on; the last rewrites addresses and sends."""
+    """Install the flows: table 0 sets registers by port, 29 tables match metadata and resubmit, the last rewrites and outputs."""
     rules = []
     for number, way_out in ((1, 2), (2, 1)):
         start = (set_field("metadata", 1), set_field("reg14", number), set_field("reg15", way_out), Resubmit(table=1))
@@ -44,7 +44,7 @@ def pipeline(board: Board, *, tracked: bool) -> None:
 
 
 def measure(board: Board, frames: list[bytes]) -> float:
-    """Frames per second of processor time, with what leaves taken every now and then as a daemon does."""
+    """Frames per second of CPU time. The output is collected every 64 frames, as the daemon does."""
     receive, take = board.switch.receive, board.switch.take
     started = time.process_time()
     for start in range(0, len(frames), 64):
@@ -72,7 +72,6 @@ def connect(board: Board, count: int) -> float:
 
 
 def main() -> None:
-    """Print one line a figure."""
     flows = [udp(f"10.0.{n >> 8}.{n & 255}", "10.1.0.1", 1000 + n, 53, bytes(64)) for n in range(256)]
     for tracked in (False, True):
         board = make_board("p1", "p2")

@@ -1,8 +1,8 @@
-"""`pyovn why`, `pyovn check` and `ovn-nbctl --preview` on a cluster, beside the reference's `ovn-trace` where `PYOVN_REFERENCE` names it.
+"""`pyovn why`, `pyovn check` and `ovn-nbctl --preview` on a cluster, beside upstream's `ovn-trace` where `PYOVN_REFERENCE` names it.
 
     python bench/why.py [NODES [PODS [SERVICES [POLICIES]]]]
 
-Servers and compiler are processes of their own. Each figure is the time of a whole process by the clock, with the servers' share in it;
+The servers and ovn-northd are separate processes. Each figure is the time of a whole process by the clock, with the servers' share in it;
 `CPU` is the processor time of all of them together.
 """
 
@@ -25,7 +25,7 @@ from typing import Any
 
 from cluster import END, POD, Shape, cluster, mac, pod_ip
 from reference import Central, transact
-from startup import found
+from startup import find_program
 
 from pyovn.ovsdb.protocol.wire import operation_to_json
 
@@ -34,13 +34,13 @@ REPEAT = 9
 
 
 def scattered(operations: list[Any]) -> list[Any]:
-    """The operations with uuids that differ in their first digits, as real ones do: flows name their rows by these."""
+    """The operations with UUIDs that differ in their first digits, as real ones do. Logical flows refer to rows by that prefix."""
     uuid = re.compile(r"[0-9a-f]{8}(-[0-9a-f-]{27})")
     return json.loads(uuid.sub(lambda found: blake2b(found[0].encode(), digest_size=4).hexdigest() + found[1], json.dumps(operations)))
 
 
 def host(shape: Shape, number: int) -> list[dict[str, Any]]:
-    """What the agent of a node would write: its chassis, and the ports that it has."""
+    """The operations that a node's ovn-controller would commit: its chassis and its port bindings."""
     name, config = f"host-{number}", ["map", [["ovn-bridge-mappings", "physnet:br-ex"]]]
     encap = {"type": "geneve", "ip": f"192.168.{number >> 8}.{number & 255}", "chassis_name": name}
     chassis = {"name": name, "hostname": name, "encaps": ["named-uuid", f"e{number}"], "other_config": config}
@@ -57,12 +57,12 @@ def build(node: Central, shape: Shape) -> None:
     """Describe the cluster, compile it, and bind its ports."""
     transact(node.nb, "OVN_Northbound", scattered([operation_to_json(operation) for operation in cluster(shape)]))
     node.compile()
-    # Where `pyovn why` finds the compiler, as `ovn-ctl start_northd` leaves it.
+    # Create the pidfile and control socket through which `pyovn why` finds ovn-northd, as `ovn-ctl start_northd` would.
     (node.work / "ovn-northd.pid").write_text(str(node.running["northd"].pid))
     (node.work / f"ovn-northd.{node.running['northd'].pid}.ctl").symlink_to("northd.ctl")
-    node.say([])
+    node.commit_and_wait([])
     transact(node.sb, "OVN_Southbound", [operation for number in range(shape.nodes) for operation in host(shape, number)])
-    node.say([])
+    node.commit_and_wait([])
 
 
 @contextmanager
@@ -86,7 +86,7 @@ def cpu_seconds(node: Central, *others: subprocess.Popen[str]) -> float:
 
 
 def report(spent: list[tuple[float, float]], title: str) -> None:
-    """Print a line for the times of some runs, by the clock and of the processor."""
+    """Print the median and the first value of (elapsed, CPU) times."""
     clock, cpu = map(statistics.median, zip(*(spent[1:] or spent)))
     print(f"{clock:7.3f} {spent[0][0]:7.3f} {cpu:7.3f} {spent[0][1]:7.3f}  {title}", flush=True)
 
@@ -103,12 +103,12 @@ def timed(node: Central, command: list[Any], expected: str, repeat: int = REPEAT
 
 
 def open_port(shape: Shape, node: int, pod: int) -> int:
-    """A TCP port on which a pod takes connections from everybody."""
+    """A TCP port on which a pod's ACLs allow connections from any source."""
     return 1000 + (node * shape.pods + pod) % shape.policies
 
 
 def questions(node: Central, shape: Shape) -> None:
-    """One packet from the first node to the last, by us and by the reference; then all packets to one pod."""
+    """Time `pyovn why` on several kinds of question, and upstream's ovn-trace on one packet."""
     last, why = shape.nodes - 1, [OURS / "pyovn", "why"]
     ends, port = ["pod-0-1", f"pod-{last}-2"], open_port(shape, last, 2)
     timed(node, [*why, *ends, f"tcp/{port}"], "yes: ")
@@ -120,8 +120,8 @@ def questions(node: Central, shape: Shape) -> None:
     if reference := os.environ.get("PYOVN_REFERENCE"):
         packet = f'inport == "pod-0-1" && eth.src == {mac(POD, 0, 1)} && eth.dst == {mac(END, 0)} && ip.ttl == 64 && tcp.dst == {port}'
         packet += f" && ip4.src == {pod_ip(0, 1)} && ip4.dst == {pod_ip(last, 2)}"
-        trace = [found(Path(reference), "ovn-trace"), "--minimal", "--ct=new", "--ct=new", "node-0", packet]
-        timed(node, trace, f'output("{ends[1]}")', 0, "ovn-trace of the reference, the same packet without its reply")
+        trace = [find_program(Path(reference), "ovn-trace"), "--minimal", "--ct=new", "--ct=new", "node-0", packet]
+        timed(node, trace, f'output("{ends[1]}")', 0, "upstream's ovn-trace, the same packet without its reply")
     timed(node, [*why, "node-0", f"node-{last}"], "yes: ", 3)
     timed(node, [*why, "--from", "any", "--to", ends[1], "tcp/22"], "yes: ", 0)
 
@@ -152,7 +152,6 @@ def watching(node: Central, shape: Shape) -> None:
 
 
 def main() -> None:
-    """Build, ask, print."""
     shape = Shape(*map(int, sys.argv[1:]))
     with running(shape) as node:
         print(f"{node.flows()} logical flows; seconds\n median   first     CPU   first")

@@ -1,1 +1,1 @@
-"""What `bench/packets.py` compares: the networks, the figures and the table."""
+"""The parts of `bench/packets.py`: the compared networks, the measurements and the result table."""

@@ -13,9 +13,9 @@ from tempfile import TemporaryDirectory
 from tests.integration.traffic import inside
 
 PORTS = "8000", "4"
-"""The first one and their number: with so many, no two queries of a second have the same ports."""
+"""The first server port and the number of ports: enough that no two queries in one second have the same port pair."""
 WARM_S, WARM_EXCHANGES, MAX_WARM_UPS = 0.1, 5000, 50
-"""A switch first needs some dozen megaflows, because OVN's flows read parts of both ports."""
+"""The warm-up limits. A switch first needs a few dozen megaflows, because OVN's flows match parts of both L4 ports."""
 _FOLDER = TemporaryDirectory(prefix="exchanges")
 
 
@@ -28,7 +28,7 @@ def _program() -> str:
 
 @contextmanager
 def serving(namespace: str) -> Iterator[None]:
-    """A server for both protocols."""
+    """Run the TCP and UDP server in a namespace during the block."""
     with inside(namespace):
         server = subprocess.Popen([_program(), "serve", *PORTS], stdout=subprocess.PIPE)
     with server:

@@ -1,4 +1,4 @@
-"""The figures: what one network does for two of its machines, or to them."""
+"""The forwarding measurements. Each sends traffic between two VMs of one network and returns figures by row name."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ from tests.integration.traffic import Going, during, inside, working
 
 WARM_S = 0.2
 LIMITED, LOGGED = 7001, 7002
-"""The ports with a rate limit above the rate, and with a logged ACL."""
+"""The L4 ports of traffic that has a rate limit (too high to take effect) and of traffic that hits a logged ACL."""
 VIP, OUTSIDE = "172.18.0.100", "192.0.2.50"
 MANY, SLOTS, ZONES = 1_000_000, 1_200_000, ",".join(map(str, range(40)))
 
@@ -39,7 +39,7 @@ BACK_S = 20.0
 
 @dataclass(frozen=True)
 class Way:
-    """From the first machine to one behind the router."""
+    """The path from vm1 to a VM behind the router."""
 
     network: Network
     machine: str
@@ -47,7 +47,7 @@ class Way:
 
     @property
     def ends(self) -> tuple[str, str, str]:
-        """The namespaces of both, and the address of the second."""
+        """The client's namespace, the server's namespace and the server's address."""
         return self.network.namespace("vm1"), self.network.namespace(self.machine), self.address
 
 
@@ -55,7 +55,7 @@ Found = dict[str, float]
 
 
 def busy_s() -> float:
-    """Seconds that all processors have worked."""
+    """The busy time of all CPUs since boot, in seconds."""
     user, nice, system, _, _, interrupts, soft = map(int, Path("/proc/stat").read_text().split()[1:8])
     return (user + nice + system + interrupts + soft) / os.sysconf("SC_CLK_TCK")
 
@@ -65,7 +65,7 @@ Measure = Callable[[], tuple[float, float]]
 
 @contextlib.contextmanager
 def streaming(way: Way, seconds: float, streams: int, port: int = 0) -> Iterator[Measure]:
-    """So many streams; whoever asks is told their Gbit/s from then on, and the seconds of all processors for each Gbit."""
+    """Run TCP streams during the block. Yields a function that measures their Gbit/s and the CPU seconds per Gbit."""
     with traffic.connections(*way.ends, streams, port) as ends:
         near, far = zip(*ends)
 
@@ -80,24 +80,24 @@ def streaming(way: Way, seconds: float, streams: int, port: int = 0) -> Iterator
 
 
 def bulk(way: Way, seconds: float, streams: int, port: int = 0) -> tuple[float, float]:
-    """What `streaming` measures, once."""
+    """Gbit/s and CPU seconds per Gbit of `streams` TCP streams."""
     with streaming(way, seconds, streams, port) as measure:
         return measure()
 
 
 def tcp(way: Way, seconds: float) -> Found:
-    """One stream, and what it costs."""
+    """The throughput and CPU cost of one TCP stream."""
     rate, cost = bulk(way, seconds, 1)
     return {"tcp": rate, "cpu": cost}
 
 
 def tcp4(way: Way, seconds: float) -> Found:
-    """Four streams."""
+    """The throughput of four TCP streams."""
     return {"tcp4": bulk(way, seconds, 4)[0]}
 
 
 def udp(way: Way, seconds: float, port: int = 0) -> Found:
-    """Small datagrams that arrive, thousands a second, while more are sent than can arrive; what each costs the first host's switch."""
+    """Thousands of small datagrams received per second under overload, and the µs that each costs the first host's switch."""
     with traffic.datagrams(*way.ends, port) as (near, far), working(partial(traffic.shoot, near, SMALL)):
         traffic.catch(far, during(WARM_S))
         began, worked = time.monotonic(), switch_s(way.network)
@@ -114,12 +114,12 @@ def ping(way: Way, seconds: float) -> Found:
 
 
 def metered(name: str, port: int) -> Callable[[Way, float], Found]:
-    """A stream and small datagrams to a port."""
+    """A measurement of TCP throughput and of the UDP packet rate to one L4 port."""
     return lambda way, seconds: {f"tcp-{name}": bulk(way, seconds, 1, port)[0], f"udp-{name}": udp(way, seconds, port)["udp"]}
 
 
 def forget_connections(network: Network) -> None:
-    """Empty the hosts' tables, which a few seconds of short exchanges would fill."""
+    """Flush the hosts' conntrack tables, which a few seconds of short exchanges would fill."""
     for host in network.folder.glob("run/hv*"):
         if has_switch(network):
             network.run(f"on {host.name} ovs-appctl dpctl/flush-conntrack")
@@ -129,7 +129,7 @@ def forget_connections(network: Network) -> None:
 
 
 def short(name: str, protocol: str, target: str = "", size: int = 1) -> Callable[[Way, float], Found]:
-    """Exchanges a second: new TCP connections, or UDP queries from new ports. Those named `beside` go on beside a stream."""
+    """A measurement of new TCP connections or UDP queries per second. If `name` ends in `beside`, a TCP stream runs meanwhile."""
 
     def measure(way: Way, seconds: float) -> Found:
         network, forget = way.network, partial(forget_connections, way.network)
@@ -145,8 +145,10 @@ def short(name: str, protocol: str, target: str = "", size: int = 1) -> Callable
 
 
 def observed(way: Way, seconds: float) -> Found:
-    """What is left of a stream and of new connections, in percent, while `pyovn observe` prints them: beside the mean of before and
-    after, because the machine's speed drifts."""
+    """The percentage of TCP throughput and of the connection rate that remains while `pyovn observe` runs.
+
+    The baseline is the mean of a run before and a run after, because the machine's speed drifts.
+    """
     network, connect = way.network, short("connect", "tcp")
 
     def measure() -> Found:
@@ -164,12 +166,12 @@ def observed(way: Way, seconds: float) -> Found:
 
 
 def million(way: Way, seconds: float) -> Found:
-    """With a million connections in the table: new ones beside the rate with none, the kernel's memory for each, the daemon's time."""
+    """With a million conntrack entries: the query rate relative to an empty table, kernel memory per entry, and the daemon's CPU share."""
     network, (client, _, address) = way.network, way.ends
     network.run(f"on hv1 ovs-appctl dpctl/ct-set-maxconns {SLOTS}")
     empty = short("query", "udp")(way, seconds / 2)["query"]
     forget_connections(network)
-    # Each datagram makes a connection in two zones. The first ones bring the megaflows.
+    # Each datagram creates a connection in two zones. The first, sparse pass installs the megaflows.
     with inside(client), socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_UDP) as sender:
         for step in (2000, 1):
             for target, source in itertools.product(range(9000, 9000 + MANY // 2 // 50_000), range(10_000, 60_000, step)):
@@ -237,9 +239,9 @@ def restart(way: Way, _: float) -> Found:
 
 
 def beside(addresses: list[str], name: str) -> Callable[[Way, float], Found]:
-    """What is left of an established stream, in percent, while another machine begins thousands of connections a second.
-
-    And what the switch grows by."""
+    """A measurement of the percentage of a TCP stream's throughput that remains, and of the switch's memory growth, while another VM opens
+    thousands of connections a second.
+    """
 
     def measure(way: Way, seconds: float) -> Found:
         before = switch_megabytes(way.network)
@@ -258,7 +260,7 @@ def switch_megabytes(network: Network) -> int:
 
 
 def switch_s(network: Network) -> float:
-    """Seconds that the first host's switch has worked; the kernel's are not counted."""
+    """The CPU seconds of the first host's ovs-vswitchd, without the kernel datapath."""
     if not has_switch(network):
         return 0
     ticks = Path(f"/proc/{network.pid('hv1', SWITCH)}/stat").read_text().rpartition(")")[2].split()[11:13]
@@ -266,7 +268,7 @@ def switch_s(network: Network) -> float:
 
 
 def has_switch(network: Network) -> bool:
-    """Whether a daemon carries the packets."""
+    """Whether the network runs ovs-vswitchd, rather than the kernel's forwarding alone."""
     return (network.folder / "run/hv1" / f"{SWITCH}.pid").exists()
 
 
@@ -290,4 +292,4 @@ FIGURES: dict[str, Callable[[Way, float], Found]] = {
     "restart": restart,
     "million": million,
 }
-"""In the order in which they are taken: what disturbs most comes last."""
+"""The measurements in running order: the most disruptive come last."""

@@ -1,4 +1,4 @@
-"""Who is compared: the same machines on networks that differ in what carries their packets."""
+"""The compared implementations: the same VMs on networks that differ only in their datapath."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from startup import found
+from startup import find_program
 
 from tests.integration.network import Network, network
 
@@ -20,61 +20,61 @@ BENCH = Path(__file__).parent
 
 @dataclass(frozen=True)
 class Peer:
-    """What carries packets; `settings` are those of `hosts.sh`."""
+    """One forwarding implementation. `settings` are variables for `hosts.sh`."""
 
     title: str
     script: str = "services.sh"
     settings: dict[str, str] = field(default_factory=dict)
     hosts: tuple[int, ...] = (1, 2)
-    """On how many hosts it is measured."""
+    """The numbers of hosts with which it is measured."""
 
 
 def open_vswitch() -> dict[str, str]:
-    """Open vSwitch's own switch and database server, and frames as its userspace takes them."""
+    """The settings that select upstream's ovs-vswitchd and ovsdb-server, with the userspace datapath."""
     return {
-        "VSWITCHD": str(found(REFERENCE, "ovs-vswitchd")),
-        "OVSDB_SERVER": str(found(REFERENCE, "ovsdb-server")),
+        "VSWITCHD": str(find_program(REFERENCE, "ovs-vswitchd")),
+        "OVSDB_SERVER": str(find_program(REFERENCE, "ovsdb-server")),
         "DATAPATH": "netdev",
     }
 
 
 def peers() -> dict[str, Peer]:
-    """All that can be had here, by the names that the command line takes."""
+    """The implementations available on this machine, by their command-line names."""
     ebpf = {"SWITCH_CONFIG": "datapath-provider=ebpf"}
-    had = {
+    available = {
         "ebpf": Peer("ours, eBPF", settings=ebpf),
         "vxlan": Peer("ours, eBPF with VXLAN", settings=ebpf | {"ENCAP": "vxlan"}, hosts=(2,)),
         "python": Peer("ours, Python", settings={"SWITCH_CONFIG": "fast-path=false"}),
         "kernel": Peer("the kernel alone", "kernel.sh"),
     }
     try:
-        had["ovs"] = Peer("Open vSwitch", settings=open_vswitch())
+        available["ovs"] = Peer("Open vSwitch", settings=open_vswitch())
     except StopIteration:
-        return had
+        return available
     offloads = {"OFFLOADS": "on", "SWITCH_CONFIG": "userspace-tso-enable=true"}
-    had["ovs-tso"] = Peer("Open vSwitch, TSO", settings=open_vswitch() | offloads)
-    return had
+    available["ovs-tso"] = Peer("Open vSwitch, TSO", settings=open_vswitch() | offloads)
+    return available
 
 
 def put_first(network: Network | None = None) -> None:
-    """Let other programs of the machine wait for this one, or for a network's daemons, each of which the kernel weighs by itself."""
+    """Give this process, or a network's daemons, the highest scheduling priority (through each one's autogroup)."""
     pids = [file.read_text().strip() for file in network.folder.glob("run/*/*.pid")] if network else ["self"]
     for pid in pids:
         with suppress(OSError):
             group = Path(f"/proc/{pid}/autogroup")
-            if network is None:  # This one is the shell's too, which goes on afterwards.
+            if network is None:  # The calling shell shares this autogroup, so restore it at exit.
                 atexit.register(group.write_text, group.read_text().rpartition(" ")[2])
             group.write_text("-20")
 
 
 @contextmanager
 def networks(wanted: dict[str, Peer], hosts: int, devices: str) -> Iterator[dict[str, Network]]:
-    """A network for each of them, all at once."""
+    """Start one network for each implementation; all run at the same time."""
     with ExitStack() as stack:
-        made = {}
+        started = {}
         for name, peer in wanted.items():
             folder = Path(stack.enter_context(TemporaryDirectory(prefix="packets")))
-            made[name] = stack.enter_context(network(folder, BENCH=str(BENCH), DEVICES=devices, HOSTS=str(hosts), **peer.settings))
-            made[name].run(f'. "$BENCH/{peer.script}"')
-            put_first(made[name])
-        yield made
+            started[name] = stack.enter_context(network(folder, BENCH=str(BENCH), DEVICES=devices, HOSTS=str(hosts), **peer.settings))
+            started[name].run(f'. "$BENCH/{peer.script}"')
+            put_first(started[name])
+        yield started

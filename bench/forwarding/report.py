@@ -1,4 +1,4 @@
-"""The table: medians with their ranges, and how they stand beside the fastest peer and beside what is wanted."""
+"""The result table: medians and ranges, compared with the fastest other implementation and with the targets."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from dataclasses import dataclass
 OURS = ("ebpf", "vxlan", "python")
 
 Measured = dict[str, dict[str, list[float]]]
-"""What each round found, by the row's name and the peer's."""
+"""The value of each round, by row name and implementation name."""
 
 
 @dataclass(frozen=True)
@@ -19,7 +19,7 @@ class Row:
     title: str
     less_is_better: bool = False
     comparable: bool = True
-    """Whether a ratio says anything."""
+    """Whether a ratio to another implementation is meaningful."""
 
 
 ROWS = {
@@ -60,24 +60,24 @@ ROWS = {
 
 @dataclass(frozen=True)
 class Target:
-    """What is wanted of one of ours: so many times what another does, or a value."""
+    """A bound on one of pyovn's figures: absolute, or relative to the implementation named by `beside`."""
 
     min_value: float | None = None
     max_value: float | None = None
     beside: str | None = None
 
     def judge(self, value: float, others: dict[str, float]) -> str | None:
-        """How far it is, or None if that other was not measured."""
+        """Text that says whether the target is met, or None if the `beside` implementation was not measured."""
         sign, wanted = ("≥", self.min_value) if self.min_value is not None else ("≤", self.max_value)
         if self.beside is None:
-            reached, said = value, f"wanted {sign} {wanted:g}"
+            reached, text = value, f"wanted {sign} {wanted:g}"
         elif others.get(self.beside):
             reached = value / others[self.beside]
-            said = f"{reached:.2g} × {self.beside}, wanted {sign} {wanted:g}"
+            text = f"{reached:.2g} × {self.beside}, wanted {sign} {wanted:g}"
         else:
             return None
         good = reached >= self.min_value if self.min_value is not None else reached <= (self.max_value or 0)
-        return f"{said}: {'yes' if good else 'no'}"
+        return f"{text}: {'yes' if good else 'no'}"
 
 
 PYTHON = dict.fromkeys(("tcp", "tcp4"), Target(min_value=1, beside="ovs")) | {"udp": Target(min_value=0.5, beside="ovs")}
@@ -94,21 +94,21 @@ EBPF = {
 
 
 def medians(found: dict[str, list[float]]) -> dict[str, float]:
-    """By the peer's name."""
+    """The median of each implementation that has values."""
     return {peer: statistics.median(values) for peer, values in found.items() if values}
 
 
 def standing(row: str, peer: str, values: dict[str, float]) -> str:
-    """One of ours beside the fastest of the others, and beside its target."""
+    """Text that compares one of pyovn's figures with the fastest other implementation and with its target."""
     others = {name: value for name, value in values.items() if name not in OURS}
-    said = []
+    remarks = []
     if ROWS[row].comparable and others and peer in values:
         fastest = (min if ROWS[row].less_is_better else max)(others, key=others.__getitem__)
-        said.append(f"{values[peer] / others[fastest]:.2g} × {fastest}")
+        remarks.append(f"{values[peer] / others[fastest]:.2g} × {fastest}")
     target = (PYTHON if peer == "python" else EBPF).get(row)
     if target and peer in values and (judged := target.judge(values[peer], others)):
-        said = [judged] if said and judged.startswith(said[0]) else [*said, judged]
-    return "; ".join(said)
+        remarks = [judged] if remarks and judged.startswith(remarks[0]) else [*remarks, judged]
+    return "; ".join(remarks)
 
 
 def cell(values: list[float] | None) -> str:
@@ -117,7 +117,7 @@ def cell(values: list[float] | None) -> str:
 
 
 def number(value: float) -> str:
-    """Three digits that count."""
+    """Format a value with three significant digits, or as a whole number from 100 up."""
     return f"{value:,.0f}" if abs(value) >= 100 or value == int(value) else f"{value:.3g}"
 
 
@@ -129,8 +129,8 @@ def table(measured: Measured, hosts: int, titles: dict[str, str]) -> Iterator[st
     for row in ROWS:
         if row in measured:
             values = medians(measured[row])
-            stands = [standing(row, name, values) for name in ours]
-            lines.append([ROWS[row].title, *(cell(measured[row].get(name)) for name in titles), *stands])
+            comparisons = [standing(row, name, values) for name in ours]
+            lines.append([ROWS[row].title, *(cell(measured[row].get(name)) for name in titles), *comparisons])
     widths = [max(map(len, column)) for column in zip(*lines)]
     for line in lines:
         yield "| " + " | ".join(text.ljust(width, "-" if text == "---" else " ") for text, width in zip(line, widths)) + " |"

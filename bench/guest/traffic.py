@@ -1,4 +1,7 @@
-"""The part of module.py that runs in the guest: `traffic.py REFERENCE FOLDER OFPORT…`. A nanosecond here is one instruction of anybody."""
+"""The part of module.py that runs in the guest: `traffic.py REFERENCE FOLDER OFPORT…`.
+
+The guest's clock advances one nanosecond per instruction, whichever process executes it.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ _setns = ctypes.CDLL(None).setns
 
 
 def sh(script: str) -> str:
-    """What a script prints, with the reference's tools."""
+    """Run a shell script with upstream's tools in PATH, and return its output."""
     places = {f"OVS_{name}DIR": "/run" for name in ("RUN", "LOG", "DB")}
     places["OVS_PKGDATADIR"] = f"{REFERENCE}/share/openvswitch"
     env = {"PATH": f"{REFERENCE}/bin:{REFERENCE}/sbin:/usr/bin:/usr/sbin", "OVS_RESOLV_CONF": "/dev/null", **places}
@@ -30,7 +33,7 @@ def sh(script: str) -> str:
 
 @contextmanager
 def inside(vm: str) -> Iterator[None]:
-    """Be in a VM's network namespace."""
+    """Enter a VM's network namespace for the block."""
     with open("/proc/self/ns/net") as home, open(f"/run/netns/{vm}") as there:
         _setns(there.fileno(), 0)
         yield
@@ -62,7 +65,7 @@ class Traffic:
             client.recv(1)
 
     def query(self) -> None:
-        """A balanced datagram from a new port, and its answer."""
+        """Send a datagram from a new port to the load balancer, and receive the reply."""
         with socket.socket(type=socket.SOCK_DGRAM) as client:
             client.sendto(b"?", (VIP, 80))
             server = select.select(self.udp, [], [], 30)[0][0]
@@ -70,7 +73,7 @@ class Traffic:
             client.recv(1)
 
     def transfer(self) -> None:
-        """16 MB."""
+        """Send 16 MB over a new TCP connection."""
         client, server = self._open(ADDRESSES["vm2"])
         piece = bytearray(1 << 15)
         with client, server:
@@ -80,7 +83,7 @@ class Traffic:
 
 
 def cost(exchange: Callable[[], None], seconds: float) -> float:
-    """Instructions for each."""
+    """The mean number of instructions per exchange, over `seconds` of guest time."""
     began, count = time.monotonic(), 0
     while not count or time.monotonic() - began < seconds:
         exchange()
@@ -89,7 +92,7 @@ def cost(exchange: Callable[[], None], seconds: float) -> float:
 
 
 def observed(kinds: dict[str, Callable[[], None]]) -> dict[str, float]:
-    """The same costs while `pyovn observe` runs. There is no agent here, whose share is missing."""
+    """The costs of two kinds of exchange while `pyovn observe` runs. No ovn-controller runs here, so its share is missing."""
     command, env = [sys.executable, "-m", "pyovn.programs.pyovn", "observe"], {"OVS_RUNDIR": "/run", "OVN_RUNDIR": "/run"}
     with subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as observer, inside("vm1"):
         observer.stderr.readline()
@@ -127,7 +130,6 @@ def measure(switch: str, traffic: Traffic) -> dict[str, float]:
 
 
 def main() -> None:
-    """Print a table."""
     sh("""modprobe -a openvswitch veth nf_conntrack_netlink; ovsdb-tool create
         ovsdb-server --remote=punix:/run/db.sock --detach -vconsole:off
         ovs-vsctl --no-wait init -- set open_vswitch . other_config:max-idle=600000 -- add-br br-int -- set-fail-mode br-int secure""")

@@ -39,7 +39,7 @@ def _gateway_mac(tenant: int) -> str:
 
 
 def vm_commands(vm: int, *, joins: bool = False) -> list[str]:
-    """For `ovn-nbctl`, with ~ for a space within a word. A VM that `joins` later is added to its security group."""
+    """The `ovn-nbctl` commands that add a VM, with ~ for a space within an argument. `joins` also adds it to its security group."""
     tenant, network, host = _place(vm)
     addresses = "~".join(_addresses(tenant, network, host))
     if joins:
@@ -93,7 +93,7 @@ def _router_commands(tenant: int, gateways: list[str]) -> Iterator[str]:
 
 
 def between_vms(vms: int, port: int) -> Packets:
-    """From each VM to each other one of its tenant in both families, and to the tenant's load balancer."""
+    """One packet from each VM to each other VM of its tenant in both families, and one to the tenant's load balancer."""
     packets = []
     for vm in range(vms):
         tenant, network, _ = _place(vm)

@@ -13,16 +13,16 @@ from itertools import groupby
 from pathlib import Path
 
 from host import OURS, await_file
-from startup import found
+from startup import find_program
 from tenants import QUIET, Central, Host
 
 from hypervisor.network import Packets, network_commands
 from pyovn.schemas import vswitch
 
 BATCH = 30
-"""So many frames fit into a dummy device's queue, and into the queue of a port's upcalls."""
+"""The number of frames that fit into a dummy device's queue and into a port's upcall queue."""
 IDLE_S, IDLE_SHARE = 0.3, 0.25
-"""The switch is idle once it uses less than this share of a core for so long."""
+"""The switch counts as idle once it uses less than `IDLE_SHARE` of a core for `IDLE_S` seconds."""
 
 
 class Site:
@@ -69,7 +69,7 @@ class Site:
         host.point_to(self.central.remote("sb"))
         options = [*QUIET, f"--unixctl={host.path}/switch.ctl", f"--log-file={host.path}/switch.log", host.remote("db")]
         options += ["--enable-dummy=system", "--disable-system"] * self._is_dummy
-        host.start("switch", found(self._programs, "ovs-vswitchd"), *options)
+        host.start("switch", find_program(self._programs, "ovs-vswitchd"), *options)
         await_file(host.path / "switch.ctl")
         host.vsctl(*["add-br", "br-int", "--", "set", "Bridge", "br-int", "fail_mode=secure", "--", "add-br", "br-ex"])
         if self._is_dummy:
@@ -77,7 +77,7 @@ class Site:
         host.daemon("controller", "ovn-controller", host.remote("db"))
 
     def _connect_underlay(self, number: int, host: Host) -> None:
-        """The measured host has a cable to each other one."""
+        """Connect the measured host to each other host by a dummy device on a Unix socket."""
         host.vsctl("add-br", "br-phys")
         for cable in range(1, len(self.hosts)) if not number else (number,):
             end = f"stream=unix:{self.host.path}/cable{cable}" if number else f"pstream=punix:{host.path}/cable{cable}"
@@ -85,16 +85,16 @@ class Site:
         host.run("ovs-appctl", "-t", host.path / "switch.ctl", "netdev-dummy/ip4addr", "br-phys", f"192.0.2.{number + 1}/24")
 
     def nbctl(self, *commands: str) -> None:
-        """Run commands of `ovn-nbctl` in which ~ stands for a space within a word. Without any, wait for the hosts."""
+        """Run `ovn-nbctl` commands in which ~ is a space within an argument. Without commands, wait for the hosts."""
         words = [word.replace("~", " ") for word in " -- ".join(commands).split()]
         self.central.nbctl("--", *words) if commands else self.central.nbctl("--wait=hv", "sync")
 
     def ofctl(self, *words: str | Path) -> None:
-        """Run the `ovs-ofctl` of the switch's maker."""
-        subprocess.run([found(self._programs, "ovs-ofctl"), *words], check=True, env={"OVS_RUNDIR": str(self.host.path)})
+        """Run the `ovs-ofctl` of the same implementation as the switch."""
+        subprocess.run([find_program(self._programs, "ovs-ofctl"), *words], check=True, env={"OVS_RUNDIR": str(self.host.path)})
 
     def appctl(self, command: str, *words: str) -> str:
-        """A management command, without the cost of a process."""
+        """Run an ovs-appctl command over the open control socket, which avoids starting a process."""
         self._control.sendall(json.dumps({"method": command, "params": words, "id": 0}).encode())
         data = bytearray()
         while part := self._control.recv(1 << 22):
@@ -105,13 +105,13 @@ class Site:
         raise ConnectionError("the switch has ended")
 
     def plug(self, ports: Sequence[str]) -> None:
-        """Start VMs."""
+        """Attach VM interfaces to br-int and wait until ovn-controller has installed their flows."""
         self._add_devices("br-int", ports)
         for port in ports:
             self.host.await_installed(port)
 
     def unplug(self, port: str) -> None:
-        """Stop a VM."""
+        """Remove a VM's interface."""
         self.host.vsctl("del-port", port)
         if not self._is_dummy:
             self._sockets.pop(port).close()
@@ -129,7 +129,7 @@ class Site:
         self.host.vsctl(*(word for port in ports for word in each.format(port).split()))
 
     def send(self, packets: Packets) -> None:
-        """Let ports receive frames, no faster than the switch takes them. Those from outside go first."""
+        """Inject frames into ports, no faster than the switch takes them. Frames from outside go first."""
         for port, group in groupby(sorted(packets, key=lambda packet: packet[0]), key=lambda packet: packet[0]):
             frames = [frame for _, frame in group]
             for start in range(0, len(frames), BATCH):
@@ -148,7 +148,7 @@ class Site:
 
     def transmitted(self) -> int:
         """The number of frames that the switch has sent to VMs and to the outside."""
-        words = [found(OURS, "ovs-ofctl"), "--names", "dump-ports"]
+        words = [find_program(OURS, "ovs-ofctl"), "--names", "dump-ports"]
         text = "".join(subprocess.check_output([*words, f"unix:{self.host.path}/{name}.mgmt"], text=True) for name in ("br-int", "br-ex"))
         return sum(map(int, re.findall(r'port +"?(?:vm\d+|out)"?:.*\n +tx pkts=(\d+)', text)))
 
@@ -157,15 +157,15 @@ class Site:
         return [line for line in self.appctl("dpctl/dump-flows").splitlines() if "actions:" in line]
 
     def misses(self) -> int:
-        """The datapath's counter."""
+        """The number of datapath lookups that missed, from `dpctl/show`."""
         return sum(map(int, re.findall(r"missed:(\d+)", self.appctl("dpctl/show"))))
 
     def bfd_flaps(self) -> int:
-        """The changes of BFD sessions since the start."""
+        """The number of BFD state changes since `start`."""
         return self._all_flaps() - self._flaps
 
     def _all_flaps(self) -> int:
-        words = [found(OURS, "ovs-vsctl"), f"--db={self.host.remote('db')}", "--columns=bfd_status", "list", "Interface"]
+        words = [find_program(OURS, "ovs-vsctl"), f"--db={self.host.remote('db')}", "--columns=bfd_status", "list", "Interface"]
         return sum(map(int, re.findall(r'flap_count="(\d+)"', subprocess.check_output(words, text=True))))
 
     def cpu_s(self) -> float:
