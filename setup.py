@@ -78,26 +78,25 @@ COMPLETIONS = ("share/bash-completion/completions", [f"launchers/completions/{pr
 
 
 SHARE = {"ovn": "share/ovn", "ovs": "share/openvswitch"}
-"""Where the reference has its schemas and scripts, and where installers and units look for them."""
+"""The directories in which upstream installs its schemas and scripts, and in which installers and systemd units look for them."""
 SCRIPTS = ("ovn-ctl", "ovs-ctl", "ovs-monitor-ipsec")
 LIBRARIES = [(f"{place}/scripts", [f"launchers/{project}-lib"]) for project, place in SHARE.items()]
 
 
 class BuildPackage(build_py):
-    """Copies the package, with its commit."""
+    """`build_py` that also records the git commit in the package."""
 
     def run(self) -> None:
-        """An editable installation has no copy, and asks git."""
+        """Build, and record the commit. An editable installation needs no record, because it can ask git."""
         super().run()
         if not self.editable_mode:
             record_commit(self.build_lib)
 
 
 class BuildSources(sdist):
-    """Makes the source distribution, with its commit."""
+    """`sdist` that also records the git commit in the source distribution."""
 
     def make_release_tree(self, base_dir: str, files: list[str]) -> None:
-        """Copy the files."""
         super().make_release_tree(base_dir, files)
         record_commit(base_dir)
 
@@ -125,7 +124,7 @@ class InstallManual(install_data):
 
 
 class BuildLaunchers(build_scripts):
-    """Writes a launcher for each program. In an editable installation it has the source folder; otherwise it finds the package itself."""
+    """Writes a launcher for each program. An editable installation's has the source directory built in; others find the package."""
 
     editable_mode = False
     distribution: Distribution

@@ -18,7 +18,7 @@ MARKER = "ovn(topology): the network that the fixture `ovn` builds, as the text 
 
 
 class _AsInstalled:
-    """Finds this package's modules before pytest does, which would compile all of a plugin's distribution again to rewrite assertions."""
+    """An import finder that loads pyovn before pytest's hook can. That hook would recompile the whole package to rewrite assertions."""
 
     @staticmethod
     def find_spec(name: str, path: Sequence[str] | None = None, _target: object = None) -> ModuleSpec | None:
@@ -27,13 +27,13 @@ class _AsInstalled:
 
 @pytest.hookimpl(tryfirst=True)
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
-    """Let the installed bytecode be used."""
+    """Bypass pytest's assertion rewriting for pyovn, so that its installed bytecode is used."""
     sys.meta_path.insert(0, _AsInstalled)
     early_config.add_cleanup(lambda: sys.meta_path.remove(_AsInstalled))
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Declare the marker."""
+    """Register the `ovn` marker."""
     config.addinivalue_line("markers", MARKER)
 
 

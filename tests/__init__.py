@@ -1,4 +1,4 @@
-"""The tests mirror the package; what hypothesis draws has no deadline, since machines are shared."""
+"""The tests, in directories that mirror the package. Hypothesis runs without a deadline, because test machines are often busy."""
 
 from hypothesis import settings
 

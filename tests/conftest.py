@@ -1,4 +1,6 @@
-"""What holds for every test: chance, the machine's speed and earlier tests decide nothing, and nothing is left out unexpectedly."""
+"""Fixtures and hooks for all tests. They make results independent of randomness, machine speed and test order, and fail a test in which a
+daemon unexpectedly skips a row or packet.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +22,7 @@ from tests.integration.needs import missing
 from tests.integration.traffic import inside
 
 EXPLORES = bool(os.environ.get("PYOVN_EXPLORE"))
-"""Whether properties get new examples, instead of the same ones in every run."""
+"""Whether Hypothesis draws new examples, instead of the same ones in every run."""
 
 settings.register_profile("any machine", deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=not EXPLORES)
 settings.load_profile("any machine")
@@ -56,19 +58,18 @@ def pytest_collection_modifyitems(config, items):
 
 
 def pytest_collection_finish():
-    """The garbage collector need not search all modules and cases again and again."""
+    """Freeze the collected modules and tests, so that the garbage collector does not scan them again and again."""
     gc.freeze()
 
 
 class Ear(logging.Handler):
-    """Hears what is left out: the end of a test that does not expect it."""
+    """A handler for the `failure` log, which reports skipped rows and packets. It fails the test unless `expected` is a list."""
 
     def __init__(self):
         super().__init__()
         self.expected = None
 
     def emit(self, record):
-        """See `logging.Handler`."""
         if self.expected is None:
             pytest.fail(record.getMessage())
         self.expected.append(record.getMessage())
@@ -76,17 +77,17 @@ class Ear(logging.Handler):
 
 @pytest.fixture(autouse=True)
 def ear():
-    """Nothing may fail over a row or a packet."""
-    heard, log = Ear(), logging.getLogger("failure")
+    """Fail any test in which a row or packet is skipped because of an error, unless it uses `left_out`."""
+    handler, log = Ear(), logging.getLogger("failure")
     forget_logged()
-    log.addHandler(heard)
-    yield heard
-    log.removeHandler(heard)
+    log.addHandler(handler)
+    yield handler
+    log.removeHandler(handler)
 
 
 @pytest.fixture(autouse=True)
 def own_log():
-    """A program that runs within a test takes its log along: the stream that it writes to is closed afterwards."""
+    """Remove the log handlers that an in-process program has installed, because their streams are closed after the test."""
     before, level = list(logging.root.handlers), logging.root.level
     yield
     for handler in list(logging.root.handlers):
@@ -97,7 +98,7 @@ def own_log():
 
 @pytest.fixture(autouse=True)
 def own_collector():
-    """A program that runs within a test sets the garbage collector for itself, not for later tests."""
+    """Restore the garbage collector's thresholds, which an in-process program may have changed."""
     before = gc.get_threshold()
     yield
     gc.set_threshold(*before)
@@ -105,14 +106,14 @@ def own_collector():
 
 @pytest.fixture(autouse=True, scope="module")
 def nothing_stays(tmp_path_factory):
-    """However the tests of a file end, their processes and network namespaces go."""
+    """Remove the processes and network namespaces that a test file leaves behind, however its tests end."""
     yield
     leftovers.remove(tmp_path_factory.getbasetemp())
 
 
 @pytest.fixture
 def left_out(ear):
-    """For a test in which something fails: what the log says of it."""
+    """Allow rows or packets to be skipped in this test. Returns the list that collects the log messages about them."""
     ear.expected = []
     return ear.expected
 
@@ -131,7 +132,7 @@ def own_namespace():
 
 @pytest.fixture
 def reserved_port():
-    """A TCP port of 127.0.0.1 at which nobody listens. A server can take it, but the kernel gives it to nobody who asks for any port."""
+    """A TCP port of 127.0.0.1 on which nothing listens. A server can bind it, but the kernel does not hand it out as an ephemeral port."""
     with socket.socket() as holder:
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         holder.bind(("127.0.0.1", 0))
@@ -145,5 +146,5 @@ def pytest_terminal_summary(terminalreporter, config):
     reasons = Counter(str(report.longrepr[2]).removeprefix("Skipped: ") for report in terminalreporter.stats.get("skipped", ()))
     if reasons:
         named = "; ".join(f"{reason} ({count})" for reason, count in reasons.most_common(4))
-        terminalreporter.write_line(f"{reasons.total()} tests were skipped, because this needs more than there is here:")
+        terminalreporter.write_line(f"{reasons.total()} tests were skipped, because this machine lacks what they need:")
         terminalreporter.write_line(f"  {named}{'; …' if len(reasons) > 4 else ''}")

@@ -1,4 +1,4 @@
-"""Finds and removes what tests have left on the machine: processes and network namespaces."""
+"""Finds and removes the processes and network namespaces that tests have left behind."""
 
 import ctypes
 import os
@@ -13,7 +13,7 @@ from pyovn.runtime.process.descriptors import pidfd_open
 from tests.waiting import PATIENCE_S
 
 GONE = (FileNotFoundError, ProcessLookupError)
-"""What reading /proc raises for a process that has just ended."""
+"""The exceptions from reading /proc for a process that has just ended."""
 SYS_PIDFD_SEND_SIGNAL = 424
 
 
@@ -33,7 +33,7 @@ def children(pid):
 
 
 def daemons(folder):
-    """The processes whose run folder is within `folder`. A detached daemon is nobody's child, so this is how it is known."""
+    """The processes whose run directory is inside `folder`. This finds detached daemons, which are no longer descendants."""
     setting = re.compile(rb"(^|\0)OV[NS]_RUNDIR=" + re.escape(os.fsencode(folder)) + rb"[/\0]")
     for name in filter(str.isdigit, os.listdir("/proc")):
         with suppress(*GONE, PermissionError):
@@ -42,7 +42,7 @@ def daemons(folder):
 
 
 class Processes(ExitStack):
-    """Holds those of some processes that still run, so that their ids cannot come to mean others."""
+    """Holds a pidfd for each of the processes that is still running, so that a reused pid cannot be signaled by mistake."""
 
     def __init__(self, pids):
         super().__init__()
@@ -53,30 +53,29 @@ class Processes(ExitStack):
                 self.callback(os.close, self.held[-1])
 
     def send(self, number):
-        """Send a signal to each."""
         for process in self.held:
             # Not every build of Python has signal.pidfd_send_signal. The call fails only for a process that has ended.
             ctypes.CDLL(None).syscall(*map(ctypes.c_long, (SYS_PIDFD_SEND_SIGNAL, process, number, 0, 0)))
 
     def end_by_themselves(self):
-        """Wait for all to end; whether they did."""
+        """Wait for all the processes to exit. Returns False on a timeout."""
         return all(select.select([process], [], [], PATIENCE_S)[0] for process in self.held)
 
     def kill(self):
-        """End them all. They are stopped first, or a monitor could start its daemon again."""
+        """Kill all the processes. They are stopped first, so that no monitor can restart its daemon."""
         self.send(signal.SIGSTOP)
         self.send(signal.SIGKILL)
         assert self.end_by_themselves()
 
 
 def namespaces():
-    """The network namespaces that this process has named: a word that begins with `py`, and its id."""
+    """The network namespaces that this process has created, recognized by a name that starts with `py` and contains its pid."""
     names = os.listdir("/run/netns") if os.path.isdir("/run/netns") else []
     return [name for name in names if re.match(rf"py\D*{os.getpid()}(\D|$)", name)]
 
 
 def remove(folder):
-    """End what this process has started, with `folder` as the home of its daemons, and delete its namespaces."""
+    """Kill this process's descendants and the daemons that run in `folder`, and delete its network namespaces."""
     with Processes({*descendants(os.getpid()), *daemons(folder)}) as left:
         left.kill()
     for name in namespaces():

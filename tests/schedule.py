@@ -45,7 +45,7 @@ FIRST_SEEDS = {
     "tests/histories/test_databases.py": 10,
     "tests/diagnostics/reach/test_clouds.py": 1,
 }
-"""Histories of later seeds are long."""
+"""For each file of seeded tests, the number of seeds that `make test` runs. The later seeds belong to `make test-long`."""
 
 HEAVY = ("tests/integration/", "tests/histories/", "tests/diagnostics/", "tests/cli/", "tests/api/", "tests/northd/", "tests/lab/")
 """Directories with files that take long. They come first, so that both workers end together on short files."""

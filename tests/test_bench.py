@@ -1,4 +1,4 @@
-"""The benchmarks are not run by any test, so at least their imports must not go stale."""
+"""No test runs the benchmarks, so at least check that they can be imported."""
 
 import subprocess
 import sys

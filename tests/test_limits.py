@@ -1,4 +1,4 @@
-"""Input beyond a limit gets a quick refusal in one line, and a full disk no traceback."""
+"""Input beyond a limit is refused quickly with one line, and a full disk causes no traceback."""
 
 import sys
 

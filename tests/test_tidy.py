@@ -1,4 +1,4 @@
-"""What a program can check of the project's style: sizes, imports of lower layers only, no operating system in machines, words."""
+"""The style rules that a program can check: sizes, layering of imports, no system calls in state machines, docstrings and names."""
 
 from __future__ import annotations
 
@@ -42,14 +42,14 @@ ON_THE_SYSTEM = (
     "runtime/", "controller/kernel/", "daemons/real/", "lab/real/", "programs/client/", "programs/services/",
     "vswitch/host/", "vswitch/datapath/ebpf/", "vswitch/datapath/module/",
 )  # fmt: skip
-"""The only folders that import `RUNTIME_ONLY`."""
+"""The only directories whose modules may import those of `RUNTIME_ONLY`."""
 SYSTEM = re.compile(
     r"(os|posix|shutil|tempfile|glob|mmap|ctypes|resource|platform|getpass|multiprocessing|urllib\.request|http\.client)(\..*)?"
     r"|pathlib(\.Path)?|(io\.)?open|input|sys\.std(in|out|err)|inspect\.getsource|(.*\.)?(uuid[14]|datetime\.(utc)?now|date(time)?\.today)"
 )
-"""The other ways to files, clocks, random numbers and processes. `logging` is not one: a program decides where it writes."""
+"""Further names that reach files, clocks, random numbers and processes. `logging` is allowed, because the program configures it."""
 AROUND_THE_MACHINES = (*ON_THE_SYSTEM, "programs/", "pytest_plugin.py")
-"""The folders that may use `SYSTEM` and import each other; so may a package's `__main__`, and these modules:"""
+"""The directories that may use `SYSTEM` and import each other. So may a package's `__main__`, and the following modules."""
 USES_OF_THE_SYSTEM = {
     "pyovn/cli/ctl/session.py": "the time of day, for log lines and the times that `--wait` measures",
     "pyovn/cli/ctl/vlog.py": "the host's name and the process id, for log lines",
@@ -77,7 +77,7 @@ def parsed(path: Path) -> ast.Module:
 
 @pytest.fixture(autouse=True, scope="module")
 def trees() -> Iterator[None]:
-    """Millions of nodes: the garbage collector would search them again and again, here and in later tests."""
+    """Turn the garbage collector off and drop the syntax trees afterwards. It would scan their millions of nodes again and again."""
     gc.disable()
     yield
     parsed.cache_clear()
@@ -103,7 +103,7 @@ def body_lines(function: ast.FunctionDef | ast.AsyncFunctionDef) -> int:
 
 
 def nesting(node: ast.AST, depth: int = 0) -> int:
-    """How deep blocks stand in blocks; an `elif` is no deeper than its `if`."""
+    """The deepest nesting of blocks. An `elif` counts as the same level as its `if`."""
     deepest = depth
     for field, value in ast.iter_fields(node):
         for child in value if isinstance(value, list) else [value]:

@@ -1,4 +1,4 @@
-"""How tests wait: for a condition, and so long that only a fault makes them give up."""
+"""Waiting in tests: poll for a condition, with a timeout so long that only a real fault reaches it."""
 
 import time
 

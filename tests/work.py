@@ -1,4 +1,4 @@
-"""How much work a call does, counted in executed lines, which no busy machine changes."""
+"""Measures the work of a call in executed lines, which unlike time does not depend on the machine's load."""
 
 import sys
 

@@ -26,7 +26,7 @@ class LabSite(ABC):
         self.stopped: set[str] = set()
         """The nodes that are off."""
         self.lock: AbstractContextManager[object] = RLock()
-        """Held while time passes: clients outside this process may be served by another thread."""
+        """Held while simulated time advances, because another thread may be serving external OVSDB clients."""
 
     @abstractmethod
     def node(self, name: str, address: str, *, central: bool = False, uplink: str = UPLINK) -> object:
@@ -58,7 +58,7 @@ class LabSite(ABC):
 
     @abstractmethod
     def wait(self, seconds: float) -> None:
-        """Let time pass."""
+        """Wait for this many seconds: simulated ones, or real ones in a real network."""
 
     @abstractmethod
     def stop(self, host: str, daemon: str = "") -> None:
@@ -74,14 +74,14 @@ class LabSite(ABC):
 
     @abstractmethod
     def share_databases(self, host: str) -> None:
-        """Let the commands of a page reach the databases on this node as on the central one."""
+        """Make the database commands of a page work on this node as they do on the central node."""
 
     def show(self, host: str, line: str) -> Outcome:
         """Run a command line interactively; output that was already shown is not in the result."""
         return self.sh(host, line)
 
     def play(self, host: str, line: str) -> Outcome:
-        """Run a command of a page."""
+        """Run a command of a tutorial page. A real network overrides this to simulate the host's files and services."""
         return self.sh(host, line)
 
     def must(self, host: str, line: str) -> str:

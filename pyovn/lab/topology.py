@@ -28,7 +28,7 @@ lan outside node1:ens9 node2:ens9 node3:ens9 client:ens9
 
 
 class TopologyError(ValueError):
-    """A line that is not understood."""
+    """A line of a `topology` block is invalid."""
 
 
 def described(page: str) -> str | None:

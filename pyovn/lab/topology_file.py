@@ -69,7 +69,7 @@ class VmPart(Struct, forbid_unknown_fields=True):
 
 
 class Topology(Struct):
-    """A topology file: its content as it was read, and checked."""
+    """A validated topology file. `content` is the raw parsed data, from which `save` writes it again."""
 
     content: dict[str, Any]
     lines: KeyLines
@@ -84,7 +84,7 @@ class Topology(Struct):
 Progress = Callable[[str], None]
 Part = TypeVar("Part", SwitchPart, RouterPart, VmPart)
 WORDS = {"`": "", "str": "text", "int": "a number", "bool": "true or false", "array": "a list", "object": "a table", " | ": " or "}
-"""The names of value types in messages."""
+"""Replacements that turn msgspec's type names into plain words in error messages."""
 KINDS: dict[str, type[Struct]] = {"switch": SwitchPart, "router": RouterPart, "vm": VmPart}
 
 
@@ -143,12 +143,12 @@ def _hosts(lines: KeyLines, value: Any) -> list[str]:
 
 
 def _parts(lines: KeyLines, content: dict[str, Any], kind: str, form: type[Part]) -> dict[str, Part]:
-    found = _typed(lines, (kind,), content.get(kind, {}), dict[str, dict[str, Any]])
-    for name, values in found.items():
+    tables = _typed(lines, (kind,), content.get(kind, {}), dict[str, dict[str, Any]])
+    for name, values in tables.items():
         _check_keys(lines, (kind, name), values, form.__struct_fields__)
         for key, value in values.items():
             _typed(lines, (kind, name, key), {key: value}, form)
-    return {name: convert(values, form) for name, values in found.items()}
+    return {name: convert(values, form) for name, values in tables.items()}
 
 
 def _check_keys(lines: KeyLines, path: tuple[str, ...], values: dict[str, Any], known: Sequence[str]) -> None:
@@ -160,7 +160,7 @@ def _check_keys(lines: KeyLines, path: tuple[str, ...], values: dict[str, Any], 
 
 
 def _typed(lines: KeyLines, path: tuple[str, ...], value: Any, form: Any) -> Any:
-    """The value, if it has the wanted type."""
+    """Convert a value to the type `form`, or raise `TopologyFileError` with its line."""
     try:
         return convert(value, form)
     except ValidationError as error:
@@ -172,7 +172,7 @@ def _typed(lines: KeyLines, path: tuple[str, ...], value: Any, form: Any) -> Any
 
 
 def build(topology: Topology, cloud: Cloud, progress: Progress = lambda text: None) -> None:
-    """Make everything that the file describes."""
+    """Create the topology's hosts, switches, VMs and routers, run its commands, and set its cables."""
     lines = topology.lines
     for number, name in enumerate(topology.hosts, 1):
         progress(f"host {name} ({number} of {len(topology.hosts)})")
@@ -236,7 +236,7 @@ def _switch_of_each_vm(topology: Topology) -> dict[str, str]:
 
 @contextmanager
 def _at(lines: KeyLines, *path: str) -> Iterator[None]:
-    """Name the line of the file at which a mistake was made."""
+    """Turn a `Mistake` or `Failed` in the block into a `TopologyFileError` with the line number of the key `path`."""
     try:
         yield
     except (Mistake, Failed) as error:

@@ -1,4 +1,4 @@
-"""TOML and YAML, the formats of topology files: their content, the line of each key, and their text."""
+"""Reads and writes topology files as TOML or YAML, and finds the line of each key for error messages."""
 
 from __future__ import annotations
 
@@ -24,11 +24,11 @@ _KEY = re.compile(r"""\s*([\w."'-]+)\s*=""")
 
 
 class TopologyFileError(Mistake):
-    """The error, with its line and a remedy."""
+    """A topology file is invalid. The message has the line number and a remedy."""
 
 
 def parse(text: str) -> tuple[Any, KeyLines]:
-    """The content of a text in either format; its first line shows which."""
+    """Parse TOML or YAML, whichever the first significant line looks like. Returns the content and the line of each key."""
     try:
         return _yaml(text) if _YAML.match(text) else _toml(text)
     except RecursionError:

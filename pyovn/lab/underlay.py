@@ -22,7 +22,7 @@ HEADERS = {True: 42, False: 34}
 UPLINK = "ens3"
 """The device that connects a node to the underlay."""
 JUMBO = 9000
-"""The MTU of the nodes' devices: frames of guests fit through tunnels."""
+"""The MTU of the nodes' uplinks, large enough for a full-size guest frame with tunnel headers."""
 
 
 class Endpoint(Protocol):
@@ -35,7 +35,7 @@ class Endpoint(Protocol):
         """The server that listens on a TCP port."""
 
     def connect_southbound(self) -> None:
-        """Let its daemons retry their connections now."""
+        """Make the node's daemons retry their connections now."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,7 +51,7 @@ class Parcel:
 
     @property
     def size(self) -> int:
-        """Bytes on the wire."""
+        """The size of the frame on the wire, in bytes."""
         return len(self.payload) + HEADERS[bool(self.port)]
 
     def frame(self, macs: tuple[int, int]) -> bytes:

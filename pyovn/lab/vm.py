@@ -21,7 +21,7 @@ from pyovn.packet.ethernet import BROADCAST, mac_from_text
 _COUNTED = re.compile(r"(\d+) packets transmitted, (\d+) (?:packets )?received")
 _ICMP_ERROR = re.compile(r"^From (\S+) icmp_seq=\d+ (.*)", re.MULTILINE)
 TRAVEL_S = 0.1
-"""How much time passes after a frame was sent."""
+"""How long `Vm.send` advances simulated time, so that the frame can arrive."""
 SOURCE_PORT, TTL = 32768, 64
 
 
@@ -80,12 +80,12 @@ class Vm:
 
     @property
     def address(self) -> str:
-        """The first address of its port."""
+        """The VM's first IP address; empty if it has none."""
         return str(self.addresses[0]) if self.addresses else ""
 
     @property
     def guest(self) -> Guest:
-        """Its simulated device and network stack: DHCP, DNS, traceroute, routes, MTU."""
+        """The VM's simulated device and network stack, for DHCP, DNS, traceroute, routes and MTU."""
         return self.cloud.device(self.name)
 
     def sh(self, line: str) -> Outcome:
@@ -138,7 +138,7 @@ class Vm:
             guest.world.run(TRAVEL_S)
 
     def capture(self, match: str = "1") -> CapturedFrames:
-        """Record the frames that pass the VM's device from now on, and fit a match."""
+        """Start to record the frames on the VM's device that satisfy an OVN match."""
         return CapturedFrames(self.guest, match)
 
     def _defaults(self, to: Vm | None) -> dict[str, int]:

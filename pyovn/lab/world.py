@@ -14,7 +14,7 @@ Carry = Callable[[list[object]], None]
 """Carries out a machine's effects."""
 
 MAX_STEPS_AT_ONCE = 1_000_000
-"""If more steps than this run without time passing, two machines keep waking each other."""
+"""The limit on steps without time passing. More than this means that machines are waking each other in a loop."""
 
 
 @dataclass(slots=True, eq=False)
@@ -29,7 +29,7 @@ class Resident:
 
 
 def uuid_source(seed: str, first: int = 0) -> Callable[[], str]:
-    """Uuids that depend only on the seed, from the one with the number `first` on."""
+    """A generator function for UUIDs that depend only on the seed. It skips the first `first` of them."""
     numbers = count(first)
 
     def draw() -> str:
@@ -63,7 +63,7 @@ class World:
         self.at(self.now + delay, act)
 
     def join(self, machine: Machine, carry: Carry) -> Callable[[], None]:
-        """Add a machine; returns the function to call whenever it has received something."""
+        """Add a state machine. Returns a callback that schedules it to run, to be called whenever it has received input."""
         resident = self._residents[id(machine)] = Resident(machine, carry)
 
         def bell() -> None:
@@ -91,7 +91,7 @@ class World:
         self._plan(resident)
 
     def _plan(self, resident: Resident) -> None:
-        """Schedule the machine's next deadline. An outdated event is recognized when its time comes."""
+        """Schedule the machine's next deadline. An earlier event is not removed, but ignored when it fires."""
         due = resident.machine.due()
         if due == resident.due and due > self.now:
             return
@@ -100,7 +100,7 @@ class World:
             self.at(due, lambda: self._step(resident) if resident.due == due else None)
 
     def run(self, seconds: float) -> None:
-        """Let `seconds` pass."""
+        """Advance simulated time by `seconds`, running all events on the way."""
         self.run_until(lambda: False, self.now + seconds)
 
     def run_until(self, condition: Callable[[], bool], end: float) -> bool:

@@ -1,1 +1,1 @@
-"""What programs may rely on."""
+"""Tests of the stable interface that docs/api.md promises."""

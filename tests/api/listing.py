@@ -18,12 +18,12 @@ from msgspec import NODEFAULT, Struct
 
 STORED = Path(__file__).with_name("promised.txt")
 PACKAGES = ("ovsdb", "schemas", "query", "openflow", "packet", "logical")
-"""Their names in the stored listing are promised. A new name is promised only if it is in its module's `__all__`."""
+"""The packages whose names in the stored listing are promised. A new name is promised only if it is in its module's `__all__`."""
 LAB = (
     "pyovn.lab.node:Node", "pyovn.lab.machine:Machine", "pyovn.lab.guest:Guest", "pyovn.lab.shell:Outcome",
     "pyovn.lab.frames:CapturedFrames", "pyovn.lab.ping:Options", "pyovn.lab.real.lab_sockets:Sockets",
 )  # fmt: skip
-"""What the calls of `pyovn.lab` and the fixtures return."""
+"""The classes of objects that `pyovn.lab` and the pytest fixtures return, which are promised too."""
 POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
 VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
 
@@ -41,15 +41,15 @@ def modules():
 
 def promised():
     """The functions and classes by `module:name`."""
-    found = {name: pkgutil.resolve_name(name) for name in LAB}
+    objects = {name: pkgutil.resolve_name(name) for name in LAB}
     lab = importlib.import_module("pyovn.lab")
-    found |= {f"pyovn.lab:{name}": getattr(lab, name) for name in lab.__all__}
+    objects |= {f"pyovn.lab:{name}": getattr(lab, name) for name in lab.__all__}
     recorded = {line.partition("(")[0] for line in stored()}
     for module in modules():
-        for name, thing in vars(module).items():
+        for name, value in vars(module).items():
             if f"{module.__name__}:{name}" in recorded or name in getattr(module, "__all__", ()):
-                found[f"{module.__name__}:{name}"] = thing
-    return found
+                objects[f"{module.__name__}:{name}"] = value
+    return objects
 
 
 def members(cls):
@@ -64,7 +64,7 @@ def members(cls):
 
 
 def fields(struct):
-    """A `Struct`'s fields as parameters. Its own signature evaluates annotations, which may name what only the type checker imports."""
+    """A `Struct`'s fields as parameters. `inspect.signature` would evaluate annotations that may be imported only for type checking."""
     names, defaults = struct.__struct_fields__, struct.__struct_defaults__
     for name, default in zip(names, (NODEFAULT,) * (len(names) - len(defaults)) + defaults):
         kind = Parameter.POSITIONAL_OR_KEYWORD if name in struct.__match_args__ else Parameter.KEYWORD_ONLY
@@ -72,7 +72,7 @@ def fields(struct):
 
 
 def parameters(thing):
-    """The parameters without annotations and defaults' values; None for what is not called, or whose call is not this package's."""
+    """The parameters without annotations and default values. None for non-callables, enums, protocols and third-party classes."""
     if inspect.isclass(thing) and (not is_ours(thing) or hasattr(thing, "__members__") or getattr(thing, "_is_protocol", False)):
         return None
     if isinstance(thing, type) and issubclass(thing, Struct):
@@ -98,7 +98,7 @@ def lines():
 
 
 def calls(text):
-    """The fullest and the barest calls that parameters such as `(a, b=..., *, c)` permit, each as (positional, keywords)."""
+    """The calls with the most and the fewest arguments that a signature such as `(a, b=..., *, c)` permits, as (positional, keywords)."""
     given = ast.parse(f"def f{text}: pass").body[0].args
     only, either = [p.arg for p in given.posonlyargs], [p.arg for p in given.args]
     named = [p.arg for p in given.kwonlyargs]
@@ -109,37 +109,39 @@ def calls(text):
 
 
 def broken(line):
-    """How a line of the listing has stopped being true; the empty string if it holds."""
+    """Why a line of the listing no longer holds; empty if it holds."""
     name, bracket, rest = line.partition("(")
     module, _, path = name.partition(":")
     top, _, member = path.partition(".")
     try:
-        thing = pkgutil.resolve_name(f"{module}:{top}")
+        value = pkgutil.resolve_name(f"{module}:{top}")
     except (ImportError, AttributeError):
         return "is gone"
-    if member and not hasattr(thing, member) and member not in members(thing):
+    if member and not hasattr(value, member) and member not in members(value):
         return "is gone"
-    thing = getattr(thing, member, None) if member else thing
-    if isinstance(thing, property) and bracket:
-        return ""  # It may return something that is called; test_forwards.py tries those.
-    return changed(bracket + rest, thing) if bracket else ""
+    value = getattr(value, member, None) if member else value
+    if isinstance(value, property) and bracket:
+        return ""  # A property may return a callable; test_forwards.py tests those.
+    return changed(bracket + rest, value) if bracket else ""
 
 
 def changed(text, thing):
     """Why a call with the listed parameters fails or means something else; the empty string if none does."""
     if not callable(thing):
         return "cannot be called"
-    found = parameters(thing)
-    if found is None:
+    current = parameters(thing)
+    if current is None:
         return ""
     for positional, keywords in calls(text):
         try:
-            bound = inspect.Signature(found).bind(*positional, **{keyword: keyword for keyword in keywords})
+            bound = inspect.Signature(current).bind(*positional, **{keyword: keyword for keyword in keywords})
         except TypeError as error:
             return f"is {written('', thing)}: {error}"
-        # A parameter that is also taken by name stands for either of two earlier ones.
-        kept = [p.name for p in found if p.kind is p.KEYWORD_ONLY]
-        moved = [p.name for p in found if p.kind is p.POSITIONAL_OR_KEYWORD and bound.arguments.get(p.name, p.name) not in (p.name, *kept)]
+        # A positional argument may land in a parameter of another name only if its own name still works as a keyword-only parameter.
+        kept = [p.name for p in current if p.kind is p.KEYWORD_ONLY]
+        moved = [
+            p.name for p in current if p.kind is p.POSITIONAL_OR_KEYWORD and bound.arguments.get(p.name, p.name) not in (p.name, *kept)
+        ]
         if moved and "/" not in text:
             return f"is {written('', thing)}: {moved[0]} has the place of {bound.arguments[moved[0]]}"
     return ""

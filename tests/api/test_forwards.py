@@ -1,4 +1,4 @@
-"""The first release's names do what they did. Bytes are as that release has encoded them."""
+"""The names of the first release still behave as they did. The expected bytes are those that that release encoded."""
 
 import pkgutil
 import subprocess

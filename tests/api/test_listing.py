@@ -104,7 +104,7 @@ def test_examples_print_the_output_in_their_comments(name, ovn_sockets):
     assert done.stdout.splitlines() == re.findall(r"^print.*    # (.*)", text, re.MULTILINE), done.stderr
 
 
-def test_the_commands_by_which_tools_ask_daemons_keep_their_names():
-    """A tool may be newer or older than the running daemon."""
+def test_management_commands_that_tools_use_keep_their_names():
+    """The names must be stable, because a tool may be newer or older than the running daemon."""
     names = {usage.split()[0] for sections in management.COMMANDS.values() for commands in sections.values() for usage in commands}
     assert {"pyovn/why", "pyovn/preview", "pyovn/observe", "observe/read", "observe/stop", "debug/left-out", "chassis-status"} <= names

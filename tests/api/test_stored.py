@@ -1,4 +1,4 @@
-"""Files and kernel state that earlier releases have read or written. They are never written again; tests/ovsdb has the databases."""
+"""Files and kernel state from earlier releases stay readable. The data files are never regenerated; tests/ovsdb covers databases."""
 
 import json
 from pathlib import Path
@@ -23,7 +23,7 @@ LAYOUT_6 = json.loads((DATA / "layout-6.json").read_text())
 
 
 def slots_of_layout_6(now):
-    """With the time that they had left then."""
+    """The stored conntrack slots, with their expiry times shifted so that they have as long to live at `now` as when they were saved."""
     delay = int((now - LAYOUT_6["now"]) * 1e9) & ~0xFF
     for stored in map(bytes.fromhex, LAYOUT_6["slots"]):
         yield (int.from_bytes(stored[:8], "little") + delay).to_bytes(8, "little") + stored[8:]
@@ -63,5 +63,5 @@ def test_established_connection_of_layout_6_accepts_any_window():
     assert [each.expires for each in entry.connections(tracker) if each.original.sport == 40000] == [432001]
 
 
-def test_the_map_of_connections_is_recognized():
+def test_conntrack_map_keeps_its_name_and_record_size():
     assert RESTART["maps"][record.MAP_NAME][1] == record.RECORD.size

@@ -1,4 +1,4 @@
-"""The README and the pages of the manual, as tests read them."""
+"""Functions that extract prose and code blocks from the README and the pages of the manual."""
 
 import re
 from pathlib import Path

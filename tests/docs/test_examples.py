@@ -25,10 +25,10 @@ router:
 @pytest.fixture
 def net():
     """The network of the README's picture."""
-    made = load(NETWORK)
-    made.nbctl("acl-add", "db", "to-lport", "1001", "ip4.src == 10.0.1.2 && tcp.dst == 5432", "allow-related")
-    made.nbctl("--wait=hv", "acl-add", "db", "to-lport", "1000", 'outport == "db1" && ip', "drop")
-    return made
+    network = load(NETWORK)
+    network.nbctl("acl-add", "db", "to-lport", "1001", "ip4.src == 10.0.1.2 && tcp.dst == 5432", "allow-related")
+    network.nbctl("--wait=hv", "acl-add", "db", "to-lport", "1000", 'outport == "db1" && ip', "drop")
+    return network
 
 
 def test_readme_shows_the_real_why_output(net):
@@ -38,7 +38,7 @@ def test_readme_shows_the_real_why_output(net):
 
 
 def test_the_make_targets_exist():
-    """`make test` cannot run itself, and tests/lab/test_tutorials.py runs the demo."""
+    """Only check that the targets exist: `make test` cannot run itself, and tests/lab/test_tutorials.py runs the demo."""
     (block,) = blocks("README.md", "Try it")
     done = subprocess.run(["sh", "-ec", block.replace("make ", "make --question ").replace("#", "|| [ $? = 1 ] #")], cwd=ROOT)
     assert done.returncode == 0

@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# A cluster of three of Open vSwitch's servers (REAL_SERVER, REAL_TOOL) on unix sockets in this folder, and our compiler on it.
+# A cluster of three of Open vSwitch's servers (REAL_SERVER, REAL_TOOL) on Unix sockets in this directory, with pyovn's ovn-northd.
 # With the usual timer of a second, a leader that waits for a processor would be replaced.
 python3 -m pyovn.schemas schemas
 $REAL_TOOL --election-timer=4000 create-cluster nb1.db schemas/ovn-nb.ovsschema unix:nb1.raft

@@ -1,6 +1,7 @@
-"""Seeded random flows, and conversations through them between the ports p1 and p2 of br0. All datapaths must make the same record.
+"""Random flows and conversations between the ports p1 and p2 of br0, from fixed seeds. All datapaths must produce the same record.
 
-As a program, it compares the providers that it is given, the module last, by the `ovs-vsctl`, `ovs-ofctl` and `ovs-appctl` of PATH.
+As a program, it compares the datapath providers in its arguments (the module must come last), using the `ovs-vsctl`, `ovs-ofctl` and
+`ovs-appctl` on PATH.
 """
 
 from __future__ import annotations
@@ -36,11 +37,11 @@ TALKS = (
 STAGES = ["tcp_syn_sent", "tcp_fin_wait", "tcp_close_wait", "tcp_time_wait", "tcp_close", "udp_first", "icmp_first", "icmp_reply"]
 DATAPATH_ROW = ["--", "--id=@d", "create", "datapath", "datapath_version=0", "--", "set", "open_vswitch", ".", "datapaths:system=@d"]
 POLICIES = [word for zone in (1, 2) for word in ("--", "add-zone-tp", "system", f"zone={zone}", *(f"{each}=3600" for each in STAGES))]
-"""For `ovs-vsctl`, so that nothing expires meanwhile."""
+"""`ovs-vsctl` arguments for conntrack timeouts so long that no connection expires during a test."""
 
 
 class Passage(NamedTuple):
-    """A packet, and the frame and the VLAN tag with which it has come out; in hexadecimal."""
+    """A packet as it was sent, and the frame and VLAN tag that came out of the bridge, in hexadecimal."""
 
     is_reply: bool
     sent: str
@@ -49,8 +50,10 @@ class Passage(NamedTuple):
 
 
 def as_in_the_module(entry):
-    """After DNAT, Linux looks whether the source has to change too, and sets `+snat` even if it has not. By ovs-fields(7) that bit says
-    that the source was translated, which is what the other datapaths do."""
+    """Adjust an expected `Passage` for the kernel module, which sets `+snat` after DNAT even if the source is unchanged.
+
+    ovs-fields(7) says that the bit means that the source was translated, and the other datapaths follow that.
+    """
     if not isinstance(entry, Passage) or entry.is_reply:
         return entry
     state = int(entry.frame[22:24], 16)
@@ -58,7 +61,7 @@ def as_in_the_module(entry):
 
 
 def record(seeds, set_flows, appctl, count=100):
-    """Each `Passage`; and after `count` conversations of each seed, the connections."""
+    """Run `count` conversations per seed. Yields each `Passage`, and then that seed's conntrack entries."""
     with ExitStack() as stack:
         ends = [stack.enter_context(raw_socket(f"p{number}-peer")) for number in (1, 2)]
         for dice in map(random.Random, range(seeds)):
@@ -81,7 +84,7 @@ def raw_socket(device):
 
 
 def random_flows(dice):
-    """Two zones with NAT between the ports; the frames show what connection tracking has found."""
+    """Random flows with NAT in two zones. They copy ct_state, ct_mark and ct_label into the source MAC address, to make them visible."""
     show = "move:ct_state[0..7]->eth_src[0..7],move:ct_mark[0..7]->eth_src[8..15],move:ct_label[100..107]->eth_src[16..23]"
     marks = f"exec(set_field:{dice.randrange(256)}->ct_mark,load:{dice.randrange(256)}->ct_label[100..107])"
     changes = ["dec_ttl", "mod_nw_tos:32", "mod_vlan_vid:9", "mod_dl_dst:02:00:00:00:00:09", "clone(mod_vlan_vid:5,mod_nw_ttl:9)"]

@@ -49,7 +49,7 @@ def add_port(name, number):
 
 
 def listener(namespace, name=None):
-    """A socket that hears frames as the protocols of a namespace do: after eBPF programs, nftables and the module."""
+    """A packet socket that sees only frames which reach the namespace's stack, after eBPF programs, nftables and the module."""
     with within(namespace):
         made = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.htons(ETH_TYPE))
         if name:
@@ -128,7 +128,7 @@ class Churn:
             device.name = unused[0]
 
     def move(self, device):
-        """The device keeps its index, so in the other namespace it may have that of a later port."""
+        """Move a device to the other namespace. It keeps its ifindex, which a later port may then also have."""
         if all(
             each is device or each.is_away == device.is_away or (each.name != device.name and each.index != device.index)
             for each in self.devices
@@ -164,9 +164,9 @@ class Churn:
             os.kill(self.switch, signal.SIGCONT)
 
     def faults(self):
-        """Send a frame from each device, and one from the witness to each port."""
+        """Send a frame from each device, and one from the witness to each port. Returns a description of each wrong delivery."""
         tokens = {device: b"<%d>" % next(self.serial) for device in self.devices}
-        found = []
+        problems = []
         for device, token in tokens.items():
             number = PORTS[device.name] if device.name in self.ports and not device.is_away else 0
             send(device.wire, 0, token)
@@ -179,8 +179,8 @@ class Churn:
                 received(self.stacks[device.is_away], token + b" "),
             )
             if seen != (([number], [number], []) if number else ([], [], [0])):
-                found.append(f"{device}: the witness, the device and the stack got {seen}")
-        return found or self._wrong_rows()
+                problems.append(f"{device}: the witness, the device and the stack got {seen}")
+        return problems or self._wrong_rows()
 
     def _wrong_rows(self):
         here = {device.name for device in self.devices if not device.is_away}

@@ -1,10 +1,10 @@
 # shellcheck shell=sh
-# A central node, hosts and machines in network namespaces of their own. Sourced, with ID and DIR set, by what describes a
-# network; written for any implementation of the programs: those found first in PATH are run.
+# A central node, hosts and machines in network namespaces of their own. A script that describes a network sources this file,
+# with ID and DIR set. It works with any implementation of the programs: those found first in PATH are run.
 #
-#   ID                      makes the names of the namespaces
-#   HERE                    is the folder of this file
-#   DIR                     holds databases, sockets and logs, in a folder for each node
+#   ID                      is the prefix of the namespaces' names
+#   HERE                    is the directory of this file
+#   DIR                     holds databases, sockets and logs, in a directory for each node
 #   SCHEMAS                 holds the schema files
 #   VSWITCHD=PROGRAM        the switch (default ovs-vswitchd of PATH)
 #   OVSDB_SERVER=PROGRAM    the server of each host's database (default ovsdb-server of PATH)
@@ -60,11 +60,11 @@ settle() { # PORT…: wait until these ports are bound, and every host has follo
     on central ovn-nbctl --timeout=120 --wait=hv sync
 }
 
-patient_arp() { # NAMESPACE DEVICE: Linux would drop what waits for an address after three seconds
+patient_arp() { # NAMESPACE DEVICE: retry ARP longer, because Linux drops the queued packets after three seconds
     ip -n "$ID-$1" ntable change name arp_cache dev "$2" mcast_probes 120
 }
 
-reaches() { # NAMESPACE ADDRESS: wait for a first answer, which may cost packets while a router learns who has the address
+reaches() { # NAMESPACE ADDRESS: wait for a first answer, which may cost packets while a router resolves the address
     eventually ip netns exec "$ID-$1" ping -c 1 -W 2 "$2"
 }
 
@@ -73,7 +73,7 @@ stop() {
     for pidfile in "$DIR"/*/*.pid; do
         [ -f "$pidfile" ] && pid=$(cat "$pidfile") && kill "$pid" 2>/dev/null && pids="$pids $pid" || true
     done
-    for _ in $(seq 1200); do # those that write still need the folder
+    for _ in $(seq 1200); do # wait for the daemons to exit, because they still write to the directory
         # shellcheck disable=SC2086  # a list of numbers
         [ -n "$pids" ] && kill -0 $pids 2>/dev/null || break
         sleep 0.05
@@ -116,7 +116,7 @@ on() { # NODE COMMAND…: with that node's directories
         ip netns exec "$ID-$on_node" "$@"
 }
 
-central() { # ADDRESS: both databases and the compiler
+central() { # ADDRESS: both databases and ovn-northd
     say central
     node central "$1"
     on central ovsdb-tool create "$DIR/central/ovnnb_db.db" "$SCHEMAS/ovn-nb.ovsschema"
@@ -141,7 +141,7 @@ start_switch() { # HOST
     on "$1" "$VSWITCHD" --detach --no-chdir --pidfile="$DIR/$1/ovs-vswitchd.pid" --log-file="$DIR/$1/ovs-vswitchd.log" unix:"$DIR/$1/db.sock"
 }
 
-host() { # NAME ADDRESS: database, switch and agent
+host() { # NAME ADDRESS: ovsdb-server, ovs-vswitchd and ovn-controller
     say "$1"
     node "$1" "$2"
     on "$1" ovsdb-tool create "$DIR/$1/conf.db" "$SCHEMAS/vswitch.ovsschema"
@@ -152,7 +152,7 @@ host() { # NAME ADDRESS: database, switch and agent
     start_switch "$1"
     if [ -n "$DATAPATH" ]; then
         on "$1" ovs-vsctl add-br br-phy -- set bridge br-phy datapath_type="$DATAPATH" -- add-port br-phy eth0
-        # The address is the bridge's: eth0, which belongs to it, is not to answer for it.
+        # The bridge has the address, so its port eth0 must not answer ARP for it.
         ip netns exec "$ID-$1" sh -c 'echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore'
         ip -n "$ID-$1" addr add "$2/24" dev br-phy
         ip -n "$ID-$1" link set br-phy up

@@ -1,4 +1,4 @@
-"""What a test needs of the system; without it the test is skipped and says what is missing."""
+"""Checks of the system's prerequisites. A test that lacks one is skipped, with the reason."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A network of real processes in network namespaces, which is told what to do line by line."""
+"""A network of real daemons in network namespaces, controlled by sending lines to a shell."""
 
 from __future__ import annotations
 
@@ -17,19 +17,19 @@ HERE = Path(__file__).parent
 OURS = Path(sys.executable).parent
 
 NUMBERS = count()
-"""Several networks of one process have namespaces of their own."""
+"""Numbers the networks of one process, so that their namespaces have different names."""
 
 DONE = "-- done --"
 LOOP = f'. "$HERE/hosts.sh"; while IFS= read -r line; do eval "$line" </dev/null; echo "{DONE}"; done'
-"""When nobody writes lines any more, for whatever reason, the shell ends, and takes the network along."""
+"""The shell's main loop. When its stdin closes, for whatever reason, the shell exits and removes the network."""
 
 
 class NetworkError(RuntimeError):
-    """A command failed; what it printed, and the end of every log. The network is gone."""
+    """A command failed, and the network was removed. The message has the command's output and the end of every log."""
 
 
 class Network:
-    """A shell that knows the words of `hosts.sh`, and the namespaces that it makes."""
+    """A shell with the functions of `hosts.sh`, and the namespaces that it creates."""
 
     def __init__(self, folder: Path, programs: Path = OURS, **settings: str) -> None:
         self.id, self.folder = f"pyovn{os.getpid()}n{next(NUMBERS)}", folder
@@ -54,26 +54,26 @@ class Network:
         )
 
     def run(self, *lines: str) -> str:
-        """Run these lines of shell one after the other; what they printed."""
+        """Run shell lines in order, and return their output. Raises `NetworkError` if one fails."""
         return "".join(printed for line in lines for printed in self._run_line(line))
 
     def _run_line(self, line: str) -> Iterator[str]:
         assert self.shell.stdin is not None and self.shell.stdout is not None
         self.shell.stdin.write(line + "\n")
         self.shell.stdin.flush()
-        heard = []
+        output = []
         while (printed := self.shell.stdout.readline()) != f"{DONE}\n":
             if not printed:
-                raise NetworkError(f"{line}\n{''.join(heard)}{self.logs()}")
-            heard.append(printed)
-        yield from heard
+                raise NetworkError(f"{line}\n{''.join(output)}{self.logs()}")
+            output.append(printed)
+        yield from output
 
     def namespace(self, name: str) -> str:
         """The network namespace of a node or machine."""
         return f"{self.id}-{name}"
 
     def pid(self, node: str, program: str) -> int:
-        """The process of a daemon."""
+        """A daemon's process id, from its pidfile."""
         return int((self.folder / "run" / node / f"{program}.pid").read_text())
 
     def logs(self) -> str:
@@ -90,7 +90,7 @@ class Network:
 
 @contextmanager
 def network(folder: Path, programs: Path = OURS, **settings: str) -> Iterator[Network]:
-    """A network that is there as long as the block; `settings` are those of `hosts.sh`."""
+    """A network that exists during the block. `settings` are variables for `hosts.sh`."""
     made = Network(folder, programs, **settings)
     try:
         yield made

@@ -1,7 +1,7 @@
 """`paced_pings.py INTERVAL ADDRESS`: pings until SIGTERM, then prints how many requests were not answered.
 
-Unlike ping(8), it pauses while the answers are behind. So it fills no queue of a switch that has to wait for a processor, and what is lost
-was dropped by a flow.
+Unlike ping(8), it pauses while replies are outstanding. So it cannot overflow the queue of a switch that is waiting for a CPU, and a
+lost request was dropped by a flow.
 """
 
 import select
@@ -13,7 +13,7 @@ import time
 
 MIN_REQUESTS = 1000
 WINDOW = 32
-"""How far the requests may be ahead of the answers."""
+"""The maximum number of requests sent after the last answered one."""
 PATIENCE_S = 120
 ECHO = struct.Struct("!BBHHH")
 ECHO_REPLY, ECHO_REQUEST, IDENTIFIER = 0, 8, 1
@@ -41,7 +41,7 @@ class Pings:
         self.socket.send(request(self.sent))
 
     def wait(self, is_behind):
-        """Take answers while `is_behind()`; False if they stay away."""
+        """Read replies while `is_behind()` is true. Returns False on a timeout."""
         while is_behind():
             if not select.select([self.socket], [], [], PATIENCE_S)[0]:
                 return False

@@ -26,7 +26,7 @@ def machines(*names):
 
 
 def run(hosts, host, script):
-    """Run lines of shell, each of which must succeed; /run/ovn is a host's own."""
+    """Run a shell script on a host, stopping at the first failure. /etc/ovn becomes /run/ovn, which is private to the host."""
     return hosts.must(host, shlex.join(["timeout", str(2 * PATIENCE_S), "sh", "-ec", script.replace("/etc/ovn", "/run/ovn")]))
 
 

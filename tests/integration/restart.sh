@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# A thousand packets a second cross the router while the agents, the compiler and the databases are restarted one by one.
+# A thousand packets a second cross the router while ovn-controller, ovn-northd and the databases are restarted one by one.
 # Sourced by two_hosts.sh on its network.
 ip netns exec "$ID-vm1" ip addr add 172.18.100.10/24 dev vm1 2>/dev/null || true
 ip netns exec "$ID-vm1" ip route replace default via 172.18.100.1

@@ -1,15 +1,15 @@
 # shellcheck shell=sh
-# Two hundred packets a second cross the router while each host's agent gives way to the one in the folder OTHER, and that one to the first
-# again. Prints in how many rules each has changed the bridge. Sourced by two_hosts.sh on its network.
+# Two hundred packets a second cross the router while each host's ovn-controller is replaced by the one in the directory OTHER,
+# and back. Prints how many OpenFlow flows each of them has changed. Sourced by two_hosts.sh on its network.
 ip netns exec "$ID-vm1" ip addr add 172.18.100.10/24 dev vm1 2>/dev/null || true
 ip netns exec "$ID-vm1" ip route replace default via 172.18.100.1
 pings vm1 3 -i 0.2 172.18.200.10
 
-rules() { # HOST FILE: numbers of conjunctions are their agent's own choice
+rules() { # HOST FILE: dump the flows without conjunction ids, which differ between implementations
     on "$1" ovs-ofctl --no-stats dump-flows br-int | sed 's/^ //; s/conj_id=[0-9]*/conj_id=N/; s/conjunction([0-9]*/conjunction(N/g' | sort > "$2"
 }
 
-relieve() { # HOST AGENT: its agent leaves and this one comes
+relieve() { # HOST AGENT: replace the host's ovn-controller by this program
     on "$1" ovn-appctl -t ovn-controller exit --restart
     eventually test ! -f "$DIR/$1/ovn-controller.pid"
     on "$1" "$2" --detach --no-chdir --pidfile="$DIR/$1/ovn-controller.pid" --log-file="$DIR/$1/ovn-controller.log" unix:"$DIR/$1/db.sock"

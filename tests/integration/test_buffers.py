@@ -32,13 +32,13 @@ def linear_length(veths, sender: str, receiver: str, address: str) -> int | None
             for _ in range(20):
                 assert traffic.answered(near, far, PATIENCE_S)
             near.sendmsg([b"x" * 4000], [(socket.IPPROTO_UDP, UDP_SEGMENT, struct.pack("H", 1000))])
-            while not (heard := listener.recv(8000)).endswith(b"x" * 1000):
+            while not (frame := listener.recv(8000)).endswith(b"x" * 1000):
                 pass
-    linear, segment = struct.unpack_from("=2xHH", heard)
+    linear, segment = struct.unpack_from("=2xHH", frame)
     return linear if segment else None
 
 
-def test_buffers_of_machines_and_of_the_host_keep_their_layout(veths):
+def test_gso_buffers_of_guests_and_of_the_host_keep_their_layout(veths):
     need_fast_path(veths)
     connect(veths, kind="geneve")
     veths.guest("a", "g3", "10.0.0.3")

@@ -1,4 +1,4 @@
-"""The field's own clients on our databases and compiler, and our clients on Debian's database server."""
+"""Third-party OVSDB clients against pyovn's ovn-central, and pyovn's clients against Debian's ovsdb-server."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def need(program: str, package: str) -> None:
 
 @pytest.fixture
 def central(tmp_path: Path) -> Iterator[Place]:
-    """Our databases and compiler."""
+    """A running ovn-central."""
     place = Place(tmp_path)
     assert place.start("ovn-central").returncode == 0
     yield place
@@ -41,7 +41,7 @@ def central(tmp_path: Path) -> Iterator[Place]:
 
 @pytest.fixture
 def theirs(tmp_path: Path) -> Iterator[Place]:
-    """Debian's server of both databases, where our programs look for it."""
+    """Debian's ovsdb-server with both databases, on the sockets that pyovn's programs use by default."""
     need(OVSDB_SERVER, "openvswitch-switch")
     place = Place(tmp_path)
     for name, module in (("nb", nb), ("sb", sb)):
@@ -58,7 +58,7 @@ def theirs(tmp_path: Path) -> Iterator[Place]:
 
 
 def done(result: subprocess.CompletedProcess[str]) -> str:
-    """What a command printed; it must have gone well and without complaint."""
+    """The output of a command, which must have succeeded with nothing on stderr."""
     assert (result.returncode, result.stderr) == (0, "")
     return result.stdout
 
@@ -69,13 +69,13 @@ def test_ovsdbapp_writes_and_gets_events(central: Place, monkeypatch: pytest.Mon
 
     # ovsdbapp keeps the first connection of a process in the class.
     monkeypatch.setattr(impl_idl.OvnNbApiIdlImpl, "_ovsdb_connection", None)
-    heard = threading.Event()
+    created = threading.Event()
 
     class SwitchComes(event.RowEvent):  # type: ignore[misc]
-        """Somebody adds the switch."""
+        """The event for the creation of the watched switch."""
 
         def run(self, happened: Any, row: Any, old: Any) -> None:
-            heard.set()
+            created.set()
 
     idl = connection.OvsdbIdl.from_server(f"unix:{central.folder}/ovnnb_db.sock", "OVN_Northbound")
     handler = event.RowEventHandler()
@@ -89,7 +89,7 @@ def test_ovsdbapp_writes_and_gets_events(central: Place, monkeypatch: pytest.Mon
             transaction.add(api.lsp_add("sw0", "p0"))
             transaction.add(api.lsp_set_addresses("p0", ["00:00:00:00:00:01 10.0.0.1"]))
         done(central.run("ovn-nbctl", "--wait=sb", "ls-add", "told"))
-        assert heard.wait(PATIENCE_S)
+        assert created.wait(PATIENCE_S)
         assert [switch.name for switch in api.ls_list().execute(check_error=True)] == ["sw0", "told"]
         assert done(central.run("ovn-nbctl", "lsp-get-addresses", "p0")) == "00:00:00:00:00:01 10.0.0.1\n"
     finally:

@@ -1,4 +1,4 @@
-"""A RAFT cluster of Open vSwitch's servers under our programs; its leader is killed in mid write."""
+"""pyovn's programs on a RAFT cluster of upstream's ovsdb-server, whose leader is killed during writes."""
 
 from __future__ import annotations
 
@@ -34,10 +34,10 @@ OURS = ("ovsdb-client", "ovn-northd", "ovn-nbctl", "ovn-sbctl")
 
 @pytest.fixture
 def place(tmp_path: Path) -> Iterator[Place]:
-    """A folder for the cluster, with our programs in `bin`."""
+    """A directory for the cluster, with pyovn's programs in `bin`."""
     if not (os.access(OVSDB_SERVER, os.X_OK) and os.access(TOOL, os.X_OK)):
         pytest.skip(f"needs Open vSwitch's {OVSDB_SERVER} and {TOOL} (Debian: openvswitch-switch)")
-    made = Place(tmp_path)
+    cluster = Place(tmp_path)
     programs = tmp_path / "bin"
     programs.mkdir()
     for name in OURS:
@@ -46,14 +46,14 @@ def place(tmp_path: Path) -> Iterator[Place]:
     (programs / "python3").write_text(f'#!/bin/sh\nexec {quoted(sys.executable)} "$@"\n')
     (programs / "python3").chmod(0o755)
     try:
-        yield made
+        yield cluster
     finally:
         for file in tmp_path.glob("*.pid"):
             end(file)
 
 
 def quoted(word: str) -> str:
-    """A word for the shell."""
+    """Quote an argument for the shell."""
     return "'" + word.replace("'", "'\\''") + "'"
 
 
@@ -64,7 +64,7 @@ def end(pid_file: Path, how: signal.Signals = signal.SIGKILL) -> None:
 
 
 def make_cluster(place: Place) -> str:
-    """Start the servers and the compiler; what that prints."""
+    """Run cluster.sh, which starts the servers and ovn-northd, and return its output."""
     env = {**place.env, "PATH": f"{place.folder}/bin:{os.environ['PATH']}", "REAL_SERVER": OVSDB_SERVER, "REAL_TOOL": TOOL}
     done = subprocess.run(["sh", "-e", SCRIPT], env=env, cwd=place.folder, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
     assert done.returncode == 0, done.stderr
@@ -72,7 +72,7 @@ def make_cluster(place: Place) -> str:
 
 
 class Writer:
-    """Keeps one transaction under way after the other, on whatever server leads; knows which were acknowledged."""
+    """A client that keeps several transactions in flight to the current leader, and records which were acknowledged."""
 
     def __init__(self, folder: Path) -> None:
         self.loop = Loop()
@@ -83,7 +83,7 @@ class Writer:
         self.acknowledged: set[str] = set()
 
     def write(self, count: int) -> None:
-        """Go on until so many more were acknowledged."""
+        """Keep writing until `count` more transactions are acknowledged."""
         wanted = len(self.acknowledged) + count
         assert self.loop.run(until=lambda: self._goes_on(wanted), timeout_s=PATIENCE_S), "the cluster takes no transactions"
 
@@ -100,11 +100,11 @@ class Writer:
         return len(self.acknowledged) >= wanted
 
     def leader(self) -> int:
-        """The number of the server in use."""
+        """The number of the server to which the client is connected."""
         return int(self.replica.reconnect.remote.removesuffix(".sock")[-1])
 
     def names(self) -> set[str]:
-        """The switches of the copy."""
+        """The names of the logical switches in the client's replica."""
         return {row.name for row in self.replica.rows(nb.LogicalSwitch).values()}
 
 
@@ -119,14 +119,14 @@ def test_acknowledged_writes_survive_the_death_of_the_leader(place: Place) -> No
     assert writer.leader() != dead
     assert writer.acknowledged <= writer.names()
     compiled(place, writer.names())
-    # Another copy, made from nothing, says the same.
+    # A new replica must also have every acknowledged switch.
     other = Writer(place.folder)
     assert other.loop.run(until=lambda: other.replica.synced, timeout_s=PATIENCE_S)
     assert writer.acknowledged <= other.names()
 
 
 def compiled(place: Place, switches: set[str]) -> None:
-    """The compiler, which lost its leader too, has gone on."""
+    """Check that ovn-northd, which lost its leader too, has created a datapath for every switch."""
     servers = ",".join(f"unix:{place.folder}/{n}.sock" for n in NUMBERS)
     done = place.run("ovn-nbctl", f"--db={servers}", "--wait=sb", "--timeout=120", "sync")
     assert done.returncode == 0, done.stderr

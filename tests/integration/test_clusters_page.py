@@ -21,7 +21,7 @@ SLOW_ELECTIONS = "start_ovsdb --db-nb-election-timer=4000 --db-sb-election-timer
 
 
 def follow(net, section):
-    """Run a section's commands, each block on the machines that it names; what they print."""
+    """Run a section's command blocks on the machines that each names, and return their output."""
     printed = ""
     for names, commands in re.findall(r"^```sh\n# on (.*?)\n(.*?)^```", section, re.M | re.S):
         for name in names.split():

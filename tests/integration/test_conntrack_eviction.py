@@ -1,4 +1,4 @@
-"""One zone or client cannot keep the others from opening connections, on the eBPF and on the Python datapath."""
+"""One zone or client cannot fill the conntrack table and keep others from opening connections, on the eBPF and Python datapaths."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 TABLE, SERVER, REMOTE, SHARED = 900, 200, 201, 9
 GREEDY, QUIET, BEHIND_ROUTER = 1, 2, 3
-"""Clients, each with the zone of its number."""
+"""Local clients. Each has the conntrack zone with its own number."""
 FAR_GREEDY, FAR_QUIET, CROWD = 4, 5, range(64, 192)
 """Clients on other hosts, which have no zone here."""
 MARKER = bytes.fromhex("02000000000902000000000188b5") + bytes(50)
@@ -34,7 +34,7 @@ class Bridge:
         self.prefix = "ebpf_" * (provider == "ebpf")
 
     def passes(self, frame):
-        """A marker follows the frame, so a drop needs no waiting."""
+        """Whether a frame is forwarded. A marker frame follows it, so that a drop is detected without a timeout."""
         self._near.send(frame)
         self._near.send(MARKER)
         return len(list(iter(lambda: self._far.recv(2000), MARKER))) > 0
@@ -68,7 +68,7 @@ def bridge(hosts, request):  # noqa: F811
     lines += [f"table=1,ip,nw_{end}=10.0.0.{REMOTE} actions=ct(commit,zone={SHARED}),output:p2" for end in ("src", "dst")]
     set_flows(hosts, "a", lines)
     with traffic.inside(f"{hosts.name}-a"), raw_socket("p1-peer") as near, raw_socket("p2-peer") as far:
-        # Each megaflow is made before it matters whether a packet overtakes another.
+        # Install all megaflows first, so that later packets stay in the datapath and cannot overtake each other.
         for client in (GREEDY, QUIET, BEHIND_ROUTER, FAR_GREEDY, FAR_QUIET, CROWD[0], CROWD[-1]):
             frames = [udp(4, client, SERVER, 2000, 53), MARKER]
             for server in (SERVER, REMOTE):
@@ -86,7 +86,7 @@ def test_a_flood_of_unanswered_datagrams_evicts_its_own_connections(bridge):
     assert bridge.passes(udp(4, QUIET, SERVER, 2000, 53))
     assert all(bridge.passes(udp(4, GREEDY, SERVER, port, 53)) for port in range(2000, 2000 + 2 * TABLE))
     assert "zone=2,limit=0,count=21" in appctl(bridge.lab, "a", "dpctl/ct-get-limits", "zone=2")
-    # More than the table has free.
+    # These need more slots than the table has free, so they must evict the flood's entries.
     assert all(bridge.connect(QUIET, port) for port in range(3000, 3200))
     assert bridge.established() == {QUIET: 220}
     eventually(lambda: counter(bridge.lab, f"{bridge.prefix}conntrack_evicted") > TABLE)
@@ -105,7 +105,7 @@ def test_established_connections_of_one_zone_leave_room_for_the_others(bridge):
 
 def test_a_flood_spares_the_handshakes_of_others_in_a_shared_zone(bridge):
     assert bridge.fill(range(2000, 2350)) == 350
-    # The client has used its share after these, and has few connections of its own to evict.
+    # After this flood the client has used up its share, but has few unanswered connections of its own to evict.
     bridge.flood(range(3000, 3100))
     assert all(bridge.passes(tcp(4, BEHIND_ROUTER, REMOTE, (port, 80), SYN)) for port in range(3000, 3010))
     bridge.flood(range(5000, 5300))
@@ -113,7 +113,7 @@ def test_a_flood_spares_the_handshakes_of_others_in_a_shared_zone(bridge):
 
 
 def test_a_zone_does_not_grow_by_evicting_from_its_routers_zone(bridge):
-    """Otherwise every query of a neighbor would pass a free slot on to it, until none is left."""
+    """Otherwise each query by a neighbor would hand a free slot to the greedy zone, until none is left."""
     assert all(bridge.passes(tcp(4, BEHIND_ROUTER, REMOTE, (port, 80), SYN)) for port in range(3000, 3020))
     assert bridge.fill(range(2000, 2000 + TABLE // 2)) < TABLE // 2
     assert bridge.count(SHARED, BEHIND_ROUTER) == 20
@@ -140,7 +140,7 @@ def test_one_client_leaves_room_for_the_others_in_its_zone(bridge):
 
 
 def test_a_flood_shrinks_when_others_grow(bridge):
-    """Otherwise its client could turn all that it had once into established connections."""
+    """Otherwise the flooding client could later turn all the slots that it once held into established connections."""
     bridge.flood(range(2000, 2500))
     assert bridge.fill(range(2000, 2045), BEHIND_ROUTER) == 45
     bridge.fill(range(3000, 3500))

@@ -20,7 +20,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 SEEDS = range(*map(int, os.environ.get("PYOVN_CONNTRACK_SEEDS", "0:500").split(":")))
 KNOWN_DIFFERENCES = {2839: "Python chooses the same SNAT port again", 4027: "the source of an ICMP error about a ping that collided"}
-"""Seeds that show a row of the table in docs/reference/datapath.md."""
+"""Seeds that hit a known difference from Linux, which the table in docs/reference/datapath.md lists."""
 
 
 @pytest.fixture
@@ -54,7 +54,7 @@ def test_both_datapaths_agree_with_nftables(lab):
 
 
 def test_both_datapaths_agree_with_the_openvswitch_module(lab):
-    """Only the module can pass `ct` twice, and makes connections liberal by itself."""
+    """Unlike nftables, the module can pass a packet through `ct` twice, and makes TCP window tracking liberal by itself."""
     if not os.path.exists("/sys/module/openvswitch"):
         pytest.skip("the openvswitch module is not loaded")
     module = Module(lab[0], "m", lab[1])

@@ -14,7 +14,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 @pytest.mark.parametrize("provider", ["ebpf", "python"])
 def test_packet_with_swapped_addresses_is_an_established_reply(hosts, provider):  # noqa: F811
-    """A logical router answers a ping in this way."""
+    """A logical router does this when it answers a ping."""
     hosts.vsctl("a", "set", "open_vswitch", ".", f"other_config:datapath-provider={provider}")
     for number in (1, 2):
         silent_port(hosts, f"p{number}")
@@ -26,7 +26,7 @@ def test_packet_with_swapped_addresses_is_an_established_reply(hosts, provider):
     ]
     set_flows(hosts, "a", flows)
     with traffic.inside(f"{hosts.name}-a"), raw_socket("p1-peer") as near, raw_socket("p2-peer") as far:
-        # The second packet finds the megaflows of the first.
+        # The first packet takes the slow path; the second uses the megaflows that it installed.
         for _ in range(2):
             appctl(hosts, "a", "dpctl/flush-conntrack")
             near.send(udp("10.0.0.1", "10.0.0.2", 7, 7))

@@ -1,4 +1,4 @@
-"""Dumps, counts and flushes of all three trackers: what they find, and that they pause."""
+"""Conntrack dumps, counts and flushes in the Python, eBPF and kernel trackers find the right entries and yield between slices."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The eBPF datapath gathers fragments for `ct`, and cuts their packet again, without the daemon."""
+"""The eBPF datapath reassembles fragments for `ct` and fragments the packet again, without the daemon."""
 
 from __future__ import annotations
 
@@ -68,7 +68,7 @@ def send(sock, frames):
 
 
 def arriving(sock):
-    """The next datagram's fragments, which come in order."""
+    """Receive the fragments of the next datagram, which arrive in order."""
     frames = [sock.recv(2000)]
     while Packet(frames[0]).flow[slot.NW_FRAG] and not is_last(frames[-1]):
         frames.append(sock.recv(2000))
@@ -81,7 +81,7 @@ def is_last(frame):
 
 
 def warm(ends, family=4):
-    """Make the megaflows, so that later packets keep their order."""
+    """Install the megaflows, so that later packets stay in the kernel and keep their order."""
     send(ends[0], pieces(datagram(family, bytes(2000), 1), number=1))
     arriving(ends[1])
 
@@ -142,7 +142,7 @@ def test_fragment_settings_take_effect(hosts, ends):  # noqa: F811
 
 
 def test_two_processors_reassemble_the_same_datagrams(hosts, ends):  # noqa: F811
-    """A processor gives a fragment up if the other one stands still with the lock, as in a virtual machine."""
+    """Only most must arrive: a CPU drops a fragment if the other one is descheduled while holding the lock, as happens in VMs."""
     set_flows(hosts, "a", PLAIN)
     warm(ends)
     stop_switch(hosts, "a")
@@ -187,7 +187,7 @@ def test_a_flood_of_one_port_leaves_the_fragments_of_another(hosts, ends):  # no
 
 @pytest.mark.parametrize("family", [4, 6])
 def test_each_copy_of_a_flooded_datagram_is_reassembled_in_its_zone(hosts, ends, family):  # noqa: F811
-    """As with ACLs at each port. The first copy is complete while the second still needs the last fragment."""
+    """This happens with ACLs on each port. The first copy is complete while the second still needs the last fragment."""
     ip = "ip" if family == 4 else "ipv6"
     copies = (f"clone(ct(commit,zone={number}),output:p{number})" for number in (2, 3))
     set_flows(hosts, "a", [f"{ip} actions={','.join(copies)}"])
@@ -198,7 +198,7 @@ def test_each_copy_of_a_flooded_datagram_is_reassembled_in_its_zone(hosts, ends,
 
 
 def test_the_daemon_gets_whole_packets_and_returns_their_slots(hosts, ends):  # noqa: F811
-    """Only the daemon can push a label."""
+    """The flow pushes an MPLS label because the eBPF datapath cannot, so every packet goes to the daemon."""
     set_flows(hosts, "a", ["ip actions=ct(zone=1,table=1)", "table=1,ip actions=push_mpls:0x8847,pop_mpls:0x0800,output:p2"])
     for number in range(10, 10 + 2 * DATAGRAMS.length):
         wanted = datagram(4, number.to_bytes(2) * 2000, number)

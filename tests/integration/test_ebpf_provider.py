@@ -1,4 +1,4 @@
-"""The eBPF datapath on its host: seen in the counters, unharmed by the daemon's end, exchanged for Python and back, beside other tools."""
+"""The eBPF datapath on its host: counters, daemon restarts, upgrades, switching to the Python datapath and back, and other tools."""
 
 from __future__ import annotations
 
@@ -33,13 +33,13 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 
 def ask(veths: Veths, *words: str) -> str:  # noqa: F811
-    """A management command."""
+    """Run an ovs-appctl command on host a."""
     return appctl(veths, "a", *words)
 
 
 @pytest.fixture
 def pair(veths):  # noqa: F811
-    """Two machines, one on a veth and one on an internal port, whose connections the kernel carries."""
+    """Two guests, one on a veth and one on an internal port, on the eBPF datapath."""
     veths.guest("a", "g1", "10.0.0.1")
     veths.machine("a", "m2", "10.0.0.2")
     need_fast_path(veths)
@@ -47,7 +47,7 @@ def pair(veths):  # noqa: F811
 
 
 def carried(veths: Veths) -> int:  # noqa: F811
-    """How many bytes the bridge's one rule has counted."""
+    """The byte count of the bridge's OpenFlow flows."""
     return sum(map(int, re.findall(r"n_bytes=(\d+)", ask(veths, "bridge/dump-flows", "br0"))))
 
 
@@ -68,7 +68,7 @@ def test_flow_counters_include_packets_forwarded_in_the_kernel(pair):
 
 
 def test_a_connection_goes_on_while_no_daemon_runs(pair):
-    """Every datagram arrives, in order, from before the daemon's end until the next one has the connection."""
+    """Every datagram arrives in order, from before the daemon is killed until the new one has taken over."""
     with exchange(pair, "g1", "m2", "10.0.0.2") as (near, far):
         far.settimeout(PATIENCE_S)
 
@@ -112,7 +112,7 @@ def add_flows(veths, text):  # noqa: F811
 
 @contextmanager
 def exchange_by_nat(pair):
-    """Both ends of a stream of UDP, which may be silent for two minutes. A new connection would get another random port."""
+    """Both sockets of a SNATed UDP connection with a two-minute timeout. If it were lost, the next packet would get another port."""
     with ExitStack() as stack:
         ends = []
         for machine in ("g1", "m2"):
@@ -147,7 +147,7 @@ def test_connections_and_limits_outlast_each_change_of_the_datapath(pair):
 
 
 def test_the_maps_that_outlast_a_change_of_layout_are_as_in_layout_7():
-    """Any other change of these needs a conversion in `leftovers`."""
+    """A change to these structures needs a conversion in `leftovers`, because upgrades reuse the maps."""
     offsets = [(name, offsetof(Connection, name)) for name, _ in Connection._fields_]
     expected = {"state": 0, "tuples": 8, "label": 88, "mark": 104, "began_s": 108, "lock": 112, "exists": 120, "is_replied": 121}
     expected |= {"nat": 122, "is_assured": 123, "is_listed": 124, "is_spared": 125, "client": 126, "tcp": 128}
@@ -176,7 +176,7 @@ def test_a_daemon_with_another_layout_of_maps_takes_the_connections_and_limits_o
 
 
 def test_an_update_from_the_first_release_keeps_devices_and_connections(pair):
-    """A program with its name and its map of connections stands in for that release's, and drops all frames."""
+    """The first release is imitated by an eBPF program that has its name and its conntrack map, and drops all frames."""
     stored = RESTART["connections"][0]
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false")
     stop_switch(pair, "a")
@@ -199,7 +199,7 @@ def test_an_update_from_the_first_release_keeps_devices_and_connections(pair):
 
 @pytest.mark.parametrize("provider", ["ebpf", "python"])
 def test_an_update_from_layout_6_keeps_the_connections(pair, provider):
-    """A program with a copy of that layout's table stands in for the release's."""
+    """The earlier release is imitated by an eBPF program with a copy of its conntrack table."""
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false")
     stop_switch(pair, "a")
     pair.vsctl("a", "--no-wait", "set", "open_vswitch", ".", "other_config:fast-path=true", f"other_config:datapath-provider={provider}")
@@ -231,7 +231,7 @@ def test_damaged_internal_devices_are_repaired(pair):
 
 
 def test_other_tools_see_a_ports_frames_first(pair):
-    """A mirror by tc, and a program that accepts everything. The host's own stack still gets nothing."""
+    """The other tools are a tc mirror and an eBPF program that accepts everything. The host's stack must still get nothing."""
     ip(pair, "a", "link add copy up type veth peer name copied", "link set copied up")
     need("tc", "nft")
     mirror = "tc filter add dev g1 parent ffff: protocol ip u32 match u32 0 0 action mirred egress mirror dev copy"
@@ -274,7 +274,7 @@ def test_exit_cleanup_leaves_nothing_behind(pair):
 
 
 def add_second_host(pair):
-    """Host b with machine g3, and the device `wire` on both hosts."""
+    """Add host b with the guest g3, and connect both hosts by the veth pair `wire`."""
     pair.namespace("b")
     pair.start("b")
     pair.vsctl("b", "add-br", "br0")
@@ -328,7 +328,7 @@ def test_ports_and_programs_pass_to_the_daemon_with_the_lock(pair):
     assert "NORMAL" in pair.program("ovs_ofctl", "dump-flows", "br0", host="a")
 
 
-def test_a_daemon_that_may_not_load_programs_says_so_and_forwards(pair):
+def test_daemon_without_bpf_permission_logs_it_and_still_forwards(pair):
     need("setpriv")
     folder = pair.folder / "a"
     stop_switch(pair, "a", "--cleanup")

@@ -1,6 +1,6 @@
-"""Two gateways, one of which is cut off: with our switches, and with Open vSwitch as the switch of the host that uses them.
+"""Failover when one of two gateways is cut off. The third host, which uses them, runs pyovn's or upstream's ovs-vswitchd.
 
-How soon the second takes over is tested in simulated time, in `tests/lab/test_faults.py`.
+How soon the second gateway takes over is tested in simulated time, in `tests/lab/test_faults.py`.
 """
 
 from __future__ import annotations

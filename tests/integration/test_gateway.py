@@ -1,4 +1,4 @@
-"""The script of two hosts, then a gateway router to an outside network: routed, translated and balanced."""
+"""A gateway router to an outside network, added to the two-host script: routing, NAT and load balancing."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 
 def check_routed(printed: str) -> None:
-    """Every ping came back through as many routers as there are between."""
+    """Check by the TTL that every ping reply passed the expected number of routers."""
     gateway = printed.partition("== to-the-gateway")[2]
     near, _, rest = gateway.partition("== from-outside")
     outside, _, rest = rest.partition("== translated")
@@ -26,11 +26,11 @@ def check_routed(printed: str) -> None:
 
 
 def check_balanced(printed: str) -> None:
-    """Both web servers were heard, by everyone; one of them by itself."""
+    """Check that every client reached both backends, including vm1, which is itself a backend."""
     balanced = printed.partition("== balanced")[2]
     for client in ("out", "vm4", "vm1"):
-        heard = {line for line in balanced.splitlines() if line.startswith(client)}
-        assert heard == {f"{client} heard: i am vm1", f"{client} heard: i am vm3"}, balanced
+        replies = {line for line in balanced.splitlines() if line.startswith(client)}
+        assert replies == {f"{client} heard: i am vm1", f"{client} heard: i am vm3"}, balanced
 
 
 def test_gateway_works_with_only_our_programs(tmp_path: Path) -> None:

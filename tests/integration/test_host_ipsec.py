@@ -12,12 +12,12 @@ from tests.waiting import PATIENCE_S, eventually
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 DIRECTIONS = {"a": "out", "b": "in"}
-"""Of the datagrams from a to b, by host."""
+"""The IPsec policy direction that datagrams from a to b have on each host."""
 
 
 @pytest.fixture
 def ends(veths, version, kind):
-    """The hosts' addresses."""
+    """Connect the hosts by a tunnel, and return their underlay addresses."""
     need_fast_path(veths)
     if veths.run("sh", "-c", "ip xfrm policy flush || echo no", host="a"):
         pytest.skip("the kernel has no IPsec policies")
@@ -26,7 +26,7 @@ def ends(veths, version, kind):
 
 
 def xfrm(veths, host, *lines):
-    """Change policies, and let the switch take two turns."""
+    """Change IPsec policies, and wait for two iterations of the switch's loop, so that it has noticed."""
     ip(veths, host, *(f"xfrm policy {line}" for line in lines))
     for _ in range(2):
         appctl(veths, host, "version")
@@ -69,7 +69,7 @@ def test_policies_for_other_traffic_leave_tunnels_in_the_kernel(veths, ends):
 @pytest.mark.parametrize("kind", ["geneve"])
 @pytest.mark.parametrize(("host", "version", "is_stopped"), [("a", 6, True), ("b", 4, False)])
 def test_policies_stop_the_entries_of_a_previous_daemon(veths, ends, host, is_stopped):
-    """The bridge has no flows after the restart, so the entries would stay for a while."""
+    """The bridge has no flows after the restart, so the previous daemon's megaflows would otherwise stay for a while."""
     policy = "add src {} dst {} dir {} tmpl proto esp".format(*ends, DIRECTIONS[host])
     with exchange(veths, "g1", "g2", "10.0.0.2") as (near, far):
         stop_switch(veths, host)

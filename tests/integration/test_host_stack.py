@@ -1,4 +1,4 @@
-"""What arrives at a port is for the switch alone: the host's own network stack hears nothing of it, whoever carries packets."""
+"""Frames that arrive at a switch port do not reach the host's own network stack, with either datapath."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ PROTOCOLS = {"ARP", "IPv4", "IPv6"}
 
 
 def machine(veths: Veths, kind: str) -> object:
-    """The other end of the device `nic`, to send and hear frames: of a veth pair, or a TAP device's, as of a card."""
+    """Create the device `nic` as a veth or, imitating a card, as a TAP device. Returns its other end, to send and receive frames."""
     if kind == "veth":
         veths.namespace("g")
         veths.run("ip", "link", "add", "nic", "type", "veth", "peer", "name", "eth0", "netns", f"{veths.name}-g", host="a")
@@ -43,7 +43,7 @@ def machine(veths: Veths, kind: str) -> object:
 
 
 def answered(end, mac: int) -> set[str]:
-    """By which protocols the host answers on a device with this address."""
+    """The protocols (ARP, IPv4, IPv6) in which the host answers requests sent to this MAC address."""
     echo = bytearray(struct.pack(">BBHHH", 128, 0, 0, 1, 1))
     ends = [socket.inet_pton(socket.AF_INET6, text) for text in ("2001:db8::1", "2001:db8::9")]
     sums = pseudo_header(*(int.from_bytes(each, "big") for each in ends), 58, len(echo))
@@ -54,13 +54,13 @@ def answered(end, mac: int) -> set[str]:
     end.write(ethernet(GUEST, mac, 0x0800, icmp("10.0.0.1", "192.0.2.9", 8)[14:]))
     end.write(ethernet(GUEST, mac, 0x86DD, struct.pack(">IHBB", 6 << 28, len(echo), 58, 64) + b"".join(ends) + echo))
     kinds = {0x0806: "ARP", 0x0800: "IPv4", 0x86DD: "IPv6"}
-    heard: set[str] = set()
+    replied: set[str] = set()
     until = time.monotonic() + 0.5
-    while time.monotonic() < until and heard != PROTOCOLS:
+    while time.monotonic() < until and replied != PROTOCOLS:
         time.sleep(0.02)
         frames = [frame for frame in end.read() if isinstance(frame, bytes)]
-        heard |= {kinds.get(int.from_bytes(frame[12:14], "big"), "") for frame in frames if frame[:6] == GUEST.to_bytes(6, "big")}
-    return heard
+        replied |= {kinds.get(int.from_bytes(frame[12:14], "big"), "") for frame in frames if frame[:6] == GUEST.to_bytes(6, "big")}
+    return replied
 
 
 @pytest.mark.parametrize("kind", ["veth", "card"])
@@ -73,7 +73,7 @@ def test_host_stack_receives_no_frames_of_a_port(veths, fast, kind):
         eventually(lambda: answered(end, mac) == PROTOCOLS)
         veths.vsctl("a", "add-port", "br0", "nic")
         assert answered(end, mac) == set()
-        # Nobody who flushes the host's own rules opens the way, nor does it open while the switch is started again.
+        # The stack stays shielded after the host's nftables rules are flushed, and while the switch restarts.
         veths.run("nft", "flush", "ruleset", host="a", check=False)
         assert answered(end, mac) == set()
         stop_switch(veths, "a")
@@ -90,7 +90,7 @@ def test_host_stack_receives_no_frames_of_a_port(veths, fast, kind):
 
 
 def test_both_datapaths_keep_frames_from_the_host_stack(veths):
-    """Changed while the switch runs, and back."""
+    """The datapath is switched to Python and back while the daemon runs."""
     end = machine(veths, "veth")
     mac = int(veths.run("ip", "-br", "link", "show", "nic", host="a").split()[2].replace(":", ""), 16)
     try:

@@ -1,4 +1,4 @@
-"""What a hostile machine sends by a real device, odd frames with odd offloads, disturbs nobody."""
+"""Malformed frames with invalid offload headers, sent by a guest through a real device, do not disturb other guests."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from tests.vswitch.test_hostile_frames import spoiled
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 FRAMES = 3000
-"""The kernel itself refuses most of them."""
+"""The number of frames to try. It is large because the kernel rejects most of them before they reach the switch."""
 
 
 @pytest.mark.parametrize("fast", ["true", "false"])

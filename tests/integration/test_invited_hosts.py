@@ -57,20 +57,20 @@ def options(member):
 
 @pytest.fixture
 def cluster():
-    """Three central nodes as docs/guides/clusters.md starts them, with a compiler on the last, and a machine with nothing running."""
+    """Three central nodes as docs/guides/clusters.md starts them, with ovn-northd on the last, and a machine with nothing running."""
     need("unshare", "nsenter", OVSDB_SERVER)
-    with closing(RealNetwork(uses_own=True)) as made:
+    with closing(RealNetwork(uses_own=True)) as network:
         machines = MEMBERS | {FIRST: "192.0.2.4"}
         for name in machines:
-            made.machine(name)
-        made.lan("lan", *((name, "eth0") for name in machines))
+            network.machine(name)
+        network.lan("lan", *((name, "eth0") for name in machines))
         for name, address in machines.items():
-            made.must(name, f"ip address add {address}/24 dev eth0; ip route add default via 192.0.2.254")
+            network.must(name, f"ip address add {address}/24 dev eth0; ip route add default via 192.0.2.254")
         for name in MEMBERS:
-            run(made, name, f"ovn-ctl {SLOW_ELECTIONS} {options(name)}")
+            run(network, name, f"ovn-ctl {SLOW_ELECTIONS} {options(name)}")
         databases = f"--ovn-northd-nb-db={remotes('tcp', 6641)} --ovn-northd-sb-db={remotes('tcp', 6642)}"
-        run(made, "central3", f"ovn-ctl start_northd --ovn-manage-ovsdb=no {databases}")
-        yield made
+        run(network, "central3", f"ovn-ctl start_northd --ovn-manage-ovsdb=no {databases}")
+        yield network
 
 
 def test_a_host_that_one_member_has_invited_is_known_to_all(cluster):

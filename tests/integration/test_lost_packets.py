@@ -20,12 +20,12 @@ from tests.waiting import eventually
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 FLOOD = 12_000
-"""More than a socket holds."""
+"""More frames than a socket buffer holds."""
 
 
 @contextmanager
 def stalled(veths):
-    """The daemon reads nothing meanwhile."""
+    """Stop ovs-vswitchd with SIGSTOP during the block, so that its queues overflow."""
     pid = int((veths.folder / "a/ovs-vswitchd.pid").read_text())
     os.kill(pid, signal.SIGSTOP)
     try:
@@ -36,7 +36,7 @@ def stalled(veths):
 
 
 def counted(veths):
-    """Lost packets, received ones, and those that ports have counted as dropped."""
+    """The lost, received and dropped packet counts of `dpctl/show -s`."""
     shown = appctl(veths, "a", "dpctl/show", "-s")
     return [sum(map(int, re.findall(pattern, shown))) for pattern in (r"lost:(\d+)", r"RX packets:(\d+)", r"RX .* dropped:(\d+)")]
 

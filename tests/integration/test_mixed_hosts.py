@@ -1,4 +1,4 @@
-"""Two hosts of one network, of which one runs this switch and the other Open vSwitch, under the same agents."""
+"""Two hosts of one network, one with pyovn's ovs-vswitchd and one with upstream's, both with pyovn's ovn-controller."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 NETWORK = (
     "underlay; central 192.168.209.110; host hv1 192.168.209.111",
-    # What leaves by a wire is finished; Open vSwitch in user space relies on it.
+    # Turn off checksum offload on the wire, because upstream's userspace datapath expects complete checksums.
     "for name in central hv1; do ip netns exec $ID-$name ethtool -K eth0 tx off >/dev/null; done",
     f"VSWITCHD={OPEN_VSWITCH} DATAPATH=netdev; host hv2 192.168.209.112",
     'nb() { on central ovn-nbctl "$@"; }',
@@ -31,7 +31,7 @@ WAYS = [("vm1", "vm2", "10.0.0.2"), ("vm4", "vm3", "10.0.0.3")]
 
 
 def carried(near, far, data):
-    """What arrives of this by a TCP connection."""
+    """Send `data` from `near`, and return the bytes that `far` receives."""
 
     def send():
         near.sendall(data)
@@ -40,9 +40,9 @@ def carried(near, far, data):
     sending = threading.Thread(target=send, daemon=True)
     sending.start()
     far.settimeout(120)
-    heard = b"".join(iter(lambda: far.recv(1 << 16), b""))
+    received = b"".join(iter(lambda: far.recv(1 << 16), b""))
     sending.join()
-    return heard
+    return received
 
 
 def test_our_switch_interoperates_with_open_vswitch(tmp_path):
@@ -52,7 +52,7 @@ def test_our_switch_interoperates_with_open_vswitch(tmp_path):
         net.run(*NETWORK)
         for source, target, address in WAYS:
             assert "5 received" in net.run(f"pings {source} 5 -i 0.2 {address}")
-            # A datagram that goes in fragments.
+            # A ping large enough to be fragmented.
             assert "3 received" in net.run(f"pings {source} 3 -i 0.2 -s 4000 {address}")
             with connections(net.namespace(source), net.namespace(target), address) as ((near, far),):
                 assert carried(near, far, data) == data

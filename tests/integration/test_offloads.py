@@ -1,4 +1,4 @@
-"""Long frames and unfinished checksums between hosts on a virtual wire, whether the kernel or the daemon forwards at each end."""
+"""GSO frames and partial checksums pass between hosts on a veth, with each combination of the eBPF and Python datapaths."""
 
 import random
 import socket
@@ -29,7 +29,7 @@ def join(pair, underlay, kind="vxlan"):  # noqa: F811
 
 
 def every_mixture(pair):  # noqa: F811
-    """Both hosts with the fast path, then one, then none."""
+    """Yield three times: with the eBPF datapath on both hosts, on one, and on neither."""
     yield
     for host in "ab":
         pair.vsctl(host, "set", "open_vswitch", ".", "other_config:fast-path=false")
@@ -37,7 +37,7 @@ def every_mixture(pair):  # noqa: F811
 
 
 def check_traffic(pair, address):  # noqa: F811
-    """TCP, and datagrams that their sender passes on in one piece, in both directions."""
+    """Check that TCP and UDP with segmentation offload arrive intact in both directions."""
     way = f"{pair.name}-g1", f"{pair.name}-g3", address
     with traffic.connections(*way) as ((near, far),):
         assert carried(near, far, DATA) == DATA
@@ -47,11 +47,11 @@ def check_traffic(pair, address):  # noqa: F811
             receiver.settimeout(10)
             sender.setsockopt(socket.IPPROTO_UDP, UDP_SEGMENT, 100)
             sender.send(DATA[:1000])
-            heard = []
-            while len(heard) < 10:
-                # Probes of `datagrams` may have been repeated.
-                heard += [data for data in [receiver.recv(2000)] if len(data) > 1]
-            assert b"".join(heard) == DATA[:1000]
+            segments = []
+            while len(segments) < 10:
+                # Skip the one-byte probes of `datagrams`, which may have been sent more than once.
+                segments += [data for data in [receiver.recv(2000)] if len(data) > 1]
+            assert b"".join(segments) == DATA[:1000]
 
 
 @pytest.mark.parametrize(("underlay", "kind"), [("wire", "vxlan"), ("wire", "geneve"), ("br-ex", "geneve")])

@@ -1,4 +1,4 @@
-"""The eBPF datapath keeps room for other guests and for BFD during a flood, and spares the daemon the connections of a load balancer."""
+"""The eBPF datapath reserves slow-path capacity for other guests and for BFD during a flood, and balances load without upcalls."""
 
 from __future__ import annotations
 

@@ -19,7 +19,7 @@ pytestmark = pytest.mark.integration
 
 @pytest.fixture
 def place(tmp_path):
-    """A folder for the server."""
+    """A run directory. The northbound server in it is stopped after the test."""
     here = Place(tmp_path)
     yield here
     here.run("ovn-ctl", "stop_nb_ovsdb")
@@ -78,7 +78,7 @@ def test_status_reports_the_disconnected_database(place):
 
 
 def test_enable_waits_until_the_daemons_have_connected(place, monkeypatch, capsys):
-    """In the place of systemd, the compiler is started at once, and its databases only when it has been asked for them."""
+    """A fake `systemd.enable` starts ovn-northd at once, but its databases only after it has reported "not connected"."""
     ask, started = service.ask, []
 
     def ask_and_start(daemon, *words):
@@ -173,7 +173,7 @@ def test_cluster_state_reset_accepts_a_recreated_cluster(place):
     eventually(lambda: "s9" in place.run("ovn-sbctl", "list", "Datapath_Binding").stdout)
 
 
-def test_a_row_that_the_southbound_database_refuses_is_named_and_holds_up_no_other(place):
+def test_row_refused_by_the_southbound_is_reported_and_blocks_no_other(place):
     strict = schema_of(sb).to_json()
     strict["tables"]["Address_Set"]["columns"]["name"]["type"] = {"key": {"type": "string", "maxLength": 30}}
     (place.folder / "strict.ovsschema").write_text(json.dumps(strict))

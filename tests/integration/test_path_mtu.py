@@ -1,4 +1,4 @@
-"""Machines with the MTU of the underlay learn how much fits into a tunnel, and the tunnel's port counts what did not."""
+"""Guests that use the underlay's MTU learn the tunnel's smaller path MTU, and the tunnel port counts oversized packets as dropped."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from tests.waiting import eventually
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 OVERHEAD = {4: 50, 6: 70}
-"""Of VXLAN, and of Geneve without options, by the underlay's IP version."""
+"""The header bytes of VXLAN, and of Geneve without options, by the underlay's IP version."""
 
 
 def learned(veths, address):
@@ -58,14 +58,14 @@ def test_path_mtu_of_the_underlay_is_learned_in_the_kernel(veths, version, kind)
         ip(veths, "r", f"addr add {form.format(number, 1)}{suffix} dev wire{number}")
         ip(veths, host, f"addr add {form.format(number, 2)}{suffix} dev wire{number}", f"route add default via {form.format(number, 1)}")
         tunnel(veths, host, form.format(3 - number, 2), kind)
-    # The socket hears of the error, too.
+    # The ICMP error also makes `send` fail, hence `suppress`.
     with exchange(veths, "g1", "g2", "10.0.0.2") as (near, _), suppress(OSError):
         eventually(lambda: learned(veths, "10.0.0.2") or not near.send(bytes(1400)))
     assert learned(veths, "10.0.0.2") == [1400 - OVERHEAD[version]]
     before = to_daemon(veths, "a")
     send_bulk(veths, "g1", "g2", "10.0.0.2")
     assert to_daemon(veths, "a") - before < FEW
-    # The kernel forgets a path MTU without a word.
+    # The kernel sends no notification when it forgets a path MTU, so `widened` has to poll.
     with inside(f"{veths.name}-a"), closing(Routes()) as routes:
         remote = ip_address(form.format(2, 2)).packed
         assert routes.find(remote).mtu == 1400 and not routes.widened()
@@ -93,7 +93,7 @@ def test_refused_packet_counts_as_dropped_and_not_as_sent(veths):
     before, _ = sent(veths)
     veths.run("ping", "-c", "3", "-i", "0.01", "-W", "0.1", "-s", "1472", "-M", "dont", "10.0.0.9", host="g1", check=False)
     eventually(lambda: sent(veths) == (before, 3))
-    # A port's device refuses as well.
+    # A packet that exceeds the MTU of a port's device is counted in the same way.
     veths.guest("a", "g3", "10.0.0.3")
     ip(veths, "a", "link set g3 mtu 1000")
     veths.program("ovs_ofctl", "add-flow", "br0", "icmp,in_port=g1,actions=output:g3", host="a")

@@ -1,4 +1,4 @@
-"""Protocols without ports between machines of two hosts, behind stateful ACLs: GRE tunnels and the election of a router."""
+"""IP protocols without ports, GRE and VRRP, between VMs on two hosts with stateful ACLs."""
 
 from __future__ import annotations
 
@@ -50,18 +50,18 @@ def run_in(net: Network, machine: str, code: str, *words: str) -> subprocess.Pop
 
 
 def heard(net: Network, sender: str, to: str, protocol: int, data: str, *, patience_s: float = 120.0) -> str:
-    """What the other machine hears of a packet."""
+    """Send a raw IP packet from one VM. Returns the payload that the other receives, in hexadecimal, or "nothing"."""
     (listener,) = ADDRESSES.keys() - {sender}
-    with run_in(net, listener, LISTEN, str(protocol), str(patience_s)) as ears:
-        assert ears.stdout is not None and ears.stdout.readline() == "ready\n"
+    with run_in(net, listener, LISTEN, str(protocol), str(patience_s)) as receiver:
+        assert receiver.stdout is not None and receiver.stdout.readline() == "ready\n"
         with run_in(net, sender, SEND, to, str(protocol), data):
             pass
-        return ears.stdout.readline().strip()
+        return receiver.stdout.readline().strip()
 
 
 @pytest.fixture(scope="module")
 def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Network]:
-    """Two machines, of which the first may begin whatever it likes and the second may only answer."""
+    """Two VMs. The ACLs let vm1 open any connection, and vm2 only reply."""
     need()
     folder: Path = tmp_path_factory.mktemp("protocols")
     with network(folder) as net:
@@ -72,7 +72,7 @@ def guarded(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Network]:
                 f"host hv{number} 192.168.9.{number}",
                 f"nb lsp-add net0 p{number} -- lsp-set-addresses p{number} '{mac} {address}'",
                 f"vm hv{number} {machine} p{number} {mac} {address} 10.0.0.254",
-                # There has to be room for the tunnel's headers.
+                # Leave room for the tunnel headers.
                 f"ip -n {net.namespace(machine)} link set {machine} mtu 1400",
             )
         net.run(

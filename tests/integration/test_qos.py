@@ -1,7 +1,7 @@
-"""Queues and policing with real traffic: it takes its own queue, and never exceeds its rate.
+"""Queues and policing with real traffic: it uses the right queue and never exceeds its rate.
 
-That a rate is reached depends on the machine's load. So these tests check what the kernel was told, and `tests/vswitch/test_qos.py` checks
-the switch's own policing in simulated time.
+Whether a rate is reached depends on the machine's load. So these tests check the kernel's qdisc configuration and upper bounds, and
+`tests/vswitch/test_qos.py` checks the switch's own policing in simulated time.
 """
 
 from __future__ import annotations
@@ -33,20 +33,20 @@ BULK = 20_000_000
 
 
 def add_rules(veths, *rules):
-    """Give br0 more rules; what it said against them."""
+    """Add OpenFlow flows to br0, and assert that the switch reports no error."""
     with socket.socket(socket.AF_UNIX) as session:
         session.settimeout(PATIENCE_S)
         session.connect(f"{veths.folder}/a/br0.mgmt")
         messages = (Hello((6,)), *map(parse_rule, rules), BarrierRequest())
         session.sendall(b"".join(encode(message, 6, number) for number, message in enumerate(messages)))
-        said, heard = b"", []
-        while not any(isinstance(message, BarrierReply) for message in heard):
-            said += session.recv(65536)
-            while len(said) >= 8 and len(said) >= int.from_bytes(said[2:4], "big"):
-                size = int.from_bytes(said[2:4], "big")
-                heard.append(decode(said[:size])[2])
-                said = said[size:]
-    assert not [message for message in heard if isinstance(message, Error)]
+        pending, replies = b"", []
+        while not any(isinstance(message, BarrierReply) for message in replies):
+            pending += session.recv(65536)
+            while len(pending) >= 8 and len(pending) >= int.from_bytes(pending[2:4], "big"):
+                size = int.from_bytes(pending[2:4], "big")
+                replies.append(decode(pending[:size])[2])
+                pending = pending[size:]
+    assert not [message for message in replies if isinstance(message, Error)]
 
 
 QOS = (
@@ -63,7 +63,7 @@ def classes(shown):
 
 
 def test_port_and_queue_rates_are_enforced(veths):
-    """A port's rate holds for all of its queues together, a queue's own for whoever is given to it; other ports know nothing of them."""
+    """A port's rate limits all its queues together, a queue's rate limits the traffic assigned to it, and other ports are unaffected."""
     for number in (1, 2, 3, 4):
         veths.guest("a", f"g{number}", f"10.0.0.{number}")
     veths.vsctl("a", "set", "port", "g4", "qos=@qos", "--", *QOS.split())
@@ -91,7 +91,6 @@ def test_port_and_queue_rates_are_enforced(veths):
 
 
 def test_tunnel_traffic_uses_the_queues_of_the_egress_device(veths):
-    """What a tunnel carries has its queue at the device where the tunnel's packets leave."""
     veths.namespace("b")
     veths.run("ip", "link", "add", "wire", "type", "veth", "peer", "name", "wire", "netns", f"{veths.name}-b", host="a")
     veths.start("b")
@@ -101,7 +100,7 @@ def test_tunnel_traffic_uses_the_queues_of_the_egress_device(veths):
         tunnel = ["set", "interface", "tunnel", "type=geneve", f"options:remote_ip=192.0.2.{3 - number}"]
         veths.vsctl(host, "--may-exist", "add-br", "br0", "--", "add-port", "br0", "tunnel", "--", *tunnel)
         veths.guest(host, f"g{number}", f"10.0.0.{number}")
-    # Some other program shapes the wire; its classes are named as a queue's are.
+    # The underlay device is shaped by another program, with the class id that the switch uses for queue 5.
     veths.run("tc", "qdisc", "add", "dev", "wire", "root", "handle", "1:", "htb", host="a")
     veths.run("tc", "class", "add", "dev", "wire", "parent", "1:", "classid", "1:6", "htb", "rate", "10mbit", host="a")
     number = interface(veths, "g1", "ofport")
@@ -112,7 +111,7 @@ def test_tunnel_traffic_uses_the_queues_of_the_egress_device(veths):
 
 
 def test_policing_drops_traffic_beyond_the_rate(veths):
-    """What an interface sends beyond its rate is dropped, established connections and all."""
+    """Policing also applies to established connections, which already have megaflows."""
     for number in (1, 2):
         veths.guest("a", f"g{number}", f"10.0.0.{number}")
     with datagrams(f"{veths.name}-g1", f"{veths.name}-g2", "10.0.0.2") as (near, far):
@@ -133,7 +132,7 @@ def shower(near, far, size):
 
 
 def is_drained(near, far):
-    """Send a mark, and take what has arrived; whether a mark was the last of it, so that no earlier shower is still on its way."""
+    """Send a marker and read all pending datagrams. Returns whether the last was a marker, so that no earlier burst is still queued."""
     near.send(b"mark")
     last = b""
     while select.select([far], [], [], 0)[0]:
@@ -162,21 +161,21 @@ settle p1 p2
 """
 
 
-def test_a_logical_port_is_held_to_its_rate_where_its_network_leaves_the_host(tmp_path):
-    """Northbound to kernel, every program a process of its own."""
+def test_qos_max_rate_of_a_logical_port_is_enforced_on_the_localnet_uplink(tmp_path):
+    """End to end, from the northbound database to the kernel's qdisc, with real daemons."""
     need()
-    with network(tmp_path) as made:
-        made.run(*PROVIDER.strip().splitlines())
-        eventually(lambda: "ceil 10Mbit" in made.run('ip netns exec "$ID-hv1" tc class show dev uplink'))
-        assert outside(made, "vm2") > 0 and limited(made) < 1042
-        assert 0 < outside(made, "vm1") < 10.5
-        assert limited(made) > 1042
-        made.run("on central ovn-nbctl --wait=hv --timeout=120 lsp-set-options p1")
-        eventually(lambda: "htb" not in made.run('ip netns exec "$ID-hv1" tc qdisc show dev uplink'))
+    with network(tmp_path) as net:
+        net.run(*PROVIDER.strip().splitlines())
+        eventually(lambda: "ceil 10Mbit" in net.run('ip netns exec "$ID-hv1" tc class show dev uplink'))
+        assert outside(net, "vm2") > 0 and limited(net) < 1042
+        assert 0 < outside(net, "vm1") < 10.5
+        assert limited(net) > 1042
+        net.run("on central ovn-nbctl --wait=hv --timeout=120 lsp-set-options p1")
+        eventually(lambda: "htb" not in net.run('ip netns exec "$ID-hv1" tc qdisc show dev uplink'))
 
 
 def outside(made, name):
-    """What of a machine's datagrams arrives outside, in Mbit/s."""
+    """The rate in Mbit/s at which a VM's datagrams arrive at the external machine."""
     with datagrams(made.namespace(name), made.namespace("out"), "10.0.0.9") as (near, far):
         return shower(near, far, 1042)
 

@@ -1,4 +1,4 @@
-"""`pyovn lab --real`: the lab's network of real daemons, of which nothing stays."""
+"""`pyovn lab --real` builds the lab's network with real daemons, and leaves nothing behind."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def topology(tmp_path):
 
 
 def test_vms_reach_each_other_and_the_outside(topology):
-    # `pingall` waits a second for each reply, which is enough once the VMs know each other.
+    # `pingall` waits only a second for each reply, so a patient ping resolves the neighbors first.
     reaching = ("a ping -c 2 -w 120 b", "pingall", "a ping -c 1 -W 60 172.16.0.1")
     lines = (*reaching, "links b down", "a ping -c 1 -W 0.2 b", "node1 ovn-sbctl show")
     command = [*LAB, "--yes", *(word for line in lines for word in ("-c", line)), str(topology)]

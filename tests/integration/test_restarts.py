@@ -1,4 +1,4 @@
-"""What a switch finds of its predecessor: connections in the kernel, which must come under the flows again, and the host's devices."""
+"""A restarted ovs-vswitchd takes over its predecessor's devices and kernel megaflows, and revalidates them against the new flows."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def test_devices_outlast_restarts_with_and_without_the_fast_path_until_the_final
         assert (devices(veths, "a"), devices(veths, "m1")) == before
         assert "3 received" in veths.ping("m1", "10.0.0.2")
         send_bulk(veths, "m1", "a", "10.0.1.2")
-    # What is no longer a port goes, also if that was decided in the switch's absence.
+    # A port that was deleted while the switch was down loses its device at the next start.
     stop_switch(veths, "a")
     veths.vsctl("a", "--no-wait", "del-port", "m1")
     veths.start_switch("a")
@@ -65,8 +65,8 @@ def test_devices_outlast_restarts_with_and_without_the_fast_path_until_the_final
     eventually(lambda: not {"br0", "tap0"} & set(devices(veths, "a")))
 
 
-def test_frames_that_arrive_during_a_start_are_not_taken_for_another_ports(veths):
-    """The ports were added in another order than that in which a switch opens them."""
+def test_frames_during_a_start_are_attributed_to_the_right_port(veths):
+    """The ports are added in a different order from that in which a starting switch opens them."""
     need_fast_path(veths)
     names = ["p3", "p1", "p4", "p2"]
     for name in names:
@@ -86,7 +86,7 @@ def test_frames_that_arrive_during_a_start_are_not_taken_for_another_ports(veths
 
 
 def start_waiting(veths, seconds):
-    """Start the switch with another limit for its wait for flows."""
+    """Start the switch with a different limit on how long it keeps inherited megaflows while waiting for OpenFlow flows."""
     start_with(veths, f"import {takeover.__name__} as module; module.MAX_WAIT_S = {seconds}")
 
 
@@ -171,7 +171,7 @@ def test_inherited_megaflows_are_checked_and_kept(veths, tmp_path, is_allowed):
         stop_switch(veths, "a")
         start_with(veths, f"import {takeover.__name__} as module; module.MAX_WAIT_S = module.MAX_RENEWAL_S = 3600")
         install(*STATEFUL, *["table=2,priority=40000,actions=drop"] * (not is_allowed))
-        # Each direction has three passes.
+        # Each direction makes three datapath passes, with a megaflow for each.
         assert (before := ip_megaflows()) >= 6
         assert passes(*ends) == is_allowed
         assert ip_megaflows() == before

@@ -1,4 +1,4 @@
-"""Dynamic routing with real programs: the northbound's routes in a host's kernel, and a routing daemon's in the northbound's network."""
+"""Dynamic routing with real daemons: OVN's routes are advertised to the host's kernel, and the kernel's BGP routes are learned."""
 
 from __future__ import annotations
 
@@ -25,12 +25,12 @@ TABLE = 'ip -n "$ID-hv1" route show table 1337'
 
 def test_routes_are_exchanged_with_the_kernel(tmp_path):
     need()
-    with network(tmp_path) as made:
-        made.run(*NETWORK.strip().splitlines())
-        eventually(lambda: "blackhole 10.1.0.0/24 proto 84 metric 1000" in made.run(f"{TABLE} || true"))
-        made.run('ip -n "$ID-hv1" route add 203.0.113.0/24 via 192.168.0.1 proto bgp table 1337')
-        eventually(lambda: "203.0.113.0/24" in made.run("on central ovn-sbctl list Learned_Route"))
-        made.run('ip -n "$ID-hv1" route del 203.0.113.0/24 table 1337')
-        eventually(lambda: not made.run("on central ovn-sbctl list Learned_Route").strip())
-        made.run("on hv1 ovn-appctl -t ovn-controller exit --restart")
-        assert "proto 84" in made.run(TABLE)
+    with network(tmp_path) as net:
+        net.run(*NETWORK.strip().splitlines())
+        eventually(lambda: "blackhole 10.1.0.0/24 proto 84 metric 1000" in net.run(f"{TABLE} || true"))
+        net.run('ip -n "$ID-hv1" route add 203.0.113.0/24 via 192.168.0.1 proto bgp table 1337')
+        eventually(lambda: "203.0.113.0/24" in net.run("on central ovn-sbctl list Learned_Route"))
+        net.run('ip -n "$ID-hv1" route del 203.0.113.0/24 table 1337')
+        eventually(lambda: not net.run("on central ovn-sbctl list Learned_Route").strip())
+        net.run("on hv1 ovn-appctl -t ovn-controller exit --restart")
+        assert "proto 84" in net.run(TABLE)

@@ -1,4 +1,4 @@
-"""Samples on real devices, by both datapaths of hosts without the module: `pyovn observe`, and IPFIX to a socket."""
+"""Packet sampling on real devices with the eBPF and Python datapaths: `pyovn observe`, and IPFIX to a collector."""
 
 import json
 import re
@@ -45,9 +45,9 @@ def test_observe_prints_a_drop_and_leaves_no_sample_behind(veths, send):
             finally:
                 observer.terminate()
         output.seek(0)
-        told = json.loads(output.readline())
-    assert (told["from"]["address"], told["traffic"], told["verdict"], observer.returncode) == ("10.0.0.1", "udp/53", "dropped", 0)
-    assert "cookie 0x77" in told["cause"]["text"]
+        event = json.loads(output.readline())
+    assert (event["from"]["address"], event["traffic"], event["verdict"], observer.returncode) == ("10.0.0.1", "udp/53", "dropped", 0)
+    assert "cookie 0x77" in event["cause"]["text"]
     eventually(lambda: "observe" not in appctl(veths, "a", "dpctl/dump-flows"))
 
 

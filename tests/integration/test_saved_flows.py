@@ -112,7 +112,7 @@ def test_overlapping_flows_are_restored(host):
 
 
 def test_controller_that_connected_before_the_restore_is_disconnected(host):
-    """It would otherwise believe that the switch still has its flows."""
+    """Otherwise the controller would assume that the switch still has the flows that it installed before the restore."""
     assert host.ctl("save-flows").returncode == host.ctl("--no-ovsdb-server", "stop").returncode == 0
     host.vsctl("--no-wait set Open_vSwitch . other_config:flow-restore-wait=true external_ids:ovs-ctl-restores-flows=true")
     assert host.start("ovs-vswitchd", *DUMMY).returncode == 0
@@ -170,7 +170,7 @@ def test_interrupted_restart_is_completed(host):
     host.vsctl(waiting)
     assert host.start("ovs-vswitchd", *DUMMY).returncode == host.ctl("restart").returncode == 0
     assert host.tables() == before
-    # After a power loss, only the database is left.
+    # After a power loss there are no saved flows, but the database still has the restore flags.
     host.vsctl(waiting)
     assert host.ctl("stop").returncode == host.ctl("start").returncode == 0
     host.assert_complete()

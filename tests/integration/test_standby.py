@@ -1,4 +1,4 @@
-"""A compiler that dies in the middle of its work: another one takes over, and touches nothing that was right."""
+"""When ovn-northd is killed in the middle of its work, a standby takes over and rewrites no correct row."""
 
 from __future__ import annotations
 
@@ -19,10 +19,10 @@ __all__ = ["place"]
 pytestmark = pytest.mark.slow
 
 SWITCHES, PORTS = 20, 10
-"""How large the network is, and by how much it grows at each turn."""
+"""The number of switches that each round adds, and of ports on each."""
 
 KILLED_AFTER = (1, 7, 14, SWITCHES)
-"""How many of the switches of a turn are asked for when the compiler dies, which is at work on them."""
+"""For each round, the number of switches added before ovn-northd is killed."""
 
 TABLES = ("Datapath_Binding", "Port_Binding", "Logical_Flow", "Multicast_Group", "Address_Set")
 
@@ -35,7 +35,7 @@ def transact(client: BlockingClient, database: str, *operations: dict[str, Any])
 
 
 def grow(client: BlockingClient, turn: int, numbers: range = range(SWITCHES)) -> None:
-    """Ask for more switches with ports."""
+    """Add logical switches with ports, one transaction for each."""
     for number in numbers:
         names = [f"s{turn}-{number}-{port}" for port in range(PORTS)]
         ports: list[dict[str, Any]] = [
@@ -47,7 +47,7 @@ def grow(client: BlockingClient, turn: int, numbers: range = range(SWITCHES)) ->
 
 
 def settle(client: BlockingClient) -> None:
-    """Wait until the southbound has what the northbound asks for."""
+    """Increment `nb_cfg` and wait until `sb_cfg` follows."""
     count = {"op": "mutate", "table": "NB_Global", "where": [], "mutations": [["nb_cfg", "+=", 1]]}
     read = {"op": "select", "table": "NB_Global", "where": [], "columns": ["nb_cfg"]}
     number = rows_of(transact(client, "OVN_Northbound", count, read))[0]["nb_cfg"]
@@ -56,7 +56,7 @@ def settle(client: BlockingClient) -> None:
 
 
 def versions(client: BlockingClient) -> dict[str, str]:
-    """Every row of the compiler's tables, with the version that changes whenever the row is written."""
+    """The `_version` of every row in ovn-northd's tables, by UUID. It changes whenever the row is written."""
     found: dict[str, str] = {}
     for table in TABLES:
         select = {"op": "select", "table": table, "where": [], "columns": ["_uuid", "_version"]}
@@ -65,7 +65,7 @@ def versions(client: BlockingClient) -> dict[str, str]:
 
 
 def compilers(place: Any) -> Iterator[str]:
-    """Compilers, each started on standby of the one before."""
+    """Start another ovn-northd for each `next`, and yield its name. All but the first start as standbys."""
     for number in range(100):
         start(place, f"n{number}")
         yield f"n{number}"
@@ -89,7 +89,7 @@ def test_standby_takes_over_without_rewriting_rows(place: Any) -> None:
         settle(client)
         after = versions(client)
         rewritten = [uuid for uuid, version in before.items() if after.get(uuid) != version]
-        # Flows of all switches share one group of datapaths, which grows: those rows refer to it, and stay as they are.
+        # Only the shared datapath group grows, and it is not in `TABLES`. The flows that refer to it must not change.
         assert not rewritten, f"{len(rewritten)} of {len(before)} rows"
         assert tell(place, standby, "status") == "Status: active\n"
         active = standby

@@ -27,7 +27,7 @@ PROGRAMS = Path(sys.executable).parent
 
 
 class Manager:
-    """Runs the commands of units as systemd does, and hears what it would hear."""
+    """A fake systemd: it runs the commands of the units, and receives the daemons' sd_notify messages."""
 
     def __init__(self, folder):
         self.place = Place(folder)
@@ -51,7 +51,7 @@ class Manager:
             self.messages.put(message.decode())
 
     def hear(self, beginning):
-        """The next message that begins so."""
+        """Wait for the next notification that starts with `beginning`."""
         return next(text for text in iter(lambda: self.messages.get(timeout=PATIENCE_S), None) if text.startswith(beginning))
 
     def pid(self, name):
@@ -168,7 +168,7 @@ find /run/*/RUN /run/*/DB -name '*lock*' ! -user nobody -printf '%p is denied to
 
 
 def closed_folders():
-    """The folders above Python and the package that others cannot enter."""
+    """The directories above Python and the package that other users cannot enter."""
     above = {parent for path in (sys.base_prefix, sys.prefix, pyovn.__file__) for parent in Path(path).resolve().parents}
     return sorted(str(folder) for folder in above if not folder.stat().st_mode & 1)
 

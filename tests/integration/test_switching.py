@@ -1,4 +1,4 @@
-"""An ordinary switch among real devices: tagged networks stay apart, a bond outlives a cable, patch ports change nothing for others."""
+"""Plain switching with real devices: VLAN isolation, bond failover and patch ports."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ SENT_ALL = "yy"
 
 
 class Wires(ExitStack):
-    """The devices of machines, to send frames of a type that nobody else speaks, and to hear them."""
+    """Packet sockets in guests, which send and receive frames with an experimental EtherType that nothing else uses."""
 
     def __init__(self, veths, *names):
         super().__init__()
@@ -34,7 +34,7 @@ class Wires(ExitStack):
                 self.devices[name] = self.enter_context(closing(open_packet("eth0")))
 
     def send(self, name, *frames, source=""):
-        """Broadcast these two letters each, in a frame of the network `7:ab`, or an untagged one."""
+        """Broadcast a frame for each text: `7:ab` has VLAN 7 and the payload `ab`, and `ab` is untagged."""
         mac = b"\2" + (source or name).encode()[:5].ljust(5)
         for text in frames:
             vlan, _, letters = text.rpartition(":")
@@ -42,18 +42,18 @@ class Wires(ExitStack):
             self.devices[name].write(b"\xff" * 6 + mac + tag + b"\x88\xb5" + letters.encode() + bytes(44))
 
     def heard(self, name, last=LAST):
-        """What came there, written in the same way, until and without the `last` letters."""
-        found, until = [], time.monotonic() + PATIENCE_S
+        """The frames that a guest has received, in the notation of `send`, up to but excluding the marker `last`."""
+        received, until = [], time.monotonic() + PATIENCE_S
         while time.monotonic() < until:
             for frame in self.devices[name].read():
                 vlan = f"{int.from_bytes(frame[14:16], 'big') & 0xFFF}:" if frame[12:14] == b"\x81\0" else ""
                 eth_type, letters = (frame[16:18], frame[18:20]) if vlan else (frame[12:14], frame[14:16])
                 if letters == last.encode():
-                    return found
+                    return received
                 if eth_type == b"\x88\xb5" and letters != SENT_ALL.encode():
-                    found.append(vlan + letters.decode())
+                    received.append(vlan + letters.decode())
             time.sleep(0.01)
-        raise AssertionError(f"{name} has not heard the end, only {found}")
+        raise AssertionError(f"{name} has not received the end marker, only {received}")
 
 
 PORTS = {
@@ -73,7 +73,7 @@ SENT = {
         "every": ["7:se", "8:ei"], "eight": ["8:ei"], "access7": ["se"], "access8": ["ei"], "tagged8": ["7:se", "8:ei"],
     }),
 }  # fmt: skip
-"""By sender: what it broadcasts, and what the others hear."""
+"""For each sender, the frames that it broadcasts and those that each other guest must receive."""
 
 
 def test_tagged_networks_stay_apart(veths):
@@ -81,19 +81,21 @@ def test_tagged_networks_stay_apart(veths):
         veths.guest("a", name, f"10.0.0.{number}", *columns)
     for turn, (sender, (frames, expected)) in enumerate(SENT.items()):
         with Wires(veths, *PORTS) as wires:
-            # Frames keep their order only within a port, so another port sends the end after the sender's have all arrived.
-            # A frame that has a megaflow overtakes upcalls, so the ends come from new addresses, which have none.
+            # Frames keep their order only within a port, so another port sends the end marker after all the sender's frames have arrived.
+            # A frame with a megaflow can overtake upcalls, so the markers come from new MAC addresses, which have none.
             wires.send(sender, *frames)
             wires.send(sender, SENT_ALL, source=f"all{turn}")
-            heard = {"every": wires.heard("every", SENT_ALL)} if sender != "every" else {}
+            received = {"every": wires.heard("every", SENT_ALL)} if sender != "every" else {}
             wires.send("every", f"7:{LAST}", f"8:{LAST}", source=f"end{turn}")
-            heard |= {name: wires.heard(name) for name in expected if name != "every"}
-            assert {name: sorted(frames) for name, frames in heard.items()} == {name: sorted(frames) for name, frames in expected.items()}
+            received |= {name: wires.heard(name) for name in expected if name != "every"}
+            assert {name: sorted(frames) for name, frames in received.items()} == {
+                name: sorted(frames) for name, frames in expected.items()
+            }
 
 
 @pytest.mark.parametrize("mode", ["active-backup", "balance-slb"])
 def test_bond_survives_a_cable_failure(veths, mode):
-    """Two cables to a switch of the outside, where another machine is."""
+    """The bond's two members lead to a Linux bridge, behind which there is another machine."""
     veths.namespace("lan")
     veths.run("ip", "link", "add", "lan", "type", "bridge", host="lan")
     veths.run("ip", "link", "set", "lan", "up", host="lan")
@@ -127,7 +129,7 @@ def test_bond_survives_a_cable_failure(veths, mode):
 
 
 def forwarding(veths):
-    """How many ports of the outside's switch are ready."""
+    """The number of ports of the external Linux bridge that are forwarding."""
     return veths.run("bridge", "link", "show", host="lan").count("state forwarding")
 
 
@@ -143,7 +145,7 @@ def is_answered(pinging):
 
 
 def test_patch_port_does_not_alter_the_frames_of_other_ports(veths):
-    """The bridge behind it gives the frame another sender and a tag; whoever is on the same bridge gets it as it was."""
+    """The bridge behind the patch port rewrites the source MAC and adds a tag. Ports of the first bridge must get the original frame."""
     veths.vsctl("a", "add-br", "br1")
     for name, peer, bridge in (("m-to0", "m-to1", "br1"), ("m-to1", "m-to0", "br0")):
         veths.vsctl("a", "add-port", bridge, name, "--", "set", "interface", name, "type=patch", f"options:peer={peer}")

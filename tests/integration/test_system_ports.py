@@ -1,4 +1,4 @@
-"""Machines on veths that are ports of the switch: what offloads leave undone arrives whole."""
+"""Guests on veth devices as system ports: offloads, VLAN tags, device changes and error reporting."""
 
 from __future__ import annotations
 
@@ -37,10 +37,10 @@ print(hashlib.sha256(data).hexdigest())
 
 
 class Veths(Lab):
-    """Machines behind veths; a host's end of each is a port of br0."""
+    """A test host whose guests are attached by veth pairs. The host's end of each is a port of br0."""
 
     def guest(self, host, name, address, *columns):
-        """A machine whose device is `eth0`; columns of its port."""
+        """Create a guest namespace with the device `eth0`. `columns` are settings for its Port row."""
         self.namespace(name)
         self.run("ip", "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", f"{self.name}-{name}", host=host)
         self.run("ip", "link", "set", name, "up", host=host)
@@ -52,7 +52,7 @@ class Veths(Lab):
         self.vsctl(host, "add-port", "br0", name, *columns)
 
     def start_on(self, name, code, *words):
-        """A Python program on a machine, once it has said that it is ready."""
+        """Start a Python program in a guest, and wait until it prints "ready"."""
         command = ["ip", "netns", "exec", f"{self.name}-{name}", sys.executable, "-c", code, *words]
         program = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
         assert program.stdout.readline() == "ready\n"
@@ -63,18 +63,18 @@ class Veths(Lab):
 def veths(tmp_path):
     need()
     write(tmp_path / "schemas")
-    made = Veths(tmp_path)
+    lab = Veths(tmp_path)
     try:
-        made.namespace("a")
-        made.start("a")
-        made.vsctl("a", "add-br", "br0")
-        yield made
+        lab.namespace("a")
+        lab.start("a")
+        lab.vsctl("a", "add-br", "br0")
+        yield lab
     finally:
-        made.stop()
+        lab.stop()
 
 
 def send_bulk(veths, sender, receiver, address):
-    """Send 20 MB by TCP; all of it arrives as it was sent."""
+    """Send 20 MB over TCP, and assert that it arrives intact."""
     program = veths.start_on(receiver, RECEIVE)
     try:
         sent = veths.run(sys.executable, "-c", SEND, address, host=sender)
@@ -143,7 +143,7 @@ def test_devices_are_reopened_when_they_return(veths, fast):
     veths.guest("a", "g2", "10.0.0.2")
     veths.machine("a", "m3", "10.0.0.3")
     assert "3 received" in veths.ping("g1", "10.0.0.2")
-    # A veth that is deleted, and made again under its name.
+    # Delete a veth and create it again with the same name.
     veths.run("ip", "link", "del", "g2", host="a")
     eventually(lambda: "No such device" in interface(veths, "g2", "error"))
     veths.run("ip", "link", "add", "g2", "type", "veth", "peer", "name", "eth0", "netns", f"{veths.name}-g2", host="a")
@@ -153,7 +153,7 @@ def test_devices_are_reopened_when_they_return(veths, fast):
     eventually(lambda: interface(veths, "g2", "error") == "[]")
     veths.run("ip", "neigh", "flush", "dev", "eth0", host="g1")
     assert "3 received" in veths.ping("g1", "10.0.0.2")
-    # A device of the switch's own whose namespace is deleted: it is made anew, and the daemon rests.
+    # Delete the namespace of an internal port. The switch must create the device again, and then not spin.
     veths.run("ip", "netns", "del", f"{veths.name}-m3")
     eventually(lambda: "m3" in veths.run("ip", "-o", "link", host="a"))
     pid = (veths.folder / "a/ovs-vswitchd.pid").read_text().strip()
@@ -174,11 +174,11 @@ def test_later_device_settings_are_applied(veths):
     veths.guest("a", "g2", "10.0.0.2")
     veths.vsctl("a", "set", "interface", "g2", "mtu_request=1400")
     eventually(lambda: "mtu 1400" in veths.run("ip", "link", "show", "g2", host="a"))
-    # The bridge's own device has the lowest MTU of the others.
+    # The bridge's internal device takes the lowest MTU of the other ports.
     eventually(lambda: "mtu 1400" in veths.run("ip", "link", "show", "br0", host="a"))
-    # A bridge's own device stays as the administrator left it: down.
+    # The switch does not bring the bridge's internal device up.
     assert "state DOWN" in veths.run("ip", "link", "show", "br0", host="a")
-    # An MTU that cannot be is said, and the port goes on.
+    # An invalid MTU is reported in the `error` column, and the port keeps working.
     veths.vsctl("a", "set", "interface", "g2", "mtu_request=70000")
     eventually(lambda: "to MTU 70000 (Invalid argument)" in interface(veths, "g2", "error"))
     assert "3 received" in veths.ping("m1", "10.0.0.2")

@@ -1,4 +1,4 @@
-"""One script of two hosts, run with this project's programs, and with Open vSwitch in the place of some."""
+"""Runs two_hosts.sh with pyovn's programs, and with upstream's in place of some of them."""
 
 from __future__ import annotations
 
@@ -16,13 +16,13 @@ from tests.integration.needs import OPEN_VSWITCH, SYSTEM_PATH, need
 HERE = Path(__file__).parent
 OURS = Path(sys.executable).parent
 LIMIT_S = 1800
-"""The script takes some 40 s; longer than this means that it hangs."""
+"""The time limit. The script takes about 40 s, so reaching this means that it hangs."""
 
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 
 def run_script(directory: Path, programs: Path = OURS, **settings: str) -> str:
-    """Run the script with these programs first in PATH; what it printed."""
+    """Run two_hosts.sh with `programs` first in PATH, and return its output."""
     write(directory / "schemas")
     environment = {
         "PATH": f"{programs}:{SYSTEM_PATH}",
@@ -39,18 +39,18 @@ def run_script(directory: Path, programs: Path = OURS, **settings: str) -> str:
 
 
 def mixed(directory: Path, ours: tuple[str, ...]) -> Path:
-    """A folder of the reference's programs with these of ours in their places."""
+    """A directory of links to upstream's programs, except that those named in `ours` are pyovn's."""
     folders = [Path(os.environ["PYOVN_REFERENCE"], place) for place in ("", "bin", "sbin")]
     theirs = [program for folder in folders if folder.is_dir() for program in folder.glob("ov*") if program.is_file()]
-    made = directory / "programs"
-    made.mkdir()
+    links = directory / "programs"
+    links.mkdir()
     for program in theirs:
-        (made / program.name).symlink_to(OURS / program.name if program.name in ours else program)
-    return made
+        (links / program.name).symlink_to(OURS / program.name if program.name in ours else program)
+    return links
 
 
 def logs(directory: Path) -> str:
-    """The end of every log, for a failure to be understood."""
+    """The last lines of every log, for the message of a failed assertion."""
     files = sorted((directory / "run").glob("*/*.log"))
     return "".join(f"\n--- {file.parent.name}/{file.name}\n" + "\n".join(file.read_text().splitlines()[-15:]) for file in files)
 
@@ -83,16 +83,15 @@ SWAPPED = [("ovn-northd",), ("ovn-controller",), ("ovs-vswitchd",), ("ovsdb-serv
 @pytest.mark.parametrize("ours", SWAPPED, ids=lambda names: names[0])
 @pytest.mark.reference
 def test_each_of_our_programs_works_among_upstream_programs(tmp_path: Path, ours: tuple[str, ...]) -> None:
-    """Swappable: everything is the reference's but one program."""
     need()
     check(run_script(tmp_path, mixed(tmp_path, ours), DATAPATH="netdev"))
 
 
 @pytest.mark.reference
 def test_controllers_replace_each_other_under_traffic(tmp_path: Path) -> None:
-    """The reference's agents give way to ours, and ours to them: no packet is lost, and ours change no rule.
+    """Upstream's ovn-controller is replaced by pyovn's and back. No packet is lost, and pyovn's changes no OpenFlow flow.
 
-    The reference's gives connection tracking zones anew whenever it starts, after itself, too.
+    Upstream's is not checked for changes, because it assigns new conntrack zones at every start.
     """
     need()
     printed = run_script(tmp_path, mixed(tmp_path, ()), DATAPATH="netdev", AFTER=str(HERE / "swap.sh"), OTHER=str(OURS))

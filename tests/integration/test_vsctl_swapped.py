@@ -1,4 +1,4 @@
-"""Our ovs-vsctl edits Open vSwitch's database, and its ovs-vsctl edits ours; both databases end up the same."""
+"""pyovn's ovs-vsctl edits a database on upstream's server, and upstream's one on pyovn's. Both databases end up the same."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ pytestmark = pytest.mark.integration
 
 @contextmanager
 def database(tool: Path, server: Path, folder: Path) -> Iterator[str]:
-    """A running Open_vSwitch database; its remote."""
+    """Serve a new Open_vSwitch database during the block. Yields its remote."""
     folder.mkdir()
     write(folder)
     environment = {**os.environ, "OVS_RUNDIR": str(folder)}
@@ -50,7 +50,7 @@ def database(tool: Path, server: Path, folder: Path) -> Iterator[str]:
 
 
 def run(vsctl: Path, remote: str, words: str) -> str:
-    """What ovs-vsctl prints, uuids and the order of rows aside."""
+    """The output of ovs-vsctl, with UUIDs masked and lines sorted."""
     command = [str(vsctl), "--no-syslog", f"--db={remote}", "--no-wait", *words.split()]
     done = subprocess.run(command, capture_output=True, text=True, timeout=120, check=False)
     assert done.returncode == 0, f"{words}: {done.stderr}"

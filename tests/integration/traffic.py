@@ -1,4 +1,4 @@
-"""Traffic between machines in network namespaces, made by processes of a few system calls a batch, so that the network is the limit."""
+"""Traffic generators and sinks for network namespaces. They batch their system calls, so that the network is the bottleneck."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from tests.waiting import PATIENCE_S
 
 T = TypeVar("T")
 Going = Callable[[], bool]
-"""Whether to go on."""
+"""A function that returns false when a generator or sink should stop."""
 
 LIBC = ctypes.CDLL(None, use_errno=True)
 CLONE_NEWNET = 0x40000000
@@ -31,12 +31,12 @@ MSG_WAITFORONE = 0x10000
 PIECE = 1 << 20
 BATCH = 64
 WAIT = struct.pack("@ll", 0, 100_000)
-"""How long one who sends or receives waits before he looks whether to go on: a tenth of a second."""
+"""The send and receive timeout, 0.1 s as a `struct timeval`. After it, a worker checks whether to stop."""
 
 
 @contextlib.contextmanager
 def inside(namespace: str) -> Iterator[None]:
-    """Be in a network namespace; sockets made there stay there."""
+    """Enter a network namespace for the block. Sockets created in the block stay in that namespace."""
     with open("/proc/self/ns/net") as home, open(f"/run/netns/{namespace}") as there:
         _enter(there.fileno())
         try:
@@ -51,13 +51,13 @@ def _enter(namespace: int) -> None:
 
 
 def during(seconds: float) -> Going:
-    """True for so long."""
+    """A `Going` that is true for the next `seconds`."""
     end = time.monotonic() + seconds
     return lambda: time.monotonic() < end
 
 
 class Worker(Generic[T]):
-    """Work in a process of its own, which ends with this one; the work asks whether to go on, and returns what came of it."""
+    """Runs `work(going)` in a child process, which is killed if this process dies. `stop` returns its result."""
 
     def __init__(self, work: Callable[[Going], T]) -> None:
         self.pipe, theirs = os.pipe()
@@ -70,7 +70,7 @@ class Worker(Generic[T]):
         os.close(theirs)
 
     def _work(self, work: Callable[[Going], T], pipe: int) -> None:
-        """In the child, which never returns."""
+        """The body of the child process. It never returns."""
         stopped: list[int] = []
         signal.signal(signal.SIGTERM, lambda number, frame: stopped.append(number))
         signal.signal(signal.SIGINT, signal.SIG_IGN)
@@ -85,7 +85,7 @@ class Worker(Generic[T]):
         os._exit(0)
 
     def stop(self) -> T:
-        """Ask it to end; what it returned."""
+        """Make `going` false in the child, wait for it, and return its result or raise its exception."""
         if self.pid:
             os.kill(self.pid, signal.SIGTERM)
             with open(self.pipe, "rb") as answer:
@@ -99,7 +99,7 @@ class Worker(Generic[T]):
 
 @contextlib.contextmanager
 def working(*works: Callable[[Going], object]) -> Iterator[list[Worker[Any]]]:
-    """Work that goes on beside the block."""
+    """Run each function in a `Worker` during the block."""
     with contextlib.ExitStack() as stack:
         workers = [Worker(work) for work in works]
         for worker in workers:
@@ -107,11 +107,8 @@ def working(*works: Callable[[Going], object]) -> Iterator[list[Worker[Any]]]:
         yield workers
 
 
-# ---------------------------------------------------------------------------------------------------- streams
-
-
 def listening(namespace: str, address: str, port: int = 0) -> socket.socket:
-    """A TCP server there, by default on a port that is free."""
+    """A listening TCP socket in a namespace, by default on a free port."""
     with inside(namespace):
         return socket.create_server((address, port), backlog=512)
 
@@ -130,7 +127,7 @@ def connections(
 
 
 def ready(ends: Sequence[socket.socket], event: int, going: Going) -> Iterator[socket.socket]:
-    """Those that can be read from or written to, again and again."""
+    """Yield sockets whenever they are ready for `event`, until `going` is false."""
     with selectors.DefaultSelector() as selector:
         for end in ends:
             end.setblocking(False)
@@ -141,7 +138,7 @@ def ready(ends: Sequence[socket.socket], event: int, going: Going) -> Iterator[s
 
 
 def pour(ends: Sequence[socket.socket], going: Going) -> None:
-    """Send without end by all of them, from memory that nobody copies."""
+    """Send on all sockets until `going` is false, with sendfile(2) to avoid copying."""
     memory = memfd_create("pour")
     os.ftruncate(memory, PIECE)
     for end in ready(ends, selectors.EVENT_WRITE, going):
@@ -150,7 +147,7 @@ def pour(ends: Sequence[socket.socket], going: Going) -> None:
 
 
 def drain(ends: Sequence[socket.socket], going: Going) -> int:
-    """Throw away what arrives by all of them; how many bytes."""
+    """Discard the data that arrives on all sockets, and return the number of bytes."""
     room, count = bytearray(PIECE), 0
     for end in ready(ends, selectors.EVENT_READ, going):
         with contextlib.suppress(BlockingIOError):
@@ -159,7 +156,7 @@ def drain(ends: Sequence[socket.socket], going: Going) -> int:
 
 
 def knock(addresses: Sequence[str], rate: int, going: Going) -> int:
-    """Begin so many connections a second and wait for none: to one port of every address, then to the next port; how many."""
+    """Start `rate` TCP connections a second without waiting for them: to one port of every address, then the next. Returns their number."""
     began, count = time.monotonic(), 0
     while going():
         while count < (time.monotonic() - began) * rate:
@@ -170,9 +167,6 @@ def knock(addresses: Sequence[str], rate: int, going: Going) -> int:
             count += 1
         time.sleep(0.001)
     return count
-
-
-# ---------------------------------------------------------------------------------------------------- datagrams
 
 
 class _Message(ctypes.Structure):
@@ -191,7 +185,7 @@ class _Message(ctypes.Structure):
 
 
 class _Batch:
-    """Messages for `sendmmsg` and `recvmmsg`, all of them in one place of memory."""
+    """`BATCH` message headers for `sendmmsg` and `recvmmsg`, which all share one buffer."""
 
     def __init__(self, size: int) -> None:
         self.room = ctypes.create_string_buffer(size)
@@ -201,7 +195,7 @@ class _Batch:
 
 @contextlib.contextmanager
 def datagrams(client: str, server: str, address: str, port: int = 0) -> Iterator[tuple[socket.socket, socket.socket]]:
-    """Both ends of an exchange of UDP that connection tracking knows as established."""
+    """Both connected sockets of a UDP exchange that conntrack already counts as established."""
     with contextlib.ExitStack() as stack:
         ends = []
         for namespace in (client, server):
@@ -224,7 +218,7 @@ def datagrams(client: str, server: str, address: str, port: int = 0) -> Iterator
 
 
 def answered(near: socket.socket, far: socket.socket, seconds: float = 10) -> bool:
-    """Whether a datagram comes there and back within this time; it is sent again and again."""
+    """Whether a datagram makes the round trip within `seconds`. It is retried every 50 ms."""
     near.settimeout(0.05)
     far.settimeout(0.05)
     going = during(seconds)
@@ -239,7 +233,7 @@ def answered(near: socket.socket, far: socket.socket, seconds: float = 10) -> bo
 
 
 def shoot(end: socket.socket, size: int, going: Going) -> int:
-    """Send datagrams of so many bytes as fast as the system takes them; how many."""
+    """Send datagrams of `size` bytes as fast as the kernel accepts them, and return their number."""
     batch, count = _Batch(size), 0
     while going():
         count += max(LIBC.sendmmsg(end.fileno(), batch.messages, BATCH, 0), 0)
@@ -247,11 +241,11 @@ def shoot(end: socket.socket, size: int, going: Going) -> int:
 
 
 def pace(end: socket.socket, rate: int, going: Going) -> int:
-    """Send so many datagrams a second; how many."""
+    """Send `rate` datagrams a second, and return their number."""
     began, count = time.monotonic(), 0
     while going():
         while count < (time.monotonic() - began) * rate:
-            with contextlib.suppress(OSError):  # its device may be away
+            with contextlib.suppress(OSError):  # The device may be missing while the switch restarts.
                 end.send(bytes(64))
             count += 1
         time.sleep(0.0005)
@@ -267,7 +261,7 @@ def catch(end: socket.socket, going: Going) -> int:
 
 
 def ping(client: str, address: str, seconds: float) -> list[float]:
-    """Round trips of the system's ping, one packet a millisecond; microseconds, sorted."""
+    """The sorted round-trip times in µs of ping(8), at one packet per millisecond."""
     command = ["ip", "netns", "exec", client, "ping", "-n", "-i", "0.001", "-c", str(int(seconds * 1000)), "-W", "1", address]
     printed = subprocess.run(command, capture_output=True, text=True, check=False).stdout
     return sorted(float(found) * 1000 for found in re.findall(r"time=([0-9.]+) ms", printed))

@@ -20,11 +20,11 @@ UNDERLAYS = {4: ("192.0.2.{}", 24), 6: ("fd00::{}", 64)}
 FRAME = bytes.fromhex("02000000000902000000000188b5") + bytes(1000)
 KEEP_NEIGHBORS = "ip -4 neigh | while read -r address _ device _; do ip neigh change $address dev $device nud permanent; done"
 FEW = 100
-"""More than the packets for neighbor discovery and for the beginning of some connections, and less than 20 MB need."""
+"""An upper bound on upcalls: more than neighbor discovery and a few handshakes need, but far fewer than the packets of 20 MB."""
 
 
 def appctl(veths: Veths, host: str, *words: str) -> str:
-    """A management command for a host's switch."""
+    """Run an ovs-appctl command on a host's ovs-vswitchd."""
     return veths.program("ovs_appctl", "-t", f"{veths.folder}/{host}/ovs-vswitchd.ctl", *words, host=host)
 
 
@@ -37,7 +37,7 @@ def need_fast_path(veths: Veths) -> None:
 
 @contextmanager
 def ending(veths: Veths, host: str, daemon: str) -> Iterator[int]:
-    """The process of a daemon that the block ends; afterwards it is gone."""
+    """Yield a daemon's pid, for the block to stop it, and then wait until the process has exited."""
     pid = int((veths.folder / host / f"{daemon}.pid").read_text())
     with open(pidfd_open(pid)) as process:
         yield pid
@@ -62,13 +62,13 @@ def start_with(veths: Veths, code: str) -> None:
 def to_daemon(veths: Veths, host: str) -> int:
     """The number of packets that the kernel has passed to a host's daemon, from ports and from tunnels."""
     text = veths.run("cat", "/proc/net/dev", "/proc/net/snmp", "/proc/net/snmp6", host=host)
-    # The datagrams of tunnel devices count as received, too.
+    # With a kernel tunnel device, the UDP counters include packets that never reach the daemon, so leave them out.
     sockets = "" if "_sys_" in text else "|Udp:|Udp6InDatagrams"
     return sum(map(int, re.findall(rf"(?:ovs-uplink:(?:\s*\d+\b){{9}}{sockets})\s+(\d+)", text)))
 
 
 def into_kernel(veths: Veths, near: socket.socket, far: socket.socket) -> None:
-    """Exchange datagrams until they pass no daemon."""
+    """Exchange datagrams until they no longer cause upcalls."""
 
     def upcalls() -> int:
         return sum(to_daemon(veths, host) for host in "ab" if host in veths.namespaces)
@@ -82,7 +82,7 @@ def into_kernel(veths: Veths, near: socket.socket, far: socket.socket) -> None:
 
 @contextmanager
 def exchange(veths: Veths, client: str, server: str, address: str) -> Iterator[tuple[socket.socket, socket.socket]]:
-    """Both ends of a UDP connection that the kernel carries. They need no more ARP, which only a daemon forwards."""
+    """Both sockets of a UDP connection that stays in the kernel. Neighbors become permanent, because ARP would need the daemon."""
     with traffic.datagrams(f"{veths.name}-{client}", f"{veths.name}-{server}", address) as ends:
         into_kernel(veths, *ends)
         for machine in (client, server):
@@ -91,7 +91,7 @@ def exchange(veths: Veths, client: str, server: str, address: str) -> Iterator[t
 
 
 def passes(near: socket.socket, far: socket.socket) -> bool:
-    """Whether a datagram arrives without delay, as it does by the kernel."""
+    """Whether a datagram arrives within 0.2 s, as it does when the kernel forwards it."""
     mark = os.urandom(8)
     near.send(mark)
     far.settimeout(0.2)
@@ -103,7 +103,7 @@ def passes(near: socket.socket, far: socket.socket) -> bool:
 
 
 def ip(veths: Veths, host: str, *lines: str) -> None:
-    """Run these commands of `ip`."""
+    """Run `ip` commands on a host."""
     veths.run("sh", "-ec", "; ".join(f"ip {line}" for line in lines), host=host)
 
 

@@ -1,4 +1,4 @@
-"""Random networks for the lab: what to tell the northbound database, whom to plug in where, and what they send."""
+"""Random networks for the lab: northbound commands, the placement of VMs, and the frames that they send."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ SOLICITED = int(IPv6Address("ff02::1:ff00:0"))
 
 @dataclass(frozen=True, slots=True)
 class Machine:
-    """Who is behind a port of a switch; `name` is that of port and device."""
+    """A VM on a logical switch. `name` is also the name of its port and of its device."""
 
     name: str
     node: str
@@ -34,7 +34,7 @@ class Plan:
     commands: list[str] = field(default_factory=list)
     machines: list[Machine] = field(default_factory=list)
     gateways: dict[int, list[tuple[int, int, int]]] = field(default_factory=dict)
-    """By switch."""
+    """The router ports on each switch, by switch number."""
     switches: int = 0
     routers: int = 0
 
@@ -78,7 +78,7 @@ def _machine(plan: Plan, switch: int, number: int) -> None:
     shapes = [mac, f"{mac} {v4_text}", f"{mac} {v4_text} {v6_text}", "unknown", f"{mac} {v4_text}' unknown '{mac} {v6_text}"]
     plan.commands += [f"lsp-add s{switch} {name}", f"lsp-set-addresses {name} '{random.choice(shapes)}'"]
     special = random.random()
-    # No chassis binds a localport, so no switch holds it to its port security; the interpreter does.
+    # A localport gets no port security: ovn-trace would enforce it, but the switches do not, because no chassis binds the port.
     if special < 0.1:
         plan.commands.append(f"lsp-set-type {name} localport")
     elif special < 0.5:
@@ -88,7 +88,7 @@ def _machine(plan: Plan, switch: int, number: int) -> None:
 
 
 def _attach(plan: Plan, router: int, switch: int) -> None:
-    """A port of a router on a switch."""
+    """Connect a router to a switch."""
     mac, host = _mac(2, switch, router), f"{switch}::{router}"
     v4, v6 = IPv4Address(f"10.0.{switch}.{router}"), IPv6Address(f"fd00:{host}")
     side = f"s{switch}-r{router}"
@@ -104,7 +104,7 @@ def _attach(plan: Plan, router: int, switch: int) -> None:
 
 
 def _join_routers(plan: Plan) -> None:
-    """The routers are peers."""
+    """Connect the two routers directly, by peer ports."""
     plan.commands += [
         "lrp-add r1 r1-r2 02:00:00:03:00:01 10.1.0.1/30 fd01::1/64 peer=r2-r1",
         "lrp-add r2 r2-r1 02:00:00:03:00:02 10.1.0.2/30 fd01::2/64 peer=r1-r2",
@@ -115,13 +115,13 @@ def _route(plan: Plan) -> None:
     random, router = plan.random, plan.random.randint(1, plan.routers)
     prefix = random.choice(["0.0.0.0/0", "10.0.0.0/16", "10.0.3.0/24", "192.168.0.0/16"])
     hop = random.choice([f"10.1.0.{3 - router}", "discard", f"10.0.{random.randint(1, plan.switches)}.10"])
-    # A route for every source would be a flow of the priority of the table's own last one, which may be taken instead.
+    # No src-ip route for 0.0.0.0/0: its flow would have the same priority as the table's default flow, so either could win.
     policy = random.choice(["", "", "--policy=src-ip " if prefix != "0.0.0.0/0" else ""])
     plan.commands.append(f"--may-exist {policy}lr-route-add r{router} {prefix} {hop}")
 
 
 def _question(plan: Plan) -> str:
-    """A match that some packets fit."""
+    """A random match that some of the generated packets satisfy."""
     random, machine = plan.random, plan.random.choice(plan.machines)
     v4, v6 = IPv4Address(machine.v4), IPv6Address(machine.v6)
     one = [
@@ -133,24 +133,24 @@ def _question(plan: Plan) -> str:
 
 
 def _acl(plan: Plan) -> None:
-    """What a switch lets through; without connections, for an interpreter knows none."""
+    """Add a random ACL. None is stateful, because ovn-trace has no connection tracking."""
     random = plan.random
     direction, verdict = random.choice(["from-lport", "to-lport"]), random.choice(["drop", "drop", "reject", "allow-stateless", "allow"])
-    name, asked = f"s{random.randint(1, plan.switches)}", _question(plan)
-    # Of what is no IP packet an agent refuses nothing, while the interpreter, as the reference's, refuses it by ICMPv6.
-    asked = f"ip && ({asked})" if verdict == "reject" else asked
-    plan.commands.append(f"--may-exist acl-add {name} {direction} {random.randint(1, 2000)} '{asked}' {verdict}")
+    name, match = f"s{random.randint(1, plan.switches)}", _question(plan)
+    # Reject only IP packets. For others, ovn-controller sends nothing, but ovn-trace (also upstream's) shows an ICMPv6 error.
+    match = f"ip && ({match})" if verdict == "reject" else match
+    plan.commands.append(f"--may-exist acl-add {name} {direction} {random.randint(1, 2000)} '{match}' {verdict}")
 
 
 def _policy(plan: Plan) -> None:
-    """What a router does with some packets other than its routes say."""
+    """Add a random routing policy."""
     random, router = plan.random, plan.random.randint(1, plan.routers)
     verdict = random.choice(["drop", "allow", f"reroute 10.0.{random.randint(1, plan.switches)}.10"])
     plan.commands.append(f"--may-exist lr-policy-add r{router} {random.randint(1, 2000)} '{_question(plan)}' {verdict}")
 
 
 def frame_of(plan: Plan, machine: Machine) -> bytes:
-    """A frame that a machine may send, rightly or wrongly."""
+    """A random frame from a VM, sometimes with a spoofed source or a wrong destination."""
     random = plan.random
     other = random.choice(plan.machines)
     own = random.choice(plan.machines) if random.random() < 0.15 else machine
@@ -192,7 +192,7 @@ def _solicitation(machine: Machine, own: Machine, target: int) -> bytes:
 
 
 def bring_up(plan: Plan) -> Network:
-    """The planned network with its machines plugged in; they are silent, and frames are sent in their name."""
+    """Build the planned network. Its VMs are only interfaces that send nothing; tests inject frames for them."""
     network = Network()
     for number, name in enumerate(NODES, 1):
         network.node(name, f"192.168.0.{number}", central=number == 1)

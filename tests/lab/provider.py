@@ -1,4 +1,4 @@
-"""The network that most owners of a cloud have: machines on two hosts, a router with its gateway on one of them, and a physical network."""
+"""A typical cloud network: VMs on two hosts, a router with its gateway on one of them, and a provider network."""
 
 from __future__ import annotations
 
@@ -37,7 +37,7 @@ def provider_network() -> Network:
 
 
 def add_gateway_host(net: Network) -> None:
-    """`node3` is on the physical network and has no VM."""
+    """Add `node3`, a chassis on the physical network without VMs."""
     net.node("node3", "192.168.0.3")
     net.join("node3")
     net.nodes["node3"].plug("ens9", net.lans["prov"])
@@ -45,7 +45,7 @@ def add_gateway_host(net: Network) -> None:
 
 
 def settle(net: Network) -> None:
-    """Until every host has followed."""
+    """Wait until every host has applied the latest change, and one second more."""
     net.must("node1", "ovn-nbctl --wait=hv sync")
     net.world.run(1)
 
@@ -57,7 +57,7 @@ def answers(net: Network, node: str, to: str) -> int:
 
 
 def listen(net: Network, node: str, device: str, wanted: Callable[[bytes], bool]) -> list[bytes]:
-    """The frames of a kind that a node sends or hears at a device from now on."""
-    heard: list[bytes] = []
-    net.nodes[node].taps.append(lambda where, frame: heard.append(frame) if where == device and wanted(frame) else None)
-    return heard
+    """A list that collects the `wanted` frames that a node's switch sends to a device from now on."""
+    frames: list[bytes] = []
+    net.nodes[node].taps.append(lambda where, frame: frames.append(frame) if where == device and wanted(frame) else None)
+    return frames

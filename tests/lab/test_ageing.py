@@ -1,4 +1,4 @@
-"""What was learned ages, and stays while it is in use."""
+"""MAC bindings and FDB entries expire when idle, and stay while they are in use."""
 
 from __future__ import annotations
 
@@ -14,12 +14,12 @@ def learned(net, table, *columns):
 
 
 def known(net):
-    """Whom of the physical network the router knows; virtual machines ask for it, too, and so make themselves known."""
+    """The addresses on the physical network that have a MAC binding. Those of VMs, which the router also learns, are left out."""
     return {row.split("\n")[0] for row in learned(net, "MAC_Binding", "ip") if row.startswith("192.0.2.")}
 
 
 def renewed(net):
-    """When the entry of the outside machine was last renewed."""
+    """The timestamp of the external machine's MAC binding."""
     return int(net.must("node1", "ovn-sbctl --bare --columns=timestamp find MAC_Binding ip=192.0.2.1"))
 
 
@@ -44,7 +44,7 @@ def test_neighbor_that_only_receives_is_probed():
     net.sh("node1", "ip netns exec vm1 ping -c 1 -W 1 192.0.2.1")
     assert known(net) == {"192.0.2.1"}
     asked = listen(net, "node1", "ens9", lambda frame: frame[12:14] == b"\x08\x06" and frame[21] == 1 and frame[28:32] != frame[38:42])
-    # What is no answer, to a machine that is silent but for ARP.
+    # One-way traffic: these datagrams get no reply, so only the router's own ARP probes can refresh the binding.
     datagram = bytes.fromhex("02000000010102000000000108004500001c00010000401100000a000001c00002011111222200080000")
     for _ in range(12):
         net.nodes["node1"].inject("vm1", datagram)

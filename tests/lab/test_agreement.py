@@ -1,7 +1,7 @@
-"""The interpreter of logical flows and the compiled rules in the hosts' switches give every packet the same fate.
+"""ovn-trace's interpreter of logical flows and the OpenFlow flows in the hosts' switches treat every packet alike.
 
-Two things are not for the interpreter to know: an agent gives neighbor solicitations a source and hop limit of their own, and resets
-a TTL; and a packet whose next hop is unknown waits at the agent until that has spoken.
+The comparison allows for two things that the interpreter cannot know. ovn-controller chooses the source address and TTL of neighbor
+solicitations and TCP resets. And it buffers a packet whose next hop is unknown until the neighbor has answered.
 """
 
 from __future__ import annotations
@@ -25,92 +25,92 @@ from tests.lab.networks import NODES, Machine, Plan, bring_up, frame_of, plan_ne
 
 PACKETS = 25
 NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "12"))
-"""So many networks are tried; a seed is a network, so a disagreement comes again."""
+"""The number of random networks. Each comes from a fixed seed, so that a disagreement is reproducible."""
 
 COMPARED = {
     "eth_src": slot.ETH_SRC, "eth_dst": slot.ETH_DST, "eth_type": slot.ETH_TYPE, "nw_src": slot.NW_SRC, "nw_dst": slot.NW_DST,
     "ipv6_src": slot.IPV6_SRC, "ipv6_dst": slot.IPV6_DST, "nw_proto": slot.NW_PROTO, "nw_ttl": slot.NW_TTL, "tp_src": slot.TP_SRC,
     "tp_dst": slot.TP_DST, "arp_sha": slot.ARP_SHA, "arp_tha": slot.ARP_THA, "nd_target": slot.ND_TARGET,
 }  # fmt: skip
-"""What is compared of a packet that comes out."""
+"""The fields of an output packet that are compared."""
 
 Fate: TypeAlias = Counter[tuple[str, tuple[int, ...]]]
-"""Where a packet comes out and as what, with how often."""
+"""A packet's outputs: a count for each pair of port and compared fields."""
 
 NEIGHBOR_SOLICITATION, RESET = 135, 4
 AGENT_S_OWN = (slot.IPV6_SRC, slot.NW_TTL)
 UNREACHABLE = ((1, 3), (58, 1))
-"""Protocol and type of the messages that something cannot be reached."""
+"""The (IP protocol, ICMP type) of "destination unreachable" in IPv4 and IPv6."""
 TO = list(COMPARED).index("eth_dst")
 
 
 def seen(flow: PacketFields) -> tuple[int, ...]:
-    """What is compared of a packet."""
+    """The compared fields of a packet, with zeros for those that the interpreter cannot predict."""
     solicits = flow[slot.ND_TARGET] and flow[slot.TP_SRC] == NEIGHBOR_SOLICITATION
     hidden = AGENT_S_OWN if solicits or flow[slot.TCP_FLAGS] & RESET else ()
     if (flow[slot.NW_PROTO], flow[slot.TP_SRC]) in UNREACHABLE:
-        # Traces, the reference's too, do not say what a rejection calls unreachable: the host, or the port.
+        # Traces, upstream's too, do not show the ICMP code of a rejection (host or port unreachable).
         hidden = (*hidden, slot.TP_DST)
     return tuple(0 if at in hidden else flow[at] for at in COMPARED.values())
 
 
 def unaddressed(packet: tuple[int, ...]) -> tuple[int, ...]:
-    """A packet as it was when its next hop was not known."""
+    """A packet's fields with the destination MAC cleared, as before its next hop was resolved."""
     return (*packet[:TO], 0, *packet[TO + 1 :])
 
 
 def told(network: Network, machine: Machine, frame: bytes, plugged: set[str]) -> tuple[Fate, Counter[tuple[int, ...]]]:
-    """The fate that the interpreter foretells, and what waits for the MAC of its next hop; ports behind which nobody is are left out."""
+    """The outputs that the interpreter predicts on the `plugged` ports, and the packets that it expects to wait for ARP or ND."""
     central = network.nodes[NODES[0]].central
     assert central is not None
     client = central.databases.connect("trace")
-    found = fate(traced.Network(select_through(client)), machine.name, parse_flow(frame), lambda text: None)
+    trace = fate(traced.Network(select_through(client)), machine.name, parse_flow(frame), lambda text: None)
     client.close()
-    # What leaves without a MAC is what the agent keeps.
-    left = Counter((port, seen(flow)) for port, flow in found.departures if port in plugged and flow[slot.ETH_DST])
-    return left, Counter(unaddressed(seen(flow)) for flow in found.held)
+    # A packet without a destination MAC is not output: ovn-controller buffers it.
+    left = Counter((port, seen(flow)) for port, flow in trace.departures if port in plugged and flow[slot.ETH_DST])
+    return left, Counter(unaddressed(seen(flow)) for flow in trace.held)
 
 
 def done(network: Network, machine: Machine, frame: bytes) -> Fate:
-    """What becomes of the packet in the hosts' switches."""
-    heard: Fate = Counter()
+    """Inject a frame, and return its actual outputs from the hosts' switches."""
+    outputs: Fate = Counter()
 
     def tap(device: str, arrived: bytes) -> None:
-        heard[device, seen(parse_flow(arrived))] += 1
+        outputs[device, seen(parse_flow(arrived))] += 1
 
     for node in network.nodes.values():
         node.taps[:] = [tap]
     network.nodes[machine.node].inject(machine.name, frame)
     network.world.run(0.5)
-    return heard
+    return outputs
 
 
 def released(surplus: Fate, held: Counter[tuple[int, ...]]) -> Fate:
-    """Of what came out and was not foretold, that which had waited; it waits no longer."""
+    """The unpredicted outputs that are packets buffered earlier. They are removed from `held`."""
     late: Fate = Counter()
-    for place in surplus:
-        packet = unaddressed(place[1])
-        late[place] = min(surplus[place], held[packet])
-        held[packet] -= late[place]
+    for output in surplus:
+        packet = unaddressed(output[1])
+        late[output] = min(surplus[output], held[packet])
+        held[packet] -= late[output]
     return late
 
 
 def check(plan: Plan, packets: int = PACKETS) -> None:
-    """Some packets have the same fate in both."""
+    """Assert that random packets have the same outputs in the interpreter and in the switches."""
     network = bring_up(plan)
-    alone = {machine.name for machine in plan.machines if f"lsp-set-type {machine.name} localport" in plan.commands}
+    localports = {machine.name for machine in plan.machines if f"lsp-set-type {machine.name} localport" in plan.commands}
     held: Counter[tuple[int, ...]] = Counter()
     for _ in range(packets):
         machine = plan.random.choice(plan.machines)
         frame = frame_of(plan, machine)
-        near = {other.name for other in plan.machines if other.node == machine.node or other.name not in alone}
-        if machine.name in alone:
+        near = {other.name for other in plan.machines if other.node == machine.node or other.name not in localports}
+        if machine.name in localports:
             continue
         expected, waiting = told(network, machine, frame, near)
         held += waiting
-        heard = done(network, machine, frame)
-        heard -= released(heard - expected, held)
-        assert heard == expected, f"{machine}: {frame.hex()}\n{plan.commands}"
+        actual = done(network, machine, frame)
+        actual -= released(actual - expected, held)
+        assert actual == expected, f"{machine}: {frame.hex()}\n{plan.commands}"
 
 
 @pytest.mark.parametrize("seed", range(NETWORKS))
@@ -120,7 +120,7 @@ def test_packets_behave_as_ovn_trace_predicts(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(3))
 def test_restarted_northd_writes_nothing(seed: int) -> None:
-    """What was reached change by change, after removals too, is what a new compiler wants."""
+    """The southbound that incremental processing has reached, including removals, equals the result of a full recompute."""
     plan = plan_network(Random(100 + seed))
     network = bring_up(plan)
     central = network.nodes[NODES[0]].central

@@ -1,4 +1,4 @@
-"""The lab's daemons are set up as the programs are: they obey the same settings and commands, and keep their databases in files."""
+"""The lab's daemons are set up like the real programs: they obey the same settings and commands, and keep their databases in files."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pyovn.lab import load
 from pyovn.schemas import nb, sb
 
 MAX_GROWTH = 10
-"""Objects for each cycle, in all daemons together."""
+"""The allowed growth in Python objects per create-and-delete cycle, in all daemons together."""
 
 
 @pytest.fixture
@@ -107,12 +107,12 @@ def test_a_full_disk_refuses_a_change(net):
 
 
 def test_frozen_controller_is_disconnected_and_catches_up(net):
-    agent = net.nodes["node2"].ovn_controller
-    agent.freeze()
+    controller = net.nodes["node2"].ovn_controller
+    controller.freeze()
     assert not net.sync()
     net.wait(5)
     assert "n_connections" not in net.rows(sb.Connection)[0].status
-    agent.freeze(frozen=False)
+    controller.freeze(frozen=False)
     assert net.sync()
 
 

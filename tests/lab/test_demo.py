@@ -1,4 +1,4 @@
-"""`pyovn demo`: the sections of a tutorial, and what went wrong in them."""
+"""`pyovn demo` prints a tutorial section by section, with any differences from the expected output."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A machine gets its address from a server on the physical network, by way of its router."""
+"""A VM gets its address from a DHCP server on the physical network, with its router as the relay."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class Server:
         node.taps.append(self.hear)
 
     def hear(self, device, frame):
-        """What a relay has sent is answered."""
+        """Record a relayed DHCP message, and queue the reply."""
         if device != "ens9" or frame[12:14] != b"\x08\0" or frame[23] != 17 or frame[30:34] != SERVER.to_bytes(4, "big"):
             return
         message = dhcp4.parse(frame[42:])
@@ -35,7 +35,7 @@ class Server:
         self.answers.append(ethernet.build(Ethernet(ROUTER, int.from_bytes(frame[:6], "big"), ethernet.TYPE_IPV4, packet)))
 
     def tick(self):
-        """Say what is to be said."""
+        """Send the queued replies."""
         answers, self.answers = self.answers, []
         for frame in answers:
             self.node.inject("ens9", frame)

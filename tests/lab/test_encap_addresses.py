@@ -1,4 +1,4 @@
-"""Hosts with several tunnel addresses: packets leave from the one that the sender's interface asks for, to that of the receiver's."""
+"""Hosts with several encap IPs: a packet is tunneled from the sending interface's `encap-ip` to the receiving interface's."""
 
 from __future__ import annotations
 
@@ -14,23 +14,21 @@ ADDRESSES = {"node1": ("192.168.0.1", "192.168.1.1"), "node2": ("192.168.0.2", "
 
 @dataclass
 class Heard:
-    """A node whose datagrams are noted."""
+    """A wrapper for a node that records the source and destination of each tunnel datagram that it receives."""
 
     node: Endpoint
     ways: list[tuple[str, str]]
 
     def receive_datagram(self, remote: int, local: int, port: int, payload: bytes) -> None:
-        """Note it, and hand it on."""
         self.ways.append((str(IPv4Address(remote)), str(IPv4Address(local))))
         self.node.receive_datagram(remote, local, port, payload)
 
     def listening(self, port: int) -> Databases | None:
-        """The node's server."""
         return self.node.listening(port)
 
 
 def network() -> tuple[Network, list[tuple[str, str]]]:
-    """Two machines a host, and between which addresses datagrams go."""
+    """A network with two VMs on each host, and the list that collects the (source, destination) of its tunnel datagrams."""
     net = Network()
     for node, (first, second) in ADDRESSES.items():
         net.underlay.nodes[int(IPv4Address(second))] = net.node(node, first, central=node == "node1")

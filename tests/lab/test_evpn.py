@@ -1,4 +1,4 @@
-"""Two logical switches on two hosts, joined by an Ethernet VPN as if the other one belonged to somebody else."""
+"""Two logical switches on two hosts, joined by EVPN, so that each sees the other as a remote VTEP."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ class Lab:
         self.net.must("node1", f"ovn-nbctl {words}")
 
     def tell(self, number: int, mac: str, *, gone: bool = False) -> None:
-        """What a routing daemon on a host reports, or takes back, about the other one."""
+        """Simulate a routing daemon on a host that adds, or with `gone` withdraws, an FDB entry for the other host."""
         neighbor = Neighbor(Family.FDB, f"vxlan-{VNI}", mac, f"192.168.0.{3 - number}")
         self.net.nodes[f"node{number}"].agent.know(Neighbor, repr(neighbor), None if gone else neighbor)
         self.nb("--wait=hv sync")
@@ -40,7 +40,7 @@ class Lab:
         return self.net.sh("node1", "ip netns exec vm1 ping -c 3 10.0.0.2").status == 0
 
     def known(self) -> list[str]:
-        """What node1's switch does with packets to the other VM."""
+        """The actions of node1's OpenFlow flows that look up the other VM's MAC address."""
         flows = "".join(dump_rules(self.net.nodes["node1"].switch, ["br-int"], 0.0)).splitlines()
         return [flow.partition("actions=")[2] for flow in flows if "table_id=87," in flow and "dl_dst=02:00:00:00:00:02" in flow]
 
@@ -76,7 +76,7 @@ def test_configured_addresses_are_advertised() -> None:
     vm, router = "02:00:00:00:00:01", "02:00:00:00:01:00"
     assert lab.tables(1) - bare == {Table(Family.FDB, "advertise-10", (Address(vm),)),
                                     Table(Family.IPV4, "bridge-10", (Address(vm, "10.0.0.1"),))}  # fmt: skip
-    # A router's address is advertised by the host of its gateway, and by nobody while it has none.
+    # A router's address is advertised only by its gateway chassis, so not at all until it has one.
     lab.nb(f"lr-add r -- lrp-add r r-net1 {router} 10.0.0.254/24 fd00::1/64 -- lsp-add-router-port net1 net1-r r-net1")
     lab.nb("--wait=hv sync")
     assert (Table(Family.FDB, "advertise-10", (Address(vm),))) in lab.tables(1)

@@ -12,7 +12,7 @@ METAL, GROUP = physical_mac("out", "eth0"), 0xEF010101
 
 @pytest.fixture
 def net():
-    """`out` is served by node1. Each host has a VM on the provider switch, which has a stateful ACL and snoops."""
+    """The external port is bound to node1. Each host has a VM on the provider switch, which has a stateful ACL and IGMP snooping."""
     net = provider_network()
     for number in (1, 2):
         mac, address = f"02:00:00:00:03:0{number}", f"192.0.2.2{number}"

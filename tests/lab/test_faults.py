@@ -1,4 +1,4 @@
-"""Cables with faults, and what happens when daemons, hosts and connections fail and come back."""
+"""Faulty cables, and the failure and recovery of daemons, hosts and connections."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def test_guests_keep_their_settings_when_daemons_restart(ends: Ends) -> None:
     net.world.run(2)
     assert client.ping(THERE).received == 1 and node.guests["vm1"] is client
     node.stop("ovn-controller")
-    # The switch goes on with the flows that it has.
+    # Without ovn-controller, the switch keeps forwarding with its existing flows.
     assert client.ping(THERE).received == 1
     net.must("node1", """ovn-nbctl acl-add net1 from-lport 1000 'inport == "p1" && ip4' drop""")
     net.world.run(1)
@@ -117,7 +117,7 @@ def test_restarted_northd_compiles_missed_changes(ends: Ends) -> None:
 
 def test_gateway_fails_over_and_fails_back() -> None:
     net = provider_network()
-    # A host that hears nobody takes itself for the faulty one; so there is a third.
+    # A gateway whose BFD sessions are all down assumes that it is the faulty one, so failover needs a third host.
     net.node("node3", "192.168.0.3")
     net.must("node3", "ovs-vsctl set open . external_ids:ovn-encap-type=geneve external_ids:ovn-encap-ip=192.168.0.3")
     net.must("node3", "ovs-vsctl set open . external_ids:ovn-remote=tcp:192.168.0.1:6642 external_ids:system-id=node3")
@@ -159,7 +159,7 @@ def test_an_unbound_port_with_a_running_vms_address_does_not_get_its_packets(end
     net.must("node1", "ovn-nbctl lsp-add net2 p3 -- lsp-set-addresses p3 '02:00:00:00:00:03 10.0.2.3 fd00:2::3'")
     neighbor = net.guest("node1", "vm3", "02:00:00:00:00:03", "10.0.2.3/24", port="p3")
     neighbor.add_address("fd00:2::3/64")
-    # The clone's flows come first, as they may when an agent starts.
+    # Install the flows of the duplicate port first, which can also happen when ovn-controller starts.
     net.must("node1", "ovn-nbctl --wait=hv lsp-set-addresses p2")
     net.must("node1", f"ovn-nbctl --wait=hv lsp-add net2 clone -- lsp-set-addresses clone '{addresses}'")
     net.must("node1", """ovn-nbctl --wait=hv set Logical_Switch_Port p2 'addresses="02:00:00:00:00:02 10.0.2.1 fd00:2::1"'""")

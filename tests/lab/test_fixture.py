@@ -28,7 +28,7 @@ def test_marker_selects_another_topology(ovn):
 
 
 def test_pytest_does_not_compile_the_package_again(tmp_path):
-    # pytest does this itself for a package that is not installed as editable.
+    # Request assertion rewriting, as pytest itself does for a plugin package that is not installed as editable.
     (tmp_path / "conftest.py").write_text("import pytest; pytest.register_assert_rewrite('pyovn.packet')")
     test = "def test():\n    from pyovn.packet import arp\n    assert type(arp.__loader__).__name__ == 'SourceFileLoader'"
     (tmp_path / "test_it.py").write_text(test)

@@ -1,4 +1,4 @@
-"""Fragments through a load balancer, on a router and on a switch, with ports and without; and from host to host."""
+"""IP fragments pass a load balancer (on a router or a switch, with or without L4 ports), and cross tunnels."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ class Served:
         self.net.must("node1", f"ovn-nbctl --wait=hv {words}")
 
     def ends(self) -> list[tuple[int, bytes]]:
-        """Where the fragments of a datagram to the load balancer go, and what they carry."""
+        """Send a datagram in two fragments to the VIP. Returns the destination and payload of each fragment that the server gets."""
         whole = udp.build(Udp(4000, 4242, PAYLOAD), CLIENT, VIP)
         self.heard.clear()
         for start, end in ((0, 880), (880, len(whole))):

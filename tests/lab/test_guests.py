@@ -1,4 +1,4 @@
-"""What guests do in both families, between two hosts and through a router."""
+"""The guests' network stack in IPv4 and IPv6, between two hosts and through a router."""
 
 from __future__ import annotations
 
@@ -32,10 +32,10 @@ def test_ping_reaches_guests_and_routers(ends: Ends, there: str, router: str) ->
 @FAMILIES
 @pytest.mark.parametrize("size", [1473, 9000])
 def test_packet_larger_than_the_mtu_arrives_in_fragments(ends: Ends, there: str, router: str, size: int) -> None:
-    heard = ends[1].capture()
+    captured = ends[1].capture()
     assert ends[0].ping(there, size=size).received == 1
-    heard.stop()
-    assert len(heard) > 2 and all(len(seen.frame) <= 1514 for seen in heard)
+    captured.stop()
+    assert len(captured) > 2 and all(len(seen.frame) <= 1514 for seen in captured)
 
 
 @FAMILIES

@@ -1,4 +1,4 @@
-"""What is watched and told: backends of load balancers, and next hops of routes, on networks in one process."""
+"""Load balancer health checks, BFD for static routes and periodic router advertisements, on simulated networks."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def two_hosts() -> Network:
 
 
 def states(net: Network) -> dict[str, str]:
-    """What the southbound says of each monitored address."""
+    """The Service_Monitor status of each backend address."""
     words = net.must("node1", "ovn-sbctl --bare --columns=ip,status list Service_Monitor").split()
     return dict(zip(words[::2], words[1::2], strict=True))
 
@@ -49,7 +49,7 @@ def test_backends_that_do_not_answer_get_no_connections() -> None:
 
 
 def test_a_route_is_used_while_its_next_hop_answers() -> None:
-    """The next hops are ports of gateway routers, so that both ends of the sessions are agents."""
+    """The next hops are ports of gateway routers, so that ovn-controller runs both ends of each BFD session."""
     net = two_hosts()
     for number in (1, 2):
         router = f"gw{number}"
@@ -70,7 +70,7 @@ def test_a_route_is_used_while_its_next_hop_answers() -> None:
     assert (status(), is_routed()) == ({"up"}, True)
     net.must("node2", "ip link set ens3 down")
     net.world.run(20)
-    # node2 cannot say what it sees.
+    # node2 is cut off from the database too, so its own BFD row stays `up`.
     assert (status(), is_routed()) == ({"down", "up"}, False)
     net.must("node2", "ip link set ens3 up")
     net.world.run(5)

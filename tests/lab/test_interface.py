@@ -1,4 +1,4 @@
-"""The Python interface: what VMs can do, and what they say when it fails."""
+"""The lab's Python interface: the methods of VMs, and the reasons that they give for failures."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The lab's shell and tools print what bash and this machine's tools print, with the same exit status, or refuse in a sentence."""
+"""The lab's shell and tools give the same output and exit status as bash and the real tools, or refuse with a one-line error."""
 
 import os
 import shutil

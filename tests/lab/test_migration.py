@@ -1,4 +1,4 @@
-"""A machine moves from one host to another under traffic: both hosts have its port for a while."""
+"""Live migration of a VM under traffic, during which both hosts bind its port."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ MAC, IP = "02:00:00:00:00:01", "10.0.0.1"
 
 
 def network(*, physical: bool = False) -> tuple[Network, Guest]:
-    """A switch on three hosts; the first machine is on node1, and waits on node2 to be moved there."""
+    """A switch on three hosts. The VM of port p1 runs on node1, and its migration target is plugged in on node2."""
     net = Network()
     for number in (1, 2, 3):
         net.node(f"node{number}", f"192.168.0.{number}", central=number == 1)
@@ -34,12 +34,12 @@ def network(*, physical: bool = False) -> tuple[Network, Guest]:
 
 
 def row(net: Network, *columns: str) -> list[str]:
-    """What the southbound says of the port."""
+    """Columns of p1's Port_Binding row."""
     return net.must("node1", f"ovn-sbctl --bare --columns={','.join(columns)} list Port_Binding p1").split()
 
 
 def chassis(net: Network, name: str) -> str:
-    """A host's row."""
+    """The UUID of a host's Chassis row."""
     return net.must("node1", f"ovn-sbctl --bare --columns=_uuid find Chassis name={name}").strip()
 
 
@@ -56,13 +56,13 @@ def test_both_hosts_bind_a_migrating_port() -> None:
 
 
 def ping(net: Network, count: int, interval: float = 0.01) -> str:
-    """The third machine pings the one that moves, and says how it went."""
+    """Ping the migrating VM from vm3, and return ping's statistics line."""
     out = net.sh("node3", f"ip netns exec vm3 ping -c {count} -i {interval} -W 0.5 {IP}").out
     return out.splitlines()[-2] if "---" in out else out
 
 
 def speak(net: Network, node: str, device: str, kind: str = "rarp") -> None:
-    """The hypervisor says in the machine's name that it runs here now."""
+    """Inject the RARP or gratuitous ARP with which a hypervisor announces a migrated VM."""
     mac = 0x020000000001
     if kind == "rarp":
         question = bytes((0, 1, 8, 0, 6, 4, 0, 3)) + (mac.to_bytes(6, "big") + bytes(4)) * 2
@@ -79,15 +79,15 @@ def test_vm_migration_loses_no_packet(strategy: str, physical: bool) -> None:
     net, old = network(physical=physical)
     net.must("node1", "ovn-nbctl lsp-set-options p1 requested-chassis=node1")
     net.must("node1", "ovn-nbctl --wait=hv sync")
-    net.wait(2)  # both hosts had claimed the port; the physical network learns from the next gratuitous ARP where it is
+    net.wait(2)  # Both hosts had claimed the port; wait for the next gratuitous ARP, which corrects the physical network.
     assert ping(net, 20) == "20 packets transmitted, 20 received, 0% packet loss, time 190ms"
     net.must("node1", f"ovn-nbctl --wait=hv lsp-set-options p1 requested-chassis=node1,node2 activation-strategy={strategy}")
-    # The one that is not running yet is not heard, though it would answer.
-    heard = []
-    net.nodes["node2"].taps.append(lambda interface, frame: heard.append(interface))
+    # Until it is activated, the migration target gets no packets.
+    receivers = []
+    net.nodes["node2"].taps.append(lambda interface, frame: receivers.append(interface))
     assert ping(net, 20) == "20 packets transmitted, 20 received, 0% packet loss, time 190ms"
-    assert "moved" not in heard
-    # The hypervisor stops the one, starts the other and says so.
+    assert "moved" not in receivers
+    # The hypervisor stops the source VM, and announces the target.
     old.up = False
     speak(net, "node2", "moved", strategy)
     net.world.run(0.01)

@@ -1,4 +1,4 @@
-"""Copies of what a logical port sends and receives, where somebody watches."""
+"""Port mirroring to a logical port, to a host interface and through a tunnel."""
 
 from __future__ import annotations
 
@@ -10,11 +10,11 @@ from pyovn.lab.network import Network
 from pyovn.packet import ethernet, icmp4, ipv4
 
 FILTERS = {"both": (2, 2), "from-lport": (0, 2), "to-lport": (2, 0)}
-"""Of two pings to the port: how many requests, and how many answers, are copied."""
+"""For each mirror filter, how many requests and replies of two pings to the port are copied."""
 
 
 def network() -> Network:
-    """Two machines that speak, and one that watches, each on a host of its own."""
+    """Three VMs, each on its own host: two that ping each other, and one that receives the mirrored packets."""
     net = Network()
     for number in (1, 2, 3):
         net.node(f"node{number}", f"192.168.0.{number}", central=number == 1)
@@ -29,26 +29,26 @@ def network() -> Network:
 
 
 def watch(net: Network, node: str, device: str) -> Counter[int]:
-    """ICMP messages that a device of a host hears, by type."""
-    heard: Counter[int] = Counter()
+    """A counter of the ICMP messages that the switch sends to a device, by ICMP type."""
+    counts: Counter[int] = Counter()
 
     def tap(interface: str, frame: bytes) -> None:
         read = ethernet.parse(frame)
         if interface == device and read.type == ethernet.TYPE_IPV4:
-            heard[icmp4.parse(ipv4.parse(read.payload).payload).type] += 1
+            counts[icmp4.parse(ipv4.parse(read.payload).payload).type] += 1
 
     net.nodes[node].taps.append(tap)
-    return heard
+    return counts
 
 
 @pytest.mark.parametrize("which", FILTERS)
 def test_mirror_copies_to_another_logical_port(which: str) -> None:
     net = network()
-    heard = watch(net, "node3", "vm3")
+    copies = watch(net, "node3", "vm3")
     net.must("node1", f"ovn-nbctl --wait=hv mirror-add m lport {which} p3 -- lsp-attach-mirror p2 m")
     assert "2 received" in net.must("node1", "ip netns exec vm1 ping -c 2 10.0.0.2")
-    assert (heard[8], heard[0]) == FILTERS[which]
-    # Who watches is a machine like others.
+    assert (copies[8], copies[0]) == FILTERS[which]
+    # The mirror's target port still works as an ordinary port.
     assert "1 received" in net.must("node3", "ip netns exec vm3 ping -c 1 10.0.0.1")
 
 
@@ -56,14 +56,14 @@ def test_mirror_copies_to_another_logical_port(which: str) -> None:
 def test_mirror_copies_to_a_host_interface(which: str) -> None:
     net = network()
     net.must("node2", "ovs-vsctl add-port br-int ids -- set Interface ids type=internal external_ids:mirror-id=watcher")
-    heard = watch(net, "node2", "ids")
+    copies = watch(net, "node2", "ids")
     net.must("node1", f"ovn-nbctl --wait=hv mirror-add m local {which} watcher -- lsp-attach-mirror p2 m")
     assert "2 received" in net.must("node1", "ip netns exec vm1 ping -c 2 10.0.0.2")
-    assert (heard[8], heard[0]) == FILTERS[which]
+    assert (copies[8], copies[0]) == FILTERS[which]
     net.must("node1", "ovn-nbctl --wait=hv lsp-detach-mirror p2 m")
-    heard.clear()
+    copies.clear()
     net.must("node1", "ip netns exec vm1 ping -c 2 10.0.0.2")
-    assert not heard
+    assert not copies
 
 
 @pytest.mark.parametrize("kind", ["gre", "erspan"])
@@ -71,13 +71,13 @@ def test_mirror_copies_through_a_tunnel(kind: str) -> None:
     net = network()
     net.must("node3", f"ovs-vsctl add-br br-mon -- add-port br-mon t0 -- set Interface t0 type={kind} options:remote_ip=flow options:key=7")
     net.must("node3", "ovs-vsctl add-port br-mon probe -- set Interface probe type=internal")
-    # An ordinary switch learns, and soon sends the watcher nothing any more.
+    # Mirror everything to the probe, because a learning bridge would soon stop flooding the copies to it.
     everything = "ovs-vsctl -- --id=@p get port probe -- --id=@m create mirror name=all select_all=true output_port=@p"
     net.must("node3", f"{everything} -- set bridge br-mon mirrors=@m")
-    heard = watch(net, "node3", "probe")
+    copies = watch(net, "node3", "probe")
     net.must("node1", f"ovn-nbctl --wait=hv mirror-add m {kind} 7 both 192.168.0.3 -- lsp-attach-mirror p2 m")
     assert "2 received" in net.must("node1", "ip netns exec vm1 ping -c 2 10.0.0.2")
-    assert (heard[8], heard[0]) == (2, 2)
+    assert (copies[8], copies[0]) == (2, 2)
     net.must("node1", "ovn-nbctl --wait=hv mirror-del m")
     net.must("node1", "ip netns exec vm1 ping -c 2 10.0.0.2")
-    assert (heard[8], heard[0]) == (2, 2)
+    assert (copies[8], copies[0]) == (2, 2)

@@ -1,4 +1,4 @@
-"""Multicast snooping on two hosts: only those who asked hear a group, wherever they are."""
+"""IGMP snooping on two hosts: only a group's members receive its traffic, on whichever host they are."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ GROUP_MAC = 0x01005E010101
 
 
 def three_machines() -> tuple[Network, list[str]]:
-    """A switch that snoops and asks, a machine on node1, two on node2, and a log of who hears IGMP and the group."""
+    """A switch with snooping and a querier, one VM on node1 and two on node2. The list logs each IGMP or data packet that a VM gets."""
     net = Network()
     net.node("node1", "192.168.0.1", central=True)
     net.node("node2", "192.168.0.2")
@@ -26,13 +26,13 @@ def three_machines() -> tuple[Network, list[str]]:
     net.must("node1", "ovn-nbctl --wait=hv sync")
     log: list[str] = []
     for host in net.nodes.values():
-        # Machines ask for IPv6 routers, too.
+        # Log only IPv4, because the VMs also send IPv6 router solicitations.
         host.taps.append(lambda device, frame: frame[12] == 8 and log.append(f"{device} {'asked' if frame[23] == 2 else 'data'}"))
     return net, log
 
 
 def say(net: Network, number: int, node: str, kind: int) -> None:
-    """A machine sends an IGMP message about the group."""
+    """Inject an IGMP message of type `kind` for the group from a VM."""
     message = ipv4.build(ipv4.Ipv4(number, GROUP, igmp.PROTOCOL, igmp.build(igmp.Igmp(kind, 0, GROUP)), ttl=1))
     frame = ethernet.build(ethernet.Ethernet(GROUP_MAC, 0x020000000000 | number, ethernet.TYPE_IPV4, message))
     net.nodes[node].inject(f"vm{number}", frame)
@@ -40,7 +40,7 @@ def say(net: Network, number: int, node: str, kind: int) -> None:
 
 
 def hearers(net: Network, log: list[str]) -> set[str]:
-    """Who hears what vm1 sends to the group."""
+    """The VMs that receive a datagram which vm1 sends to the group."""
     log.clear()
     packet = ipv4.build(ipv4.Ipv4(1, GROUP, ipv4.UDP, udp.build(udp.Udp(5, 5, b"x"), 1, GROUP)))
     net.nodes["node1"].inject("vm1", ethernet.build(ethernet.Ethernet(GROUP_MAC, 0x020000000001, ethernet.TYPE_IPV4, packet)))
@@ -49,7 +49,7 @@ def hearers(net: Network, log: list[str]) -> set[str]:
 
 
 def groups(net: Network) -> set[str]:
-    """The groups that the southbound knows."""
+    """The addresses of the groups in the IGMP_Group table."""
     return set(net.must("node1", "ovn-sbctl --bare --columns=address find IGMP_Group protocol!='\"\"'").split())
 
 
@@ -63,7 +63,7 @@ def test_only_group_members_receive_multicast() -> None:
     assert hearers(net, log) == {"vm2", "vm3"}
     say(net, 2, "node2", igmp.LEAVE)
     assert hearers(net, log) == {"vm3"}
-    # Who does not answer queries is forgotten.
+    # A member that does not answer queries expires.
     net.world.run(65)
     assert (groups(net), hearers(net, log)) == (set(), set())
 

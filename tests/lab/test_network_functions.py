@@ -1,4 +1,4 @@
-"""Packets pass a middlebox on their way, for as long as it lets probes pass: here a cable between two ports of a host."""
+"""Network functions: packets are redirected through a middlebox while its health check passes. The middlebox here is just a cable."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ ENDS = ("nf-in", "nf-out")
 
 
 class Redirected:
-    """A switch with a machine on each of two hosts, and a function on one of them; what enters it is noted."""
+    """A switch with a VM on each of two hosts, and a network function on one host. `entered` logs the ports by which packets enter it."""
 
     def __init__(self, host: str, acl: str) -> None:
         self.net, self.entered = Network(), list[str]()
@@ -33,11 +33,10 @@ class Redirected:
         self.nbctl("--wait=hv sync")
 
     def nbctl(self, words: str) -> None:
-        """A northbound command."""
         self.net.must("node1", f"ovn-nbctl {words}")
 
     def ping(self) -> tuple[bool, list[str]]:
-        """Whether vm1 hears from vm2, and the ends by which a packet and its answer entered the function."""
+        """Whether vm1's ping to vm2 is answered, and the ports by which the request and the reply entered the function."""
         command = "ip netns exec vm1 ping -c 1 -W 1 10.0.0.2"
         self.net.sh("node1", command)
         self.entered.clear()
@@ -57,20 +56,20 @@ def test_requests_and_replies_enter_by_opposite_ports(host: str, acl: str, enter
 
 
 def test_function_that_fails_its_health_check_is_not_used() -> None:
-    made = Redirected("node2", "from-lport 1000 'inport == \"p1\" && ip4'")
-    made.nbctl("set nb_global . options:svc_monitor_ip=169.254.0.1 options:svc_monitor_ip_dst=169.254.0.2")
+    setup = Redirected("node2", "from-lport 1000 'inport == \"p1\" && ip4'")
+    setup.nbctl("set nb_global . options:svc_monitor_ip=169.254.0.1 options:svc_monitor_ip_dst=169.254.0.2")
     pace = "options:interval=1 options:timeout=1"
-    row = made.net.must("node1", "ovn-nbctl --bare --columns=_uuid find network_function name=f").strip()
-    group = made.net.must("node1", "ovn-nbctl --bare --columns=_uuid find network_function_group name=g").strip()
-    made.nbctl(f"--id=@h create network_function_health_check name=h {pace} -- set network_function {row} health_check=@h")
-    made.net.world.run(4)
-    assert made.ping()[0]
-    ends = dict(made.cable.ends)
-    made.cable.ends.clear()
-    made.net.world.run(4)
-    assert made.ping() == (False, [])
-    made.nbctl(f"--wait=hv set network_function_group {group} fallback=fail-open")
-    assert made.ping() == (True, [])
-    made.cable.ends.update(ends)
-    made.net.world.run(4)
-    assert made.ping()[0]
+    row = setup.net.must("node1", "ovn-nbctl --bare --columns=_uuid find network_function name=f").strip()
+    group = setup.net.must("node1", "ovn-nbctl --bare --columns=_uuid find network_function_group name=g").strip()
+    setup.nbctl(f"--id=@h create network_function_health_check name=h {pace} -- set network_function {row} health_check=@h")
+    setup.net.world.run(4)
+    assert setup.ping()[0]
+    ends = dict(setup.cable.ends)
+    setup.cable.ends.clear()
+    setup.net.world.run(4)
+    assert setup.ping() == (False, [])
+    setup.nbctl(f"--wait=hv set network_function_group {group} fallback=fail-open")
+    assert setup.ping() == (True, [])
+    setup.cable.ends.update(ends)
+    setup.net.world.run(4)
+    assert setup.ping()[0]

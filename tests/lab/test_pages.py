@@ -1,4 +1,4 @@
-"""Pages as people find them on the web: which commands they have, on which hosts, and how output is compared."""
+"""Parsing of tutorial pages from the web: finding commands, assigning them to hosts, and comparing output."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What ping prints, against lines that ping(8) of iputils printed."""
+"""The output of the lab's ping, compared with lines from ping(8) of iputils."""
 
 from __future__ import annotations
 

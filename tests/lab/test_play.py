@@ -1,4 +1,4 @@
-"""Whole pages played: what happens to commands that the lab cannot run, to bad files, and what is reported."""
+"""Playing whole pages: unsupported commands, bad files, limits and the report."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A server on the physical network gives a router's networks their prefixes."""
+"""DHCPv6 prefix delegation from a server on the physical network to a router's ports."""
 
 from __future__ import annotations
 
@@ -15,30 +15,30 @@ MAC = bytes.fromhex("020000000099")
 
 
 class Server:
-    """It gives each port a prefix, by its MAC, for 100 seconds."""
+    """A DHCPv6 server that delegates a prefix for 100 seconds to each port, chosen by the port's MAC address."""
 
     def __init__(self, net, node):
         self.net, self.node, self.asked, self.answers = net, net.nodes[node], [], []
         self.node.taps.append(self.hear)
 
     def hear(self, device, frame):
-        """What clients ask."""
+        """Record a DHCPv6 request, and queue the reply."""
         if device != "ens9" or frame[12:14] != b"\x86\xdd" or frame[20] != 17 or frame[56:58] != (547).to_bytes(2, "big"):
             return
         options = dict(parse_options(frame[66:]))
         self.asked.append((frame[62], options[1][-6:].hex()))
         prefix = bytes((0x20, 0x01, 0x0D, 0xB8, 0, options[1][-2])) + bytes(10)
         given = format_option(26, (80).to_bytes(4, "big") + (100).to_bytes(4, "big") + b"\x40" + prefix)
-        said = options[25][:4] + (40).to_bytes(4, "big") + (64).to_bytes(4, "big") + given
-        told = {1: options[1], 2: b"\0\3\0\1me", 25: said}
-        body = bytes((ANSWERS[frame[62]],)) + frame[63:66] + b"".join(format_option(*option) for option in told.items())
+        association = options[25][:4] + (40).to_bytes(4, "big") + (64).to_bytes(4, "big") + given
+        reply_options = {1: options[1], 2: b"\0\3\0\1me", 25: association}
+        body = bytes((ANSWERS[frame[62]],)) + frame[63:66] + b"".join(format_option(*option) for option in reply_options.items())
         to, length = int.from_bytes(frame[22:38], "big"), 8 + len(body)
         datagram = b"\x02\x23\x02\x22" + length.to_bytes(2, "big") + b"\0\0" + body
         datagram = with_checksum(datagram, 6, pseudo_header(OWN, to, UDP, length))
         self.answers.append(ethernet(frame[6:12], MAC, 0x86DD, ipv6(OWN, to, UDP, datagram)))
 
     def run(self, seconds):
-        """Let time go by, and answer."""
+        """Advance simulated time, and send the queued replies every 0.2 s."""
         for _ in range(int(5 * seconds)):
             self.net.world.run(0.2)
             answers, self.answers = self.answers, []
@@ -47,7 +47,7 @@ class Server:
 
 
 def prefix(net, port):
-    """What the northbound says that a port has got."""
+    """The `ipv6_prefix` column of a logical router port."""
     return net.must("node1", f"ovn-nbctl --bare --columns=ipv6_prefix list Logical_Router_Port {port}").strip()
 
 

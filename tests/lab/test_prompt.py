@@ -1,4 +1,4 @@
-"""The lab's prompt, as typed: in the machine itself, and through a pseudo-terminal."""
+"""The lab's prompt, called directly and through a pseudo-terminal."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What comes from the physical network and what goes there."""
+"""Traffic to and from the provider network: next hops, router advertisements, ARP and gateway failover."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ SIX, FOUR = bytes.fromhex("20010db8000100000000000000000001"), bytes((192, 0, 2,
 
 
 def question(frame):
-    """Whom a frame asks for: in ARP or in neighbor discovery; nobody in an announcement."""
+    """The target address of an ARP request or neighbor solicitation. Empty for a gratuitous ARP or any other frame."""
     if frame[12:14] == TYPE_ARP.to_bytes(2, "big") and frame[28:32] != frame[38:42]:
         return frame[38:42]
     return frame[62:78] if frame[12:14] == b"\x86\xdd" and frame[20] == 58 and frame[54] == 135 else b""
@@ -42,7 +42,7 @@ def test_next_hop_of_either_family_is_resolved_and_gets_the_packet(route, packet
     net.world.run(1)
     assert list(map(question, asked))[:1] == [next_hop]
     if next_hop == SIX:
-        # Nobody in the lab speaks IPv6 by itself.
+        # The external machine has no such IPv6 address, so inject the neighbor advertisement.
         reply = advertisement(bytes.fromhex("020000000909") + asked[0][6:], router=True)
         net.nodes["node1"].inject("ens9", reply)
         net.world.run(1)
@@ -59,7 +59,7 @@ def test_the_first_hop_of_a_path_from_outside_is_the_router(translated):
 
 
 def is_advertisement(frame):
-    """A router's."""
+    """Whether a frame is an IPv6 router advertisement."""
     return frame[12:14] == b"\x86\xdd" and frame[20] == 58 and frame[54] == 134
 
 
@@ -75,7 +75,7 @@ def test_only_the_gateway_host_sends_advertisements_to_the_physical_network(gate
         net.must("node1", f"ovn-nbctl --wait=hv set logical_router_port {port} ipv6_ra_configs:address_mode=slaac {pace}")
     net.world.run(20)
     assert len(sent["node1"]) > 3 and not sent["node2"]
-    # Machines are told by their own host.
+    # VMs get the advertisements from their own host's ovn-controller.
     assert all(len(frames) > 3 for frames in heard.values())
 
 
@@ -93,7 +93,7 @@ def test_a_standby_gateway_does_not_answer_solicitations_of_the_physical_network
 def test_running_vm_keeps_its_traffic_when_another_port_gets_its_address(name, addresses):
     net = provider_network()
     for other in range(4):
-        # Rows with other uuids.
+        # Try several duplicate ports, so that the result does not depend on the order of UUIDs.
         net.must("node1", f"ovn-nbctl lsp-add net {name}{other} -- set logical_switch_port {name}{other} 'addresses=\"{addresses}\"'")
         settle(net)
         assert answers(net, "node2", "10.0.0.1") == 3

@@ -1,4 +1,4 @@
-"""Routes exchanged with a host's kernel: what its tables shall hold, and what is learned from them."""
+"""Dynamic routing: the routes that ovn-controller wants in the kernel's tables, and those that it learns from them."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ lsp-add public vif3 -- lsp-set-addresses vif3 "00:00:ff:ff:ff:03 192.0.2.20" -- 
 
 
 class Lab:
-    """A distributed router that speaks on one host, and a second host."""
+    """A distributed router with dynamic routing on node1, and a second host."""
 
     def __init__(self) -> None:
         self.net = Network()
@@ -43,7 +43,7 @@ class Lab:
         return {route.prefix.removesuffix("/32"): route.metric for route in table.routes}
 
     def learned(self, *heard: KernelRoute) -> list[str]:
-        """What the southbound knows once the kernel has these routes."""
+        """The Learned_Route rows after ovn-controller has seen these routes in the kernel."""
         self.agent.know(KernelTable, "1337", KernelTable(heard))
         self.nb("--wait=hv sync")
         return self.net.must("node1", "ovn-sbctl --bare --columns=ip_prefix,nexthop list learned_route").split()
@@ -56,7 +56,7 @@ def test_routes_are_announced_on_the_right_hosts() -> None:
     lab.nb("--wait=hv set Logical_Router_Port internet-public options:dynamic-routing-redistribute=connected-as-host,static,nat")
     near = dict.fromkeys(("192.0.2.1", "192.0.2.2", "192.0.2.10", "192.0.2.20"), 100)
     assert lab.announced() == {**near, "198.51.100.0/24": 1000}
-    # What another host has is announced with a longer way, or not at all.
+    # Addresses on another host are advertised with a higher metric or, with `local-only`, not at all.
     lab.nb("lrp-del-gateway-chassis pr1-public node1 -- lrp-set-gateway-chassis pr1-public node2")
     lab.nb("--wait=hv sync")
     far = {"192.0.2.2": 1000, "192.0.2.10": 1000}

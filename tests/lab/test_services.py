@@ -1,4 +1,4 @@
-"""What the agents do with packets that flows hand them, on networks in one process."""
+"""ovn-controller's services on simulated networks: ACL logging, virtual ports, controller events and template variables."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def test_acl_logs_each_packet(caplog: pytest.LogCaptureFixture) -> None:
 
 
 def speak_for(net: Network, number: int, wait_s: float = 1.5) -> None:
-    """A machine says that it has the virtual address now."""
+    """Inject a gratuitous ARP for the virtual address from a VM."""
     mac = 0x020000000000 | number
     claim = arp.build(arp.Arp(arp.REQUEST, mac, 0x0A000064, 0, 0x0A000064))
     net.nodes[f"node{number}"].inject(f"vm{number}", ethernet.build(ethernet.Ethernet(ethernet.BROADCAST, mac, ethernet.TYPE_ARP, claim)))
@@ -47,7 +47,7 @@ def speak_for(net: Network, number: int, wait_s: float = 1.5) -> None:
 
 
 def with_virtual_port() -> Network:
-    """`two_machines`, which may both have 10.0.0.100."""
+    """The network of `two_machines`, with a virtual port for 10.0.0.100 whose parents are both VMs."""
     net = two_machines()
     net.must("node1", "ovn-nbctl lsp-add net0 vip -- lsp-set-type vip virtual -- lsp-set-addresses vip '02:00:00:00:00:64 10.0.0.100'")
     net.must("node1", "ovn-nbctl --wait=hv lsp-set-options vip virtual-ip=10.0.0.100 virtual-parents=p1,p2")

@@ -1,4 +1,4 @@
-"""Command lines as sh(1) reads them."""
+"""The lab's shell parses and runs command lines as sh(1) does."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Protocols without ports behind a stateful ACL: whoever may begin has answers, and nobody else gets through."""
+"""Stateful ACLs and IP protocols without ports: the allowed side gets replies, and the other side cannot initiate."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ GRE, ESP, AH, OSPF, VRRP = 47, 50, 51, 89, 112
 
 
 class Guarded:
-    """A machine on each of two hosts: the first may begin whatever it likes, the second may only answer."""
+    """A VM on each of two hosts. The ACLs let vm1 open any connection, and vm2 only reply."""
 
     def __init__(self) -> None:
         self.net, self.heard = Network(), list[tuple[str, bytes]]()
@@ -37,7 +37,7 @@ class Guarded:
         self.net.must("node1", "ovn-nbctl --wait=hv acl-add net0 from-lport 900 'inport == \"p2\" && ip4' drop")
 
     def arrives(self, sender: int, protocol: int, group: int = 0) -> bool:
-        """Does a packet from one machine reach the other, as it was sent?"""
+        """Whether a packet from one VM reaches the other unchanged."""
         packet = Ipv4(ADDRESS + sender, group or ADDRESS + 3 - sender, protocol, b"\x21\1\2\3" * 5)
         mac = 0x01005E000000 | group & 0x7FFFFF if group else MAC + 3 - sender
         frame = ethernet.build(Ethernet(mac, MAC + sender, ethernet.TYPE_IPV4, ipv4.build(packet)))
@@ -73,7 +73,7 @@ def test_connection_ends_when_an_acl_of_any_tier_blocks_it(tier: int) -> None:
     net.nodes["node1"].guests["vm1"].begin_ping(ping)
     net.world.run(3)
     assert ping.received > 10
-    # What stays tracks connections.
+    # Keep one stateful ACL, so that the switch still tracks connections.
     other = "acl-add net to-lport 1 'outport == \"p1\" && tcp.dst == 9' allow-related"
     net.must("node1", f"ovn-nbctl --wait=hv acl-del net -- --tier={tier} acl-add net to-lport 1000 {icmp} drop -- {other}")
     before = ping.received

@@ -1,4 +1,4 @@
-"""TCP of the simulated machines: two ends in virtual time, on a wire that may lose segments."""
+"""The guests' TCP: a client and a server in simulated time, on a wire that may lose segments."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ CLIENT, SERVER, PORT, MTU = address("10.0.0.1"), address("fd00::2"), 80, 1500
 
 
 def serve(said: bytes) -> bytes | None:
-    """A server that says everything back once there is a full stop."""
+    """Reply with the request three times, once it ends with a full stop."""
     return said * 3 if said.endswith(b".") else None
 
 
 @dataclass
 class Wire:
-    """A client and a server; `lost` counts down which segments do not arrive."""
+    """A client and a server. `lost` says for each of the next segments whether it is dropped."""
 
     client: Connections = field(default_factory=Connections)
     server: Connections = field(default_factory=lambda: Connections({PORT: answering(serve)}))
@@ -55,7 +55,7 @@ class Wire:
 
 
 def ask(wire: Wire, data: bytes, port: int = PORT) -> TcpSocket:
-    """A connection on which `data` is said and the answer awaited."""
+    """Connect, send `data`, and run until the reply has arrived or the connection has failed."""
     connection = wire.client.open((CLIENT, SERVER, port), MTU, wire.now)
     connection.send(data, wire.now)
     wire.run(connection)

@@ -1,4 +1,4 @@
-"""Frames as tcpdump prints them, and its filters; where it is installed, compared with the real one."""
+"""The lab's tcpdump output and filters, compared with the real tcpdump if it is installed."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def segment(flags: int, seq: int, ack: int, data: bytes = b"", options: str = ""
 
 
 def variety() -> Iterator[bytes]:
-    """Frames of every kind that people look for."""
+    """Sample frames of every protocol that the lab's tcpdump decodes."""
     own, other = map(int, ENDS[4])
     for message in (arp.Arp(1, OWN, own, 0, other), arp.Arp(1, OWN, own, OTHER, other), arp.Arp(2, OWN, own, OTHER, other)):
         yield ethernet.build(Ethernet(OTHER, OWN, ethernet.TYPE_ARP, arp.build(message)))
@@ -107,7 +107,7 @@ def test_output_equals_that_of_tcpdump(tmp_path: Path, flags: list[str]) -> None
     ],
 )  # fmt: skip
 def test_filters_select_the_same_frames_as_tcpdump(text: str, count: int) -> None:
-    """As many as tcpdump finds, and the tagged one: Linux takes tags off before a capture sees the frame."""
+    """The counts are the real tcpdump's, plus the tagged frame: on Linux, a capture sees frames with their VLAN tags removed."""
     wanted = compile_filter(text.split())
     assert sum(map(wanted, variety())) == count
 

@@ -1,4 +1,4 @@
-"""grep, sed, awk and the others, compared with what the machine's own print."""
+"""The lab's grep, sed, awk and other text tools, compared with the output of the real ones."""
 
 from __future__ import annotations
 

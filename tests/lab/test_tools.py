@@ -1,4 +1,4 @@
-"""The programs that people type in guests: what they print, on a network with a router between two hosts."""
+"""The output of the network tools in guests, on two hosts with a router between them."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A server behind a VTEP gateway, which knows VXLAN networks by their number and nothing of logical ports."""
+"""A server behind a VTEP gateway, which knows only VXLAN network identifiers and no logical ports."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def test_machines_and_a_server_behind_a_gateway_reach_each_other() -> None:
         net.must(node, "ovs-vsctl set open . external_ids:ovn-encap-type=geneve,vxlan")
         net.must("node1", f"ovn-nbctl lsp-add net0 {name} -- lsp-set-addresses {name} '{MACS[name]} 10.0.0.{number}'")
         net.guest(node, name, MACS[name], f"10.0.0.{number}/24", port=name)
-    # What ovn-controller-vtep writes for the gateway.
+    # Create the rows that ovn-controller-vtep would write for the gateway.
     net.must("node1", "ovn-sbctl chassis-add rack vxlan 192.168.0.9 -- set chassis rack other_config:is-vtep=true")
     net.must("node1", "ovn-nbctl --wait=hv sync")
     gateway = net.must("node1", "ovn-sbctl --bare --columns=_uuid find chassis name=rack").strip()

@@ -1,4 +1,4 @@
-"""The world's clock: order, due times, waiting."""
+"""The simulated clock: the order of events, deadlines and timeouts."""
 
 from __future__ import annotations
 
@@ -9,7 +9,7 @@ from pyovn.lab.world import Stalled, World
 
 
 class Ticker:
-    """Says a number at each second, up to a limit."""
+    """A machine that outputs the next number every second, up to a limit."""
 
     def __init__(self, limit: int) -> None:
         self.limit = limit

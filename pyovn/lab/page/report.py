@@ -32,7 +32,7 @@ class Report:
 
     @property
     def fine(self) -> bool:
-        """Whether every command ran with the expected result. Skipped commands count as failures unless the page was written for the lab."""
+        """Whether every command ran with the expected result. Skipped commands are failures, except in a page written for the lab."""
         is_whole = not self.stopped and not (self.page.left_out.commands and self.page.topology is None)
         return bool(self.played) and is_whole and all(each.fine for each in self.played)
 

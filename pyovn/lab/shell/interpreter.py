@@ -378,7 +378,7 @@ class Interpreter:
         self.variables.update({"#": str(len(arguments)), "@": " ".join(arguments), "*": " ".join(arguments)})
 
     def _unknown(self, words: list[str], streams: Streams) -> int:
-        """Run a script from the host's files. If there is none, list the available programs."""
+        """Run a command that is no known program as a script from the host's files, or else print "command not found"."""
         for path in [words[0]] if "/" in words[0] else [f"{directory}/{words[0]}" for directory in ("/usr/local/bin", "/usr/bin")]:
             if self.files.path(path) in self.files.texts:
                 text = self.files.read(path)
@@ -411,7 +411,7 @@ class Interpreter:
             raise TooMuch(f"it ran {MAX_COMMANDS} commands and did not end")
 
     def _redirected(self, redirects: tuple[Redirect, ...], streams: Streams, run: Callable[[Streams], int]) -> int:
-        """Run with some streams connected to files."""
+        """Call `run` with the redirections applied, and write the output files afterwards."""
         if not redirects:
             return run(streams)
         connected = Redirected(streams, self.files, self.expansion)
@@ -434,7 +434,8 @@ class Interpreter:
 
 
 def _can_fail(node: Node) -> bool:
-    """Whether a node's failure exits the shell under `set -e`. Other compound commands can fail only through a part that was a
-    condition.
+    """Whether a node's failure exits the shell under `set -e`.
+
+    Other compound commands are exempt: if one returns a failure without having exited already, the failure came from a condition.
     """
     return isinstance(node, Simple) or (isinstance(node, Pipeline) and not node.negated) or (isinstance(node, CommandGroup) and node.apart)

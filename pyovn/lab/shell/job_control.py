@@ -26,7 +26,6 @@ def interval_s(text: str) -> float:
 
 
 def jobs(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """List the jobs."""
     options = leading(words, "p")
     options.at_most(0)
     streams.out += [f"{line}\n" for line in ([job.pid for job in shell.jobs.running] if "p" in options else shell.jobs.lines())]
@@ -34,12 +33,12 @@ def jobs(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def foreground(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`fg [%N]`: let a job finish, or interrupt it if it never does; its output follows. Without a number, the latest."""
+    """`fg [%N]`: wait for a job, by default the latest, and print its output. A job that would never end is interrupted."""
     return wait(shell, words or ["%+"], streams)
 
 
 def wait(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """Apply the command to several jobs, or to all."""
+    """`wait [JOB…]`: like `fg`, for the given jobs or for all."""
     chosen = _named(shell, leading(words, "").operands) if words else list(shell.jobs.running)
     for job in chosen:
         job.finish()
@@ -66,7 +65,7 @@ def pkill(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def _without_signal(words: list[str]) -> list[str]:
-    """The words after an option that names a signal which ends a job."""
+    """The arguments without a leading signal option such as `-9` or `-s TERM`."""
     if words[:1] == ["-s"] and words[1:] and _ENDING.fullmatch(words[1]):
         return words[2:]
     return words[1:] if words and words[0].startswith("-") and _ENDING.fullmatch(words[0]) else words

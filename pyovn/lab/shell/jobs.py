@@ -21,7 +21,7 @@ class Job:
     finish: Callable[[], object] = lambda: None
     """Advances simulated time until the job exits, if it ever does."""
     is_done: Callable[[], bool] = lambda: False
-    """Whether it has ended by itself."""
+    """Returns whether the job has exited by itself."""
     number: int = 0
 
     @property
@@ -41,11 +41,11 @@ class Jobs:
         """The time limit that timeout(1) sets for the command being started; 0 for none."""
 
     def hint(self, text: str) -> Outcome:
-        """The message of a program that goes to the background without `&`."""
+        """An outcome that prints `text`, unless the user asked for the background with `&` or `timeout`."""
         return Outcome(err="" if self.in_background or self.limit_s else text)
 
     def add(self, job: Job) -> None:
-        """Let a program go on in the background."""
+        """Register a background job and give it the next job number."""
         job.number = max((other.number for other in self.running), default=0) + 1
         self.running.append(job)
 

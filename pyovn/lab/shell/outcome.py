@@ -16,7 +16,7 @@ class Outcome:
     absent: str = ""
     """The feature that the command needed and the lab lacks, if any."""
     answered: bool | None = field(default=None, compare=False, repr=False)
-    """Whether each ping that it ran got a reply; None if it ran none."""
+    """Whether every ping in the command line got a reply; None if it ran no ping."""
 
     def __add__(self, other: Outcome) -> Outcome:
         answered = both(self.answered, other.answered)

@@ -15,7 +15,7 @@ MAX_DEPTH = 50
 
 
 def parse(text: str) -> Sequence:
-    """A script's tree; Incomplete if more lines belong to it, ValueError if it is wrong."""
+    """Parse a script. Raises `Incomplete` if it needs more lines, and ValueError for a syntax error."""
     parser = _Parser(tokens(text))
     tree = parser.sequence()
     if parser.rest:
@@ -28,13 +28,11 @@ def _calculation(expression: str) -> Simple:
 
 
 class _Parser:
-    """Reads tokens from the front; `rest` is in reverse order."""
+    """A recursive-descent parser. `rest` holds the remaining tokens in reverse order."""
 
     def __init__(self, found: list[Token]) -> None:
         self.rest = found[::-1]
         self.depth = 0
-
-    # Tokens
 
     def _next(self) -> str:
         """The text of the next token, or the empty string at the end."""
@@ -66,8 +64,6 @@ class _Parser:
         if self.rest[-1].operator:
             raise ValueError(f"syntax error near '{self._next().strip() or 'newline'}': {what} is missing")
         return self.rest.pop().text
-
-    # Lists and pipelines
 
     def sequence(self) -> Sequence:
         """Commands up to a word that ends a list."""
@@ -105,8 +101,6 @@ class _Parser:
                 raise Incomplete("a command after | is missing")
             commands.append(self._command())
         return commands[0] if len(commands) == 1 and not negated else Pipeline(tuple(commands), negated)
-
-    # Commands
 
     def _command(self) -> Node:
         """A simple command, or one that begins with a reserved word."""
@@ -174,7 +168,7 @@ class _Parser:
         return Simple(tuple(assigned), tuple(words), tuple(redirects))
 
     def _condition(self) -> list[str]:
-        """The words up to `]]`, within which `&&`, `<` and `(` are words."""
+        """The tokens up to `]]`. Between the brackets, `&&`, `<` and `(` are arguments rather than operators."""
         words: list[str] = []
         while not words or words[-1] != "]]":
             if not self.rest:
@@ -189,8 +183,6 @@ class _Parser:
         if not self.rest:
             raise Incomplete("the function's body is missing")
         return Function(name, self._command())
-
-    # Reserved words
 
     def _body(self, first: str) -> Node:
         self._expect(first)

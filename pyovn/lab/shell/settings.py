@@ -47,7 +47,7 @@ def _declare(shell: Interpreter, word: str, flags: set[str]) -> None:
 
 
 def unset(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """Forget variables, or functions."""
+    """`unset [-f|-v] NAME…`: remove variables or functions."""
     options = leading(words, "fv")
     for name in options.operands:
         if "f" not in options and shell.variables.remove(name):
@@ -96,7 +96,7 @@ def take_options(words: list[str], chosen: set[str], others: str = "") -> list[s
 
 
 def set_options(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`set`: options, and then the arguments."""
+    """`set`: change shell options, and then the positional parameters."""
     if not words:
         raise unsupported("listing variables")
     if rest := take_options(words, shell.expansion.options):

@@ -22,13 +22,13 @@ class Streams:
 
     namespace: str = ""
     stdin: list[str] = field(default_factory=list)
-    """The lines that are not read yet."""
+    """The input lines that have not been read yet."""
     out: list[str] = field(default_factory=list)
     err: list[str] = field(default_factory=list)
 
 
 class Left(Exception):
-    """`exit`, `return`, `break` or `continue`."""
+    """Unwinds the interpreter for `exit`, `return`, `break` or `continue`."""
 
     def __init__(self, command: str, status: int, loops: int = 1) -> None:
         super().__init__(command)
@@ -39,7 +39,7 @@ class Left(Exception):
 
 
 class Redirected:
-    """Streams of which some are connected to files, which are written at the end."""
+    """A command's streams with its redirections applied. Output for files is buffered until `write`."""
 
     def __init__(self, streams: Streams, files: Files, expansion: Expansion) -> None:
         self.streams = replace(streams)
@@ -78,7 +78,7 @@ class Redirected:
         return texts
 
     def write(self) -> None:
-        """Write the files."""
+        """Write the buffered output to the files."""
         for name, append, texts in self._written:
             self._files.write(name, "".join(texts), append=append)
 

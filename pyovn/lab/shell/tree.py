@@ -25,7 +25,7 @@ class Simple:
 
 @dataclass(frozen=True, slots=True)
 class Pipeline:
-    """Commands that read each other's output."""
+    """Commands joined by `|`; `negated` for a leading `!`."""
 
     commands: tuple[Node, ...]
     negated: bool = False
@@ -40,7 +40,7 @@ class Sequence:
 
 @dataclass(frozen=True, slots=True)
 class CommandGroup:
-    """`{ …; }`, or `( … )`, which cannot change variables outside."""
+    """`{ …; }` or, if `apart`, the subshell `( … )`."""
 
     body: Node
     apart: bool

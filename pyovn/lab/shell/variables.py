@@ -9,7 +9,7 @@ BLANKS = " \t\n"
 
 
 class Variables(dict[str, str]):
-    """The values by name."""
+    """Variable values by name. Assigning to a name in `readonly` raises ValueError."""
 
     def __init__(self, values: dict[str, str]) -> None:
         super().__init__(values)
@@ -34,7 +34,7 @@ class Variables(dict[str, str]):
         return "".join(each for each in self.get("IFS", BLANKS) if each in BLANKS)
 
     def split(self, text: str, splits: int = 0) -> list[str]:
-        """Split by IFS (POSIX, 2.6.5) into alternating fields and delimiters. A limit of 0 allows any number of delimiters."""
+        """Split by IFS (POSIX, 2.6.5) into alternating fields and delimiters, at most `splits` times unless that is 0."""
         others = "".join(each for each in self.get("IFS", BLANKS) if each not in BLANKS)
         blank, other = (f"[{re.escape(some)}]" if some else "(?:(?!))" for some in (self.blanks, others))
         return re.split(f"({blank}*+{other}{blank}*+|{blank}++)", text, maxsplit=splits)

@@ -1,4 +1,4 @@
-"""Programs that people use in tutorials and that the lab lacks, each with the reason."""
+"""Programs that tutorials commonly use but the lab lacks, each with the reason that it prints."""
 
 from __future__ import annotations
 

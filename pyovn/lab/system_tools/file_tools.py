@@ -10,11 +10,11 @@ from pyovn.lab.shell import Outcome, Program
 from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse
 
 Work = Callable[[Files, ToolArguments, str], Outcome]
-"""A program's function of its options and file names. It raises FileError if a file is missing or of the wrong kind."""
+"""Implements a file program, given the files, the arguments and stdin. Raises FileError for a missing or unsuitable file."""
 
 
 def file_programs(files: Files) -> dict[str, Program]:
-    """The programs by name."""
+    """The file programs of one host, by command name."""
     return {name: _program(name, *declared, files) for name, declared in WORKS.items()}
 
 
@@ -116,7 +116,7 @@ def listing(files: Files, options: ToolArguments, stdin: str) -> Outcome:
 
 
 def accepted(files: Files, options: ToolArguments, stdin: str) -> Outcome:
-    """chmod(1) and chown(1): every file can be read, written and run, and all belong to root."""
+    """chmod(1) and chown(1). They only check that the files exist, because the lab has no permissions or owners."""
     for name in options.operands[1:]:
         if files.path(name) not in files.folders:
             _read(files, name)

@@ -1,4 +1,4 @@
-"""Programs about a host itself: its name, its kernel, its packages."""
+"""Programs that show or configure the host itself: host name, kernel, packages and firewall."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ PACKAGES = re.compile(
 """Packages whose programs the lab has, or that it does not need."""
 INSTALLED = ("openvswitch-common", "openvswitch-switch", "ovn-central", "ovn-common", "ovn-host")
 UP_TO_DATE = ("update", "upgrade", "dist-upgrade", "full-upgrade", "refresh", "makecache", "clean", "autoremove", "config-manager")
-"""Commands of package managers that have nothing to do."""
+"""Package manager commands that succeed without doing anything."""
 NEEDLESS = (
     "modprobe", "setenforce", "add-apt-repository", "subscription-manager", "update-alternatives", "depmod", "ldconfig", "sync",
 )  # fmt: skip
@@ -31,7 +31,7 @@ HARMLESS = re.compile(r"-j ACCEPT|(?:^| )-(?:[FXZLSN]|P \w+ ACCEPT)\b|--(?:list|
 
 
 def host_information(name: str, shell: Shell, now: Callable[[], float]) -> dict[str, Program]:
-    """The programs of one host."""
+    """The programs of this module for one host, by command name."""
     new_uuid = uuid_source(f"uuidgen on {name}")
 
     def hostname(options: ToolArguments) -> str:
@@ -79,7 +79,7 @@ def host_information(name: str, shell: Shell, now: Callable[[], float]) -> dict[
 
 
 def _prints(name: str, text: Callable[[ToolArguments], str], flags: str) -> Program:
-    """A program that prints a line."""
+    """A program that parses its options and prints the line that `text` returns."""
 
     def program(words: list[str], namespace: str, stdin: str) -> Outcome:
         try:
@@ -96,7 +96,7 @@ def _refused(name: str, error: ToolError) -> Outcome:
 
 
 def ethtool(words: list[str], namespace: str, stdin: str) -> Outcome:
-    """ethtool(8). The lab's devices offload nothing, so that can be turned off."""
+    """ethtool(8). It accepts only turning offloads off, because the lab's devices have none."""
     if words[:1] in (["-K"], ["--offload"]) and "on" not in words:
         return Outcome()
     return _refused("ethtool", unsupported("anything but turning offloads off"))

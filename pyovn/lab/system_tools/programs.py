@@ -14,7 +14,7 @@ from pyovn.lab.text_tools.programs import text_tools
 
 
 def host_shell(name: str, wait: Callable[[float], None], now: Callable[[], float]) -> Shell:
-    """The shell of a host; `wait` lets seconds pass, `now` counts them."""
+    """The shell of a host. `wait` advances time by some seconds, and `now` returns the current time."""
 
     def sleep(words: list[str], namespace: str, stdin: str) -> Outcome:
         if "infinity" in words:

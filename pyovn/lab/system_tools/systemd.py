@@ -19,7 +19,7 @@ _SERVICES = {
     "ovn-ctl {}_ic_ovsdb": "ovn-ic-db",
 }
 UNITS = {unit: line for line, units in _SERVICES.items() for unit in units.split()}
-"""The command line of each service, with a place for `start`, `stop`, `restart` or `status`."""
+"""The command line of each service, with `{}` for `start`, `stop`, `restart` or `status`."""
 UNIT_FOLDERS = ("/etc/systemd/system", "/usr/lib/systemd/system")
 CHANGES = {"start": "start", "stop": "stop", "reload": "start", **dict.fromkeys(("restart", "try-restart", "force-reload"), "restart")}
 STATES = {"enable": "enabled", "disable": "disabled", "mask": "masked", "unmask": "disabled"}
@@ -27,7 +27,7 @@ NOW = {"enable": "start", "disable": "stop", "mask": "stop"}
 
 
 class Systemd:
-    """The services of one host, with those that it has unit files for."""
+    """The services of one host: those of OVN and Open vSwitch, and any for which a page has written a unit file."""
 
     def __init__(self, shell: Shell) -> None:
         self._shell = shell

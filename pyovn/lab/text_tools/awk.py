@@ -10,7 +10,6 @@ from pyovn.lab.text_tools.tool import Input
 
 
 def awk(words: list[str], given: Input) -> tuple[str, int]:
-    """Run an awk program on lines."""
     arguments = parse(words, "", "Fvf")
     chosen, names = arguments.given, arguments.operands
     if not names and "f" not in chosen:
@@ -63,7 +62,7 @@ def _line(rules: list[Rule], run: Program) -> None:
 
 
 def _selected(rule: Rule, run: Program) -> bool:
-    """Whether the rule is for this line."""
+    """Whether the rule's pattern or range selects the current line."""
     patterns = [pattern for pattern in rule.patterns if not isinstance(pattern, str)]
     if len(patterns) < len(rule.patterns):
         return False

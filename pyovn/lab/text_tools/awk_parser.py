@@ -62,13 +62,11 @@ def split_tokens(source: str) -> list[tuple[str, str]]:
 
 
 class Parser:
-    """Reads an awk program."""
+    """A recursive-descent parser that compiles an awk program into closures."""
 
     def __init__(self, source: str) -> None:
         self.rest = split_tokens(source)[::-1]
         self.depth = 0
-
-    # Tokens
 
     def _next(self) -> str:
         return self.rest[-1][1] if self.rest and self.rest[-1][0] in ("sign", "name") else ""
@@ -83,8 +81,6 @@ class Parser:
     def _skip(self, *signs: str) -> None:
         while self._accept(*signs):
             pass
-
-    # Rules and statements
 
     def rules(self) -> list[Rule]:
         """All rules of the program."""

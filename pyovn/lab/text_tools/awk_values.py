@@ -1,4 +1,4 @@
-"""A running awk program: its variables, fields and functions. Values are texts and numbers."""
+"""The runtime of awk: variables, fields and built-in functions. Values are strings and floats."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ def number(value: Any) -> float:
 
 
 def text(value: Any) -> str:
-    """A value as a text."""
+    """Convert a value to a string, as awk does."""
     if isinstance(value, str):
         return value
     return str(int(value)) if abs(value) < 1e16 and value == int(value) else f"{value:.6g}"
@@ -40,7 +40,7 @@ def looks_numeric(value: Any) -> bool:
 
 
 def truth(value: Any) -> bool:
-    """Whether a condition holds."""
+    """Whether awk treats a value as true: a non-zero number or a non-empty string."""
     return number(value) != 0 if looks_numeric(value) else bool(value)
 
 
@@ -81,7 +81,7 @@ OPERATORS: dict[str, Callable[[Any, Any], float]] = {
 
 
 class Left(Exception):
-    """`next`, `exit`, `break` or `continue`."""
+    """Unwinds the program for `next`, `exit`, `break` or `continue`."""
 
     def __init__(self, command: str, status: int) -> None:
         super().__init__(command)
@@ -108,11 +108,10 @@ class Program:
             raise TooMuch(f"it took {MAX_STEPS} steps and did not end")
 
     def leave(self, command: str, status: int) -> NoReturn:
-        """Leave a loop, a line or the program."""
         raise Left(command, status)
 
     def loop(self, condition: Callable[[], bool], body: Callable[[], None], then: Callable[[], object] = lambda: None) -> None:
-        """Run a loop."""
+        """Run a `while` or `for` loop. `then` is the step of `for`."""
         while condition():
             self.count()
             if not self._once(body):
@@ -136,10 +135,8 @@ class Program:
             return left.command == "continue"
         return True
 
-    # Fields
-
     def read(self, line: str) -> None:
-        """Take a new line."""
+        """Make a line the current record, and split it into fields by FS."""
         mark = text(self.variables["FS"])
         if mark == " ":
             parts = line.split()
@@ -160,13 +157,13 @@ class Program:
         return [*parts, line[at:]] if line else []
 
     def field(self, place: int) -> str:
-        """`$PLACE`."""
+        """The value of `$place`; empty beyond the last field."""
         if place < 0:
             raise ValueError("attempt to access field -1")
         return self._fields[place] if place < len(self._fields) else ""
 
     def set_field(self, place: int, value: str) -> None:
-        """Change a field, and the line with it."""
+        """Assign to a field, and rebuild `$0` with OFS."""
         if place == 0:
             self.read(value)
             return
@@ -184,14 +181,12 @@ class Program:
         else:
             self.arrays.get(name, {}).pop(text(key), None)
 
-    # Output and patterns
-
     def print(self, values: list[Any]) -> None:
-        """Print values as a line."""
+        """Print values separated by OFS and followed by ORS."""
         self.out(text(self.variables["OFS"]).join(map(text, values)) + text(self.variables["ORS"]))
 
     def out(self, printed: str) -> None:
-        """Print a text."""
+        """Append text to the output. Raises `TooMuch` beyond `MAX_OUTPUT`."""
         self._size += len(printed)
         if self._size > MAX_OUTPUT:
             raise TooMuch(f"more than {MAX_OUTPUT // 1_000_000} MB of output")
@@ -203,7 +198,6 @@ class Program:
         return self._regexes[pattern]
 
     def matches(self, pattern: str, subject: str) -> bool:
-        """Whether a pattern is found."""
         return self._regex(pattern).search(subject) is not None
 
     def replace(self, values: list[Any], *, everywhere: bool) -> tuple[str, int]:
@@ -211,7 +205,7 @@ class Program:
         return replaced(self._regex(text(values[0])), text(values[1]), text(values[2]), everywhere=everywhere)
 
     def split(self, values: list[Any]) -> int:
-        """Cut a text into an array."""
+        """`split`: store the parts of a string in an array, and return their number."""
         mark = text(values[2]) if len(values) > 2 else text(self.variables["FS"])
         subject = text(values[0])
         parts = subject.split() if mark == " " else subject.split(mark) if len(mark) == 1 else self.cut(subject, mark)

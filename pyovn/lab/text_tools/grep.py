@@ -54,7 +54,7 @@ def _fits(match: Match, line: str, chosen: dict[str, str]) -> bool:
 
 
 def _selected(lines: list[str], match: Search, chosen: dict[str, str]) -> list[str]:
-    """The lines that are printed of one text."""
+    """The output lines for one input file, with context lines and line numbers if they were requested."""
     hits = [number for number, line in enumerate(lines) if (match(line, 0) is None) == ("v" in chosen)]
     if "m" in chosen:
         hits = hits[: whole(chosen["m"], "max count")]

@@ -1,4 +1,4 @@
-"""jq(1), as far as pages use it to pick values: paths, pipes, commas, lists, comparisons, `select`, `map`, and some functions."""
+"""The subset of jq(1) that tutorials use: paths, pipes, commas, lists, comparisons, `select`, `map`, and some functions."""
 
 from __future__ import annotations
 
@@ -93,13 +93,13 @@ def _unknown(token: str) -> ToolError:
 
 
 class _FilterParser:
-    """Reads tokens from the end of `rest`; the empty one stands for the end of the text."""
+    """A recursive-descent parser. `rest` holds the remaining tokens in reverse order, with "" for the end of the text."""
 
     def __init__(self, text: str) -> None:
         self.rest: list[str] = ["", *reversed(_TOKEN.findall(text))]
 
     def whole(self, end: str = "") -> Filter:
-        """A filter up to a token."""
+        """Parse a filter, which must be followed by the token `end`."""
         found = self._binary(0)
         if (token := self.rest.pop()) != end:
             raise _unknown(token)

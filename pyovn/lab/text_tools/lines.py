@@ -1,4 +1,4 @@
-"""The tools that choose, order and count lines: head, tail, sort, uniq, wc, cut, tr and alike."""
+"""The simple line tools: head, tail, sort, uniq, wc, cut, tr and others."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def head(words: list[str], given: Input) -> tuple[str, int]:
 
 
 def tail(words: list[str], given: Input) -> tuple[str, int]:
-    """tail(1); `-f` ends, because nothing is written while it runs."""
+    """tail(1). `-f` returns at once, because nothing else can write while it runs."""
 
     def part(typed: str, number: int) -> slice:
         return slice(max(number - 1, 0), None) if typed.startswith("+") else slice(-abs(number), None) if number else slice(0)
@@ -204,7 +204,7 @@ def printf(words: list[str], given: Input) -> tuple[str, int]:
 
 
 def unescaped(text: str) -> str:
-    """A text with `\\n` and alike replaced."""
+    r"""Replace backslash escapes such as `\x41` by the characters that they denote."""
 
     def character(match: re.Match[str]) -> str:
         if match[1] or match[2]:
@@ -215,7 +215,7 @@ def unescaped(text: str) -> str:
 
 
 def fill(form: str, values: list[str]) -> str:
-    """A text with `%s`, `%d` and alike replaced by values."""
+    """Format `values` with a printf(1) format string."""
     rest = iter(values)
 
     def value(match: re.Match[str]) -> str:

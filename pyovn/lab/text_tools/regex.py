@@ -1,5 +1,6 @@
-"""Regular expressions of POSIX. The time that a match takes grows with the text's length times the pattern's, whatever the pattern:
-all paths through its NFA are followed in parallel."""
+"""POSIX regular expressions without backtracking. All paths through the NFA are followed in parallel, so the time of a match is at most
+proportional to the text's length times the pattern's.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +23,7 @@ Instruction = tuple[int, object, int, int]
 
 @dataclass(slots=True)
 class Match:
-    """Where the pattern and its groups were found; -1 for a group that took no part."""
+    """The start and end offsets of a match and its groups; -1 for a group that did not participate."""
 
     text: str
     spans: Saves
@@ -176,8 +177,6 @@ class _Compiler:
 
 @dataclass(frozen=True, slots=True)
 class _NegatedClass:
-    """A negated character class."""
-
     characters: frozenset[str]
 
     def __contains__(self, character: str) -> bool:

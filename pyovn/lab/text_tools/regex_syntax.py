@@ -1,4 +1,4 @@
-"""The two ways to write regular expressions: extended (`egrep`, `awk`, `sed -E`) and basic (`grep`, `sed`)."""
+"""The parser for both syntaxes of regular expressions: extended (`egrep`, `awk`, `sed -E`) and basic (`grep`, `sed`)."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ Address = int | str | Regex
 
 @dataclass(slots=True)
 class Command:
-    """One command with the lines that it is for."""
+    """One sed command with its addresses."""
 
     addresses: list[Address]
     negated: bool
@@ -149,7 +149,7 @@ def _run(commands: list[Command], line: _Line) -> None:
 
 
 def _selected(command: Command, line: _Line) -> bool:
-    """Whether the command is for this line."""
+    """Whether the command's addresses select this line."""
     if len(command.addresses) < 2:
         return all(_at(address, line) for address in command.addresses)
     first, last = command.addresses

@@ -36,13 +36,13 @@ Tool = Callable[[list[str], Input], tuple[str, int]]
 
 
 def options(words: list[str], valued: str = "", flags: str = "", long: Mapping[str, str] = {}) -> tuple[dict[str, str], list[str]]:
-    """The last value of each option, keyed by letter, and the other words."""
+    """Parse arguments into the last value of each option, keyed by letter, and the operands."""
     found = parse(words, flags, valued, long)
     return found.given, found.operands
 
 
 def whole(text: str, what: str) -> int:
-    """An option's number; ValueError if it is not a number."""
+    """Parse an integer argument. The ValueError for an invalid one calls it `what`."""
     digits = text.lstrip("+-")
     if not digits.isdecimal() or len(digits) > 9:
         raise ValueError(f"invalid {what}: ‘{text}’")
