@@ -104,6 +104,7 @@ def test_output_equals_that_of_tcpdump(tmp_path: Path, flags: list[str]) -> None
         ("ether src 02:00:00:00:00:01", 53),
         ("tcp[tcpflags] & tcp-syn != 0", 2), ("tcp[13] == 18", 1), ("icmp[icmptype] = icmp-echo", 1), ("vlan 10", 1), ("greater 1000", 4),
         ("!ip && !ip6", 4), ("src or dst port 3784", 1), ("portrange 1-52", 5), ("net 10.0", 36), ("", 53),
+        ("arp or udp and port 53", 3), ("udp and port 53 or arp", 6), ("arp or icmp and tcp or vlan 10", 1),
     ],
 )  # fmt: skip
 def test_filters_select_the_same_frames_as_tcpdump(text: str, count: int) -> None:

@@ -71,7 +71,7 @@ RELATIONS = {"=": eq, "==": eq, "!=": ne, "<": lt, ">": gt, "<=": le, ">=": ge}
 def compile_filter(words: Sequence[str]) -> Callable[[bytes], bool]:
     """Compile a filter expression into a predicate on frames. Raises `FilterError`."""
     parser = Parser(WORD.findall(" ".join(words)))
-    test = parser.any_of() if parser.words else (lambda seen: True)
+    test = parser.expression() if parser.words else (lambda seen: True)
     if parser.words:
         raise FilterError(f"can't parse filter expression: syntax error at '{parser.words[0]}'")
 
@@ -93,18 +93,19 @@ class Parser:
     """The protocol, direction and type qualifiers of the last address; the next address inherits them unless it has its own."""
     depth: int = field(default=0)
 
-    def any_of(self) -> Test:
-        """Tests joined by `or`."""
-        tests = [self._all_of()]
-        while self._take("or", "||"):
-            tests.append(self._all_of())
-        return tests[0] if len(tests) == 1 else lambda seen: any(test(seen) for test in tests)
+    def expression(self) -> Test:
+        """Tests joined by `and` and `or`, which in pcap filters have equal precedence and apply from left to right."""
+        first, rest = self._one(), []
+        while (is_or := self._take("or", "||")) or self._take("and", "&&"):
+            rest.append((is_or, self._one()))
 
-    def _all_of(self) -> Test:
-        tests = [self._one()]
-        while self._take("and", "&&"):
-            tests.append(self._one())
-        return tests[0] if len(tests) == 1 else lambda seen: all(test(seen) for test in tests)
+        def combined(seen: Seen) -> bool:
+            result = first(seen)
+            for is_or, test in rest:
+                result = (result or test(seen)) if is_or else (result and test(seen))
+            return result
+
+        return combined
 
     def _one(self) -> Test:
         if self._take("not", "!"):
@@ -114,7 +115,7 @@ class Parser:
             self.depth += 1
             if self.depth > 50:
                 raise FilterError("can't parse filter expression: too many parentheses")
-            inner = self.any_of()
+            inner = self.expression()
             self._expect(")")
             self.depth -= 1
             return inner

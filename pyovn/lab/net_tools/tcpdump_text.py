@@ -25,7 +25,7 @@ ETHER_TYPES = {
 NAMED = (ethernet.TYPE_IPV4, ethernet.TYPE_IPV6, ethernet.TYPE_ARP, LLDP)
 """Frames of all other types are always shown with their MAC addresses."""
 PROTOCOLS = {ICMP: "ICMP", 2: "IGMP", tcp.PROTOCOL: "TCP", udp.PROTOCOL: "UDP", 47: "GRE", 50: "ESP", 51: "AH", ICMP6: "ICMPv6", 89: "OSPF",
-             112: "VRRP", 132: "SCTP", 44: "Fragment", 0: "ToolArguments"}  # fmt: skip
+             112: "VRRP", 132: "SCTP", 44: "Fragment", 0: "Options"}  # fmt: skip
 FLAGS = "FSRP.UEW"
 HTTP_PORTS = {80, 8080, 3128}
 PORTS = (tcp.PROTOCOL, udp.PROTOCOL)
