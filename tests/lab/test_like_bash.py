@@ -23,6 +23,7 @@ set -e; for ((i=0; i<2; i++)); do echo $i; done; false & set +e; false; echo rea
 set -euo pipefail; false | cat; echo reached
 set -o pipefail; (exit 3) | (exit 4) | cat; echo $?; set +o pipefail; false | cat; echo $?
 (set -e); false; echo a; set -e; sh -c 'false; echo b'; bash -ec 'false; echo c' || echo d
+x=017; y=0x1f; z=-010; echo $((010)) $((0)) $((x)) $((y + z))
 set -x; echo a 'b c'
 set -f; touch a; echo *; set +f; echo *
 set a b c; shift 2; echo $# $1; shift 2; echo $? $1; set --; echo $#

@@ -118,13 +118,18 @@ class _Reader:
             return value
         word = self.rest.pop() if self.rest else ""
         if word[:1].isdigit():
-            return _wrap(int(word, 16 if word[:2] in ("0x", "0X") else 10))
+            return _number(word)
         if not re.fullmatch(r"\w+", word):
             raise ValueError("arithmetic: a number is missing")
-        text = self._variables.get(word, "").strip() or "0"
-        if not re.fullmatch(r"-?\d{1,19}", text):
-            raise ValueError(f"arithmetic: {word} is '{text}', which is not a number")
-        return _wrap(int(text))
+        return _number(self._variables.get(word, "").strip() or "0")
+
+
+def _number(text: str) -> int:
+    """Parse a decimal, octal (`017`) or hexadecimal (`0x1f`) constant."""
+    for base, digits in ((8, "0[0-7]*"), (10, "[1-9][0-9]*"), (16, "0[xX][0-9a-fA-F]+")):
+        if re.fullmatch(f"-?{digits}", text):
+            return _wrap(int(text, base))
+    raise ValueError(f"arithmetic: '{text}' is not a number")
 
 
 def _wrap(value: int) -> int:
