@@ -185,10 +185,9 @@ def test_later_device_settings_are_applied(veths):
 
 
 def test_port_mod_down_sets_the_device_down(veths):
-    need("ovs-ofctl")
     veths.guest("a", "g1", "10.0.0.1")
     for state in ("down", "up"):
-        veths.run("ovs-ofctl", "-O", "OpenFlow13", "mod-port", f"unix:{veths.folder}/a/br0.mgmt", "g1", state, host="a")
+        veths.program("ovs_ofctl", "-O", "OpenFlow13", "mod-port", f"unix:{veths.folder}/a/br0.mgmt", "g1", state, host="a")
         eventually(lambda state=state: interface(veths, "g1", "admin_state") == state)
         assert ("UP" in veths.run("ip", "link", "show", "g1", host="a").partition(">")[0].split("<")[1].split(",")) == (state == "up")
 
