@@ -32,9 +32,9 @@ def parse(data: bytes) -> Bfd:
     first, second, multiplier, length, mine, yours, tx, rx, echo = _HEADER.unpack_from(data)
     flags = second & 0x3F
     if first >> 5 != 1 or not _HEADER.size <= length <= len(data):
-        raise Malformed("bfd", f"version {first >> 5}, length {length} in {len(data)} bytes")
+        raise Malformed("bfd", f"bad version or length: version {first >> 5}, length {length} in {len(data)} bytes")
     if flags & (MULTIPOINT | AUTHENTICATED) or not multiplier or not mine:
-        raise Malformed("bfd", f"flags {flags:#x}, multiplier {multiplier}, discriminator {mine}")
+        raise Malformed("bfd", f"invalid header: flags {flags:#x}, multiplier {multiplier}, discriminator {mine}")
     return Bfd(second >> 6, multiplier, mine, yours, tx, rx, echo, flags, first & 0x1F)
 
 

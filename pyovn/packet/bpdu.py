@@ -57,10 +57,10 @@ def parse(frame: bytes) -> Bpdu:
     header = ethernet.parse(frame)
     data = header.payload[: header.type]
     if header.type > MAX_LENGTH or len(data) < 7 or not data.startswith(_LLC_AND_PROTOCOL):
-        raise Malformed("bpdu", "another protocol")
+        raise Malformed("bpdu", "the frame is not a spanning tree BPDU")
     kind, body = data[6], data[7:]
     if kind not in _BODY_LENGTHS or len(body) < _BODY_LENGTHS[kind]:
-        raise Malformed("bpdu", f"type {kind} with {len(body)} bytes")
+        raise Malformed("bpdu", f"unknown type or too short: type {kind} with {len(body)} bytes")
     if kind == TCN:
         return Bpdu(TCN)
     flags, root, cost, bridge, port, *units = _BODY.unpack_from(body)

@@ -48,13 +48,13 @@ def parse(data: bytes) -> Dns:
         raise Malformed("dns", f"{len(data)} bytes are too short for a header")
     ident, flags, questions, answers, authorities, additional = _HEADER.unpack_from(data)
     if flags & RESPONSE or questions != 1 or answers or authorities:
-        raise Malformed("dns", f"flags {flags:#x}, {questions} questions, {answers} answers")
+        raise Malformed("dns", f"not a standard query with one question: flags {flags:#x}, {questions} questions, {answers} answers")
     name, at = _name(data, _HEADER.size)
     if at + _QUESTION.size > len(data):
         raise Malformed("dns", "the question is cut off")
     kind, network = _QUESTION.unpack_from(data, at)
     if network != INTERNET:
-        raise Malformed("dns", f"a question of class {network}")
+        raise Malformed("dns", f"unsupported question class {network}")
     return Dns(ident, flags, name, kind, (), data[at + _QUESTION.size :], additional)
 
 
@@ -105,7 +105,7 @@ def parse_reply(data: bytes) -> Reply:
         raise Malformed("dns", f"{len(data)} bytes are too short for a header")
     ident, flags, questions, answers, authorities, _ = _HEADER.unpack_from(data)
     if not flags & RESPONSE or questions != 1:
-        raise Malformed("dns", f"flags {flags:#x}, {questions} questions")
+        raise Malformed("dns", f"not a response with one question: flags {flags:#x}, {questions} questions")
     name, at = _any_name(data, _HEADER.size)
     if at + _QUESTION.size > len(data):
         raise Malformed("dns", "the question is cut off")

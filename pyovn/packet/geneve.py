@@ -41,7 +41,7 @@ def parse(data: bytes) -> Geneve:
     first, flags, protocol, word = _HEADER.unpack_from(data)
     end = _HEADER.size + (first & 0x3F) * 4
     if first >> 6 or end > len(data):
-        raise Malformed("geneve", f"version {first >> 6}, options up to {end} in {len(data)} bytes")
+        raise Malformed("geneve", f"bad version or length: version {first >> 6}, header length {end}, {len(data)} bytes received")
     return Geneve(word >> 8, data[end:], tuple(_options(data[_HEADER.size : end])), flags & (OAM | CRITICAL), protocol)
 
 
@@ -51,7 +51,7 @@ def _options(data: bytes) -> Iterator[Option]:
         option_class, kind, units = _OPTION.unpack_from(data, at)
         end = at + 4 + (units & 0x1F) * 4
         if end > len(data):
-            raise Malformed("geneve", f"an option up to {end} in {len(data)} bytes")
+            raise Malformed("geneve", f"an option is cut off: it needs {end} bytes, but there are {len(data)}")
         yield Option(option_class, kind, data[at + 4 : end])
         at = end
 

@@ -66,7 +66,7 @@ def _options(data: bytes) -> Iterator[tuple[int, bytes]]:
     while at < len(data):
         size = data[at + 1] * 8 if at + 2 <= len(data) else 0
         if size == 0 or at + size > len(data):
-            raise Malformed("nd", f"an option of {size} bytes in {len(data) - at}")
+            raise Malformed("nd", f"bad option length {size}, with {len(data) - at} bytes left")
         yield data[at], data[at + 2 : at + size]
         at += size
 
@@ -83,7 +83,7 @@ def build_options(options: tuple[tuple[int, bytes], ...]) -> bytes:
 def parse_neighbor(payload: bytes) -> Neighbor:
     """Parse the payload of a solicitation or advertisement; `Malformed` if it is invalid."""
     if len(payload) < 16:
-        raise Malformed("nd", f"a target of {len(payload)} bytes")
+        raise Malformed("nd", f"{len(payload)} bytes are too short for a target address")
     return Neighbor(int.from_bytes(payload[:16], "big"), parse_options(payload[16:]))
 
 

@@ -51,12 +51,12 @@ def _records(data: bytes, count: int) -> Iterator[Record]:
     at = _HEADER.size
     for _ in range(count):
         if at + _RECORD.size > len(data):
-            raise Malformed("igmp", f"{count} groups in {len(data)} bytes")
+            raise Malformed("igmp", f"{len(data)} bytes are too short for {count} group records")
         kind, extra, sources, group = _RECORD.unpack_from(data, at)
         at += _RECORD.size
         end = at + 4 * sources
         if end + 4 * extra > len(data):
-            raise Malformed("igmp", f"{sources} sources in {len(data) - at} bytes")
+            raise Malformed("igmp", f"{len(data) - at} bytes are too short for {sources} source addresses")
         yield Record(kind, group, tuple(int.from_bytes(data[n : n + 4], "big") for n in range(at, end, 4)))
         at = end + 4 * extra
 

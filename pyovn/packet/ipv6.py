@@ -33,7 +33,7 @@ def parse(data: bytes) -> Ipv6:
     word, length, following, hops, src, dst = _HEADER.unpack_from(data)
     end = _HEADER.size + length
     if word >> 28 != 6 or end > len(data):
-        raise Malformed("ipv6", f"version {word >> 28}, payload of {length} in {len(data)} bytes")
+        raise Malformed("ipv6", f"bad version or length: version {word >> 28}, payload length {length}, {len(data)} bytes received")
     at, proto = _skip(data[:end], _HEADER.size, following)
     addresses = int.from_bytes(src, "big"), int.from_bytes(dst, "big")
     first = following if at > _HEADER.size else NOTHING

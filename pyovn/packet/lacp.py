@@ -55,7 +55,7 @@ def parse(frame: bytes) -> Lacpdu | Marker | None:
     if data[0] == _LACP:
         return Lacpdu(_parse_info(data, 2), _parse_info(data, 2 + _INFO.size))
     if data[2:4] not in (_MARKER_INFORMATION, _MARKER_RESPONSE):
-        raise Malformed("lacp", f"a marker of type {data[2]} and length {data[3]}")
+        raise Malformed("lacp", f"invalid marker PDU: type {data[2]} and length {data[3]}")
     return Marker(data[4:16], data[2:4] == _MARKER_RESPONSE)
 
 

@@ -24,7 +24,7 @@ class Record(NamedTuple):
 def parse_group(payload: bytes) -> int:
     """The group of a query, version 1 report or done message; `Malformed` if it is truncated."""
     if len(payload) < 16:
-        raise Malformed("mld", f"a group of {len(payload)} bytes")
+        raise Malformed("mld", f"{len(payload)} bytes are too short for a group address")
     return int.from_bytes(payload[:16], "big")
 
 
@@ -37,12 +37,12 @@ def _records(data: bytes, count: int) -> Iterator[Record]:
     at = 0
     for _ in range(count):
         if at + _RECORD.size > len(data):
-            raise Malformed("mld", f"{count} groups in {len(data)} bytes")
+            raise Malformed("mld", f"{len(data)} bytes are too short for {count} group records")
         kind, extra, sources, group = _RECORD.unpack_from(data, at)
         at += _RECORD.size
         end = at + 16 * sources
         if end + 4 * extra > len(data):
-            raise Malformed("mld", f"{sources} sources in {len(data) - at} bytes")
+            raise Malformed("mld", f"{len(data) - at} bytes are too short for {sources} source addresses")
         yield Record(kind, int.from_bytes(group, "big"), tuple(int.from_bytes(data[n : n + 16], "big") for n in range(at, end, 16)))
         at = end + 4 * extra
 

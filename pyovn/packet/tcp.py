@@ -34,7 +34,7 @@ def parse(data: bytes) -> Tcp:
     src, dst, seq, ack, word, window, _, urgent = _HEADER.unpack_from(data)
     header = (word >> 12) * 4
     if not _HEADER.size <= header <= len(data):
-        raise Malformed("tcp", f"a header of {header} bytes in {len(data)}")
+        raise Malformed("tcp", f"bad header length {header} in a segment of {len(data)} bytes")
     return Tcp(src, dst, seq, ack, word & 0xFFF, window, data[header:], data[_HEADER.size : header], urgent)
 
 

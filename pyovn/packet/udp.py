@@ -27,7 +27,7 @@ def parse(data: bytes) -> Udp:
         raise Malformed("udp", f"{len(data)} bytes are too short for a header")
     src, dst, length, summed = _HEADER.unpack_from(data)
     if not _HEADER.size <= length <= len(data):
-        raise Malformed("udp", f"length {length} in {len(data)} bytes")
+        raise Malformed("udp", f"bad length {length} in a datagram of {len(data)} bytes")
     return Udp(src, dst, data[_HEADER.size : length], summed)
 
 
