@@ -308,6 +308,13 @@ case_controller_and_meter() {
     on a ovs-appctl -t ovs-ofctl exit
 }
 
+case_remark_band_drops_nothing() {
+    on a ovs-ofctl -O OpenFlow15 add-meter br0 'meter=2,pktps,burst,stats,band=type=dscp_remark,rate=1,burst_size=1,prec_level=1'
+    flows a 'priority=1,actions=normal' 'icmp,in_port=1,actions=meter:2,2'
+    reaches g1 10.0.0.2
+    has ' 20 received' on g1 ping -c 20 -i 0.01 -W5 10.0.0.2
+}
+
 case_internal_ports_and_vlans() {
     flows a actions=normal
     vsctl a add-port br0 in0 tag=7 -- set interface in0 type=internal

@@ -2,9 +2,17 @@
 
 from __future__ import annotations
 
+import struct
+from types import SimpleNamespace
+
 import pytest
 
 from pyovn.openflow.message import Band, MeterFlag
+from pyovn.openflow.messages.meters import REMARK_BAND
+from pyovn.runtime.linux.netlink import attribute, attributes
+from pyovn.vswitch.datapath.module.families import number_in
+from pyovn.vswitch.datapath.module.meters import Meters
+from pyovn.vswitch.datapath.module.uapi import BandAttr, MeterAttr
 from pyovn.vswitch.model.meters import admits, make
 
 PKTPS, KBPS, BURST = MeterFlag.PKTPS, MeterFlag.KBPS, MeterFlag.BURST
@@ -17,6 +25,9 @@ CASES = [
     (KBPS | BURST, (Band(80, 80),), 1000, 5, 2, 10),
     (PKTPS, (Band(10), Band(2)), 100, 100, 1, 4),
     (PKTPS, (), 100, 100, 1, 100),
+    (PKTPS, (Band(2, kind=REMARK_BAND),), 100, 100, 1, 100),
+    (PKTPS, (Band(2, kind=REMARK_BAND), Band(10)), 100, 100, 1, 20),
+    (PKTPS | BURST, (Band(10, 10), Band(20, 1, REMARK_BAND)), 100, 100, 1, 20),
 ]
 
 
@@ -27,3 +38,20 @@ def test_meter_passes_its_rate(case: tuple[int, tuple[Band, ...], int, int, int,
     passed = sum(admits(meter, size, number / rate) for number in range(rate * seconds))
     assert abs(passed - passing) <= 1
     assert meter.packets == rate * seconds and sum(bucket.packets for bucket in meter.buckets) == meter.packets - passed
+
+
+def test_kernel_module_gets_only_drop_bands_and_their_counters_return_to_them() -> None:
+    rates = []
+
+    def request(family: int, command: int, body: bytes) -> bytes:
+        for _, band in attributes(dict(attributes(body)).get(MeterAttr.BANDS, b"")):
+            rates.append(number_in(dict(attributes(band))[BandAttr.RATE]))
+        bands = attribute(0, attribute(BandAttr.STATS, struct.pack("=QQ", 3, 300))) * len(rates)
+        return bytes(8) + attribute(MeterAttr.STATS, struct.pack("=QQ", 9, 900)) + attribute(MeterAttr.BANDS, bands)
+
+    meters = Meters(SimpleNamespace(meter=1, request=request))
+    meter = make(1, PKTPS, (Band(2, kind=REMARK_BAND), Band(10)), 0.0)
+    meters.id_of(meter)
+    meters.count({meter})
+    assert rates == [10]
+    assert (meter.packets, [bucket.packets for bucket in meter.buckets]) == (9, [0, 3])

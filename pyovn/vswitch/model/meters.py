@@ -1,4 +1,4 @@
-"""Meters: each band is a token bucket; a packet that exceeds one is dropped (OpenFlow 1.3.5, 5.7)."""
+"""Meters: each drop band is a token bucket; a packet that exceeds one is dropped (OpenFlow 1.3.5, 5.7)."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from pyovn.core.coverage import counter
 from pyovn.openflow.message import Band, MeterFlag
+from pyovn.openflow.messages.meters import DROP_BAND
 
 DROPPED = counter("datapath_drop_meter")
 
@@ -34,6 +35,8 @@ class MeterState:
     meter_id: int
     flags: int
     buckets: list[Bucket] = field(default_factory=list)
+    drop_buckets: list[Bucket] = field(default_factory=list)
+    """The buckets of the drop bands, by descending rate. The datapaths apply only these, so a `dscp_remark` band has no effect."""
     filled: float = 0.0
     """When tokens were last added, in seconds."""
     created: float = 0.0
@@ -49,7 +52,8 @@ def make(meter_id: int, flags: int, bands: tuple[Band, ...], now: float) -> Mete
     for band in bands:
         capacity = float(band.burst if flags & MeterFlag.BURST and band.burst else band.rate * DEFAULT_BURST_S)
         buckets.append(Bucket(band, capacity, capacity))
-    return MeterState(meter_id, flags, buckets, filled=now, created=now)
+    drop_buckets = sorted((bucket for bucket in buckets if bucket.band.kind == DROP_BAND), key=lambda bucket: -bucket.band.rate)
+    return MeterState(meter_id, flags, buckets, drop_buckets, filled=now, created=now)
 
 
 def admits(meter: MeterState, length: int, now: float) -> bool:
@@ -60,17 +64,15 @@ def admits(meter: MeterState, length: int, now: float) -> bool:
     meter.filled = now
     cost = 1.0 if meter.flags & MeterFlag.PKTPS else length * 8 / 1000
     exceeded: Bucket | None = None
-    for bucket in meter.buckets:
+    for bucket in meter.drop_buckets:
         bucket.tokens = min(bucket.capacity, bucket.tokens + elapsed * bucket.band.rate)
-        if bucket.tokens < cost and (exceeded is None or bucket.band.rate > exceeded.band.rate):
+        if bucket.tokens < cost and exceeded is None:
             exceeded = bucket
     if exceeded is None:
-        for bucket in meter.buckets:
+        for bucket in meter.drop_buckets:
             bucket.tokens -= cost
         return True
     exceeded.packets += 1
     exceeded.bytes += length
-    # Only drop bands are supported. A band that marks packets lets them pass.
-    is_dropped = exceeded.band.kind == 1
-    DROPPED.count += is_dropped
-    return not is_dropped
+    DROPPED.count += 1
+    return False

@@ -97,9 +97,9 @@ def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, in
             return _before(Kind.PUSH_VLAN, rest, (tpid or ETH_VLAN) << 16)
         case dp.Reshape(Shape.POP_VLAN):
             return _before(Kind.POP_VLAN, rest)
-        case dp.Meter(meter) if len(meter.buckets) <= MAX_BANDS:
+        case dp.Meter(meter) if len(meter.drop_buckets) <= MAX_BANDS:
             return _before(Kind.METER, rest, subject=meter)
-        case dp.Controller(meter=MeterState() as meter, userdata=userdata) if len(meter.buckets) <= MAX_BANDS:
+        case dp.Controller(meter=MeterState() as meter, userdata=userdata) if len(meter.drop_buckets) <= MAX_BANDS:
             return _before(Kind.METER, _before(Kind.USERSPACE, rest, userdata, subject=meter), other=True, subject=meter)
         case dp.Sample(probability, _, userdata):
             return _before(Kind.USERSPACE, rest, userdata, int((1 - probability) * 0xFFFFFFFF))

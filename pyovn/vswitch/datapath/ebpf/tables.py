@@ -28,7 +28,6 @@ from pyovn.vswitch.model.meters import Bucket, MeterState
 REST_S = 5.0
 """The grace period before a slot is reused. It also limits how long an upcall that needs its action may wait."""
 _ACTION, _STATISTICS = Struct("=4I"), Struct("=3q")
-_DROP_BAND = 1
 _FEW_PACKETS = 100
 
 
@@ -125,14 +124,13 @@ class ActionTable:
         return self._meter_slots[meter]
 
     def _exchange(self, meter: MeterState) -> None:
-        """Write a meter's drop bands to the kernel, and collect its counters. Remark bands are omitted, so their packets pass."""
+        """Write a meter's drop bands to the kernel, and collect its counters."""
         kernel = self._meters[self._meter_slots[meter]]
-        buckets = sorted((each for each in meter.buckets if each.band.kind == _DROP_BAND), key=lambda each: -each.band.rate)
         _move_counters(kernel, meter)
-        for bucket, band in zip(buckets, kernel.bands):
+        for bucket, band in zip(meter.drop_buckets, kernel.bands):
             _move_counters(band, bucket)
             band.rate, band.burst_ns = bucket.band.rate, int(bucket.capacity * 1e9 / (bucket.band.rate or 1))
-        kernel.is_by_packets, kernel.count = bool(meter.flags & MeterFlag.PKTPS), len(buckets)
+        kernel.is_by_packets, kernel.count = bool(meter.flags & MeterFlag.PKTPS), len(meter.drop_buckets)
         kernel.step_ns = int(meter.step_s * 1e9)
 
     def count_meters(self) -> None:

@@ -43,14 +43,14 @@ class Meters:
             number = next(filterfalse(self.taken.__contains__, count()))
             bands = b"".join(
                 attribute(0, u32(BandAttr.TYPE, uapi.METER_BAND_TYPE_DROP) + u32(BandAttr.RATE, rate) + u32(BandAttr.BURST, burst))
-                for rate, burst in ((bucket.band.rate, min(int(bucket.capacity), 0xFFFFFFFF)) for bucket in meter.buckets)
+                for rate, burst in ((bucket.band.rate, min(int(bucket.capacity), 0xFFFFFFFF)) for bucket in meter.drop_buckets)
             )
             unit = b"" if meter.flags & MeterFlag.PKTPS else attribute(MeterAttr.KBPS, b"")
             try:
                 self._request(uapi.METER_CMD_SET, number, unit + attribute(MeterAttr.CLEAR, b"") + attribute(MeterAttr.BANDS, bands))
             except OSError:
                 raise Unsupported from None
-            self._meters[meter] = _Meter(number, [(0, 0)] * (1 + len(meter.buckets)))
+            self._meters[meter] = _Meter(number, [(0, 0)] * (1 + len(meter.drop_buckets)))
             self.taken.add(number)
         self._meters[meter].is_fresh = True
         return self._meters[meter].number
@@ -62,7 +62,7 @@ class Meters:
                 found = parsed(self._request(uapi.METER_CMD_GET, ours.number))
                 bands = (dict(attributes(band))[BandAttr.STATS] for _, band in attributes(found[MeterAttr.BANDS]))
                 before, ours.last_counts = ours.last_counts, [_STATS.unpack(stats) for stats in (found[MeterAttr.STATS], *bands)]
-                counters: list[MeterState | Bucket] = [meter, *meter.buckets]
+                counters: list[MeterState | Bucket] = [meter, *meter.drop_buckets]
                 for counted, old, new in zip(counters, before, ours.last_counts):
                     counted.packets += new[0] - old[0]
                     counted.bytes += new[1] - old[1]
