@@ -1,4 +1,4 @@
-"""Caches of pure functions of addresses and names. A daemon clears them when many of these have left the network."""
+"""Caches for pure functions of addresses and names. A daemon clears the caches after many addresses or names have been removed."""
 
 from __future__ import annotations
 

@@ -1,13 +1,14 @@
 """Event counters for `coverage/show` (ovs-appctl(8)). Each is declared in the module that increments it.
 
-A name of Open vSwitch or OVN is used only for the event that it has there; docs/reference/counters.md lists those that exporters read.
+A counter has the name of an upstream counter only if it counts the same event. docs/reference/counters.md lists the counters that
+metrics exporters read.
 """
 
 from __future__ import annotations
 
 
 class Counter:
-    """How often something has happened since the program began."""
+    """The number of times that an event has occurred since the process started."""
 
     __slots__ = ("count", "name", "parts")
 
@@ -15,7 +16,8 @@ class Counter:
         self.name = name
         self.count = 0
         self.parts: list[Counter] = []
-        """Other counters whose events are events of this one, too. They are added when it is read, so each event is counted once."""
+        """Counters whose events also count toward this counter. Their totals are added on reading, so an event increments only one counter.
+        """
 
     @property
     def total(self) -> int:

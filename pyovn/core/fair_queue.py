@@ -1,4 +1,4 @@
-"""A queue whose senders take turns, so that a flood from one neither delays nor displaces the items of the others."""
+"""Queues that serve their senders round-robin, so that a flood from one sender neither delays nor displaces the items of the others."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ Item = TypeVar("Item")
 
 
 class RoundRobin(Generic[Item]):
-    """One first-in, first-out queue for each key. The keys take turns."""
+    """One first-in, first-out queue for each key. `popleft` serves the keys round-robin."""
 
     __slots__ = ("_length", "_queues")
 
@@ -35,7 +35,7 @@ class RoundRobin(Generic[Item]):
         self._length += 1
 
     def popleft(self) -> Item:
-        """Remove the oldest item of the key whose turn it is."""
+        """Remove and return the oldest item of the next key in round-robin order."""
         key = next(iter(self._queues))
         self._queues.move_to_end(key)
         return self._remove(key)
@@ -57,8 +57,9 @@ class RoundRobin(Generic[Item]):
 
 
 class FairQueue(Generic[Item]):
-    """A queue of at most `limit` items, served round-robin by port and then by destination, so that more destinations give a port no larger
-    share.
+    """A queue of at most `limit` items, served round-robin by port and, within a port, by destination.
+
+    A port therefore cannot get a larger share by sending to more destinations.
     """
 
     def __init__(self, limit: int) -> None:
@@ -83,7 +84,7 @@ class FairQueue(Generic[Item]):
         return dropped
 
     def popleft(self) -> Item:
-        """Remove the item whose turn it is."""
+        """Remove and return the next item in round-robin order."""
         port, queue = self._ports.popitem(last=False)
         item = queue.popleft()
         if queue:

@@ -68,22 +68,24 @@ def text_of(value: Any, *, spaced: bool = False, sort_keys: bool = False) -> str
 
 
 def value_at(text: str, start: int = 0) -> tuple[Any, int]:
-    """The value that begins exactly at `start`, and its end; `ValueError` if it is missing or incomplete."""
+    """Parse the JSON value that begins exactly at `start`. Returns the value and its end offset; `ValueError` if it is missing or
+    incomplete.
+    """
     try:
         return _scan(text, start)
     except StopIteration as end:
         raise ValueError(f"no JSON value at {end.value}") from None
     except SystemError:
-        # The scanner can raise its own error only if `json` has been imported.
+        # The C scanner raises SystemError instead of JSONDecodeError when the `json` module has not been imported.
         raise ValueError(f"invalid JSON in the value that begins at {start}") from None
     except RecursionError:
         raise ValueError("JSON nested too deep") from None
 
 
 def value_of(text: str) -> Any:
-    """The value of a whole text, with white space around it; `ValueError` if it is not JSON."""
+    """Parse a text that consists of one JSON value and optional white space; `ValueError` for any other text."""
     stripped = text.strip(" \t\n\r")
     value, end = value_at(stripped)
     if end != len(stripped):
-        raise ValueError(f"more after the JSON value at {end}")
+        raise ValueError(f"unexpected text after the JSON value, at offset {end}")
     return value

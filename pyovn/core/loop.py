@@ -1,4 +1,4 @@
-"""The interface of an event loop: a clock, and a turn for each task after every event."""
+"""The interface of an event loop, which provides a clock and calls each task's `turn` method after every event."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ class Task(Protocol):
         """Do all work that is possible at `now` without waiting; returns True if other tasks may have new work."""
 
     def due(self) -> float:
-        """The time, in seconds on the loop's clock, at which the task needs a turn even if no event arrives."""
+        """The time, in seconds on the loop's clock, at which `turn` must be called even if no event arrives."""
 
 
 class TaskLoop(Protocol):
@@ -23,7 +23,7 @@ class TaskLoop(Protocol):
         """The time in seconds, monotonic."""
 
     def add(self, task: Task) -> None:
-        """Give `task` a turn in every iteration from now on."""
+        """Call `task.turn` in every loop iteration from now on."""
 
     def remove(self, task: Task) -> None:
         """Remove a task, if it was added."""

@@ -14,7 +14,7 @@ NEVER = float("inf")
 
 
 class Machine(Protocol):
-    """A state machine without I/O: a session, a connection, a peer, a switch."""
+    """A state machine without I/O, such as a protocol session or a whole daemon."""
 
     def receive(self, port: Any, data: Any, now: float) -> None:
         """Handle an event or data that arrived on `port` at `now` (seconds)."""
@@ -63,7 +63,7 @@ class Close:
 
 @dataclass(frozen=True, slots=True)
 class Reading:
-    """An effect of a machine with many streams: resume or pause reading from a stream."""
+    """An effect: resume (`wanted`) or pause reading from a stream. Used by state machines that serve many streams."""
 
     wanted: bool
 

@@ -15,8 +15,8 @@ EXPIRING = "list-expiring-certificates"
 REVOCATION_FILE = "ovsdb-server/get-revocation-file"
 """The command by which `ovn-ctl remove-host` learns whether a server refuses revoked certificates."""
 CHASSIS_STATUS, CHASSIS_READY, CHASSIS_FAILED = "chassis-status", "ready", "failed: "
-"""The command that reports whether ovn-controller's host is a usable chassis, its reply if so, and the prefix of its reply after a lasting
-failure.
+"""The command that reports whether ovn-controller's host is a usable chassis, the reply if the host is usable, and the prefix of the reply
+after a persistent failure.
 """
 CHASSIS_UNREGISTERED = f"{CHASSIS_FAILED}not registered: "
 
@@ -27,7 +27,7 @@ class CommandError(Exception):
 
 @dataclass(slots=True, eq=False)
 class Later:
-    """A command that is still running: `text` is its output, `problem` its error."""
+    """The deferred result of a management command that is still running: `text` is its output, `problem` its error message."""
 
     done: bool = False
     text: str = ""

@@ -34,7 +34,7 @@ def ovs_paths(env: Mapping[str, str]) -> Paths:
 
 
 def ovn_paths(env: Mapping[str, str]) -> Paths:
-    """OVN's directories; its programs log to Open vSwitch's."""
+    """OVN's directories. The log directory defaults to that of Open vSwitch."""
     sysconfdir = env.get("OVN_SYSCONFDIR")
     return Paths(
         rundir=env.get("OVN_RUNDIR") or "/var/run/ovn",

@@ -1,4 +1,6 @@
-"""Replacements for msgspec's `Struct` and for `enum` that are quick to import and to declare; `value` uses them in command lines."""
+"""Replacements for msgspec's `Struct` and for `enum` that are quick to import and to declare. `value.py` exports them in command-line
+tools.
+"""
 
 from __future__ import annotations
 
@@ -58,7 +60,7 @@ class Value(metaclass=ValueKind):
             return
         names = cls.__struct_fields__
         if len(values) > len(names) or not named.keys() <= set(names[len(values) :]):
-            raise TypeError(f"{cls.__name__} has the fields {', '.join(names)}")
+            raise TypeError(f"unexpected arguments for {cls.__name__}; its fields are {', '.join(names)}")
         defaults = cls.__struct_defaults__
         for name, value in zip(names, values):
             setattr(self, name, value)
@@ -107,7 +109,7 @@ class EnumKind(type):
     by_value: dict[Any, Any]
 
     def __new__(kind, name: str, bases: tuple[type, ...], space: dict[str, Any]) -> EnumKind:
-        """Make a member of each plain value in the class's body."""
+        """Declare an enumeration: each public int, str or tuple attribute in the class body becomes a member."""
         enumeration = super().__new__(kind, name, bases, space)
         enumeration.__members__, enumeration.by_value = {}, {}
         members, by_value = enumeration.__members__, enumeration.by_value

@@ -57,7 +57,7 @@ def format_address(host: str, port: int) -> str:
 
 
 def with_port(text: str, default_port: int) -> str:
-    """The remote with its port written out, which is `default_port` where the text has none; `RemoteError` if it is invalid."""
+    """The remote with an explicit port number, which is `default_port` if `text` has none; `RemoteError` if `text` is invalid."""
     remote = parse_remote(text, default_port=default_port)
     if remote.file:
         return text

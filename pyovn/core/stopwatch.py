@@ -1,7 +1,7 @@
 """Stopwatches for `stopwatch/show`. Each is declared in the module whose work it measures.
 
-A stopwatch measures nothing until a real process gives it a clock. State machines never read a stopwatch, so their results do not depend
-on it.
+A stopwatch measures nothing until the daemon's process sets its `clock`. State machines never read a stopwatch, so their results do not
+depend on the measured times.
 """
 
 from __future__ import annotations

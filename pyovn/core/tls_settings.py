@@ -78,4 +78,4 @@ class Identity:
         return tuple(f"the certificate {file} {'expired' if end < wall_s else 'expires'} at {format_time(end)}" for file, end in soon)
 
     def withdraw_deleted(self, now: float) -> None:
-        """Stop using a key or certificate whose file has been missing for some seconds, as seen by repeated calls."""
+        """Stop using a key or certificate whose file has been missing for some seconds. Must be called periodically to detect this."""

@@ -16,7 +16,7 @@ class ByteStream(Protocol):
     name: str
     user: StreamUser | None
     backlog: int
-    """The number of buffered bytes."""
+    """The number of bytes that are buffered for sending."""
     read_size: int
     """The maximum number of bytes read in one loop iteration."""
     certified_name: str

@@ -1,4 +1,6 @@
-"""Addresses and prefixes in rows, as numbers. A prefix keeps its host bits, because zones compare the text."""
+"""Parses the addresses and prefixes in database rows into numbers. A prefix keeps its host bits, because availability zones compare
+prefixes as text.
+"""
 
 from __future__ import annotations
 

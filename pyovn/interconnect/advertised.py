@@ -48,7 +48,10 @@ class Offer(NamedTuple):
 
 
 def offers(db: Engine, router: str, prefix: Prefix, table: str | None, what: tuple[str, str, str]) -> Iterator[Offer]:
-    """Offers a prefix on each transit switch port of a router that uses route table `table` (None: any). `what` is (origin, row, noun)."""
+    """Yields a candidate advertisement of `prefix` for each of the router's transit switch ports that uses route table `table` (None: any).
+
+    `what` is (the route's origin, the UUID of the source row, the word for that row's type in log messages).
+    """
     zone, (origin, source, noun) = zone_settings(db), what
     if not zone.advertises.any or prefix.is_link_local or (prefix.length == 0 and not zone.advertises.default):
         return
@@ -76,7 +79,7 @@ def _static(db: Engine, ref: str) -> Iterator[Offer]:
 
 @query
 def leads_away(db: Engine, name: str) -> bool:
-    """Whether a router port is on a transit switch."""
+    """Whether the router port with this name is connected to a transit switch."""
     return any(transit_of(db, port)[0] for port in db.find(nb.LogicalSwitchPort, "options", (SwitchPortOptions.router_port, name)))
 
 
@@ -177,7 +180,7 @@ def route(db: Engine, offer: Offer) -> Iterator[Edit]:
 
 
 def leftover(db: Engine, ref: str) -> Iterator[Edit]:
-    """Removes the row of a route that is no longer advertised."""
+    """Removes one of this zone's IC southbound Route rows if it is a duplicate or its route is no longer advertised."""
     row, zone = db.get(ic_sb.Route, ref), my_zone(db)
     if row is None or zone is None or row.availability_zone != zone:
         return

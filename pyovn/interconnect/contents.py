@@ -42,7 +42,7 @@ EDITS = each(
     (ic_sb.ServiceMonitor, monitors.asked_for),
     (sb.ServiceMonitor, monitors.leftover),
 )
-"""All edits that the four databases still need."""
+"""All edits that are pending in the local and IC northbound and southbound databases."""
 
 PROGRESS = each((ic_nb.ICNBGlobal, zone.progress))
 """The updates of sequence numbers, written once no other edit is pending."""

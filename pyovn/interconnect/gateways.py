@@ -1,4 +1,6 @@
-"""Gateways to other availability zones (ovn-ic-sb(5), Gateway): this zone's own are advertised, others' become remote chassis here."""
+"""Gateways between availability zones (ovn-ic-sb(5), Gateway). Advertises this zone's gateways, and creates a remote chassis for each
+gateway of another zone.
+"""
 
 from __future__ import annotations
 

@@ -10,7 +10,7 @@ from pyovn.schemas import ic_nb, ic_sb
 from pyovn.schemas.ic_nb_settings import InterconnectOptions
 
 DATAPATHS = range(0xFF0002, 0xFFFFFF + 1)
-"""Keys reserved for transit switches and routers; OVN has always skipped the first."""
+"""The tunnel keys reserved for transit switches and routers. Like upstream OVN, this skips the first key of the reserved range."""
 VXLAN_DATAPATHS = range(0x401, 0xFFF + 1)
 """The smaller range of keys used with VXLAN, whose header has fewer bits for them."""
 PORTS = range(1, 0x7FFF + 1)
@@ -18,14 +18,14 @@ PORTS = range(1, 0x7FFF + 1)
 
 @query
 def in_vxlan(db: Engine) -> bool:
-    """Whether transit switches need keys for VXLAN: `vxlan_mode` is set, and a gateway has such an encapsulation."""
+    """Whether transit switches need tunnel keys that fit VXLAN: `vxlan_mode` is set, and a gateway has a VXLAN encapsulation."""
     rows = [db.get(ic_nb.ICNBGlobal, ref) for ref in db.every(ic_nb.ICNBGlobal)]
     asked = any(row is not None and InterconnectOptions.vxlan_mode(row.options) for row in rows)
     return asked and bool(db.find(ic_sb.Encap, "type", "vxlan"))
 
 
 def fits(key: int, vxlan: bool) -> bool:
-    """Whether a transit switch may keep its key: it is in the range of the current mode."""
+    """Whether a transit switch may keep its tunnel key, given whether VXLAN is in use."""
     return key not in (range(0x1000, 0x1000000) if vxlan else VXLAN_DATAPATHS)
 
 
@@ -93,7 +93,10 @@ TAKEN_BY_PORTS = index((ic_sb.PortBinding, _taken_port))
 
 @query
 def port_keys(db: Engine, wanting: Index[str, str], place: str) -> tuple[tuple[str, int], ...]:
-    """Assigns keys above the highest in use to ports without one, because packets in flight may still carry a freed key."""
+    """Assigns a tunnel key to each port that `wanting` lists for the transit switch or router named `place`.
+
+    Keys above the highest in use are assigned first, because packets in flight may still carry a freed key.
+    """
     taken = TAKEN_BY_PORTS(db, place)
     last = max(taken, default=0)
     free = (key for key in chain(range(last + 1, PORTS.stop), range(PORTS.start, last)) if key not in taken)
@@ -101,5 +104,5 @@ def port_keys(db: Engine, wanting: Index[str, str], place: str) -> tuple[tuple[s
 
 
 def port_key(db: Engine, wanting: Index[str, str], place: str, port: str) -> int | None:
-    """The tunnel key to assign to a port, or None if none is free."""
+    """The tunnel key to assign to a port of the transit switch or router named `place`, or None if no key is free."""
     return dict(port_keys(db, wanting, place)).get(port)

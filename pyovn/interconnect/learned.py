@@ -1,4 +1,6 @@
-"""Routes that this availability zone learns from others: static routes that name their source (ovn-nb(5), ic-learned-route)."""
+"""Routes that this availability zone learns from other zones. Each becomes a static route that names its source row (ovn-nb(5),
+ic-learned-route).
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,7 @@ from pyovn.schemas.ic_sb_settings import AdvertisedIds
 from pyovn.schemas.nb_settings import RouteIds, RouteOptions
 
 MARK = RouteIds.ic_learned_route
-"""The key of a static route's `external_ids` with the uuid of the shared Route."""
+"""The key in a learned static route's `external_ids` that holds the UUID of the IC southbound Route row."""
 
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 
@@ -105,7 +107,7 @@ def _routes_to_learn(db: Engine, ref: str) -> Iterator[RouteToLearn]:
 
 
 def is_of_another(route: ic_sb.Route, router: str, zone: str) -> bool:
-    """Whether a route belongs to another router; older releases name only its zone."""
+    """Whether a route was advertised by a router other than `router`. For rows of older releases, only the zone is compared."""
     owner = route.external_ids.get(AdvertisedIds.lr_id)
     if owner is None:
         return route.availability_zone != zone
@@ -113,7 +115,7 @@ def is_of_another(route: ic_sb.Route, router: str, zone: str) -> bool:
 
 
 def is_learned(db: Engine, attachment: Attachment, route: ic_sb.Route, parsed: tuple[Prefix, Prefix]) -> bool:
-    """Whether a router learns a route through an attachment."""
+    """Whether the attached router should learn `route` from this transit switch. `parsed` is the route's (prefix, next hop)."""
     (prefix, next_hop), router, settings = parsed, attachment.router, port_settings(db, attachment.lrp)
     if route.external_ids.get(AdvertisedIds.ic_route_tag) == settings.filter_tag or route.route_table not in ("", settings.table):
         return False

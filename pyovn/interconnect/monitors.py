@@ -41,7 +41,7 @@ def monitor_mac(db: Engine) -> str:
 
 @query
 def takes_part(db: Engine) -> bool:
-    """Whether the zone can send probes."""
+    """Whether this zone can send health check probes: it is registered and has a source MAC address for them."""
     return my_zone(db) is not None and bool(monitor_mac(db))
 
 
@@ -96,7 +96,7 @@ def elsewhere(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def asked_for(db: Engine, ref: str) -> Iterator[Edit]:
-    """Makes monitors for other zones' requests and reports results; removes requests that are not needed any more."""
+    """Creates local monitors for the probes that other zones request and reports their status; removes this zone's obsolete requests."""
     row = db.get(ic_sb.ServiceMonitor, ref)
     if row is None or not takes_part(db):
         return

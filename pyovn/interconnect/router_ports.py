@@ -1,6 +1,6 @@
 """Ports of transit routers (ovn-ic-nb(5), Transit_Router_Port).
 
-Every availability zone has a copy of each port. A port on another zone's chassis is a remote port.
+Every availability zone has a Logical_Router_Port for each of these ports. A port on another zone's chassis is a remote port.
 """
 
 from __future__ import annotations
@@ -63,7 +63,7 @@ def lrp_named(db: Engine, name: str) -> nb.LogicalRouterPort | None:
 
 
 def port(db: Engine, ref: str) -> Iterator[Edit]:
-    """The zone that hosts the port advertises it; every zone creates a Logical_Router_Port for it."""
+    """Advertises a transit router port if its chassis is in this zone, and creates or updates the local Logical_Router_Port for it."""
     row, zone, name = db.get(ic_nb.TransitRouterPort, ref), my_zone(db), router_of(db, ref)
     router = ROUTERS.logical(db, name) if name else None
     if row is None or zone is None or router is None:
@@ -99,7 +99,7 @@ def part(db: Engine, row: ic_nb.TransitRouterPort, router: nb.LogicalRouter, key
 
 
 def leftover_part(db: Engine, ref: str) -> Iterator[Edit]:
-    """Removes this zone's copy of a port that is gone."""
+    """Removes this zone's Logical_Router_Port for a transit router port that was deleted or is no longer advertised."""
     lrp = db.get(nb.LogicalRouterPort, ref)
     if lrp is None or ROUTERS.mark not in lrp.options or my_zone(db) is None:
         return

@@ -1,5 +1,6 @@
-"""Ports of transit switches: each availability zone advertises its own, and makes a remote port for each of the others (ovn-ic-sb(5),
-Port_Binding)."""
+"""Ports of transit switches (ovn-ic-sb(5), Port_Binding). Each availability zone advertises its own ports, and creates a remote port for
+each port of another zone.
+"""
 
 from __future__ import annotations
 

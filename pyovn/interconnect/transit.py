@@ -113,7 +113,7 @@ def shared_switch(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def leftover_shared_switch(db: Engine, ref: str) -> Iterator[Edit]:
-    """Removes the shared binding of a transit switch that is gone."""
+    """Removes the IC southbound Datapath_Binding of a deleted transit switch."""
     row = db.get(ic_sb.DatapathBinding, ref)
     if row is not None and row.type != "transit-router" and my_zone(db) is not None and SWITCHES.named(db, row.transit_switch) is None:
         yield Remove(ic_sb.DatapathBinding, ref)
@@ -144,7 +144,7 @@ def shared_router(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def leftover_shared_router(db: Engine, ref: str) -> Iterator[Edit]:
-    """Removes the shared binding of a transit router that is gone."""
+    """Removes the IC southbound Datapath_Binding of a deleted transit router."""
     row = db.get(ic_sb.DatapathBinding, ref)
     if row is not None and row.type == "transit-router" and my_zone(db) is not None:
         if row.nb_ic_uuid is None or db.get(ic_nb.TransitRouter, row.nb_ic_uuid) is None:

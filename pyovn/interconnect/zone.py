@@ -1,4 +1,4 @@
-"""This availability zone's own row, and its sequence number (ovn-ic-sb(5), Availability_Zone)."""
+"""Maintains this zone's row in the Availability_Zone table, and the row's `nb_ic_cfg` sequence number (ovn-ic-sb(5))."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from pyovn.schemas import ic_nb, ic_sb, nb
 from pyovn.schemas.ic_nb_settings import InterconnectOptions
 
 ADVERTISING_TABLES = ((ic_sb.Gateway, "availability_zone"), (ic_sb.PortBinding, "availability_zone"), (ic_sb.Route, "availability_zone"))
-"""Tables in which zones advertise, with the column that names the zone."""
+"""The IC southbound tables that hold the zones' advertisements, each with the column that names the advertising zone."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,7 +61,7 @@ def registration(db: Engine, _ref: str) -> Iterator[Edit]:
 
 
 def withdrawal(db: Engine, zone: str) -> Iterator[Edit]:
-    """A zone that no longer takes part removes everything that it has advertised."""
+    """Removes the Availability_Zone row and all advertisements of a zone that has left the interconnection."""
     for table, column in ADVERTISING_TABLES:
         yield from (Remove(table, ref) for ref in db.find(table, column, zone))
     yield Remove(ic_sb.AvailabilityZone, zone)

@@ -22,11 +22,11 @@ from pyovn.openflow.match import Match
 from pyovn.packet import slot
 
 Term: TypeAlias = tuple[int, int, int]
-"""(slot, value, mask), as in a `Match`."""
+"""One condition of a `Match`: (slot, value, mask). A slot is the index of a packet field in the flow key."""
 
 
 class Part(NamedTuple):
-    """One dimension of a conjunctive match; within a logical flow, conjunctions count from 1 and dimensions from 0."""
+    """One dimension of a conjunctive match. Within a logical flow, conjunctions are numbered from 1 and dimensions from 0."""
 
     conjunction: int
     dimension: int
@@ -48,7 +48,7 @@ class Rule(NamedTuple):
 class Compiled(NamedTuple):
     rules: tuple[Rule, ...]
     conjunctions: int
-    """The number of conjunction ids in use, from 1 on; the caller adds a base of its own."""
+    """The number of conjunction ids in use. They are numbered from 1; `number_rule` shifts them to the ids allocated to the flow."""
 
 
 class Lookups(Value, frozen=True):
@@ -62,17 +62,17 @@ class Lookups(Value, frozen=True):
 
 
 _SHARED_SLOTS = (slot.TP_SRC, slot.TP_DST, slot.VLAN_TCI)
-"""Slots that several fields share."""
+"""The positions in the flow key that several OpenFlow fields share, such as the TCP and UDP source port."""
 
 
 @clearable_cache(1 << 14)
 def _spread(source: Field, cube: Cube) -> tuple[Term, ...]:
-    """The terms for a field that shares its slot, or occupies several."""
+    """The match terms for a field that shares its position in the flow key with other fields, or occupies several positions."""
     return Match.of({source: cube}).terms
 
 
 def terms_of(symbol: Symbol, cube: Cube) -> tuple[Term, ...]:
-    """The slot values for which the symbol is in the cube."""
+    """The match terms that require `symbol` to match `cube`, a (value, mask) pair."""
     source = symbol.source
     assert source is not None, f"{symbol.name} is no OpenFlow field"
     if source.parts > 1 or source.slot in _SHARED_SLOTS or source.full != symbol.full:
@@ -81,7 +81,7 @@ def terms_of(symbol: Symbol, cube: Cube) -> tuple[Term, ...]:
 
 
 def combine_terms(*groups: tuple[Term, ...]) -> Match | None:
-    """All terms together, or None if they contradict each other."""
+    """The match that requires all of the terms, or None if they contradict each other."""
     slots: dict[int, tuple[int, int]] = {}
     for at, value, mask in chain.from_iterable(groups):
         known = slots.get(at)
@@ -95,7 +95,9 @@ def combine_terms(*groups: tuple[Term, ...]) -> Match | None:
 
 
 def _with(base: Match, slots: set[int], terms: tuple[Term, ...]) -> Match | None:
-    """`base`, which constrains `slots`, with `terms` added; None if they contradict it."""
+    """The match `base` with `terms` added; None if they contradict it. `slots` are the flow key positions that `base`
+    already constrains.
+    """
     if slots.isdisjoint([at for at, _, _ in terms]):
         return Match(tuple(sorted(base.terms + terms)))
     return combine_terms(base.terms, terms)
@@ -125,8 +127,10 @@ def _plain(factors: list[list[tuple[Term, ...]]]) -> Iterator[Rule]:
 
 
 def _conjunctive(factors: list[list[tuple[Term, ...]]], number: int) -> Iterator[Rule]:
-    """A conjunctive match for several symbols with several values each: as many flows as values, not as combinations (ovs-fields(7),
-    Conjunctive Match)."""
+    """The conjunctive match for a clause in which several symbols have several values each (ovs-fields(7), Conjunctive Match).
+
+    It needs one OpenFlow flow for each value, instead of one for each combination of values.
+    """
     dimensions = [factor for factor in factors if len(factor) > 1]
     base = combine_terms(*(factor[0] for factor in factors if len(factor) == 1))
     if base is None:
@@ -155,7 +159,7 @@ _BY_NAME = attrgetter("name")
 
 
 def compile_clauses(clauses: list[Clause], port_key: Callable[[str], int | None]) -> Compiled:
-    """The OpenFlow matches of a normal form."""
+    """Compile the clauses that `normalize` returns to OpenFlow matches."""
     rules: dict[tuple[Match, int], Rule] = {}
     conjunctions = 0
     for clause in clauses:
@@ -184,8 +188,11 @@ _DEPENDENT = re.compile(r"[$@]|is_chassis_resident")
 
 @clearable_cache(1 << 14)
 def _everywhere(text: str) -> tuple[list[Clause], Compiled | None]:
-    """The normal form of a match that does not depend on datapath or host, and its OpenFlow matches if it names no port; cached because
-    many datapaths share it."""
+    """Compile a match that uses no address set, port group or `is_chassis_resident`. Cached, because many datapaths share such matches.
+
+    Returns the normalized clauses and the OpenFlow matches. The latter are None if the match names a port, whose tunnel key depends on
+    the datapath.
+    """
     clauses = normalize(simplify(parse_match(text, NO_SCOPE), lambda port: False))
     names_port = any(not symbol.bits for clause in clauses for symbol in clause)
     return clauses, None if names_port else compile_clauses(clauses, lambda name: None)
@@ -202,6 +209,6 @@ def compile_match(match: str | Expression, lookups: Lookups) -> Compiled:
 
 
 def number_rule(rule: Rule, base: int) -> tuple[Match, tuple[Part, ...]]:
-    """The match and its parts with the flow's own conjunction ids: `base` is added to each."""
+    """The rule's match and conjunction parts, with `base` added to each conjunction id, so that the ids are unique to the logical flow."""
     match = rule.match.with_fields({FIELDS["conj_id"]: rule.conjunction + base}) if rule.conjunction else rule.match
     return match, tuple(part._replace(conjunction=part.conjunction + base) for part in rule.parts)

@@ -86,7 +86,7 @@ def parse_constant(text: str) -> Constant:
 
 
 def is_prefix(mask: int, bits: int) -> bool:
-    """Whether all ones of the mask precede its zeros."""
+    """Whether `mask` is a prefix mask: all of its 1-bits precede its 0-bits."""
     hole = mask ^ (1 << bits) - 1
     return hole & hole + 1 == 0
 

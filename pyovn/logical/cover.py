@@ -92,7 +92,9 @@ def _both(one: Box, other: Box) -> Box | None:
 
 
 def has_gap(boxes: list[Box], others: Iterable[Box]) -> bool:
-    """A cheap test for incomplete coverage: whether the highest packet of one of `boxes` is in none of `others`."""
+    """A cheap test for incomplete coverage. Returns True if, for some box, the packet with the highest value in every field is in none of
+    `others`.
+    """
     for other in others:
         boxes = [box for box in boxes if not _has_highest(other, box)]
     return bool(boxes)

@@ -1,4 +1,6 @@
-"""Evaluates a match on a packet, directly from the expression: an independent check of compiled matches."""
+"""Evaluates a match on a packet directly from its expression. This is independent of the compiler, and so can check the
+compiler's results.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +22,10 @@ def evaluate(
     port_key: Callable[[str], int | None],
     is_resident: Callable[[str], bool] = lambda port: True,
 ) -> bool:
-    """Whether an annotated expression matches the packet. `port_key` returns a port's key by name; None if it does not exist, and then no
-    packet comes from or goes to it."""
+    """Whether an annotated expression matches the packet.
+
+    `port_key` returns a port's tunnel key by name, or None for an unknown port. Any comparison with an unknown port is false.
+    """
     if isinstance(expression, Compare):
         symbol, relation, value, mask = expression
         assert symbol.source is not None, f"{symbol.name} is no field"

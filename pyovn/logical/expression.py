@@ -63,7 +63,7 @@ MIRRORED = {"==": "==", "!=": "!=", "<": ">", ">": "<", "<=": ">=", ">=": "<="}
 
 
 def conjoin(parts: Iterable[Expression]) -> Expression:
-    """The conjunction of the parts; nested ones are flattened."""
+    """The conjunction of the parts, with nested conjunctions flattened."""
     flat: list[Expression] = []
     for part in parts:
         if type(part) is And:
@@ -74,7 +74,7 @@ def conjoin(parts: Iterable[Expression]) -> Expression:
 
 
 def disjoin(parts: Iterable[Expression]) -> Expression:
-    """The disjunction of the parts; nested ones are flattened."""
+    """The disjunction of the parts, with nested disjunctions flattened."""
     flat: list[Expression] = []
     for part in parts:
         if type(part) is Or:

@@ -131,7 +131,7 @@ class Cursor:
         return self.tokens[self.at].kind
 
     def peek(self, ahead: int = 1) -> str:
-        """The kind of the next token."""
+        """The kind of the token that is `ahead` positions after the current one."""
         return self.tokens[min(self.at + ahead, len(self.tokens) - 1)].kind
 
     def take(self) -> Token:
@@ -157,7 +157,7 @@ class Cursor:
         return True
 
     def expect(self, kind: str) -> None:
-        """Advance past this punctuation, or raise."""
+        """Advance past a token of this kind; raise LogicalError if the current token is of another kind."""
         if not self.match(kind):
             raise self.error(f"expecting `{kind}'")
 

@@ -1,4 +1,4 @@
-"""Compiles matches that differ only in addresses, numbers and port names once, and then fills in these constants.
+"""A cache that compiles a match once for all matches that differ only in addresses, numbers and port names, and fills in these constants.
 
 A network has hundreds of thousands of matches, but only about a hundred *kinds*: the forms that remain when the constants are removed.
 Most matches contain `FIELD == CONSTANT` for fields that occur nowhere else in the match. All other matches are compiled one by one (see
@@ -25,7 +25,7 @@ from pyovn.packet.address import parse_ipv4, parse_ipv6
 _OCTET = r"(?:0|[1-9]\d{0,2})"
 _ADDRESS = rf"{_OCTET}(?:\.{_OCTET}){{3}}|[0-9a-f:]*::[0-9a-f:]*"
 CONSTANT = rf'(?:({_ADDRESS})|((?:[0-9a-f]{{2}}:){{5}}[0-9a-f]{{2}})|(0|[1-9]\d{{0,4}})|"([^"\\]+)")'
-"""An IP address, an Ethernet address, a small number, or a port name."""
+"""A regular expression for an IP address, an Ethernet address, a small number, or a port name."""
 
 _SIMPLE = re.compile(rf'([a-z][\w.]*) == {CONSTANT}(?:/(\d+))?|(!?)is_chassis_resident\("([^"\\]+)"\)')
 SIMPLE_LOAD = re.compile(rf"([a-z][\w.]*(?:\[\d+\.\.\d+\])?) = {CONSTANT}")
@@ -38,7 +38,11 @@ _MAX_KINDS = 1 << 13
 
 
 class FilledPart(Value, frozen=True, gc=False):
-    """A part of a match that is filled in: its field and value, or for a port its name and the slot for its key."""
+    """A `FIELD == CONSTANT` or `is_chassis_resident` part of a match, whose constant is filled into the cached OpenFlow matches.
+
+    `about` is the field's name, "resident" or "!resident". A numeric constant is in `terms`. A port name is in `port`, and `slot` is the
+    flow key position for that port's tunnel key (-1 for `is_chassis_resident`).
+    """
 
     about: str
     terms: tuple[Term, ...] = ()
@@ -50,12 +54,12 @@ Said = FilledPart  # The name in earlier releases.
 
 
 class _Kind(NamedTuple):
-    """The common part of the matches of one kind: the compiled flows without the filled-in parts."""
+    """The cached OpenFlow matches for all logical matches of one form, without the constants (`FilledPart`) in which these differ."""
 
     rules: tuple[tuple[tuple[Term, ...], int, tuple[Part, ...]], ...]
     conjunctions: int
     overlaps: bool
-    """Whether the common part, through prerequisites for example, also matches on fields that are filled in later."""
+    """Whether the cached matches already test a field that is filled in later, for example through a prerequisite."""
 
 
 NOTHING = Compiled((), 0)
@@ -81,7 +85,9 @@ def _prefix(length: str | None, symbol: Symbol, bits: int) -> int:
 
 @cache
 def _layout(symbol: Symbol) -> tuple[tuple[int, int, int, int], ...]:
-    """Where a symbol's value is stored, as (slot, right shift, left shift, mask) tuples; empty if it cannot simply be filled in."""
+    """Where the flow key stores a symbol's value, as (position, right shift, left shift, mask) tuples. Empty if the symbol's constants
+    cannot be filled into a cached match.
+    """
     source = symbol.source
     if source is None or symbol.crossed or symbol.base.crossed or source.slot == slot.VLAN_TCI:
         return ()
@@ -141,7 +147,7 @@ def parts_of(text: str) -> list[str]:
 
 
 def _is_filled_in(part: Expression, filled: Sequence[FilledPart]) -> bool:
-    """Whether a part of the parsed match is one that is filled in."""
+    """Whether `part` of the parsed match corresponds to one of `filled`, and so must be left out of the cached OpenFlow matches."""
     if isinstance(part, Resident):
         return any(each.port == part.port and each.about == _RESIDENT["!" * part.negated] for each in filled)
     if not isinstance(part, Compare) or part.operator != "==":
@@ -152,7 +158,7 @@ def _is_filled_in(part: Expression, filled: Sequence[FilledPart]) -> bool:
 
 
 def _kind_of(match: str, filled: Sequence[FilledPart], needs: Expression | None) -> _Kind | None:
-    """Compile the part that all matches of this form share; None if they must be compiled one by one."""
+    """Compile `match` without the parts in `filled`, for the cache. None if matches of this form must be compiled one by one."""
     expression = parse(match)
     parts = expression.parts if isinstance(expression, And) else (expression,)
     rest = [part for part in parts if not _is_filled_in(part, filled)]
@@ -200,14 +206,14 @@ def compile_alike(match: str, needs: Expression | None, lookups: Lookups, beside
     if known is None:
         if len(_kinds) >= _MAX_KINDS:
             _kinds.clear()
-        # The prerequisites are stored too, so that their ids are not reused.
+        # Store `needs` with the entry to keep it alive, so that Python does not reuse its `id`, which is part of the key.
         known = _kinds[name] = _kind_of(match, filled, needs), needs
     kind = known[0]
     return None if kind is None else _fill(kind, filled, lookups, besides)
 
 
 def _fill(kind: _Kind, filled: list[FilledPart], lookups: Lookups, terms: tuple[Term, ...]) -> Compiled:
-    """The OpenFlow matches of a kind with these parts filled in."""
+    """The cached OpenFlow matches of `kind`, with the constants of `filled` and the extra `terms` added."""
     for part in filled:
         if not part.port:
             terms += part.terms

@@ -72,7 +72,7 @@ def _status(expression: Expression, known: _Known) -> bool | None:
 
 
 def _demand(expression: Expression, known: _Known) -> bool:
-    """Set the bits that follow from the expression; returns whether there were any."""
+    """Set the packet bits that the expression requires. Returns whether any bit was set; raises LogicalError on a contradiction."""
     status = _status(expression, known)
     if status is False:
         raise LogicalError(CONTRADICTORY)
@@ -89,8 +89,10 @@ def _demand(expression: Expression, known: _Known) -> bool:
 
 
 def parse_microflow(text: str, scope: Scope, port_key: Callable[[str], int | None]) -> PacketFields:
-    """The packet that the text describes; unspecified fields are zero. Raises LogicalError if no packet fits, or if the text leaves a
-    choice that other fields depend on."""
+    """The packet that the text describes; unspecified fields are zero.
+
+    Raises LogicalError if the text is contradictory, or ambiguous like `ip`, which may be IPv4 or IPv6.
+    """
     expression = annotate(parse(text, scope), scope)
     known = _Known(port_key)
     while _demand(expression, known):

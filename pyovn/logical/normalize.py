@@ -17,7 +17,7 @@ Clause: TypeAlias = Mapping[Symbol, Values]
 
 
 def _both(left: Values, right: Values) -> Values:
-    """The intersection of two sets of port names, or of two sets of cubes."""
+    """The intersection of two sets of port names, or of two sets of (value, mask) pairs."""
     if isinstance(left[0], str):
         return tuple(name for name in left if isinstance(name, str) and name in right)
     return intersect(left, right)  # type: ignore[arg-type]
@@ -50,7 +50,7 @@ def _one_symbol(expression: Or) -> Symbol | None:
 
 
 def _factor(expression: Expression) -> tuple[Symbol, Values] | None:
-    """The only symbol of an expression and its allowed values, if there is only one."""
+    """For an expression that compares a single symbol, that symbol and its allowed values; otherwise None."""
     if isinstance(expression, Compare):
         value = expression.value
         return expression.symbol, (value,) if isinstance(value, str) else ((value, expression.mask),)
@@ -95,7 +95,7 @@ def _clauses(expression: Expression) -> list[Clause]:
 
 
 def _split(clause: Clause) -> Iterator[Clause]:
-    """One clause for each value of the symbols that determine which other fields a packet has."""
+    """Split a clause so that each symbol with `Symbol.crossed`, such as `eth.type`, has one value in each resulting clause."""
     for symbol, values in clause.items():
         if symbol.crossed and len(values) > 1:
             for value in values:
@@ -105,12 +105,12 @@ def _split(clause: Clause) -> Iterator[Clause]:
 
 
 def normalize(expression: Expression) -> list[Clause]:
-    """The clauses of a simplified expression: none if it never matches, an empty one if it always does."""
+    """The clauses of a simplified expression. There are none if it never matches, and an empty clause matches every packet."""
     return [part for clause in _clauses(expression) for part in _split(clause)]
 
 
 def clause_expression(clauses: list[Clause]) -> Expression:
-    """The clauses as an expression, sorted by name."""
+    """The clauses as an expression, with the symbols of each clause sorted by name."""
     return disjoin(
         conjoin(
             disjoin([Compare(symbol, "==", *((v, 0) if isinstance(v, str) else v)) for v in values])

@@ -218,7 +218,7 @@ def _compare(ref: FieldRef, operator: str, constant: Constant | str) -> Compare:
 
 
 def make_comparison(ref: FieldRef, operator: str, constants: ConstantSet, negated: bool) -> Expression:
-    """The comparison of a field with constants: == matches any of them, other operators all."""
+    """The comparison of a field with a set of constants: `==` must hold for any of the constants, other operators for all of them."""
     check_type(ref.symbol, constants)
     _check_operator(ref.symbol, operator, constants)
     join = conjoin if (operator == "==") == negated else disjoin

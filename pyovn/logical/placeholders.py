@@ -1,8 +1,8 @@
 """Compiles a match without the members of its address sets, so that adding a member costs one OpenFlow match and no compilation.
 
 Two placeholder addresses replace the members of each set. With two, the compiler produces the same conjunctions as with many. A compiled
-match that contains the first placeholder is a pattern, into which each member is filled. This is correct only if the match does no more
-than test whether a field is in the set.
+match that contains the first placeholder is a pattern, into which each member is filled. This is correct only if the match uses the set
+just to test whether a field is in it.
 """
 
 from __future__ import annotations
@@ -58,7 +58,7 @@ def _width(text: str) -> int:
 
 
 def common_format(members: Collection[str]) -> Format | None:
-    """The format of all members of a set, if they can be filled into the same patterns."""
+    """The address format that all members of a set share. None if formats differ or a member is not suitable for placeholders."""
     widths = set(map(_width, members))
     return Format(widths.pop()) if len(widths) == 1 and 0 not in widths else None
 
@@ -110,6 +110,6 @@ def are_apart(compiled: Compiled, gaps: Collection[Gap]) -> bool:
 
 
 def fill(pattern: Match, gap: Gap, member: Constant) -> Match:
-    """The pattern with `member` substituted for the first placeholder address."""
+    """A copy of the OpenFlow match `pattern`, with `member` in place of the first placeholder address."""
     (term,) = terms_of(gap.symbol, (member.value, gap.symbol.full if member.mask is None else member.mask))
     return Match(tuple([term if each == gap.first else each for each in pattern.terms]))

@@ -1,5 +1,6 @@
-"""Port security (`port_security` in ovn-nb(5)): which packets a port may send and receive, as conditions in three tables. ovn-controller
-compiles them to OpenFlow and the trace evaluates them, so both agree on every packet.
+"""Port security (`port_security` in ovn-nb(5)): the packets that a port may send and receive, expressed as conditions in three tables.
+
+ovn-controller compiles the conditions to OpenFlow and ovn-trace evaluates them, so both agree on every packet.
 """
 
 from __future__ import annotations
@@ -63,7 +64,7 @@ class Entry(Value, frozen=True):
     ip4: tuple[IPv4Interface, ...] = ()
     ip6: tuple[IPv6Interface, ...] = ()
     routers4: tuple[Span, ...] = ()
-    """The VRRP MAC addresses that the port may use; the port's own is then only allowed in ARP and ND."""
+    """The IPv4 VRRP MAC addresses that the port may use. A VRRP entry allows the port's own MAC address only in ARP and ND."""
     routers6: tuple[Span, ...] = ()
 
     @property
@@ -118,7 +119,7 @@ def _is_in(number: int, span: Asked) -> bool:
 
 
 def _router(text: str) -> Span | None:
-    """Parse `MAC[/PREFIX]` of virtual routers; virtual router id 0 is invalid."""
+    """Parse the `MAC[/PREFIX]` of VRRP virtual routers. None for any other MAC address, and for virtual router id 0."""
     address, _, length = text.partition("/")
     mac, prefix = parse_mac(address), whole_number(length) if length else 48
     if mac is None or not 40 <= prefix <= 48:
@@ -193,7 +194,7 @@ def _sent6(entry: Entry) -> Iterator[Condition]:
         unspecified = {**base, "nw_proto": ICMPV6, "ipv6_src": 0, "ipv6_dst": (0xFF02 << 112, 0xFFFF << 112), "icmpv6_code": 0}
         for kind in MLD:
             yield Condition(Table.SEND, 90, {**unspecified, "icmpv6_type": kind}, Outcome.PASS)
-        # A host has no address yet while it checks that the address is not in use (RFC 4862 5.4).
+        # Allow solicitations from the unspecified address, which a host uses for duplicate address detection (RFC 4862 5.4).
         yield Condition(Table.SEND, 90, {**unspecified, "icmpv6_type": SOLICIT}, Outcome.NEXT)
 
 

@@ -1,6 +1,7 @@
-"""Sets of numbers as cubes (value, mask), and as ranges where masks are prefixes, because ranges do not multiply.
+"""Operations on sets of numbers, represented as cubes or as ranges.
 
-A cube's value has no bits outside its mask. Ranges are (first, last), ascending, disjoint and not adjacent.
+A cube is a (value, mask) pair whose value has no bits outside its mask. Ranges are (first, last) pairs, ascending, disjoint and not
+adjacent. Cubes with prefix masks can be converted to ranges, which are intersected in linear time instead of pair by pair.
 """
 
 from __future__ import annotations
@@ -17,7 +18,7 @@ MANY = 64
 
 
 def top_of(mask: int) -> int:
-    """One more than the mask's highest bit, if its ones are adjacent; else -1."""
+    """The index of the mask's highest 1-bit plus one, if its 1-bits are contiguous; otherwise -1."""
     return mask.bit_length() if mask + (mask & -mask) == 1 << mask.bit_length() else -1
 
 
@@ -67,7 +68,7 @@ def common(left: Sequence[Range], right: Sequence[Range]) -> tuple[Range, ...]:
 
 
 def _prefixes(first: int, last: int, bits: int) -> Iterator[Cube]:
-    """The smallest number of aligned blocks that make up a range."""
+    """Split a range into the fewest (value, prefix mask) pairs."""
     ones = (1 << bits) - 1
     while first <= last:
         size = first & -first or 1 << bits
@@ -78,7 +79,7 @@ def _prefixes(first: int, last: int, bits: int) -> Iterator[Cube]:
 
 
 def to_cubes(ranges: Iterable[Range], bits: int) -> tuple[Cube, ...]:
-    """The smallest number of cubes with prefix masks of `bits` bits, narrowest first."""
+    """Convert ranges of `bits`-bit numbers to the fewest (value, prefix mask) pairs, longest prefix first."""
     cubes = [cube for first, last in ranges for cube in _prefixes(first, last, bits)]
     cubes.sort(key=lambda cube: (-cube[1], cube[0]))
     return tuple(cubes)
@@ -105,7 +106,7 @@ def _within(cubes: Iterable[Cube], bits: int) -> set[Cube]:
 
 
 def absorb(cubes: Iterable[Cube]) -> tuple[Cube, ...]:
-    """The same set without cubes contained in others."""
+    """Remove each (value, mask) pair that another pair covers. The set of matching numbers stays the same."""
     distinct = dict.fromkeys(cubes)
     masks = {mask for _, mask in distinct}
     if len(masks) == 1:

@@ -1,4 +1,4 @@
-"""Reduces an annotated expression to equalities: `<`, `!=` and the like become prefixes."""
+"""Rewrites an annotated expression to use only `==`: `<`, `!=` and the like become comparisons with masked values."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pyovn.logical.symbols import Symbol
 
 
 def _equalities(symbol: Symbol, cubes: tuple[Cube, ...]) -> Expression:
-    """An expression that is true if the symbol's value is in one of the cubes."""
+    """An expression that is true if the symbol's value matches one of the (value, mask) pairs."""
     if any(not mask for _, mask in cubes):
         return TRUE
     return disjoin([Compare(symbol, "==", value, mask) for value, mask in cubes])
@@ -34,7 +34,9 @@ def _ranges(compare: Compare, top: int) -> tuple[Range, ...]:
 
 
 def _all_of(compares: list[Compare], top: int) -> tuple[Cube, ...]:
-    """The conjunction of several comparisons of one symbol. Exclusions are collected first, which keeps thousands of them fast."""
+    """The (value, mask) pairs that satisfy all comparisons of one symbol. The `!=` comparisons are merged first, so that thousands of them
+    stay fast.
+    """
     excluded = merge(r for c in compares if c.operator == "!=" for r in _ranges(c._replace(operator="=="), top))
     left = complement(excluded, top)
     for compare in compares:

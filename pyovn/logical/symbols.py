@@ -13,7 +13,7 @@ class Level(Enum):
     """The comparisons a symbol allows (ovn-sb(5), Logical_Flow match, Type Annotations)."""
 
     NOMINAL = "nominal"
-    """Only equality with a whole value: no order, no bits, no negation."""
+    """Only `==` with a whole value: no ordering, no subfields and no negation."""
     ORDINAL = "ordinal"
     BOOLEAN = "Boolean"
     """A predicate that may be negated."""
@@ -37,8 +37,9 @@ class Symbol(Value, frozen=True, eq=False):
     needs: str = ""
     """Prerequisites: an expression added to each match that uses the field."""
     crossed: bool = False
-    """Whether each value needs matches of its own, because the field determines which other fields a packet has; it cannot be a dimension
-    of a conjunctive match."""
+    """Whether each value of the field needs separate OpenFlow matches, because the value determines which other fields a packet has. Such a
+    field cannot be a dimension of a conjunctive match.
+    """
     modifiable: bool = True
     full: int = 0
     """A mask of all bits."""
@@ -66,7 +67,7 @@ def _field(name: str, source: str, needs: str = "", *, nominal: bool = False, cr
 
 
 def _string(name: str, source: str) -> Symbol:
-    """A field with the key of a logical port, written as the port's name."""
+    """A field that holds a logical port's tunnel key. Matches and actions write its value as the port's name."""
     return Symbol(name, 0, Level.NOMINAL, FIELDS[source])
 
 
@@ -187,7 +188,7 @@ def _icmp() -> Iterator[Symbol]:
     yield _predicate("icmp", "icmp4 || icmp6", nominal=True)
     yield from (_field(f"icmp4.{part}", f"icmp_{part}", "icmp4", nominal=True) for part in ("type", "code"))
     yield from (_field(f"icmp6.{part}", f"icmpv6_{part}", "icmp6", nominal=True, crossed=True) for part in ("type", "code"))
-    # OpenFlow cannot set these: ovn-controller does (see `actions/fields`).
+    # OpenFlow cannot set these three fields, so they have no `source`. ovn-controller sets them (see `actions/fields.py`).
     yield Symbol("icmp4.frag_mtu", 16, Level.NOMINAL, full=0xFFFF)
     yield Symbol("icmp6.frag_mtu", 32, Level.NOMINAL, full=0xFFFFFFFF)
     yield Symbol("icmp4.inner_ip4.src", 32, Level.NOMINAL, full=0xFFFFFFFF)
@@ -218,7 +219,7 @@ SYMBOLS: dict[str, Symbol] = _index(_registers(), _metadata(), _ethernet(), _ip(
 
 
 def _tracked() -> Iterator[Symbol]:
-    """The protocol and ports taken from connection tracking, which also knows them for fragments without a transport header."""
+    """Symbols that take the protocol and ports from connection tracking, so that they also match fragments without a transport header."""
     yield _field("ct_proto", "ct_nw_proto", "ct.trk")
     for protocol, number in (("tcp", 6), ("udp", 17), ("sctp", 132)):
         yield _predicate(protocol, f"ct.trk && !ct.inv && ct_proto == {number}")

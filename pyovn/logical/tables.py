@@ -6,7 +6,7 @@ from enum import IntEnum
 
 
 class Table(IntEnum):
-    """The OpenFlow tables of an integration bridge. A logical table's number is added to that of its pipeline's first."""
+    """The OpenFlow tables of the integration bridge. Logical table N of a pipeline is OpenFlow table `INGRESS + N` or `EGRESS + N`."""
 
     PHYSICAL_TO_LOGICAL = 0
     INGRESS = 8

@@ -49,7 +49,7 @@ class Network(NamedTuple):
 
     @property
     def solicited_node(self) -> str:
-        """IPv6: the multicast address that neighbor solicitations for this one go to (RFC 4291 2.7.1)."""
+        """The solicited-node multicast address of this IPv6 address (RFC 4291 2.7.1)."""
         return solicited_node(self.address)
 
 
@@ -79,7 +79,7 @@ def parse_mac(text: str) -> str | None:
 def parse_network(text: str) -> Network | None:
     """Parse `IP` or `IP/LEN`; None for any other text."""
     if _IPV4.fullmatch(text):
-        # A shortcut for the commonest case, the address of a VM.
+        # A shortcut for the most common case: the IPv4 address of a VM, without a prefix length.
         return Network(text, 32, text, "255.255.255.255", text)
     address, _, length = text.partition("/")
     if length in _LENGTHS and _IPV4.fullmatch(address):

@@ -1,6 +1,7 @@
-"""Assigns numbers and addresses to the rows that request them, and feeds them to the engine as rows (`allotted.py`).
+"""Assigns tunnel keys, other numbers and dynamic addresses to the rows that need them. The query engine reads the results as internal rows
+(`allotted.py`).
 
-This state is only a cache: an owner keeps the value that the databases have for it.
+This state is only a cache: a switch, port or other owner keeps the value that the databases already have for it.
 """
 
 from __future__ import annotations
@@ -94,7 +95,9 @@ class Stored:
         return self._in_flows[numbers_in_use]
 
     def forget_flows(self) -> None:
-        """Release the flows that were read at startup. After the first round, the allocators hold all numbers that these flows use."""
+        """Drop the logical flows that were read at startup. After the first `allot`, the allocators hold all numbers that these
+        flows use.
+        """
         self._flows = ()
         self._in_flows.clear()
 
@@ -118,7 +121,9 @@ def _kinds(stored: Stored) -> tuple[Kind, ...]:
 
 
 class Allotments:
-    """All assigned numbers and addresses. `flows` are the logical flows that exist at the start. The engine must have been rewound."""
+    """All assigned numbers and addresses. `flows` are the logical flows in the database at startup. Call `Engine.rewind` first, so that all
+    requests are reported as new.
+    """
 
     def __init__(self, db: Engine, reconciler: Reconciler, flows: Iterable[sb.LogicalFlow]) -> None:
         self._db = db
@@ -165,10 +170,10 @@ class Allotments:
             self._gone_datapaths = gone
 
     def _retire(self, kind: Kind, requests: Iterable[KeyRequest], highest: int) -> None:
-        """Reserve the keys of deleted datapaths and ports, because a host whose ovn-controller is down still uses them.
+        """Reserve the tunnel keys of deleted datapaths and ports, because a host whose ovn-controller is down still forwards with them.
 
-        A new ovn-northd finds the retired datapath keys in SB_Global, and in the bindings of datapaths that were deleted while no instance
-        was active.
+        A new ovn-northd finds the retired datapath keys in SB_Global, and in the bindings of datapaths that were deleted while no
+        instance was active.
         """
         db, keys = self._db, kind.keys
         keys.retires = any(db.every(sb.Chassis))

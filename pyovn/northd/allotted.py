@@ -45,13 +45,15 @@ class Queue(Numbered):
 
 
 class SessionPort(Numbered):
-    """Which UDP source port a BFD session uses, counted from 1, keyed by router port and remote address."""
+    """The UDP source port of a BFD session, as an index from 1 into the port range. Keyed by router port and remote address."""
 
     __slots__ = ()
 
 
 class GroupKey(Numbered):
-    """The tunnel key of a learned multicast group, relative to the start of their range. Keyed by datapath uuid and group name."""
+    """The tunnel key of a multicast group learned by IGMP or MLD, as an offset into the range of such keys. Keyed by datapath UUID and
+    group name.
+    """
 
     __slots__ = ()
 
@@ -63,7 +65,7 @@ class AclNumber(Numbered):
 
 
 class RouteTable(Numbered):
-    """The number of a route table in registers, keyed by name."""
+    """The number that identifies a route table in a register, keyed by the table's name."""
 
     __slots__ = ()
 
@@ -99,6 +101,6 @@ class Report:
 
     uuid: str = ""
     mistakes: int = 0
-    """How many mistakes there are in northbound rows."""
+    """The number of configuration errors in northbound rows."""
     left_out: tuple[str, ...] = ()
     """A line for each row that a database has refused."""

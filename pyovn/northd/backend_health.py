@@ -1,7 +1,7 @@
-"""Which backends of a VIP get new connections: all, or those whose health checks succeed.
+"""Selects the backends of a VIP that get new connections: all backends, or those whose health checks succeed.
 
-The chassis of a backend's port sends the probes and reports in Service_Monitor. A backend counts as online until a report says
-otherwise.
+The chassis of a backend's port sends the probes and reports the result in Service_Monitor. A backend counts as online until a result
+says otherwise.
 """
 
 from __future__ import annotations
@@ -35,7 +35,7 @@ class Probe(NamedTuple):
 def health_check(db: Engine, balancer: str, vip: str) -> nb.LoadBalancerHealthCheck | None:
     """The load balancer's health check whose `vip` column equals the given VIP."""
     row = db.get(nb.LoadBalancer, balancer)
-    # OVN has no probe for SCTP.
+    # SCTP load balancers have no health checks, because OVN cannot probe SCTP.
     checks = (db.get(nb.LoadBalancerHealthCheck, ref) for ref in (row.health_check if row and row.protocol != "sctp" else ()))
     return next((check for check in checks if check is not None and check.vip == vip), None)
 
@@ -54,7 +54,7 @@ def mapping_of(db: Engine, found: Balancer, vip: Vip, backend: Endpoint) -> Mapp
 
 
 def probe_of(db: Engine, found: Balancer, vip: Vip, backend: Endpoint) -> Probe | None:
-    """How a backend is probed; None if there is no usable entry in `ip_port_mappings`."""
+    """The health check parameters of a backend; None if it has no valid entry in `ip_port_mappings`."""
     try:
         mapping = mapping_of(db, found, vip, backend)
     except ValueError:
@@ -69,7 +69,9 @@ def port_of(db: Engine, probe: Probe) -> SwitchPort | None:
 
 
 def prober(db: Engine, lb: Balancer, probe: Probe) -> RouterPort | None:
-    """The router port that has the probes' source address, if it is on the backend's switch and its router has the load balancer."""
+    """The router port that owns the probes' source address. It must be attached to the backend's switch, and its router must have the load
+    balancer; otherwise None.
+    """
     port = port_of(db, probe) if not probe.az else None
     for ref in sides_towards_routers(db, port.switch) if port else ():
         side = switch_port(db, ref)
@@ -91,7 +93,7 @@ def probed(db: Engine, found: Balancer) -> Iterator[tuple[Vip, Probe]]:
 
 @query
 def monitor_mac(db: Engine) -> str:
-    """The source MAC address of probes where no router port has their source IP address."""
+    """The source MAC address of health check probes, unless a router port owns the probes' source IP address."""
     return next((global_option(db, GlobalOptions.svc_monitor_mac) or made_mac(f"{ref} monitor") for ref in db.every(nb.NBGlobal)), "")
 
 
@@ -108,7 +110,7 @@ def is_probed(db: Engine, probe: Probe) -> bool:
 
 
 class Probed(NamedTuple):
-    """The identity of a probe; load balancers with the same backend share it."""
+    """The identity of a health check target. Load balancers with the same backend share one Service_Monitor row."""
 
     logical_port: str
     address: str
@@ -146,6 +148,6 @@ def _available(db: Engine, found: Balancer, vip: Vip, distributed: bool, checked
             continue
         if checked and (not is_probed(db, probe) or status(db, probed_backend(found, probe)) not in (None, ONLINE)):
             continue
-        # A distributed load balancer sends to backends on the same chassis, so actions name their ports.
+        # A distributed load balancer uses only backends on the local chassis, so the action must name each backend's logical port.
         port = f'"{probe.logical_port}":' if distributed else ""
         yield f"{port}[{backend.address}]:{backend.port}" if backend.is_ipv6 else f"{port}{backend.address}:{backend.port}"

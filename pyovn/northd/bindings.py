@@ -24,7 +24,7 @@ def owner(db: Engine, datapath: str) -> str:
 
 
 def port_key(db: Engine, switch_or_router: str, name: str) -> int | None:
-    """A port's tunnel key; None if no key was left, or if a port of another datapath has the same name."""
+    """A port's tunnel key; None if the keys are exhausted, or if the name belongs to a port of another datapath."""
     allotted = db.get(PortKey, name)
     return allotted.key if allotted is not None and allotted.scope == switch_or_router else None
 

@@ -1,4 +1,6 @@
-"""The features that chassis announce. During an upgrade, ovn-northd uses only features that every `ovn-controller` supports."""
+"""The features that chassis report in `other_config`. During an upgrade, ovn-northd uses only features that every `ovn-controller`
+supports.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +41,7 @@ FDB_STAMPED = "fdb-timestamp"
 """The chassis maintains time stamps of FDB rows."""
 
 INNER_SOURCE = "icmp4-inner-ip4-src"
-"""The chassis supports `icmp4.inner_ip4.src`, which OVN 26.03 does not."""
+"""The chassis supports `icmp4.inner_ip4.src`. Upstream OVN 26.03 lacks this feature."""
 
 FEATURES = {
     "mac_binding_timestamp": MAC_STAMPED,
@@ -69,7 +71,7 @@ _ANNOUNCED = index((Chassis, _announced))
 
 @query
 def everywhere(db: Engine, feature: str) -> bool:
-    """Whether all chassis have a feature; true as long as there are none, and with `ignore_chassis_features`."""
+    """Whether all chassis support a feature. Also true if there are no chassis, or if `ignore_chassis_features` is set."""
     return is_on(db, GlobalOptions.ignore_chassis_features) or not _ANNOUNCED(db, (feature, False))
 
 

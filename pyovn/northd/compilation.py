@@ -19,7 +19,9 @@ from pyovn.schemas import sb
 
 
 class Compilation:
-    """Assigned numbers, wanted rows and existing rows. The engine and the store must hold the same rows."""
+    """The assigned numbers, and the desired and the existing southbound rows. The query engine must have been fed all rows that
+    `southbound` has.
+    """
 
     def __init__(self, db: Engine, southbound: Store) -> None:
         db.rewind()
@@ -53,7 +55,9 @@ class Compilation:
         self.deadlines.want(db.take(DEADLINES))
 
     def operations(self, wall_ms: int) -> list[Operation]:
-        """The operations that the southbound database still needs. Each is returned again until its result has arrived."""
+        """The operations that the southbound database still needs. An operation is returned again on each call, until its effect is seen in
+        the database.
+        """
         db, reconciler = self._db, self.reconciler
         operations = [*reconciler.operations()]
         with stopwatches.FLOW_OPERATIONS:

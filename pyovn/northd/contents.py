@@ -2,7 +2,8 @@
 
 A generator is a function of the engine and one parsed row (see `topology.py`); it yields flows for the row's datapath. Each generator
 for a switch or router is recomputed separately. A port's generators are recomputed together, because there are many ports with few flows
-each. A generator that takes *traits* runs once for all switches or routers with the same traits.
+each. Some generators take *traits* instead of a row: a tuple of the few properties that their flows depend on, such as `Switching`. Such
+a generator runs once for all switches or routers with equal traits.
 """
 
 from __future__ import annotations
@@ -216,7 +217,7 @@ TRANSLATION: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
     bridged.to_external_address,
     shared_backends.replies,
 )
-"""Generators of the flows that translate addresses. They run only for NAT rules with `is_placed`."""
+"""Generators of the flows that translate addresses. They run only for NAT rules for which `Nat.is_placed` is true."""
 
 
 I = TypeVar("I")  # noqa: E741 - item
@@ -327,7 +328,7 @@ def nat_switch_flows(db: Engine, beside: external_addresses.Beside) -> Iterator[
 
 
 def next_hop_flows(db: Engine, hop: static_routes.NextHop) -> Iterator[Placed]:
-    """Flows that ask for the MAC address of a static route's next hop."""
+    """Flows that send an ARP request or neighbor solicitation for a static route's next hop."""
     if _enabled(db, hop.router):
         for flow in static_routes.solicitation(db, hop):
             yield Placed(hop.router, flow)
@@ -428,7 +429,7 @@ _SHARING = ((LogicalSwitch, switching, SWITCHING), (LogicalSwitch, filtering, FI
 _SCOPES = [(index((table, _by_traits(traits_of))), generators) for table, traits_of, generators in _SHARING]
 
 COMMON_FLOWS = bag(*((scopes, _sampled(_of_traits(generator))) for scopes, generators in _SCOPES for generator in generators))
-"""The flows that depend only on the traits of a switch or router."""
+"""The flows that many switches or routers share, because they depend only on a few properties (`Switching`, `Filtering`, `Routing`)."""
 
 COLLECTIONS = (FLOWS, COMMON_FLOWS, resolve.ROUTER_PAIRS, path_mtu.REFUSALS)
 """Every collection of logical flows; together they are the desired contents of the Logical_Flow table."""
@@ -439,4 +440,4 @@ MEMBERS = each(
     (GROUPS_ON_SWITCHES, member_by_group),
     *((table, _by_traits(traits_of)) for table, traits_of, _ in _SHARING),
 )
-"""The switches and routers of each `FlowScope`."""
+"""The switches and routers that belong to each `FlowScope`, and so get its shared flows."""

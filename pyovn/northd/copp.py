@@ -22,5 +22,5 @@ def meters(db: Engine, datapath: str) -> dict[str, str]:
 
 
 def controller_meter(db: Engine, datapath: str, protocol: str) -> str | None:
-    """The meter of a switch or router for a kind of packet, if it exists."""
+    """The name of the CoPP meter of a switch or router for one of `PROTOCOLS`; None if it has no such meter."""
     return meters(db, datapath).get(protocol)

@@ -27,7 +27,7 @@ SHARED_COLUMNS = STATUS_COLUMNS | {
     "Port_Binding": ("chassis", "options"),
     "Service_Monitor": ("status",),
 }
-"""The columns of both databases that ovn-northd writes and others may write too; BFD has its `status` in both."""
+"""The columns that both ovn-northd and other clients write, by table. The BFD entry applies to the northbound and the southbound table."""
 
 LARGE = 32
 """A set with fewer elements than this is rewritten in full instead of mutated."""
@@ -52,7 +52,7 @@ def corrections(table: type[Table], uuid: str, before: Mapping[str, Any], wanted
 
 
 def _keys(name: str, before: dict[str, str], wanted: dict[str, str]) -> list[Mutation]:
-    """Map entries to delete and insert. Neither mutation touches a key that another client has changed meanwhile."""
+    """The mutations that turn the map `before` into `wanted`. They do not touch a key that another client has changed meanwhile."""
     named = (("delete", before.items() - wanted.items()), ("insert", wanted.items() - before.items()))
     return [Mutation(name, mutator, dict(sorted(pairs))) for mutator, pairs in named if pairs]
 

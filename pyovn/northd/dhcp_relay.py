@@ -1,4 +1,6 @@
-"""DHCP relay (RFC 2131): a switch sends its clients' messages to a router, which forwards them to a server, and the answers back."""
+"""DHCP relay (RFC 2131): a switch sends its clients' DHCP messages to a router, which forwards them to the DHCP server and returns the
+replies.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +56,7 @@ def from_clients(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 
 
 def by_router(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """The router checks a message, adds its own address as the relay agent's, and forwards it."""
+    """The router's relay flows: check a DHCP request or reply, rewrite its addresses, and forward it to the server or the client."""
     address = server(db, port.uuid) if port.ipv4 else None
     side = switch_port(db, port.peer) if port.peer else None
     if address is None or side is None or relaying_port(db, side.switch) is None:

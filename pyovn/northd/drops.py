@@ -1,4 +1,6 @@
-"""Samples of dropped packets (`debug_drop_collector_set`): every flow that drops gets a sample action that names it."""
+"""Sampling of dropped packets (`debug_drop_collector_set`): every drop flow gets a `sample` action whose observation point is the flow's
+cookie.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,8 @@
 """Finds the row that caused a transaction to be refused, and the operations that can be sent without it.
 
-ovn-northd's rows refer to each other, and hosts must see each of its transactions whole. So it identifies the bad row from the server's
-error and sends all other operations together again. `query/edits/writer.py` splits a refused transaction instead, which needs no error
-text, but is only correct for rows that are independent of each other.
+ovn-northd's rows refer to each other, and hosts must see each of its transactions whole. So ovn-northd identifies the bad row from the
+OVSDB server's error and sends all other operations together again. `query/edits/writer.py` splits a refused transaction instead. That
+method needs no error text, but is only correct for rows that are independent of each other.
 """
 
 from __future__ import annotations
@@ -27,11 +27,12 @@ RETRY_S = 1.0
 """The minimum delay, in seconds, before a refused row is retried."""
 
 MAX_REPEATED = 20_000
-"""Limit on operations resent to find a table's bad rows, since the server reports one error per transaction. Beyond it, all changes of that
-kind to the table are skipped.
+"""The limit on operations that are resent to find a table's bad rows, since the OVSDB server reports one error per transaction.
+
+Beyond the limit, all operations of the failing kind (insert, update and so on) on that table are skipped.
 """
 MIN_FAULTS = 8
-"""The number of bad rows that must be found before a whole table is left out."""
+"""The number of bad rows that must be found before all operations of one kind on a table are skipped."""
 
 MAX_QUOTED = 200
 """Names and error details longer than this many characters are shortened in the middle."""
@@ -80,7 +81,7 @@ def subject_of(operation: Write) -> Subject:
 
 
 def by_subject(operations: Iterable[Operation]) -> Operations:
-    """Key a transaction's operations by subject, so that transactions can be compared regardless of order."""
+    """Key a transaction's operations by `Subject` (row and columns), so that transactions can be compared regardless of order."""
     return {subject_of(operation): operation for operation in singly(operations)}
 
 
@@ -109,8 +110,11 @@ class Fault:
         return all(offered.get(subject) == operation for subject, operation in self.operations.items())
 
     def saw(self, changes: Iterable[Change]) -> None:
-        """Set `has_news` if a change may remove the error: a change of permissions, of the rows involved or their referrers, or a deletion
-        from a full table."""
+        """Set `has_news` if one of `changes` may remove the error.
+
+        Such changes are: a change of RBAC permissions, a change of a row involved, the removal of a reference to such a row, and a
+        deletion from a table that the error names.
+        """
         message = str(self.error)
         uuids = {subject.uuid for subject in self.operations}.union(_UUID.findall(message))
         self.has_news = self.has_news or any(
@@ -137,10 +141,13 @@ def _references(table: type[Table], values: Mapping[str, Any]) -> Iterator[tuple
 
 
 def blame(sent: Sequence[Operation], pending: Pending, offered: Operations, known: Sequence[Fault], store: Store) -> Fault:
-    """Find the operations that caused the transaction `sent` to be refused. `sent` is `offered` minus the `known` faults."""
+    """Find the operations that caused the transaction `sent` to be refused. `offered` are all pending operations; `sent` omitted those of
+    the `known` faults.
+    """
     assert pending.error is not None
     subjects = [subject_of(operation) for operation in singly(sent)]
-    # A database in this process has one result for all rows of an `InsertRows`.
+    # An in-process database returns one result for a whole `InsertRows`. Count its other rows too, to get the index of the failed
+    # operation.
     bulk = [len(each.rows) - 1 for each, result in zip(sent, pending.results) if isinstance(each, InsertRows) and result.uuid is None]
     failed = len(pending.results) + sum(bulk)
     is_located = failed < len(subjects) and pending.error.tag != "duplicate uuid"
@@ -160,9 +167,9 @@ def blame(sent: Sequence[Operation], pending: Pending, offered: Operations, know
 
 
 def _named(subjects: Sequence[Subject], message: str) -> list[Subject]:
-    """The operations on the row that a commit error names, preferring a new row.
+    """The operations on the row whose UUID is in the commit error `message`, preferring a new row.
 
-    If the error names no row, returns the last insert into a table that it names.
+    If the message has no such UUID, returns the last insert into a table that the message names.
     """
     named = [subject for uuid in _UUID.findall(message) for subject in subjects if subject.uuid == uuid]
     if not named:

@@ -1,4 +1,4 @@
-"""The results of generators: logical flows, and problems of northbound rows."""
+"""The types that ovn-northd's generators yield: logical flows, and configuration problems in northbound rows."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ class _FlowFields(NamedTuple):
     tracked: bool
     """The match takes L4 ports from conntrack, so that it also applies to later fragments."""
     hint: str
-    """The uuid of the northbound row behind the flow; `external_ids:stage-hint` has its first eight digits."""
+    """The UUID of the northbound row that produces the flow; `external_ids:stage-hint` has its first eight digits."""
     source: str
     """The file and line that made the flow, as in `external_ids:source`: `arp_responder.py:58`."""
 

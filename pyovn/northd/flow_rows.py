@@ -24,11 +24,11 @@ HOLDERS: dict[type[Table], tuple[str, tuple[type[Table], ...]]] = {
     nb.LogicalRouterPolicy: ("policies", (nb.LogicalRouter,)),
     nb.LoadBalancer: ("load_balancer", (nb.LogicalSwitch, nb.LogicalRouter, nb.LoadBalancerGroup)),
 }
-"""For each table of rules: the column that attaches a rule, and the tables that have this column."""
+"""For each northbound table of rules (ACL, NAT and so on): the column that refers to such a rule, and the tables that have this column."""
 
 
 class FlowRows:
-    """Looks up flows in an ovn-northd that has finished compiling. Its databases must not change any more."""
+    """Maps logical flows to northbound rows, using a `Northd` that has finished compiling. The databases must not change afterwards."""
 
     def __init__(self, compiler: Northd) -> None:
         self._compiler = compiler
@@ -51,12 +51,12 @@ class FlowRows:
                 or (isinstance(placed.where, FlowScope) and Member(placed.where, here) in self._members)
             ):
                 rows = (uuid for _, uuid in self._provenance.rows(collection, placed))
-                # Other datapaths with the same traits do not cause the flow on this one.
+                # For a shared flow, report only this switch or router. The others that share it are not the cause of the flow here.
                 uuids |= {here} if here and collection is COMMON_FLOWS else {placed.flow.hint, *rows}
         return [self._rows[uuid] for uuid in uuids if uuid in self._rows]
 
     def removals(self, row: Table) -> Iterator[str]:
-        """The commands that detach a rule from the rows that apply it."""
+        """The ovn-nbctl commands that detach an ACL, NAT rule or similar row from each switch, router or group that uses it."""
         column, tables = HOLDERS.get(type(row), ("", ()))
         db = self._compiler.db
         for table in tables:

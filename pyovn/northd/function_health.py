@@ -1,7 +1,7 @@
 """Selects the active member of a network function group: the current member while it is healthy, or else another healthy member.
 
-Echo requests that enter a function by one port must leave it by the other. Unlike a load balancer's backend, a function with a health check
-counts as healthy only after a successful probe.
+The health check sends ICMP echo requests into one port of a network function and expects them at the other port. Unlike a load
+balancer's backend, a network function with a health check counts as healthy only after a successful probe.
 """
 
 from __future__ import annotations
@@ -19,7 +19,7 @@ FAIL_OPEN, FAIL_CLOSE = "fail-open", "fail-close"
 
 
 class ProbeAddresses(NamedTuple):
-    """Source and destination of probes through network functions."""
+    """The source and destination IP addresses of the probes that are sent through network functions."""
 
     source: str
     destination: str
@@ -63,7 +63,7 @@ def is_healthy(db: Engine, ref: str) -> bool:
 
 @query
 def active(db: Engine, group: str) -> str | None:
-    """The uuid of the member that gets packets; None if no member is healthy."""
+    """The UUID of the group's active network function; None if no member is healthy."""
     row = db.get(NetworkFunctionGroup, group)
     working = [member for member in (row.network_function if row else ()) if is_healthy(db, member)]
     if row is not None and row.network_function_active in working:

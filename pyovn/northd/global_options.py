@@ -1,4 +1,4 @@
-"""Options of NB_Global, read one by one, so that a changed option recomputes only its own readers."""
+"""The options of NB_Global. Each is a separate query, so that changing one option recomputes only the queries that read it."""
 
 from __future__ import annotations
 

@@ -47,7 +47,7 @@ class Request(NamedTuple):
     """The IPv4 address in the port's `addresses`, or empty. An address outside the subnet only determines the MAC address."""
     ipv6: str
     prefix: str
-    """The first three octets of generated MAC addresses; empty as long as there is no NB_Global."""
+    """The first three octets of generated MAC addresses; empty until the NB_Global row exists."""
     held: str
     """The port's `dynamic_addresses`."""
 
@@ -75,7 +75,7 @@ def good_prefix(text: str) -> str:
 
 @query
 def mac_prefix(db: Engine) -> str:
-    """The first three octets of generated MAC addresses; empty as long as there is no NB_Global."""
+    """The first three octets of generated MAC addresses; empty until the NB_Global row exists."""
     for ref in db.every(NBGlobal):
         octets = global_option(db, GlobalOptions.mac_prefix).split(":")[:3]
         return (parse_mac(":".join([*octets, "00:00:00"])) or made_mac(f"{ref} prefix"))[:8]
@@ -180,7 +180,7 @@ class Allotter:
     """The leases that hold an IPv4 address, by (switch UUID, address)."""
     macs: dict[str, Lease] = field(default_factory=dict)
     waiting: dict[str, Lease] = field(default_factory=dict)
-    """The leases, by port UUID, that got no address or not the requested one. They are retried when addresses are freed."""
+    """The leases, by port UUID, that got no IPv4 address or not the requested one. They are retried when addresses are freed."""
     problems: dict[str, Problem] = field(default_factory=dict)
     static: Collection[tuple[str, str]] | None = None
     """The (switch, address) pairs of `STATIC`. None until a port asks for a dynamic address, since most networks have no such port."""
@@ -267,7 +267,9 @@ class Allotter:
         self.problems[lease.request.port] = Problem("Logical_Switch_Port", lease.request.port, fact, remedy)
 
     def _give_macs(self, leases: list[Lease], static_macs: Collection[str]) -> None:
-        """A port keeps a MAC address that has the current prefix. New ones are derived from the IPv4 address."""
+        """Assign MAC addresses. A port keeps its MAC address if that has the current prefix; a new one is derived from the port's IPv4
+        address.
+        """
         leases = [lease for lease in leases if not lease.request.mac]
         for lease in leases:
             mac, request = lease.held[0], lease.request
@@ -287,7 +289,7 @@ def _macs(prefix: str, start: int) -> Iterator[str]:
 
 
 def _excluded(text: str) -> Iterator[tuple[int, int]]:
-    """The (first, last) address of each range in `exclude_ips`, stopping at the first invalid one. Spaces or commas separate them."""
+    """The (first, last) address of each range in `exclude_ips`, up to the first invalid range. Ranges are separated by spaces or commas."""
     for word in re.sub(r"\s*\.\.\s*", "..", text).replace(",", " ").split():
         first, _, last = word.partition("..")
         low, high = parse_network(first), parse_network(last or first)

@@ -28,10 +28,14 @@ class Scope:
 class Keys:
     """Assigns keys that are unique within a scope: all datapaths are one scope, and the ports of each datapath are another.
 
-    An owner keeps the key that it has in the database, also if that is above the limit for new keys. A container's VLAN tag is the lowest
-    free one, and so is a new datapath's key above `retired`. A new port gets the first free key above the highest in use or retired. A key
-    freed in the same round is not reused, because packets for its port may still be in flight. An owner with `requested-tnl-key`
-    takes the key from a holder that did not request it. If the holder requested it too, the owner gets another until that one is free.
+    The *owner* of a key is the datapath, port or other object that it identifies. A *round* is one call of `allot`.
+
+    - An owner keeps the key that it has in the database, even if that key is above the limit for new keys.
+    - A container gets the lowest free VLAN tag, and a new datapath the lowest free key above `retired`.
+    - A new port gets the first free key above the highest key that is in use or retired. A key freed in the same round is not reused,
+      because packets for the old port may still be in flight.
+    - An owner with `requested-tnl-key` takes that key from a holder that did not request it. If the holder requested it too, the owner
+      gets another key until the requested one is free.
     """
 
     def __init__(
@@ -42,9 +46,9 @@ class Keys:
         self._lowest = lowest
         """Whether to assign the lowest free key, rather than the next key above the highest in use."""
         self._patient = patient
-        """Whether a key is withheld for the rest of the round in which it was freed, even with `lowest`."""
+        """Whether a freed key is withheld from other owners until the next call of `allot`, even with `lowest`."""
         self._known = known
-        """The key that an owner already has in the database, or None."""
+        """Returns the key that a request's owner already has in the database, or None."""
         self._requests: dict[str, KeyRequest] = {}
         """The effective request of each owner."""
         self._rivals: dict[KeyRequest, None] = {}
@@ -54,7 +58,7 @@ class Keys:
         self._refused: dict[str, KeyRequest] = {}
         """Requests for a key that was taken or out of range, by owner."""
         self._short: dict[str, KeyRequest] = {}
-        """Owners without a key; they get the next free one."""
+        """The requests that got no key because all keys were taken, by owner. They are retried when a key is freed."""
         self._has_room = False
         """A key was freed since the last assignment."""
         self._freed: dict[str, dict[str, int]] = {}
@@ -81,8 +85,11 @@ class Keys:
                 del self._rivals[request]
 
     def allot(self, requests: tuple[KeyRequest, ...], highest: int) -> Iterator[tuple[KeyRequest, int | None]]:
-        """Assign keys from 1 to `highest` to new and displaced owners: the requested key, else the one in the database, else the next free
-        one. The key is None if all are taken."""
+        """Assign keys from 1 to `highest` to new owners, and to owners whose key another owner has requested.
+
+        An owner gets its requested key, else the key in the database, else the next free key. Yields (request, key); the key is None if
+        all are taken.
+        """
         again = self._second_chances(highest)
         self.highest = highest
         known = {request: self._known(request) or 0 for request in (*requests, *self._rivals, *again)}
@@ -130,7 +137,9 @@ class Keys:
                 self._rivals[request] = None
 
     def _second_chances(self, highest: int) -> list[KeyRequest]:
-        """The requests to retry: owners without a key, and owners whose requested key is now free. Their substitute keys are released."""
+        """The requests to retry: those that got no key, and those whose requested key is now free. Any key that they got instead is
+        released.
+        """
         if not self._has_room and highest <= self.highest:
             return []
         found = [request for request in self._refused.values() if request.requested not in self._scope(request).taken]
@@ -140,9 +149,11 @@ class Keys:
         return found
 
     def _claim(self, request: KeyRequest, known: int) -> int:
-        """The key to give without a search: the requested key unless its holder also requested it, else `known` if it is free, else 0."""
+        """The key that a request gets without searching: the requested key, unless the current holder also requested it; else `known` if it
+        is free; else 0.
+        """
         taken, key = self._scope(request).taken, request.requested
-        # Transit switches use a range of keys of their own.
+        # A datapath may request a key above `highest`, because transit switches use a reserved range there.
         is_within = key <= self.highest or key == known or (not request.scope and key <= MAX_DATAPATH_KEY)
         if key and is_within and (key not in taken or taken[key].requested != key):
             return key
@@ -210,6 +221,8 @@ class Keys:
 
 
 def _age(request: KeyRequest) -> tuple[bool, bool, str, int]:
-    """The order among new owners: switches before routers, then by name, a gateway port before its chassis-redirect port."""
+    """The order in which new owners get keys: switches before routers, then by name, and a gateway port before its
+    chassis-redirect port.
+    """
     name = request.owner.removeprefix("cr-")
     return request.kind == ROUTER, request.fleeting and name == request.owner, name, len(request.owner)

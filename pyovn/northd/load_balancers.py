@@ -84,7 +84,7 @@ class OnSwitches(NamedTuple):
 
     meters: Meters
     stateless: bool
-    """`enable-stateless-acl-with-lb`; load balancers of groups ignore it."""
+    """The switch's `enable-stateless-acl-with-lb`. Always False for load balancers that it has through a group."""
 
 
 class OnRouters(NamedTuple):
@@ -134,7 +134,9 @@ def holders(db: Engine, balancer: str, table: Holder) -> tuple[str, ...]:
 
 
 def holders_by(db: Engine, ways: tuple[str, ...], table: Holder) -> tuple[str, ...]:
-    """The switches, or the routers, that have one of these load balancers or groups of them, by uuid."""
+    """The UUIDs of the switches or routers in `table` that refer to one of `ways`, which are UUIDs of load balancers or load balancer
+    groups.
+    """
     several = [found for way in ways for column in Held._fields if (found := db.referrers(table, column, way))]
     return several[0] if len(several) == 1 else tuple(sorted({holder for found in several for holder in found}))
 
@@ -157,7 +159,7 @@ _BORROWERS = index((nb.LogicalSwitch, _by_lender))
 
 
 def switches_by(db: Engine, ways: tuple[str, ...]) -> tuple[str, ...]:
-    """Switches that have one of these load balancers or groups, directly or from a router."""
+    """The UUIDs of the switches that use one of `ways` (load balancers or load balancer groups), directly or through an attached router."""
     own = holders_by(db, ways, nb.LogicalSwitch)
     if not global_options.is_on(db, GlobalOptions.install_ls_lb_from_router):
         return own
@@ -173,7 +175,7 @@ def is_stateless(db: Engine, switch: str) -> bool:
 
 
 def members_of_switch(db: Engine, ref: str) -> Iterator[Member]:
-    """Each `FlowScope` that a switch belongs to because of its load balancers."""
+    """Yields the switch's membership in a `FlowScope` for each of its load balancers and load balancer groups."""
     if switch(db, ref) is None:
         return
     stateless = is_stateless(db, ref)
@@ -185,7 +187,7 @@ def members_of_switch(db: Engine, ref: str) -> Iterator[Member]:
 
 
 def members_of_router(db: Engine, ref: str) -> Iterator[Member]:
-    """Each `FlowScope` that a router belongs to because of its load balancers."""
+    """Yields the router's membership in a `FlowScope` for each of its load balancers and load balancer groups."""
     facts, has = router(db, ref), held(db, ref)
     if facts is None or not facts.enabled:
         return

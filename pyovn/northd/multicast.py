@@ -42,7 +42,7 @@ ALL_NODES_AND_ROUTERS = ("ff02::1", "ff02::2", "ff05::2")
 
 
 class SnoopedGroup(NamedTuple):
-    """A multicast address with reports from a switch's ports, in that switch or in a router."""
+    """A multicast group with IGMP or MLD reports, on the switch that received the reports or on a router that relays the group."""
 
     datapath: str
     """The uuid of the switch or router."""
@@ -99,7 +99,7 @@ def leads_to_relay(db: Engine, port: SwitchPort) -> bool:
 
 
 def _having_keys(db: Engine, members: Iterator[tuple[tuple[str, str], str]]) -> Iterator[tuple[tuple[str, str], str]]:
-    """The members that have a tunnel key; other ports have no binding yet."""
+    """Keep only the members whose port has a tunnel key, because a port without one has no Port_Binding yet."""
     return (member for member in members if db.get(PortKey, member[1]))
 
 
@@ -213,7 +213,7 @@ _NAMES = index((GROUPS, _by_datapath))
 
 
 def is_looked_up(address: str) -> bool:
-    """Whether a group gets a flow: link-local ones are always flooded (RFC 4541 2.1.2)."""
+    """Whether a multicast group gets a flow. Link-local control groups get none, because they are always flooded (RFC 4541 2.1.2)."""
     if ":" in address:
         return str(IPv6Address(address)) not in ALL_NODES_AND_ROUTERS
     return not address.startswith("224.0.0.")
@@ -221,7 +221,7 @@ def is_looked_up(address: str) -> bool:
 
 @query
 def too_many(db: Engine, datapath: str, ipv6: bool) -> frozenset[str]:
-    """The groups of a switch beyond `mcast_table_size`."""
+    """The addresses of a switch's multicast groups that exceed `mcast_table_size`, for one IP version."""
     found = snooping(db, datapath)
     return frozenset(_NAMES(db, (datapath, ipv6))[found.table_size :])
 

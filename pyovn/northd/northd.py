@@ -35,24 +35,27 @@ READ_BY_QUERIES = {
     sb.Chassis, sb.ChassisPrivate, sb.Encap, sb.SBGlobal, sb.PortBinding, sb.MACBinding, sb.FDB, sb.DatapathBinding, sb.ServiceMonitor,
     sb.BFD, sb.IGMPGroup, sb.LearnedRoute,
 }  # fmt: skip
-"""Southbound tables that queries read; all others are only compared with the wanted rows."""
+"""The southbound tables that queries read. All other southbound tables are only compared with the desired rows."""
 
 MAX_ROUNDS = 8
-"""The maximum number of rounds in one tick. A tick repeats when its own writes change rows, usually two or three times."""
+"""The maximum number of compile-and-write rounds in one tick. A tick needs another round when its own writes change rows, usually two or
+three times.
+"""
 
 UNITS_A_TURN = 50
-"""How many query units `work_ahead` computes per loop iteration. It is small, because each iteration also sends part of a long transaction.
+"""How many units of query work `work_ahead` does per loop iteration. The number is small, because each iteration must also send part of a
+long transaction.
 """
 
 MAX_BACKLOG = 10_000
-"""A standby instance empties its engine's queues after this many changed rows."""
+"""A standby ovn-northd empties the query engine's queues after this many changed rows, so that they do not grow without limit."""
 
 
 class Term:
-    """One period in which this instance is active.
+    """One period in which this ovn-northd is active.
 
-    It begins with an empty transaction on each database, because a connection may be dead or lagging unnoticed. The reply follows all of
-    the server's pending updates, so this instance never acts on older rows than the previous ovn-northd saw.
+    The period begins with an empty transaction on each database, because a connection may be dead or lagging unnoticed. The server
+    replies only after it has sent all pending updates, so this instance never acts on older rows than the previous ovn-northd saw.
     """
 
     def __init__(self, nb_store: Store, sb_store: Store) -> None:
@@ -144,7 +147,9 @@ class Northd:
         return self._term is not None and self._term.is_busy
 
     def work_ahead(self) -> bool:
-        """While waiting for a server, compute a slice of the problems and of later changes. Returns True if no work is left."""
+        """While waiting for a database reply, do a small part of the pending query work, including the search for problems. Returns True if
+        no work is left.
+        """
         return self._compilation is None or self.db.catch_up((PROBLEMS,), UNITS_A_TURN)
 
     @property
@@ -168,10 +173,10 @@ class Northd:
         self._term = self._compilation = None
 
     def move_to(self, nb_store: Store, sb_store: Store) -> None:
-        """Switch to other stores without reading their pending changes: one with any northbound rows, and a copy of the southbound
-        database.
+        """Continue on other stores: `nb_store` may have any northbound rows, and `sb_store` must be a copy of the southbound database.
 
-        Operations that were sent and are missing from that copy are sent again. The wall clock stays at 0 from now on, so no row ages.
+        The stores' pending changes are discarded. Operations that were sent but are missing from the copy are sent again. `epoch_s` is
+        set to 0, so that no MAC binding or FDB row ages out.
         """
         self._read_changes()
         self.db.feed(differences(self.nb, nb_store, tables_of(nb).values()))
@@ -207,7 +212,9 @@ class Northd:
         return changed_rows
 
     def _stand_by(self, changed_rows: int) -> None:
-        """Periodically drain the engine's queues while on standby. An engine that has compiled before keeps queuing work and results."""
+        """Periodically drain the query engine's queues while on standby, because an engine that has compiled before keeps queuing work and
+        results.
+        """
         self._backlog += changed_rows
         if self._backlog >= MAX_BACKLOG:
             self._backlog = 0
@@ -231,10 +238,10 @@ class Northd:
     def _write(self, term: Term, compilation: Compilation, now: float) -> bool:
         """Send the differences; returns whether there were any."""
         wall_ms = int(1000 * (self.epoch_s + now))
-        # Without NB_Global, SB_Global would be deleted, although it also holds the server's remotes.
+        # Write nothing while NB_Global is missing. SB_Global would be deleted otherwise, and with it the southbound server's remotes.
         missing = compilation.operations(wall_ms) if self.nb.rows(nb.NBGlobal) else []
         sent = term.sb.write(missing, now, partial(fail_closed, self.sb))
-        # Skip the line that says the report itself was refused, because adding it would change the report again.
+        # Do not report that the write of this report to NB_Global was refused, because that line would change the report again.
         lines = tuple(line for line in self.left_out if not re.search("external_ids.* in NB_Global", line))
         if lines != self._report.left_out:
             self._set_report(replace(self._report, left_out=lines))

@@ -17,7 +17,7 @@ class Mapping(NamedTuple):
 
 
 def parse_mapping(text: str, *, needs_source: bool = True) -> Mapping:
-    """Parses an entry; `ValueError` with the reason if that fails."""
+    """Parse one value of `ip_port_mappings`; raises `ValueError` with the reason if it is invalid."""
     name, colon, rest = text.partition(":")
     if not colon:
         if needs_source:

@@ -85,7 +85,7 @@ class Statistics:
         self._ran: defaultdict[Function, int] = defaultdict(int)
         """How often each query ran in this round."""
         self._lost: set[Function] = set()
-        """The queries that lost units in this round."""
+        """The query functions for which an item was removed in this round."""
         self.runs: Counter[str] = Counter()
         """How often each query has run, by query name."""
         self.computed: Counter[str] = Counter()
@@ -97,7 +97,7 @@ class Statistics:
         self._ran[function] += 1
 
     def close_round(self, anew: bool) -> None:
-        """Ends a round. `anew` is true if it was a recompute."""
+        """Add the finished round's work to the counters. `anew` is true if the round was a full recompute."""
         worked = NODES.keys() if anew else {node for function in self._lost.union(self._ran) for node in nodes_of(function)}
         (self.recomputed if anew else self.computed).update(worked)
         for function, times in self._ran.items():

@@ -354,8 +354,8 @@ def only_gateway_port(db: Engine, router: str) -> str | None:
 def redirect_port_of(db: Engine, side: str) -> str | None:
     """The name of a switch port's chassis-redirect port, or None if it has none.
 
-    A switch port has one if it connects to its router's only gateway port, and the switch has no localnet port. It is bound to the
-    gateway chassis, so that packets for the gateway port get there through a tunnel.
+    A switch port has a chassis-redirect port if it connects to its router's only gateway port, and the switch has no localnet port. The
+    chassis-redirect port is bound to the gateway chassis, so that packets for the gateway port get there through a tunnel.
     """
     port = switch_port(db, side)
     peer = router_port(db, port.peer) if port and port.peer else None

@@ -19,7 +19,7 @@ class Verdict(NamedTuple):
     """The actions for a new connection."""
 
     actions: str
-    """`actions` ends before the closing parenthesis if there is a backend, so that a router can add SNAT options."""
+    """The action list. With a backend, it lacks its closing parenthesis, so that `closed` can add a router's SNAT flag."""
     has_backend: bool
     rejects: bool
 
@@ -39,7 +39,7 @@ def verdict(db: Engine, balancer: Balancer, vip: Vip, *, on_switch: bool) -> Ver
         stage = Stage.LS_OUT_QOS if on_switch else Stage.LR_OUT_SNAT
         refusal = f"reg0 = 0; reject {{ outport <-> inport; next(pipeline=egress,table={stage.number});}};"
         return Verdict(refusal, False, True)
-    # A switch needs the VIP for hairpin traffic and for affinity.
+    # Store the VIP in registers if a later stage needs it: for hairpin traffic on a switch, and for session affinity.
     known = remembered(vip) if on_switch or balancer.affinity_s else ""
     action = "ct_lb_mark_local" if balancer.has(LoadBalancerOptions.distributed) else "ct_lb_mark"
     fields = f'; hash_fields="{balancer.hash_fields}"' if balancer.hash_fields else ""
@@ -58,7 +58,7 @@ def remembered(vip: Vip) -> str:
 
 
 def addressed(balancer: Balancer, vip: Vip) -> str:
-    """Matches packets to a VIP by their own headers."""
+    """The match for packets to a VIP, with the L4 port taken from the packet header and not from conntrack."""
     port = f" && {balancer.protocol}.dst == {vip.seen.port}" if vip.seen.port else ""
     return f"{vip.ip}.dst == {vip.seen.address}{port}"
 
@@ -70,7 +70,9 @@ def tracked(balancer: Balancer, vip: Vip) -> str:
 
 
 def event(balancer: Balancer, vip: Vip) -> tuple[str, str] | None:
-    """Match and actions that report a client of a VIP without backends; None if `event` is off."""
+    """The match and actions that create an `empty_lb_backends` controller event for a VIP without backends; None if no event is configured
+    or needed.
+    """
     if not balancer.has(LoadBalancerOptions.event) or vip.backends or balancer.has(LoadBalancerOptions.reject):
         return None
     match = f"{vip.ip}.dst == {vip.seen.address} && {balancer.protocol}"
@@ -81,7 +83,7 @@ def event(balancer: Balancer, vip: Vip) -> tuple[str, str] | None:
 
 
 def is_backend(vip: Vip, backend: Endpoint) -> str:
-    """Matches if the registers hold this backend."""
+    """The match that is true if the session affinity lookup has loaded this backend into the registers."""
     port = f" && {VIP_PORT} == {backend.port}" if backend.port else ""
     return f"{register_of(vip)} == {backend.address}{port}"
 
@@ -93,7 +95,7 @@ def kept_backends(vip: Vip) -> Iterator[Endpoint]:
 
 
 def learned(lb: Balancer, vip: Vip, backend: Endpoint) -> tuple[str, str]:
-    """Match and actions that store a client's backend."""
+    """The match and actions that record the backend chosen for a client, for session affinity."""
     seen_port = f" && {VIP_PORT} == {vip.seen.port}" if vip.seen.port else ""
     backend_port = f" && {lb.protocol}.dst == {backend.port}" if backend.port else ""
     asked = f"{register_of(vip)} == {vip.seen.address}{seen_port}"

@@ -84,7 +84,9 @@ def _is_alike(backend: Endpoint, seen: Endpoint) -> bool:
 
 
 def parse_template(key: str, value: str, *, ipv6: bool) -> Vip | None:
-    """Parse a template `VIP[:PORT]` and its backends. None if any address is neither a variable nor an address of the family."""
+    """Parse a template `VIP[:PORT]` and its backends. None if the VIP is malformed, or a backend is neither a variable nor an address like
+    the VIP's.
+    """
     seen = _parts(key, ipv6)
     backends = [_backend(text, ipv6) for text in value.split(",") if text]
     good = tuple(

@@ -150,7 +150,8 @@ def _by_problem(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 COUNT = GlobalIds.ovn_problem_count
-"""The key in `NB_Global.external_ids` for the number of mistakes in northbound rows; `ovn-nbctl show` points to them."""
+"""The key in `NB_Global.external_ids` for the number of northbound mistakes and refused rows. `ovn-nbctl show` reads it to print a notice.
+"""
 
 LEFT_OUT = GlobalIds.ovn_left_out
 """The key in `NB_Global.external_ids` that lists the rows which a database has refused."""
@@ -174,7 +175,7 @@ def troubles(db: Engine, ref: str) -> Iterator[WriteBack]:
 
 
 def reported_mistakes(rows: Iterable[nb.NBGlobal]) -> int:
-    """The number of mistakes that `troubles` has written."""
+    """The number of northbound mistakes that NB_Global reports: its problem count minus the refused rows."""
     return sum(max(0, whole_number(row.external_ids.get(COUNT, "")) - len(row.external_ids.get(LEFT_OUT, "").splitlines())) for row in rows)
 
 
@@ -213,7 +214,9 @@ def write_backs(db: Engine, schema: DatabaseSchema | None) -> list[Operation]:
 
 
 def stamped(db: Engine, wall_ms: int, kept: list[Operation], left_out: Sequence[Write]) -> list[Operation]:
-    """Build the write-back transaction. It adds timestamps to progress updates, or omits these updates if any row is left out."""
+    """The final northbound transaction: `kept` plus the timestamps for `sb_cfg` and `hv_cfg`. If any operation is `left_out`, these two
+    columns are not updated.
+    """
     if left_out:
         return [operation for subject, operation in by_subject(kept).items() if subject.columns not in (("sb_cfg",), ("hv_cfg",))]
     columns = {name for each in kept if isinstance(each, Update) and each.table is nb.NBGlobal for name in each.row}

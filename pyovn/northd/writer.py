@@ -30,7 +30,9 @@ MAX_RETRY_S = 8.0
 """The maximum retry delay, in seconds. The delay doubles with each failure."""
 
 OLD_FAULT_S = 60.0
-"""After this many seconds, a refused row is retried with the next change, since this client may be unable to see the cause go away."""
+"""After this many seconds, a refused row is retried with the next database change, because ovn-northd may be unable to see that the cause
+is gone.
+"""
 
 UNAVAILABLE = frozenset(
     ("I/O error", "resources exhausted", "not allowed", "not owner", "not connected", "disconnected", "canceled", "cluster error")
@@ -62,14 +64,16 @@ class Attempt:
 
 
 class Writer:
-    """The transactions of one period of activity on a database; `name` is for messages."""
+    """Sends the transactions for one database during one period in which ovn-northd is active. `name` is the database's name in log
+    messages.
+    """
 
     def __init__(self, store: Store, name: str) -> None:
         self._store = store
         self._name = name
         self._in_flight: Attempt | None = None
         self._idle: Attempt | None = None
-        """The last transaction, if it was accepted and nothing has changed."""
+        """The last transaction, if it was accepted but the database has reported no change since."""
         self._refused: Attempt | None = None
         """The last transaction, if it was refused."""
         self._refusals = 0
@@ -108,7 +112,7 @@ class Writer:
         return min((fault.retry_at for fault in self._standing()), default=NEVER)
 
     def saw(self, changes: list[Change]) -> None:
-        """Apply changes from the database."""
+        """Take note of database changes, which may make a refused row worth retrying."""
         for attempt in (self._in_flight, self._refused):
             if attempt is not None:
                 attempt.changes_since += changes
@@ -183,7 +187,9 @@ class Writer:
         return split(by_subject(offered), {subject for fault in self._faults for subject in fault.operations}, self._store)
 
     def _review(self, offered: Operations, now: float) -> None:
-        """Drop the faults of rows that no longer need a change. All other rows are retried together, because one may block another."""
+        """Forget the faults of rows that no longer need a change. When a retry is due, all remaining faulty rows are retried together,
+        because one may block another.
+        """
         is_news, self._offered = offered != self._offered, offered
         for fault in self._faults:
             fault.is_outdated = not fault.applies_to(offered) or (is_news and now >= fault.since + OLD_FAULT_S)

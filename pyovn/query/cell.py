@@ -1,4 +1,6 @@
-"""The nodes of the engine's dependency graph: one cell for each value read or computed. There are very many, so cells are small."""
+"""The nodes of the query engine's dependency graph: one `Cell` for each value that is read or computed. There are very many cells, so they
+are kept small.
+"""
 
 from __future__ import annotations
 
@@ -10,11 +12,17 @@ FAILED, CLEAN, SUSPECT, DIRTY, DEAD = range(-1, 4)
 DIRTY: an input has changed. DEAD: no longer used."""
 
 FEW = 48
-"""Up to this many readers are kept in a tuple, which takes a fifth of the memory of the smallest dict; most cells have one."""
+"""Up to this many readers of a cell are kept in a tuple, which takes a fifth of the memory of the smallest dict. Most cells have one
+reader.
+"""
 
 
 class Cell:
-    """A row, an index bucket, a table's membership, a query's answer or a collection's unit, with the edges recorded in both directions."""
+    """A node of the dependency graph, with edges to the cells that it reads and to the cells that read it.
+
+    A cell stands for a row, an index key, the list of a table's rows, a query's result, or one query of a collection applied to one
+    item.
+    """
 
     __slots__ = ("key", "owner", "readers", "reads", "state", "value")
 
@@ -23,7 +31,7 @@ class Cell:
         """For a computed cell: the function, then its arguments."""
         self.state = state
         self.owner = owner
-        """The live collection this cell is a unit of, or None."""
+        """The `Live` collection that this cell computes one item for, or None."""
         self.value: Any = None
         self.reads: tuple[Cell, ...] = ()
         self.readers: tuple[Cell, ...] | dict[Cell, None] = ()
@@ -48,7 +56,8 @@ class Cell:
 
 
 def invalidate(changed: Cell, spared: Container[Any] = ()) -> list[Cell]:
-    """Mark the readers of `changed` as dirty and its indirect readers as suspect, and queue the affected units in their collections.
+    """Mark the direct readers of `changed` as `DIRTY` and its indirect readers as `SUSPECT`. Affected cells that belong to a collection are
+    queued there.
 
     Direct readers whose function is in `spared` are marked dirty and returned; the change does not propagate past them.
     """

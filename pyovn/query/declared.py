@@ -11,7 +11,9 @@ K = TypeVar("K", bound=Hashable)
 V = TypeVar("V", bound=Hashable)
 
 Source = Any
-"""A table (a row class: items are the references of its rows), `some` of its rows, an `Each` (its answers) or an `Index` (its keys)."""
+"""The input of a collection. Its items are the row UUIDs of a table or of a `Some` filter, the answers of an `Each`, or the keys of an
+`Index`.
+"""
 
 
 DEFERRED = 1 << 32
@@ -27,7 +29,7 @@ class Buckets(Protocol):
 
 @dataclass(frozen=True, eq=False)
 class Some:
-    """A source of items: the rows of a table that pass `test`, which may read only the row. Other rows get no unit."""
+    """A source for a collection: the rows of `table` that pass `test`, which may read only the row. No query runs for the other rows."""
 
     table: type[Any]
     test: Callable[[Any], bool]
@@ -60,10 +62,10 @@ class Index(Generic[K, V]):
 
 @dataclass(frozen=True, eq=False)
 class Cross(Generic[I]):
-    """The results of a pure function for every two values under the same key of two indexes.
+    """A cross product: the results of a pure function for each pair of values that have the same key in two indexes.
 
-    No cell is kept for a pair: a new value is combined with those on the other side, and the results of a removed value are withdrawn. It
-    is a bag: an answer that several pairs yield is reported several times.
+    No cell is kept for a pair: a new value is combined with the values of the other index, and the results of a removed value are
+    withdrawn. An answer that several pairs yield is reported once for each of them.
     """
 
     left: Index[Any, Any]
@@ -73,7 +75,7 @@ class Cross(Generic[I]):
 
     @property
     def parts(self) -> tuple[()]:
-        """Empty: a cross product has no units."""
+        """Empty, because a cross product has no per-item queries."""
         return ()
 
 

@@ -48,7 +48,7 @@ R = TypeVar("R")
 IDLE = float("inf")
 
 PAIRS_A_UNIT = 16
-"""This many pairs of a cross product take about as long as one unit."""
+"""For sizing slices of work: this many pairs of a cross product take about as long as one query for one item."""
 MIN_ASKED = 100
 
 
@@ -115,7 +115,7 @@ def _noted(error: Exception) -> Exception:
 
 
 def _left_out(live: Live, unit: Cell, error: Exception) -> tuple[()]:
-    """Log a failed unit and return its empty result. It runs again when one of its inputs changes."""
+    """Log that a collection's query failed for one item, and return no answers. The query runs again when an input changes."""
     unit.state = CLEAN
     function, item = unit.key
     source = next(source for source, of in live.declared.parts if of is function)
@@ -139,11 +139,11 @@ class Engine:
         self._pending_collections: list[tuple[int, Live]] = []
         """The collections with pending work, as a heap in order of declaration."""
         self._followers: dict[Any, list[tuple[Live, int]]] = {}
-        """By source, the collections that have a unit for each of its items, with the position of the part."""
+        """For each source, the collections that run a query for each of its items, as (collection, index into its `parts`)."""
         self._tested: dict[type[Any], list[Some]] = {}
         """The filtered sources (`some`) of each table."""
         self._projected: list[Cell] = []
-        """Projections of rows that have changed."""
+        """The cells of `projection` queries that must be recomputed, because a row that they read has changed."""
         self._unread: list[Cell] = []
         """Cells that lost a reader, perhaps their last one."""
         self._asked: list[Cell] = []
@@ -152,16 +152,16 @@ class Engine:
         self.on_run: Callable[[Callable[..., Any], tuple[Any, ...]], None] | None = None
         """Called for every query that runs, with its arguments: for tests and statistics."""
         self.on_loss: Callable[[Callable[..., Any]], None] | None = None
-        """A statistics hook, called with the query function of every unit that is removed."""
+        """A statistics hook, called with a collection's query function whenever one of its items is removed."""
         self.reads = 0
         """The number of reads by queries, counting each run: for tests."""
         self.looks = 0
-        """How many units were checked for changes."""
+        """The number of times that a collection's query for one item was checked for changes."""
 
     # Feeding row changes into the engine
 
     def feed(self, changes: Iterable[Change]) -> None:
-        """Takes changes of rows; nothing is computed yet."""
+        """Apply changes of rows and mark the queries that depend on them. Nothing is recomputed until a result is read."""
         assert self.reading is None, "a query changes nothing"
         for table, run in groupby(changes, attrgetter("table")):
             self._feed_table(table, run)
@@ -216,7 +216,7 @@ class Engine:
                     invalidate(cell)
 
     def sources(self) -> set[type[Any]]:
-        """The tables that queries have read, or that collections have a unit for each row of: for tests and statistics."""
+        """The tables that queries have read, or that are the source of a collection. For tests and statistics."""
         followed = (source.table if isinstance(source, Some) else source for source in self._followers)
         return {source for source in (*(key[0] for key in self.cells), *followed) if isinstance(source, type)}
 
@@ -313,12 +313,14 @@ class Engine:
         if cell.state > CLEAN:
             self._refresh(cell)
         if cell.state == FAILED:
-            # Queries that read a failed query fail too. The exception ends at the unit, whose results are skipped.
+            # Re-raise, so that the queries that read a failed query fail too. The collection then skips the results for that item.
             raise cell.value.with_traceback(None)
         return cell.value
 
     def _note_asked(self, cell: Cell) -> None:
-        """Record a query called from outside the engine, and periodically drop such cells if outdated, as their rows may be gone."""
+        """Record the cell of a query that was called from outside the engine. Outdated cells of this kind are dropped periodically, since
+        their rows may be gone.
+        """
         if len(self._asked) >= self._max_asked:
             self._unread += [each for each in self._asked if each.state > CLEAN]
             self._asked = [each for each in self._asked if each.state in (CLEAN, FAILED)]
@@ -345,7 +347,7 @@ class Engine:
                 reader.state = DIRTY
 
     def _run(self, cell: Cell) -> Any:
-        """Runs a query; if it fails, the exception is its answer."""
+        """Run a cell's query and record its reads. Returns the result, or the exception if the query failed."""
         key = cell.key
         outer, self.reading = self.reading, {}
         state = CLEAN
@@ -433,7 +435,7 @@ class Engine:
         return self._live(declared).items()
 
     def units(self, declared: Declared) -> list[tuple[Any, Any, tuple[Any, ...]]]:
-        """The source, the item and the answers of each unit that has answers; not for use in queries."""
+        """The (source, item, answers) for each item of the collection that has answers. Not for use in queries."""
         self.settle_with(declared)
         parts = zip(declared.parts, self._live(declared).units)
         return [(source, item, unit.value) for (source, _), units in parts for item, unit in units.items() if unit.value]
@@ -456,12 +458,14 @@ class Engine:
             self.collect()
 
     def advance(self, collections: Iterable[Declared], units: int) -> bool:
-        """Computes about `units` units of the deferred collections, including these; returns whether all are up to date."""
+        """Run about `units` pending queries of the deferred collections, including `collections`. Returns whether all are up to date."""
         self._settle_all(DEFERRED - 1)
         return self._work(collections, units, IDLE)
 
     def catch_up(self, collections: Iterable[Declared], units: int) -> bool:
-        """Like `advance`, but for the collections that are not deferred. It does in slices what the next query would do at once."""
+        """Like `advance`, but for the collections that are not deferred. It does a small part of the work that the next query would
+        otherwise do all at once.
+        """
         self._project()
         return self._work(collections, units, DEFERRED - 1)
 
@@ -541,7 +545,7 @@ class Engine:
             self._touch((live.declared, key))
 
     def _begin_unit(self, live: Live, unit: Cell) -> None:
-        """Run a unit for the first time, and count its answers."""
+        """Run a collection's query for a new item, and add the answers to the collection."""
         value = self._run(unit)
         if unit.state == FAILED:
             value = _left_out(live, unit, value)
@@ -573,12 +577,12 @@ class Engine:
                 self._decref(live, answer)
 
     def _incref(self, live: Live, answer: Any) -> None:
-        """Count one more unit that yields this answer."""
+        """Record that one more item yields this answer. If the answer is new, tell the collections that use this one as a source."""
         if live.incref(answer) and live.followers:
             self._notify_followers(live, answer, True)
 
     def _decref(self, live: Live, answer: Any) -> None:
-        """Count one fewer unit that yields this answer."""
+        """Record that one fewer item yields this answer. If the answer is gone, tell the collections that use this one as a source."""
         if live.decref(answer) and live.followers:
             self._notify_followers(live, answer, False)
 
@@ -588,7 +592,7 @@ class Engine:
         if live.buckets is not None:
             item = answer[0]
             if len(live.buckets.get(item, ())) > was_added:
-                # The key has other values, so it was neither added nor removed.
+                # The index key has other values, so the key itself was neither added nor removed and there is nothing to pass on.
                 return
         for follower, part in live.followers:
             self._pass_on(follower, part, item, was_added)

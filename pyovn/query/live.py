@@ -1,4 +1,4 @@
-"""The state of a declared collection in one engine: its units, its answers, and its changes."""
+"""The state of a declared collection in one engine: its *units* (one query applied to one item), its answers, and its pending changes."""
 
 from __future__ import annotations
 
@@ -30,7 +30,9 @@ def _net(gained: Sequence[Any], lost: Sequence[Any]) -> Difference[Any]:
 
 
 def pair_answers(function: Callable[[Any, Any], Iterable[Any]], one: Any, other: Any) -> Sequence[Any]:
-    """The answers for a pair. If the function raises, that is logged and there are none."""
+    """The results of a cross product's `function` for one pair of values. If it raises, the exception is logged and there
+    are no results.
+    """
     try:
         return tuple(function(one, other))
     except Exception as error:
@@ -49,20 +51,20 @@ class Live:
     def __init__(self, declared: Declared, restless: list[tuple[int, Live]], followers: list[tuple[Live, int]]) -> None:
         self.declared = declared
         self.followers = followers
-        """Collections that have a unit for each answer of this one, with the position of the part."""
+        """The collections that use this one as a source, as (collection, index into its `parts`)."""
         self.units: tuple[dict[Any, Cell], ...] = tuple({} for _ in declared.parts)
-        """The units of each part, keyed by source item."""
+        """For each of the collection's `parts`, the cell that runs the part's query for each source item."""
         self.pending: list[Cell] = []
         self.draining = False
         is_bag = isinstance(declared, Cross) or (isinstance(declared, Each) and not declared.counted)
         self.counts: dict[Any, int] | None = None if is_bag else {}
-        """How many units yield each answer; None for a bag."""
+        """For each answer, the number of items that yield it. None for a `bag` or a cross product, which do not merge equal answers."""
         self.gained: list[Any] = []
         """For a bag: the answers added since the last `take`."""
         self.lost: list[Any] = []
         self.buckets: dict[Any, dict[Any, None]] | None = {} if isinstance(declared, Index) else None
         self.changed: list[Any] = []
-        """Keys of buckets that changed while draining."""
+        """For an index: the keys whose values have changed, and whose readers the engine has yet to invalidate."""
         self.is_read = False
         """Whether any bucket has been read. Until then, changed keys need not be tracked."""
         self.taken: dict[Any, bool] | None = None

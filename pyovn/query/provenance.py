@@ -1,4 +1,4 @@
-"""Finds the rows that an answer of a collection comes from, by following the engine's units backwards to the tables."""
+"""Finds the database rows from which an answer of a collection was derived, by following each collection back to its sources."""
 
 from __future__ import annotations
 

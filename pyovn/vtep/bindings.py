@@ -39,7 +39,7 @@ def datapath(db: Engine, logical_switch: str) -> str | None:
 
 @query
 def winner(db: Engine, logical_switch: str, physical_switch: str) -> sb.PortBinding | None:
-    """The port that connects a VTEP's logical switch on a physical switch."""
+    """The Port_Binding that is to be bound for a VTEP logical switch on a physical switch; None if no suitable port names both."""
     network = datapath(db, logical_switch)
     for row in candidates(db, logical_switch):
         if row.options.get(PortOptions.vtep_physical_switch) == physical_switch and row.datapath == network:
@@ -48,7 +48,7 @@ def winner(db: Engine, logical_switch: str, physical_switch: str) -> sb.PortBind
 
 
 def place(row: sb.PortBinding) -> tuple[str, str]:
-    """The VTEP's logical switch and the physical switch that a port names."""
+    """The (VTEP logical switch, physical switch) names in a Port_Binding's options."""
     return PortOptions.vtep_logical_switch(row.options), PortOptions.vtep_physical_switch(row.options)
 
 
@@ -66,7 +66,7 @@ def binding(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def release(db: Engine, ref: str) -> Iterator[Edit]:
-    """Releases the ports that no longer belong to a physical switch."""
+    """Clears `chassis` in each Port_Binding that is bound to a physical switch's chassis but should no longer be."""
     switch = db.get(vtep.PhysicalSwitch, ref)
     chassis = chassis_named(db, switch.name) if switch else None
     for port in db.find(sb.PortBinding, "chassis", chassis) if switch and chassis else ():
@@ -103,5 +103,5 @@ def tunnel_key(db: Engine, ref: str) -> Iterator[Edit]:
     network = db.get(sb.DatapathBinding, found[0].datapath) if found and found[0].chassis else None
     yield from differing(row, tunnel_key=network.tunnel_key if network else 0)
     if network:
-        # OVN has no service node: the source replicates broadcast, unknown unicast and multicast frames.
+        # Make the VTEP itself replicate broadcast, unknown unicast and multicast frames, because OVN has no service node.
         yield from differing(row, replication_mode="source_node")

@@ -13,7 +13,9 @@ from pyovn.schemas.sb_settings import ChassisConfig, EncapOptions
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """A physical switch that has had a chassis; `uuid` is its name."""
+    """An internal row that remembers a physical switch with a Chassis row, so that the chassis can be removed later. `uuid` is the switch's
+    name.
+    """
 
     uuid: str
 

@@ -33,7 +33,9 @@ def port_named(db: Engine, name: str) -> sb.PortBinding | None:
 
 
 def _network(db: Engine, row: sb.PortBinding) -> str | None:
-    """The datapath of a port's addresses; for a chassis-redirect port, the switch that its router port connects to."""
+    """The UUID of the datapath on which a port's MAC addresses are reachable. For a chassis-redirect port, that is the switch attached to
+    its router port.
+    """
     if row.type != "chassisredirect":
         return row.datapath
     port = port_named(db, PortOptions.distributed_port(row.options))
@@ -54,7 +56,7 @@ def hosted(db: Engine, ref: str) -> Iterator[tuple[MacKey, tuple[str, str]]]:
 
 
 HOSTED = index((sb.PortBinding, hosted))
-"""Ports and their hosts' addresses, by network and MAC address."""
+"""The (port name, host's VXLAN address) of the bound ports, by (datapath UUID, MAC address)."""
 
 
 def attachment(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -66,7 +68,7 @@ def attachment(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 ATTACHED = index((vtep.LogicalSwitch, attachment))
-"""A VTEP's logical switches by logical network."""
+"""The UUIDs of the VTEP's logical switches, by the UUID of the OVN datapath that they are connected to."""
 
 
 @query
@@ -118,7 +120,7 @@ def stale_unicast(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def _locators(db: Engine, switch: str) -> tuple[str, ...]:
-    """The addresses of all hosts that have ports of a logical switch."""
+    """The VXLAN addresses of all hosts that have a port on the OVN network of a VTEP logical switch."""
     return tuple(sorted({address for _, address in hosts_of(db, switch, UNKNOWN)}))
 
 

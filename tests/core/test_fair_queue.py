@@ -16,7 +16,7 @@ def drain(queue):
     return [queue.popleft() for _ in range(len(queue))]
 
 
-def test_ports_take_turns_and_so_do_their_destinations():
+def test_items_are_served_round_robin_by_port_and_then_by_destination():
     queue = FairQueue(100)
     for item in ("ax1", "ax2", "ax3", "ay1", "bx1", "bx2"):
         assert queue.append(item[0], item[1], item) is None
@@ -24,7 +24,7 @@ def test_ports_take_turns_and_so_do_their_destinations():
 
 
 @pytest.mark.parametrize(("quiet_port", "destinations"), [("vm", 1), ("vm", 1000), ("flooded", 1)])
-def test_a_flood_loses_only_its_own_items(quiet_port, destinations):
+def test_overflow_drops_only_the_items_of_the_flooding_sender(quiet_port, destinations):
     queue, dropped = FairQueue(50), Counter()
     for number in range(1000):
         dropped[queue.append("flooded", number % destinations, "flood")] += 1
@@ -35,7 +35,7 @@ def test_a_flood_loses_only_its_own_items(quiet_port, destinations):
 
 
 @pytest.mark.parametrize("floods", [1, 2, 7, 60])
-def test_flooded_destinations_leave_room_in_their_ports_budget(floods):
+def test_flooded_destinations_leave_queue_space_for_another_destination_of_the_port(floods):
     waiting = [0] * floods
     for number in range(10 * BUDGET):
         waiting[number % floods] += has_room(sum(waiting), waiting[number % floods])

@@ -27,7 +27,7 @@ def make(kinds: ModuleType) -> tuple[type, type]:
 
 
 @pytest.mark.parametrize("before", [0, plain_value.FEW + 1], ids=["few", "many"])
-def test_values_are_equal_by_kind_and_fields(kinds: ModuleType, before: int) -> None:
+def test_values_are_equal_only_with_the_same_class_and_fields(kinds: ModuleType, before: int) -> None:
     point, other = make(kinds)
     for x in range(before):
         point(x)
@@ -51,7 +51,7 @@ def test_missing_and_unknown_fields_are_refused(kinds: ModuleType, before: int, 
         point(*values, **named)
 
 
-def test_enumerations_have_names_and_flags(kinds: ModuleType) -> None:
+def test_enumerations_support_lookup_by_name_and_value_and_combining_flags(kinds: ModuleType) -> None:
     class Colour(kinds.Enum):
         RED = (1, 2)
         BLUE = (3, 4)

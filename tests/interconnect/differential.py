@@ -53,7 +53,9 @@ NAMES: dict[str, tuple[str, ...]] = {
 """The columns that identify a row in each table that has no `name` column."""
 
 MOVED = "set Transit_Router_Port"
-"""Commands that are skipped: pyovn moves a transit router port to its new chassis's zone, while upstream leaves it in neither zone."""
+"""Commands that contain this text are skipped. pyovn moves a transit router port to its new chassis's zone, while upstream leaves it in
+neither zone.
+"""
 LEARNED = "ic-learned-route"
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 PORT_KEY = re.compile(r'(?<="requested-tnl-key",")\d+')

@@ -45,7 +45,7 @@ PROGRAMS = (("ovn-ic-nbctl", SHARED), ("ovn-nbctl", NORTHBOUND), ("ovn-nbctl", N
 
 
 SPARED = 0.7
-"""The probability that a deleting command is drawn again, which keeps the networks from shrinking to nothing."""
+"""The probability that a deleting command is replaced by another random command, which keeps the networks from shrinking to nothing."""
 
 START = (
     *(f"az1: ovn-ic-nbctl {words}" for words in ("ts-add ts1", "ts-add ts2", "tr-add tr1")),

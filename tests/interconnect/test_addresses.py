@@ -1,4 +1,4 @@
-"""Addresses and prefixes in the text of rows."""
+"""Tests of parsing the addresses and prefixes in database rows."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def prefix(text: str) -> Prefix:
         ("2005:1234::/21", "2005:1834:5678::1/50", False),
     ],
 )  # fmt: skip
-def test_prefix_containment(outer: str, inner: str, holds: bool) -> None:
+def test_prefix_holds_only_the_prefixes_within_it(outer: str, inner: str, holds: bool) -> None:
     assert prefix(outer).holds(prefix(inner)) is holds
 
 

@@ -51,7 +51,7 @@ def test_gateway_appears_as_a_chassis_in_the_other_zone(lines: tuple[str, ...], 
     assert zones.said("az2", sb.Encap, "ip", "chassis_name", "type") == encaps
 
 
-def test_first_zone_keeps_a_duplicate_gateway_name() -> None:
+def test_gateway_name_used_by_two_zones_gets_only_one_gateway_row() -> None:
     zones = Zones("az1", "az2")
     zones.run(*HERE)
     zones.zones["az2"].ic.paused = True

@@ -53,7 +53,7 @@ def test_nb_ic_cfg_is_acknowledged_when_all_zones_have_applied_it() -> None:
     assert zones.said("az1", ic_sb.ICSBGlobal, "nb_ic_cfg") == [(7,)]
 
 
-def test_probe_interval_follows_its_option() -> None:
+def test_probe_interval_is_read_from_the_ic_probe_interval_option() -> None:
     zones = Zones("az1")
     zones.run("az1: ovn-ic-nbctl set IC_NB_Global . options:ic_probe_interval=7000")
     assert probe_interval(zones.zones["az1"].ic.db, ic_nb.ICNBGlobal) == "7000"

@@ -22,7 +22,7 @@ T = TypeVar("T", bound=Table)
 PROGRAMS: dict[str, ModuleType] = {"ovn-nbctl": nbctl, "ovn-sbctl": sbctl, "ovn-ic-nbctl": icnbctl, "ovn-ic-sbctl": icsbctl}
 
 MAX_TURNS = 50
-"""The number of ticks of all daemons within which they must stop writing."""
+"""The maximum number of times that all daemons are ticked before they must have stopped writing."""
 
 
 class Zone:

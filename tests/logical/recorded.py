@@ -47,7 +47,7 @@ def parametrize(name: str) -> pytest.MarkDecorator:
 
 
 class Numbers:
-    """Assigns ids from 1 upward. Equal arguments get the same id."""
+    """A stand-in for an id allocator. It assigns ids from 1 upward, and equal arguments get the same id."""
 
     def __init__(self) -> None:
         self.known: list[object] = []

@@ -38,7 +38,7 @@ HEAD = "Error parsing expression `{}' encountered as prerequisite or predicate o
         ("left == 1", HEAD.format("right != 0") + HEAD.format("left != 0") + "Recursive expansion of symbol `left'."),
     ],
 )
-def test_unexpandable_symbols_give_errors(text: str, error: str) -> None:
+def test_invalid_or_recursive_prerequisites_give_an_error(text: str, error: str) -> None:
     assert read(text, Scope(symbols=SYMBOLS_THAT_FAIL)) == error
 
 

@@ -46,7 +46,7 @@ def lines(compiled: Compiled) -> list[str]:
 
 
 @parametrize("flows.txt")
-def test_flows_equal_the_recording(text: str, expected: list[str]) -> None:
+def test_compiled_matches_equal_the_recording_from_upstream(text: str, expected: list[str]) -> None:
     assert lines(compile_match(text, RECORDED)) == expected
 
 
@@ -57,7 +57,7 @@ def test_compiled_flows_select_the_same_packets_as_the_expression(text: str, flo
     assert selects(compiled, flow) == evaluate(parse_match(text, NETWORK), flow, PORTS.get)
 
 
-def test_caller_assigns_the_conjunction_ids() -> None:
+def test_conjunction_ids_are_offset_by_the_given_base() -> None:
     compiled = compile_match("ip4.src == {10.0.0.1, 10.0.0.2} && ip4.dst == {10.0.0.3, 10.0.0.4}", Lookups())
     assert compiled.conjunctions == 1
     numbered = [number_rule(rule, 40) for rule in compiled.rules]

@@ -39,7 +39,7 @@ def test_ipv4_networks_round_trip(value: int, length: int) -> None:
 
 @settings(deadline=None)
 @given(st.text("0123456789abcdefx:./", min_size=1))
-def test_invalid_numbers_are_refused(text: str) -> None:
+def test_any_numeric_text_is_either_refused_or_survives_formatting(text: str) -> None:
     try:
         constant = parse_constant(text)
     except BadConstant as error:

@@ -21,6 +21,6 @@ CASES = [
 
 
 @pytest.mark.parametrize(("text", "expected"), [case for case in CASES if case[1] is not None])
-def test_expressions_evaluate_as_recorded(text: str, expected: bool) -> None:
+def test_expression_evaluates_to_the_expected_result_on_a_packet(text: str, expected: bool) -> None:
     packet = parse_microflow(PACKET, NO_SCOPE, PORTS.get)
     assert evaluate(annotate(parse(text)), packet, PORTS.get, lambda port: port == "p1") == expected

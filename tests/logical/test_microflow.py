@@ -32,7 +32,7 @@ FAULTS = [
 
 
 @pytest.mark.parametrize(("text", "expected"), PACKETS)
-def test_microflow_describes_a_packet(text: str, expected: str) -> None:
+def test_microflow_is_parsed_into_the_expected_packet(text: str, expected: str) -> None:
     assert format_flow(parse_microflow(text, NO_SCOPE, {"p": 1, "q": 2}.get)) == expected
 
 

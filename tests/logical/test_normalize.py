@@ -33,7 +33,7 @@ CASES = [
 
 
 @pytest.mark.parametrize(("text", "expected"), CASES)
-def test_normal_form_equals_the_recording(text: str, expected: str) -> None:
+def test_expression_has_the_expected_normal_form(text: str, expected: str) -> None:
     assert format_expression(clause_expression(form(text))) == expected
 
 

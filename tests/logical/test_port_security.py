@@ -65,13 +65,13 @@ RECEIVES = [
 
 
 @pytest.mark.parametrize(("entry", "packet", "expected"), SENDS)
-def test_ingress_check_admits_the_right_packets(entry: str, packet: str, expected: bool) -> None:
+def test_port_may_send_only_from_the_addresses_in_its_port_security(entry: str, packet: str, expected: bool) -> None:
     flow = parse_microflow(packet, NO_SCOPE, lambda name: None)
     assert admits([entry] if entry else [], flow) == expected
 
 
 @pytest.mark.parametrize(("entry", "packet", "expected"), RECEIVES)
-def test_egress_check_delivers_the_right_packets(entry: str, packet: str, expected: bool) -> None:
+def test_port_may_receive_only_for_the_addresses_in_its_port_security(entry: str, packet: str, expected: bool) -> None:
     flow = parse_microflow(packet, NO_SCOPE, lambda name: None)
     assert delivers([entry] if entry else [], flow) == expected
 

@@ -1,4 +1,4 @@
-"""Tests of set operations on cubes and ranges."""
+"""Tests of set operations on ranges and on cubes, which are (value, mask) pairs."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""Alternative values for every column of every northbound table, to apply to the rows of the first cell in `cells.py`."""
+"""Alternative values for every column of every northbound table. Tests apply them to the first *cell*, one of the identical parts of the
+network in `cells.py`.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +26,7 @@ ROWS: dict[type[Table], tuple[str, ...]] = {
     nb.StaticMACBinding: ("smb-0",), nb.ChassisTemplateVar: ("var-0",), nb.NetworkFunction: ("nf-0",),
     nb.NetworkFunctionGroup: ("nfg-0",), nb.NetworkFunctionHealthCheck: ("nf-check-0",),
 }  # fmt: skip
-"""The UUIDs of the rows to change, by table. They belong to the first cell, or are shared by all cells."""
+"""The UUIDs of the rows to change, by table. They belong to the first cell of the network in `cells.py`, or are shared by all cells."""
 
 OTHERWISE: set[type[Table]] = {nb.NBGlobal, nb.SamplingApp, nb.Connection, nb.SSL}
 """Tables that are not tested, because a change to them affects either the whole network or none of it."""

@@ -1,7 +1,8 @@
-"""Builds a network of identical cells. Each has a switch with VMs, a port on the central router, a gateway router, and rows of most tables.
+"""Builds a test network of identical parts, called *cells*.
 
-As in real networks, the cells share a router, a switch between the gateway routers, a load balancer group, a port group with ACLs, and a
-control plane protection policy.
+Each cell has a logical switch with VMs, a port on the central router, a gateway router, and rows of most tables. As in real networks,
+the cells share a router, a switch between the gateway routers, a load balancer group, a port group with ACLs, and a control plane
+protection policy.
 """
 
 from __future__ import annotations

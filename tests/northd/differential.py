@@ -66,7 +66,7 @@ class Step:
 
 @dataclass(frozen=True, slots=True)
 class History:
-    """The steps of a network, and the normalized rows of upstream's databases at the end."""
+    """The database contents after each command on a test network, and the normalized rows of upstream's databases at the end."""
 
     steps: tuple[Step, ...]
     rows: tuple[str, ...]
@@ -209,7 +209,9 @@ class Ours:
         return rows
 
     def _sessions(self, said: dict[str, dict[str, Any]]) -> list[Table]:
-        """This database's BFD rows, with the recorded status where a chassis would have set it: going up, or going down again."""
+        """This database's BFD rows, with the recorded status copied in if a chassis would have set it: a change to up or init, or from
+        these to down.
+        """
         sessions = []
         for row in self.sb.tables["BFD"].rows.values():
             own = row_to_json(row)
@@ -289,7 +291,7 @@ def our_outcome(steps: Iterable[Step]) -> list[str]:
 
 
 def followed(steps: Iterable[Step]) -> Ours:
-    """An `Ours` that has processed all steps."""
+    """pyovn's ovn-northd and its databases (`Ours`), after it has processed all steps."""
     ours = Ours()
     for step in steps:
         ours.follow(step)
@@ -297,7 +299,7 @@ def followed(steps: Iterable[Step]) -> Ours:
 
 
 def essential_differences(history: History) -> list[str]:
-    """The differences from upstream's rows that `leeway.py` does not excuse."""
+    """The differences from upstream's rows, except the accepted ones that `leeway.py` lists."""
     ours = followed(history.steps)
     return inexcusable(differences(history.rows, ours.outcome()), ours.past)
 

@@ -38,7 +38,9 @@ T = TypeVar("T")
 
 @dataclass(slots=True)
 class Past:
-    """Facts collected from pyovn's engine over all steps of a history, which the excuses consult."""
+    """Facts collected from pyovn's query engine over all steps of a test network. The functions in `EXCUSES` use them to decide whether a
+    difference is accepted.
+    """
 
     db: Engine
     claims: dict[Words, set[str]] = field(default_factory=dict)
@@ -69,7 +71,9 @@ class Past:
 
 
 def inexcusable(lines: Iterable[str], past: Past, excuses: Excuses | None = None) -> list[str]:
-    """Filter differences (`-` upstream, `+` pyovn), dropping each pair of rows that differ only in an accepted way."""
+    """The differences in `lines` (`-` upstream, `+` pyovn) that remain after removing each pair of rows that differ only in an accepted
+    way.
+    """
     excuses = EXCUSES if excuses is None else excuses
     theirs: list[str] = []
     ours: list[str] = []
@@ -115,13 +119,13 @@ def _hint(row: Row) -> str:
 
 
 def chosen_hint(theirs: Row, ours: Row, past: Past) -> bool:
-    """Excuse a different `stage-hint` if both rows produce the flow. Upstream names whichever row it processed first."""
+    """Accept a different `stage-hint` if both hinted northbound rows produce the flow. Upstream names whichever row it processed first."""
     words = dict(ours["external_ids"])["stage-name"], ours["priority"], ours["match"], ours["actions"]
     return {_hint(theirs), _hint(ours)} <= past.claims.get(words, set())
 
 
 def chosen_way(theirs: Row, ours: Row, past: Past) -> bool:
-    """Excuse a different output port if several ports have the next hop in their networks. Upstream picks one by hash order."""
+    """Accept a different output port if several ports have the next hop in their networks. Upstream picks one by hash order."""
     (their_hop, their_port), (hop, port) = map(_way, (theirs["actions"], ours["actions"]))
     asked = (row for row in past.rows(LogicalRouterStaticRoute) if row.uuid.startswith(_hint(ours) or "-"))
     if their_hop != hop or not hop or any(row.output_port for row in asked):
@@ -137,17 +141,19 @@ def _way(actions: str) -> tuple[str, str]:
 
 
 def before_chains(theirs: Row, ours: Row, past: Past) -> bool:
-    """Excuse a missing chain match on a policy without a chain. Upstream adds it only after it has processed a router with a chain."""
+    """Accept that upstream lacks the chain match for a policy without a chain. Upstream adds that match only after it has processed a
+    router with a chain.
+    """
     return ours["match"] == f"reg9[16..31] == 0 && ({theirs['match']})" and any(row.chain for row in past.rows(LogicalRouterPolicy))
 
 
 def lasting_source(theirs: Row, ours: Row, past: Past) -> bool:
-    """Excuse stale source addresses of IGMP queries. Upstream does not clear them when the options are removed."""
+    """Accept stale source addresses of IGMP queries in upstream's row. Upstream does not clear them when the options are removed."""
     return all(ours[name] in ("", theirs[name]) for name in SOURCES)
 
 
 def used_key(theirs: Row, ours: Row, past: Past) -> bool:
-    """Excuse a different port key on a datapath that has lost a port. Upstream reuses the freed key only after a full recompute."""
+    """Accept a different port key on a datapath that has lost a port. Upstream reuses the freed key only after a full recompute."""
     return ours["datapath"] in past.losers
 
 
@@ -157,9 +163,10 @@ def common_flow(row: Row) -> Row | None:
     if (stage, row["priority"]) in OUR_FLOWS:
         return None
     if stage == "lr_in_unsnat" and row["match"].endswith(("tcp", "udp", "sctp")):
-        # If an SNAT address is also a VIP without a port, upstream mistakes replies to that address for new requests.
+        # Ignore upstream's unSNAT flow for a VIP without an L4 port. pyovn omits it, because it mistakes replies to the SNAT address for
+        # new requests.
         return None
-    # Upstream does not relay the DHCP requests of a client that rebinds.
+    # Reduce the match to source 0.0.0.0, because upstream does not relay the DHCP requests of a client that rebinds.
     return {**row, "match": re.sub(r"ip4\.src == \{0\.0\.0\.0, \S+\}", "ip4.src == 0.0.0.0", row["match"])}
 
 
@@ -176,7 +183,7 @@ OUR_FLOWS = {
 
 _PLACES = (f'"{stage}".*"priority": {priority},' for stage, priority in (*OUR_FLOWS, ("lr_in_unsnat", 120)))
 DELIBERATE = re.compile(f"Logical_Flow .*(DHCP_RELAY_REQ|{'|'.join(_PLACES)})")
-"""Finds the flows that `common_flow` may change, and those that the changed flows may become equal to."""
+"""A regular expression for the flows that `common_flow` may change, and for the flows that may then be equal to them."""
 
 
 OWN_DHCP_OPTIONS: set[str] = set()

@@ -1,6 +1,6 @@
-"""Networks for comparing pyovn's ovn-northd with upstream's.
+"""Test networks, as shell commands, for comparing pyovn's ovn-northd with upstream's.
 
-Each command is a step of its own, because upstream assigns keys in an arbitrary order when several rows are new at once.
+ovn-northd runs after each single command, because upstream assigns keys in an arbitrary order when several rows are new at once.
 """
 
 from __future__ import annotations

@@ -12,7 +12,7 @@ KINDS = ("connected", "connected-as-host", "static", "nat", "lb")
 
 
 def kinds(draft: Draft) -> str:
-    """A random value for `dynamic-routing-redistribute`."""
+    """A random value for `dynamic-routing-redistribute`, in quotes."""
     return '"' + ",".join(kind for kind in KINDS if draft.random.random() < 0.5) + '"'
 
 

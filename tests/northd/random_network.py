@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 
 
 class Draft:
-    """The random generator, and the rows that the commands so far have created."""
+    """The state of a random network under construction: the random number generator, and the rows that the commands so far have created."""
 
     def __init__(self, seed: int) -> None:
         self.random = random.Random(seed)

@@ -44,7 +44,7 @@ PARENTS: dict[str, tuple[tuple[str, str], ...]] = {
 
 
 STEADY = {"BFD": {"logical_port"}, "HA_Chassis": {"chassis_name"}, "Gateway_Chassis": {"chassis_name"}}
-"""Columns that are not updated unless `strays` is set, because upstream cannot handle changes to them."""
+"""The columns that are not updated unless `RandomRows.strays` is set, because upstream cannot handle changes to them."""
 
 MANY = 2000
 """The upper limit for random integers, unless the column's minimum is higher."""
@@ -53,10 +53,10 @@ FEW = 4
 """Roughly how many keys a random map has."""
 
 SAID = 0.15
-"""The share of steps that are chassis commands, in histories that have chassis."""
+"""The fraction of random commands that imitate a chassis, in the networks that have chassis."""
 
 INSERTED, UPDATED = 0.65, 0.9
-"""The share of transactions that insert, and the share that insert or update. The rest delete."""
+"""The fraction of transactions that insert a row, and the fraction that insert or update one. The rest delete a row."""
 
 
 class RandomRows:
@@ -142,7 +142,9 @@ class RandomRows:
         return "chassis_name" in columns and any(columns["chassis_name"] == rows[ref].chassis_name for ref in held)  # type: ignore[attr-defined]
 
     def _insist(self, columns: Row, holder: Table) -> None:
-        """Make a port's `dynamic IP` request lie in its switch's subnet. For another address, upstream's result changes at a recompute."""
+        """Rewrite a port's `dynamic IP` request so that the address is in its switch's subnet. For other addresses, upstream's result
+        changes at each recompute.
+        """
         addresses = columns.get("addresses")
         if self.strays or not isinstance(addresses, list) or not hasattr(holder, "other_config"):
             return
@@ -183,12 +185,12 @@ class RandomRows:
                 if value is not None:
                     row[name] = value
         if row.get("type") == "router" and table == "Logical_Switch_Port":
-            # A router port does nothing without these options and addresses.
+            # Add `router-port` and the address `router`, because a switch port of type `router` has no effect without them.
             row |= {"options": ["map", [["router-port", self._end()]]], "addresses": "router"}
         return row
 
     def _end(self) -> str:
-        """A value for `router-port`. Unless `strays` is set it is unique, because upstream resolves duplicates by hash order."""
+        """A value for `router-port`. Unless `strays` is set, no other port has it, because upstream resolves duplicates by hash order."""
         named = {port.options.get("router-port") for port in self._rows("Logical_Switch_Port")}  # type: ignore[attr-defined]
         name = self.drawn.name("rp", 8)
         return name if self.strays or name not in named else self.drawn.name("none", 99)
@@ -229,7 +231,9 @@ class RandomRows:
 
 
 def random_history(seed: int, count: int, database: Database) -> list[Command]:
-    """A random history for an empty northbound database, usually mixed with chassis commands. The same seed gives the same history."""
+    """Random northbound transactions for an empty database, usually mixed with commands that imitate chassis. The same seed gives the same
+    list.
+    """
     transact_json(database, [{"op": "insert", "table": "NB_Global", "row": {}}], elapsed_ms=0)
     rows = RandomRows(seed, database, strays=False)
     chassis = Chassis(rows.random)

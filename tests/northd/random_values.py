@@ -225,7 +225,7 @@ RARELY = frozenset(
 """Columns that are set only rarely, because they disable or change the meaning of many other columns."""
 
 KEPT_OUT = frozenset(("NB_Global", "Connection", "SSL", "Meter_Band"))
-"""Tables that get no random rows of their own."""
+"""The tables for which no separate random transactions are generated."""
 
 SAID_BACK = frozenset(
     ("BFD.status", "Logical_Switch_Port.up", "Logical_Switch_Port_Health_Check.status", "Network_Function_Group.network_function_active")

@@ -41,7 +41,7 @@ PATIENCE_S = 10
 
 
 class Central:
-    """A running pair of databases with ovn-northd."""
+    """Upstream's northbound and southbound database servers and ovn-northd, running in one directory."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -122,7 +122,7 @@ class Central:
         except ProcessLookupError:
             raise Fault("ovn-northd has died") from None
         if "commit failed" in (self.folder / "northd.log").read_text()[-1000:]:
-            raise Fault("ovn-northd fails to write, again and again")
+            raise Fault("ovn-northd keeps failing to commit a transaction")
 
     def recompute(self) -> None:
         """Force a full recompute, because upstream's incremental processing sometimes leaves stale rows."""

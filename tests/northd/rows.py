@@ -76,7 +76,9 @@ def normal(dump: Dump, only: Container[str] | None = None) -> Iterator[str]:
 
 
 def _without_history(columns: dict[str, Any]) -> dict[str, Any]:
-    """Replacements for the columns of a flow that depend on history in upstream: ids are masked, and ambiguous stage hints removed."""
+    """Replacement values for the columns of a flow that, in upstream, depend on the order of earlier changes: ids are masked, and ambiguous
+    stage hints are removed.
+    """
     ids, text = dict(map(tuple, columns["external_ids"])), columns["match"] + columns["actions"]
     replaced: dict[str, Any] = {}
     if ids.get("stage-name") in NUMBERED:

@@ -31,7 +31,7 @@ class Backend(Value, frozen=True):
     port: int = 0
     """0 if the port is not translated."""
     lport: str = ""
-    """The backend's logical port, if only backends on this host are used."""
+    """The backend's logical port. Set only for `ct_lb_mark_local`, which uses only the backends on this chassis."""
 
     def format(self) -> str:
         """`IP`, `IP:PORT`, `[IP]:PORT`, optionally after `"LPORT":`."""
@@ -62,7 +62,9 @@ class CtLb(Value, frozen=True):
         return text + (f"; {self.flag});" if self.flag else ");")
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """Without backends, apply the connection's NAT; with backends, a group that chooses one. Nothing if no backend is on this host."""
+        """Without backends, apply the connection's existing NAT. With backends, output to a group that chooses one; no actions if none is
+        usable on this chassis.
+        """
         zone = environment.zone(DNAT_ZONE)
         if not self.backends:
             return [openflow.Ct(zone=zone, table=environment.next_table, actions=(openflow.Nat(),))]
@@ -118,7 +120,7 @@ class FwdGroup(Value, frozen=True):
         return f"fwd_group({liveness}childports={ports});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A group that outputs to one of the ports; with `liveness`, to one whose tunnel is up."""
+        """An OpenFlow group that outputs to one of the ports. With `liveness`, only ports whose tunnel is up are chosen."""
         low = Subfield(OUTPORT.field, 0, 16)
         out = openflow.Resubmit(table=environment.output_table)
         buckets = []

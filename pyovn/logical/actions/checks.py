@@ -1,4 +1,4 @@
-"""Actions that look something up and store the result: `R = NAME();`."""
+"""Actions of the form `R = NAME();`, which perform a check or a lookup and store the result in the field R."""
 
 from __future__ import annotations
 
@@ -75,7 +75,9 @@ class CtOriginal(Value, frozen=True):
         return f"{format_ref(self.target)} = {self.keyword}();"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """Resubmit to the lookup table and copy the result. The scratch register is saved and restored unless it is the target."""
+        """Resubmit to the lookup table and copy the result. The scratch register is saved and restored, unless it is the target or the
+        action is `ct_state_save`.
+        """
         table, bits, register = ORIGINALS[self.keyword]
         answer = Subfield(whole(register).field, 0, bits)
         target = subfield_of(self.target)
@@ -137,7 +139,7 @@ def read_check_pkt_larger(reader: Reader, target: FieldRef) -> CheckPktLarger:
     reader.cursor.expect("(")
     length = reader.plain_number()
     if length is None:
-        # Use OVN's error message, which asks for the end of the action.
+        # The length is missing. The message asks for `;` because upstream's does.
         raise reader.cursor.error("expecting `;'")
     reader.cursor.expect(")")
     return CheckPktLarger(target, length)

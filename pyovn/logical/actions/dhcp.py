@@ -1,4 +1,4 @@
-"""Actions that answer DHCP: the flow sends the options to ovn-controller in `userdata`, with the client's packet."""
+"""Actions that answer DHCP requests. The OpenFlow flow sends the client's packet to ovn-controller, with the options in `userdata`."""
 
 from __future__ import annotations
 
@@ -122,7 +122,7 @@ DHCPV6_ENCODERS: Mapping[str, Callable[[Setting], bytes]] = {
     "ipv6": _integers(16), "mac": _integers(6), "str": _text, "domain": lambda setting: encode_domain(_text(setting).decode()),
 }  # fmt: skip
 _FIRST = ("bootfile_name", "bootfile_name_alt", "next_server")
-"""Options that ovn-controller interprets rather than copies; they are sent first."""
+"""Options that ovn-controller interprets instead of copying them to the reply. They come first in `userdata`."""
 
 _TEXT_KINDS = ("str", "domains", "domain")
 
@@ -137,7 +137,9 @@ class PutDhcpOptions(Value, frozen=True):
         return f"{format_ref(self.target)} = put_dhcp_opts({', '.join(s.format() for s in self.settings)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A pausing packet-in. Its payload is the result field, the offered address, and each option's code, length and value."""
+        """A packet-in that pauses the pipeline. Its payload is the result field, the offered address, and each option's code, length and
+        value.
+        """
         payload = result_bit(subfield_of(self.target))
         offer = next(s for s in self.settings if s.option.code == 0)
         payload += next(iter(_numbers(offer))).to_bytes(4, "big")
@@ -159,7 +161,7 @@ class PutDhcpv6Options(Value, frozen=True):
         return f"{format_ref(self.target)} = put_dhcpv6_opts({', '.join(s.format() for s in self.settings)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A pausing packet-in. Its payload is the result field and each option's 16-bit code, 16-bit length and value."""
+        """A packet-in that pauses the pipeline. Its payload is the result field and each option's 16-bit code, 16-bit length and value."""
         payload = result_bit(subfield_of(self.target))
         for setting in self.settings:
             value = DHCPV6_ENCODERS[setting.option.kind](setting)
@@ -182,7 +184,7 @@ class DhcpRelayCheck(Value, frozen=True):
         return f"{format_ref(self.target)} = {self.keyword}({format_ipv4(self.relay)}, {format_ipv4(self.server)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A pausing packet-in. Its payload is the result field, the relay's address and the server's address."""
+        """A packet-in that pauses the pipeline. Its payload is the result field, the relay's address and the server's address."""
         payload = result_bit(subfield_of(self.target)) + self.relay.to_bytes(4, "big") + self.server.to_bytes(4, "big")
         return [controller(RELAY_OPCODES[self.keyword], environment, payload, pause=True)]
 

@@ -1,4 +1,4 @@
-"""The context that `encode` needs: the flow, its datapath and its host."""
+"""The context that an action's `encode` method needs: information about the logical flow, its datapath and the chassis."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def _low_half(name: str) -> Subfield:
 SWITCH_ZONE = _low_half("reg13")
 """The register with the conntrack zone of the logical port."""
 DNAT_ZONE = _low_half("reg11")
-"""The register with the router's DNAT zone, which also serves as its common zone."""
+"""The register with the router's DNAT conntrack zone. By default, the `…_in_czone` (common zone) actions also use it."""
 SNAT_ZONE = _low_half("reg12")
 
 
@@ -49,12 +49,12 @@ class EncodeEnvironment(Value, frozen=True):
     """Returns the tunnel key of the datapath's port or multicast group with the given name."""
     group_id: Callable[[GroupSpec], int] = lambda spec: 0
     meter_id: Callable[[str], int] = lambda text: 0
-    """The id of the meter with this name, or of `__string: TEXT` for a meter that a flow defines."""
+    """Returns the id of the meter with the given name. A meter that an action defines inline has the name `__string: TEXT`."""
     tunnel_port: Callable[[str], int | None] = lambda lport: None
-    """The OpenFlow port of the tunnel to a logical port's chassis."""
+    """Returns the OpenFlow port of the tunnel to the given logical port's chassis."""
     has_collector_set: Callable[[int], bool] = lambda number: True
     is_local: Callable[[str], bool] = lambda lport: True
-    """Whether the logical port is on this chassis."""
+    """Returns whether the given logical port is on this chassis."""
     is_switch: bool = True
     pipeline: Pipeline = Pipeline.INGRESS
     table: int = 0
@@ -66,7 +66,9 @@ class EncodeEnvironment(Value, frozen=True):
     """The first 32 bits of the flow's uuid."""
     controller_meter: int | None = None
     zero_snat: bool = False
-    """Whether the switch supports `nat(src)` without an address, which makes a commit choose a free source port on conflicts."""
+    """Whether the OVS datapath supports `nat(src)` without an address. With it, a commit chooses a free source port if the connection
+    collides with another.
+    """
     common_zone: Subfield = DNAT_ZONE
     """The register with the conntrack zone of `ct_dnat_in_czone` and `ct_snat_in_czone`."""
 
@@ -76,7 +78,7 @@ class EncodeEnvironment(Value, frozen=True):
         return self.pipeline + self.table + 1
 
     def zone(self, router_zone: Subfield) -> Subfield:
-        """The register with the conntrack zone: per port in a switch, the router's own in a router."""
+        """The register with the conntrack zone to use: the logical port's zone in a logical switch, `router_zone` in a logical router."""
         return SWITCH_ZONE if self.is_switch else router_zone
 
 

@@ -24,7 +24,7 @@ class Load(Value, frozen=True):
         return f"{format_ref(self.target)} = {value};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`set_field`; an unknown port has key 0."""
+        """`set_field`. The name of a port that does not exist is encoded as tunnel key 0."""
         target = subfield_of(self.target)
         if isinstance(self.value, str):
             return [openflow.SetField(target.field, environment.port_key(self.value) or 0, target.mask)]
@@ -92,7 +92,7 @@ class DecTtl(Value, frozen=True):
         return "ip.ttl--;"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`dec_ttl` without a controller: earlier logical tables have handled expired TTLs."""
+        """`dec_ttl` without a packet-in on expiry, because earlier logical tables have already handled expired TTLs."""
         return [openflow.DecTtl(controllers=())]
 
 
@@ -120,8 +120,12 @@ class OvnFieldLoad(Value, frozen=True):
 
 
 def encode_arguments(*arguments: tuple[Subfield, str]) -> tuple[OpenFlowActions, OpenFlowActions]:
-    """Actions that copy fields to the registers where a table expects them, and actions that restore the registers. All values go over the
-    stack, because registers and fields may overlap."""
+    """Pass arguments to another OpenFlow table or to ovn-controller. Each argument is (source field, name of the register that must hold
+    it).
+
+    Returns the actions that fill the registers and the actions that restore them. Values are copied through the stack, because sources
+    and registers may overlap.
+    """
     moves = [(source, whole(register)) for source, register in arguments if source != whole(register)]
     setup: OpenFlowActions = [openflow.Push(register) for _, register in moves]
     setup += [openflow.Push(source) for source, _ in reversed(moves)]

@@ -32,7 +32,7 @@ class Next(Value, frozen=True):
     own_table: int
 
     def format(self) -> str:
-        """The shortest text of the action."""
+        """The shortest of the three forms of `next` that names the same table."""
         if self.pipeline is not self.own_pipeline:
             return f"next(pipeline={self.pipeline.word}, table={self.table});"
         return "next;" if self.table == self.own_table + 1 else f"next({self.table});"
@@ -113,7 +113,7 @@ def _read_pipeline(reader: Reader) -> Pipeline:
 
 
 def _read_target(reader: Reader, pipeline: Pipeline, table: int) -> tuple[Pipeline, int]:
-    """Parse `pipeline=PIPELINE, table=TABLE` in any order; the defaults are the current ones."""
+    """Parse `pipeline=PIPELINE, table=TABLE` in any order. An omitted one keeps the value of the parameter with its name."""
     cursor = reader.cursor
     while True:
         if cursor.match_id("pipeline"):

@@ -17,7 +17,7 @@ def _place(target: Subfield) -> str:
 
 
 def _action(action: openflow.Action) -> str:
-    """The text of an action; buckets use only a few kinds."""
+    """Format one OpenFlow action of a bucket. Only `ct`, `set_field`, `load` and `resubmit` occur in buckets."""
     if isinstance(action, openflow.Ct):
         nat, *remembered = action.actions
         assert isinstance(nat, openflow.Nat)

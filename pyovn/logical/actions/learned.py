@@ -53,7 +53,9 @@ class CommitEcmpNextHop(Value, frozen=True):
         return f"commit_ecmp_nh(ipv6 = {str(self.ipv6).lower()}, proto = {self.protocol});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """Two `learn` actions: one for packets of the connection from the same MAC, one for replies."""
+        """Two `learn` actions: the first flow matches this connection's packets from the same MAC address, the second matches
+        its replies.
+        """
         eth_type, src, dst = _ip(self.ipv6)
         protocol = _constant("nw_proto", PROTOCOLS[self.protocol])
         tp_src, tp_dst = f"{self.protocol}_src", f"{self.protocol}_dst"

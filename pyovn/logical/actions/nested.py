@@ -15,7 +15,7 @@ class Replacement(NamedTuple):
     opcode: Opcode
     needs: str
     pause: bool = False
-    """Whether processing of the original pauses until ovn-controller decides what happens to it."""
+    """Whether the original packet is paused until ovn-controller resumes or drops it."""
 
 
 REPLACEMENTS = {
@@ -48,7 +48,7 @@ class Nested(Value, frozen=True):
         return f"{self.keyword} {{ {format_actions(self.actions)} }};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in; ovn-controller sends its packet through the nested actions."""
+        """A packet-in that carries the nested actions. ovn-controller creates the new packet and applies these actions to it."""
         from pyovn.openflow.actions.codec import encode_actions
 
         opcode, _, pause = REPLACEMENTS[self.keyword]

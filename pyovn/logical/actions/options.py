@@ -18,7 +18,9 @@ class Option(NamedTuple):
 
 
 class PublishedOptions(NamedTuple):
-    """Options in the southbound database that are not in this list, or differ from it. A newer `ovn-northd` may publish them."""
+    """DHCP options in the southbound database that are missing from this module's lists or differ from them. A newer `ovn-northd` may
+    publish such options.
+    """
 
     dhcpv4: tuple[Option, ...] = ()
     dhcpv6: tuple[Option, ...] = ()

@@ -43,7 +43,9 @@ def _read_clone(reader: Reader) -> flow.Clone:
 
 
 def _read_nested(reader: Reader) -> Nested:
-    """Parse a block that runs on a new packet, which satisfies the prerequisites of the actions in it."""
+    """Parse an action with a block that runs on a new packet, such as `arp { … }`. The prerequisites of the nested actions apply to the new
+    packet, so they are not added to the flow's match.
+    """
     keyword = reader.cursor.take().name
     outer, reader.needs = reader.needs, []
     actions = _read_block(reader)
@@ -180,7 +182,7 @@ HERE = ActionContext()
 
 
 def parse_actions(text: str, place: ActionContext = HERE) -> Parsed:
-    """Parse the actions of a flow at `place`. Raises LogicalError with the message for the user."""
+    """Parse the actions of a logical flow; `place` gives its pipeline and table. Raises LogicalError with the message for the user."""
     reader = Reader(text, place)
     actions = _read_sequence(reader)
     if reader.cursor.kind:

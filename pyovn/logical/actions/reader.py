@@ -36,7 +36,7 @@ class ActionContext(Value, frozen=True):
 
 
 COMMITTED = ("ct_mark", "ct_label")
-"""The fields that are stored in a connection."""
+"""The fields that `ct_commit` stores in the conntrack entry."""
 
 
 class Reader:
@@ -100,7 +100,7 @@ class Reader:
         return ref
 
     def continues(self, keyword: str) -> None:
-        """Raise unless there is a next table, in which the action continues."""
+        """Raise LogicalError in the last table of the pipeline, because the action `keyword` continues in the next table."""
         if self.place.table + 1 >= self.place.length(self.place.pipeline):
             raise LogicalError(f'"{keyword}" action not allowed in last table.')
 
@@ -157,7 +157,7 @@ def subfield_of(ref: FieldRef) -> Subfield:
 
 
 def format_ref(ref: FieldRef) -> str:
-    """The field's text, with its bits if it is not whole."""
+    """The field's name, followed by a bit range if `ref` covers only part of the field."""
     if not ref.bits or ref.bits == ref.symbol.bits:
         return ref.symbol.name
     return f"{ref.symbol.name}[{ref.offset}]" if ref.bits == 1 else ref.symbol.name + bit_range(ref.offset, ref.bits)

@@ -33,7 +33,7 @@ ROUTER_ADVERTISEMENT = 134
 HOP_LIMIT = 255
 FOREVER = 0xFFFFFFFF
 MAX_NAMES = 254 * 8
-"""Maximum length of a search list in one option, whose length is counted in units of eight bytes."""
+"""The maximum length in bytes of the domain names in one DNSSL option, whose 8-bit length field counts units of eight bytes."""
 ON_LINK, AUTONOMOUS = 0x80, 0x40
 
 
@@ -150,7 +150,7 @@ class PutRaOptions(Value, frozen=True):
         return f"{format_ref(self.target)} = put_nd_ra_opts({', '.join(s.format() for s in self.settings)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A pausing packet-in. Its payload is the result field and the complete router advertisement."""
+        """A packet-in that pauses the pipeline. Its payload is the result field and the complete router advertisement."""
         payload = result_bit(subfield_of(self.target)) + _advertisement(self.settings)
         return [controller(Opcode.PUT_ND_RA_OPTS, environment, payload, pause=True)]
 

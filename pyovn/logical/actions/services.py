@@ -65,7 +65,9 @@ class BindVport(Value, frozen=True):
         return f"bind_vport({quote(self.vport)}, {format_ref(self.parent)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in with the virtual port's key as metadata and the parent as inport; nothing if the port does not exist."""
+        """A packet-in with the virtual port's tunnel key as payload and the parent as inport; no actions if the virtual port does not
+        exist.
+        """
         key = environment.port_key(self.vport)
         if key is None:
             return []

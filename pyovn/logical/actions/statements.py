@@ -44,12 +44,14 @@ class Statement(Value, frozen=True):
 
 @dataclass(slots=True)
 class Statements:
-    """A flow's statements, and the prerequisites (not yet annotated) that they add to its match. Flows with equal actions share one."""
+    """A flow's statements, and the prerequisites (not yet annotated) that they add to its match. Flows with the same actions share one
+    instance.
+    """
 
     parts: tuple[Statement, ...]
     needs: Expression | None
     encoded: openflow.Actions | None = None
-    """The OpenFlow actions, once they are known to be the same for all flows."""
+    """The cached OpenFlow actions; set only if they do not depend on the flow or its datapath."""
 
 
 class _TrackingEnvironment:
@@ -113,7 +115,7 @@ _needs: dict[tuple[int, ...], tuple[Expression, tuple[Expression, ...]]] = {}
 
 
 def _joined(needs: tuple[Expression, ...]) -> Expression | None:
-    """The prerequisites of several statements; the same object for the same statements."""
+    """The conjunction of the prerequisites of several statements. The result is cached, so that the same inputs give the same object."""
     if not needs:
         return None
     key = tuple(map(id, needs))
@@ -160,7 +162,7 @@ _encoded: dict[tuple[str, Pipeline, int], openflow.Actions] = {}
 def encode_statements(
     statements: Statements, pipeline: Pipeline, table: int, port_key: Callable[[str], int | None], make: Callable[[], EncodeEnvironment]
 ) -> openflow.Actions:
-    """The OpenFlow actions of a flow's statements. The environment is only created if one of them needs it."""
+    """The OpenFlow actions of a flow's statements. `make` is called to create the `EncodeEnvironment` only if a statement needs one."""
     if statements.encoded is not None:
         return statements.encoded
     encoded: list[openflow.Action] = []

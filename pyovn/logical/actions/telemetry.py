@@ -11,7 +11,7 @@ from pyovn.openflow import action as openflow
 
 MAX_QUEUE = 61440
 COOKIE = "cookie"
-"""`$cookie`: the beginning of the logical flow's uuid."""
+"""`$cookie` as an observation point stands for the first 32 bits of the logical flow's UUID."""
 
 
 class SetQueue(Value, frozen=True):
@@ -55,7 +55,9 @@ class Sample(Value, frozen=True):
         return f"sample(probability={self.probability},collector_set={self.collector_set},obs_domain={self.domain},obs_point={point});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`sample` to a collector set that exists on this host; the datapath's key is part of the observation domain."""
+        """`sample`, with the datapath's tunnel key in the observation domain id. No actions if the collector set does not exist on this
+        chassis.
+        """
         if self.collector_set and not environment.has_collector_set(self.collector_set):
             return []
         domain = self.domain << 24 | environment.datapath_key & 0xFFFFFF

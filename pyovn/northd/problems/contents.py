@@ -14,7 +14,9 @@ Check = Callable[[Engine, Any], Iterator[Problem]]
 
 
 def _with_rows(source: Any, check: Check, *, is_idle: bool = False) -> tuple[Any, Check]:
-    """Wrap a table's check so that each problem identifies its row."""
+    """Wrap a check so that each problem in the checked table gets the UUID of its row. `is_idle` marks all of the check's problems as
+    harmless.
+    """
     table = getattr(getattr(source, "table", source), "__table__", "")
 
     @wraps(check)
@@ -32,7 +34,7 @@ PROBLEMS = each(*(_with_rows(*part) for part in _MISTAKES))
 """The mistakes that ovn-northd logs. Exhausted keys and addresses are reported separately, by their allocators."""
 
 SHOWN = each(*(_with_rows(*part) for part in _UNLOGGED), *(_with_rows(*part, is_idle=True) for part in idle.PARTS))
-"""The problems that only tools compute, and that are not logged.
+"""The problems that ovn-northd does not log. Only tools such as `ovn-nbctl problems` compute them.
 
 They concern hosts, shadowed ACLs, ports named in policies, and rows that have no effect yet.
 """

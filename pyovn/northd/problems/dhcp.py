@@ -1,4 +1,4 @@
-"""DHCP options that cannot be sent, and ports that get no answer in spite of their options."""
+"""Checks for invalid DHCP options, and for ports that get no DHCP reply although they have DHCP options."""
 
 from __future__ import annotations
 
@@ -70,7 +70,7 @@ def client(db: Engine, ref: str) -> Iterator[Problem]:
             remedy = nbctl("set", "DHCP_Options", options_row.uuid, *(f"options:{name}={name.upper()}" for name in missing))
             yield Problem("DHCP_Options", options_row.cidr, f"lacks {', '.join(missing)}; its ports get no DHCP reply", remedy)
         own = [network for addresses in port.addresses for network in (addresses.ipv6 if subnet.is_ipv6 else addresses.ipv4)]
-        # A port may get its addresses later, from an operator or by dynamic assignment.
+        # Skip a port with no addresses or dynamic ones, because an operator or ovn-northd may still assign a matching address.
         is_settled = bool(row.addresses) and not any("dynamic" in text for text in row.addresses)
         if is_settled and not any(is_within(network, subnet) for network in own):
             fact = f"{column} are for {options_row.cidr}, in which the port has no address; it gets no DHCP reply"
@@ -81,4 +81,4 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (DHCPOptions, options),
     (some(LogicalSwitchPort, lambda row: bool(row.dhcpv4_options or row.dhcpv6_options)), client),
 )
-"""The checks of this module, each with its source of rows."""
+"""The checks of this module, each with the table or collection whose items it checks."""

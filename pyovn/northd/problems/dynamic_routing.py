@@ -54,4 +54,4 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (some(LogicalRouterPort, lambda row: REDISTRIBUTE in row.options), port),
     (SWITCHES, switch),
 )
-"""The checks of this module, each with its source of rows."""
+"""The checks of this module, each with the table or collection whose items it checks."""

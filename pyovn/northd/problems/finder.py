@@ -21,7 +21,7 @@ def ordered(problems: Iterable[Problem]) -> list[Problem]:
 
 
 def shown(changes: Iterable[Change]) -> list[Problem]:
-    """The problems of `SHOWN` in databases with these rows."""
+    """The problems that ovn-northd does not log (`SHOWN`), for databases that contain the rows in `changes`."""
     db = Engine()
     db.feed(changes)
     return ordered(db.items(SHOWN))

@@ -1,7 +1,7 @@
-"""Northbound rows that name hosts or physical networks that do not exist, and the problems that hosts report.
+"""Checks for northbound rows that name a missing chassis or physical network, and collects the problems that hosts report.
 
-Hosts may join after the rows are written, and may leave for a while. So `ovn-nbctl problems` and the map show these problems, but they are
-not logged.
+Hosts may join after the rows are written, and may leave for a while. So ovn-northd does not log these problems; only `ovn-nbctl
+problems` and the network map show them.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports
 REPORTED = ChassisReports.ovn_problems
 """The key in `external_ids` under which a host reports its problems, one on each line."""
 REMEDIES = ChassisReports.ovn_remedies
-"""The key for the commands that fix these problems; `ovs-vsctl` commands are meant for that host."""
+"""The key in `external_ids` under which a host lists the commands that fix its problems. `ovs-vsctl` commands must be run on that host."""
 
 PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
 
@@ -179,4 +179,4 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (sb.Chassis, endpoints),
     (sb.ChassisPrivate, reported),
 )
-"""The checks of this module, each with its source of rows."""
+"""The checks of this module, each with the table or collection whose items it checks."""

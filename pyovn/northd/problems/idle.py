@@ -1,7 +1,7 @@
-"""Rows that have no effect yet, because a VM, a connection or a referring row is missing.
+"""Checks for rows that have no effect yet, because a VM, a connection or a referring row is missing.
 
-That is normal while a network is being built, so `ovn-nbctl problems` and the map show them, but they are not logged. Rows with
-`external_ids` are skipped: they belong to a cloud management system, which tracks its own unfinished work.
+That is normal while a network is being built, so ovn-northd does not log these problems; only `ovn-nbctl problems` and the network map
+show them. Rows with `external_ids` are skipped: they belong to a cloud management system (CMS), which tracks its own unfinished work.
 """
 
 from __future__ import annotations
@@ -29,11 +29,11 @@ from pyovn.schemas.nb import (
 PORT, ROUTER_PORT = "Logical_Switch_Port", "Logical_Router_Port"
 
 
-def _of_people(row: Any) -> bool:
+def _is_not_from_cms(row: Any) -> bool:
     return not row.external_ids
 
 
-def _is_machine(row: LogicalSwitchPort) -> bool:
+def _is_vm_port(row: LogicalSwitchPort) -> bool:
     return not row.type and not row.parent_name and not row.external_ids
 
 
@@ -83,7 +83,7 @@ def balancer(db: Engine, ref: str) -> Iterator[Problem]:
 def members(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a port group that has ACLs but no ports."""
     row = db.get(PortGroup, ref)
-    # Neutron creates this empty group at startup without `external_ids`, so the filter for CMS rows misses it.
+    # Skip Neutron's default drop group, which is empty at startup. It has no `external_ids`, so the filter for CMS rows misses it.
     if row and row.acls and not row.ports and row.name != "neutron_pg_drop":
         yield Problem("Port_Group", row.name, "has ACLs but no ports, so the ACLs have no effect", nbctl("pg-set-ports", row.name, "PORT"))
 
@@ -112,9 +112,10 @@ def routed(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
-    (some(LogicalSwitchPort, _is_machine), machine), (some(LogicalSwitchPort, _is_machine), routed), (some(DHCPOptions, _of_people), dhcp),
-    (some(LoadBalancer, _of_people), balancer), (some(PortGroup, _of_people), members), (some(LogicalRouterPort, _of_people), attached),
-    (some(LogicalSwitchPort, _is_machine), unassigned),
-    (some(LogicalSwitchPort, lambda row: row.type == "localnet" and _of_people(row)), outlet),
+    (some(LogicalSwitchPort, _is_vm_port), machine), (some(LogicalSwitchPort, _is_vm_port), routed),
+    (some(DHCPOptions, _is_not_from_cms), dhcp), (some(LoadBalancer, _is_not_from_cms), balancer),
+    (some(PortGroup, _is_not_from_cms), members), (some(LogicalRouterPort, _is_not_from_cms), attached),
+    (some(LogicalSwitchPort, _is_vm_port), unassigned),
+    (some(LogicalSwitchPort, lambda row: row.type == "localnet" and _is_not_from_cms(row)), outlet),
 )  # fmt: skip
-"""The checks of this module, each with its source of rows."""
+"""The checks of this module, each with the table or collection whose items it checks."""

@@ -1,4 +1,4 @@
-"""Matches of northbound rows that do not parse, or name address sets, port groups or ports that do not exist."""
+"""Checks the `match` column of northbound rows for syntax errors, and for names of missing address sets, port groups or ports."""
 
 from __future__ import annotations
 
@@ -33,7 +33,9 @@ FAMILY = re.compile(r"_ip[46]$")
 
 
 class _Anything(Mapping[str, tuple[str, ...]]):
-    """A stand-in for the sets and groups, in which every name exists and is empty. Missing names are checked separately."""
+    """A mapping of address sets or port groups in which every name exists and is empty, so that parsing never fails on a name. Missing
+    names are checked separately.
+    """
 
     def __getitem__(self, name: str) -> tuple[str, ...]:
         return ()
@@ -141,7 +143,9 @@ def policy(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def policy_ports(db: Engine, ref: str) -> Iterator[Problem]:
-    """Check the ports that a routing policy names. LXD and Incus create them after the policy, so the problem is shown but not logged."""
+    """Check that the ports in a routing policy's match exist. LXD and Incus create the ports after the policy, so ovn-northd does not log
+    this problem.
+    """
     row = db.get(LogicalRouterPolicy, ref)
     yield from _missing_ports(db, LogicalRouterPolicy, ref, row.match) if row else ()
 
@@ -161,5 +165,5 @@ def mirror_rule(db: Engine, ref: str) -> Iterator[Problem]:
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (ACL, acl), (QoS, qos), (NAT, translation), (LogicalRouterPolicy, policy), (MirrorRule, mirror_rule),
 )  # fmt: skip
-"""The checks of this module, each with its source of rows."""
+"""The checks of this module, each with the table or collection whose items it checks."""
 SHOWN_PARTS = ((LogicalRouterPolicy, policy_ports),)

@@ -232,4 +232,4 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (StaticMACBinding, static_mac), (DHCPRelay, relay), (LogicalSwitch, relaying_switch), (Copp, control_plane),
     (LogicalRouter, router), (LogicalRouterPort, port), (LogicalRouterPort, interface), (NAT, translation),
 )  # fmt: skip
-"""The checks of this module, each with its source of rows."""
+"""The checks of this module, each with the table or collection whose items it checks."""

@@ -23,7 +23,7 @@ _ELSEWHERE = {
     "Logical_Router_Port.options": RouterPortOptions.dynamic_routing_redistribute,
     "Logical_Switch.other_config": SwitchConfig.dynamic_routing_vni,
 }
-"""The settings whose values other modules check, by column."""
+"""For each map column, the key whose value another module checks and this module therefore skips."""
 
 
 @lru_cache(maxsize=1 << 12)

@@ -1,7 +1,8 @@
-"""ACLs that never decide a packet, because earlier ACLs match all their packets on every switch where they apply.
+"""Checks for shadowed ACLs: on every switch where such an ACL applies, earlier ACLs match all of its packets.
 
-That depends on the members of address sets and port groups, so `ovn-nbctl problems` and the map show it, but it is not logged. As in
-`idle.py`, the rows of a cloud management system are skipped: it overrides one policy by another on purpose.
+Shadowing depends on the current members of address sets and port groups, so ovn-northd does not log it; only `ovn-nbctl problems` and
+the network map show it. The rows of a cloud management system (CMS) are skipped, because a CMS overrides one policy by another on
+purpose.
 """
 
 from __future__ import annotations
@@ -68,13 +69,15 @@ def _acls_on(db: Engine, switch: str) -> list[ACL]:
 
 
 def _precedes(rival: ACL, row: ACL) -> bool:
-    """Whether packets that match `rival` never reach the ACL `row`. `pass` sends them on to the next tier."""
+    """Whether the ACL `rival` is evaluated before the ACL `row` and stops the packets that it matches. A `pass` ACL does not stop them for
+    later tiers.
+    """
     is_earlier = rival.priority > row.priority if rival.tier == row.tier else rival.tier < row.tier and rival.action != "pass"
     return is_earlier and place_of(rival) == place_of(row)
 
 
 def _shadows(db: Engine, row: ACL, switch: str) -> list[ACL] | None:
-    """The earlier ACLs that together match all packets of an ACL on a switch; None if some packets still reach it."""
+    """The earlier ACLs that together match all packets of the ACL `row` on a switch; None if some packets still reach `row`."""
     left, shadowing = _packets(db, row.match, switch), []
     earlier = [each for each in _acls_on(db, switch) if _precedes(each, row)] if left else []
     rivals = [(each, _packets(db, each.match, switch if "@" in each.match else "")) for each in earlier]
@@ -92,7 +95,9 @@ def _verdict(row: ACL) -> str:
 
 
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
-    """Report a shadowed ACL. If the shadowing ACLs have the same verdict, it is redundant rather than a mistake."""
+    """Report a shadowed ACL. If the earlier ACLs all have its verdict, the ACL is reported as redundant (`is_idle`) rather than as a
+    mistake.
+    """
     row, groups = db.get(ACL, ref), db.referrers(PortGroup, "acls", ref)
     # Skip Neutron's default drop group. Its ACLs have no `external_ids`, so the filter for CMS rows misses them.
     if row is None or set(groups).intersection(db.find(PortGroup, "name", "neutron_pg_drop")):
@@ -122,4 +127,4 @@ def _problem(row: ACL, rivals: list[ACL]) -> Problem:
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = ((some(ACL, lambda row: not row.external_ids), acl),)
-"""The checks of this module, each with its source of rows."""
+"""The checks of this module, each with the table or collection whose items it checks."""

@@ -27,7 +27,9 @@ PORT = "Logical_Switch_Port"
 
 
 def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports invalid addresses, a port in two switches, and a missing peer. They share one query unit, because ports are numerous."""
+    """Reports invalid addresses, a port in two switches, and a missing peer. One query does all these checks, to save overhead on the many
+    ports.
+    """
     row = db.get(LogicalSwitchPort, ref)
     if row is None:
         return
@@ -90,7 +92,7 @@ def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
     """Reports a port whose own address is not allowed by its port security."""
     port = topology.switch_port(db, row.uuid)
     entries = entries_in_effect(row.port_security)
-    # A VRRP router sends from the virtual routers' MAC addresses, not from its own.
+    # Skip ports with a VRRP entry, because they send from the virtual routers' MAC addresses and not from their own.
     if port is None or not port.is_vif or not entries or any(entry.is_virtual for entry in entries):
         return
     for addresses in port.addresses:
@@ -162,4 +164,4 @@ def loop(db: Engine, ref: str) -> Iterator[Problem]:
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalSwitchPort, switch_port), (_JOINING, loop), (ForwardingGroup, forwarding_group),
 )  # fmt: skip
-"""The checks of this module, each with its source of rows."""
+"""The checks of this module, each with the table or collection whose items it checks."""

@@ -141,7 +141,9 @@ def function(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def reachable_functions(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a switch that lacks the ports of its active network function, or that tracks no connections for the replies."""
+    """Reports a switch that lacks the ports of its active network function, or that has no connection tracking, which redirecting replies
+    needs.
+    """
     switch = topology.switch(db, ref)
     for members, _ in redirections(db, ref) if switch else ():
         row, used_by = db.get(NetworkFunction, active(db, members) or ""), db.get(NetworkFunctionGroup, members)
@@ -159,4 +161,4 @@ PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
     (LogicalSwitch, switch), (LoadBalancer, load_balancer), (LoadBalancer, port_mappings), (QoS, qos), (ACL, acl),
     (NetworkFunctionGroup, group), (NetworkFunction, function), (topology.SIDES, routed_vlan),
 )  # fmt: skip
-"""The checks of this module, each with its source of rows."""
+"""The checks of this module, each with the table or collection whose items it checks."""

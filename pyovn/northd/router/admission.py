@@ -19,14 +19,14 @@ ADMISSION = Stage.LR_IN_ADMISSION
 
 def admission(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Flows that drop frames which no router port accepts."""
-    # An ICMP error about a tunnel packet concerns the tunnel, not a path through this router.
+    # Drop path MTU errors that arrive through a tunnel, because they concern the tunnel and not a path through this router.
     yield Flow(ADMISSION, 110, f"{PATH_MTU_ERROR} && flags.tunnel_rx == 1", DROP)
-    # Logical networks have no VLAN tags, and no sender has a multicast address.
+    # Drop VLAN-tagged frames and frames with a multicast source address; neither is valid in a logical network.
     yield Flow(ADMISSION, 100, "vlan.present || eth.src[40]", DROP)
 
 
 def port_admission(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """A port accepts frames for its own MAC address and multicast; a disabled one accepts none."""
+    """Flows that accept multicast frames and frames for the router port's own MAC address. A disabled port gets no such flows."""
     if not port.enabled:
         return
     keep = f"{PORT_MAC} = {port.mac}; {NEXT}"
@@ -38,6 +38,6 @@ def port_admission(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 
 def delivery(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Packets routed to an enabled port leave by it."""
+    """The flow that outputs packets routed to an enabled router port."""
     if port.enabled:
         yield Flow(Stage.LR_OUT_DELIVERY, 100, f"outport == {port.json}", OUTPUT)

@@ -127,7 +127,9 @@ _ASKING = index((some(nb.LogicalRouterPort, lambda row: RouterPortOptions.prefix
 
 
 def leased_prefixes(db: Engine, port: RouterPort) -> str:
-    """Like `delegated_prefixes`, but only `NUMBER:` if the options that make a chassis renew the lease have been removed."""
+    """Like `delegated_prefixes`, but without the prefixes if the `prefix` or `prefix_delegation` option was removed, since no chassis then
+    renews the lease.
+    """
     reported = delegated_prefixes(db, port.name)
     if not reported or (RouterPortOptions.prefix(port.options) and _ASKING(db, port.router)):
         return reported

@@ -1,4 +1,6 @@
-"""Finds the ports that advertise a router's NAT addresses and VIPs: its own ports, and those of routers on the same switches."""
+"""For dynamic routing: finds the router ports that advertise a router's NAT addresses and VIPs. These are the router's own ports and those
+of neighboring routers.
+"""
 
 from __future__ import annotations
 
@@ -15,11 +17,13 @@ class Announcer(NamedTuple):
     """A router port that advertises the NAT addresses or VIPs of its own router or of a neighboring router."""
 
     router: str
-    """The announcing port's router, by uuid."""
+    """The UUID of the router that has the advertising port."""
     port: str
-    """The announcing port, by name."""
+    """The name of the advertising router port."""
     via: str
-    """The name of the port through which the announcer reaches the router that owns the addresses; empty for its own router."""
+    """The name of the port by which the router that owns the addresses is connected to the advertising port; empty if both routers are the
+    same.
+    """
 
 
 def _for_routers(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], Announcer]]:
@@ -41,4 +45,4 @@ def _beside(db: Engine, port: RouterPort) -> Iterator[RouterPort]:
 
 
 ANNOUNCERS = index((PORTS, _for_routers))
-"""Ports that announce a router's addresses of a kind, by (router, kind)."""
+"""The router ports that advertise a router's NAT addresses or VIPs, by (router UUID, "nat" or "lb")."""

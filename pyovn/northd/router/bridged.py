@@ -21,7 +21,9 @@ BEFORE_NAT = 34000
 
 
 def to_gateway(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Flows by which chassis other than the gateway send outbound packets to the port's MAC address, even if they know the next hop's."""
+    """Flows that make other chassis send outbound packets to the gateway port's MAC address, even if they know the next
+    hop's MAC address.
+    """
     if port.redirect and port.is_bridged:
         elsewhere, to_port = f"!{resident(port.redirect)}", f"eth.dst = {port.mac};"
         yield Flow(Stage.LR_IN_ARP_RESOLVE, 50, f"outport == {port.json} && {elsewhere}", f"{to_port} {NEXT}", hint=port.uuid)
@@ -30,9 +32,10 @@ def to_gateway(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 
 def to_external_address(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Skip ingress NAT for redirected packets to a NAT address. They are outbound, although they enter by the gateway port.
+    """Flows that skip ingress NAT for packets that another chassis has redirected here and that are addressed to a NAT address.
 
-    Their destination is not translated until they have left by that port, where their source is translated.
+    Such packets are outbound, although they enter by the gateway port. Their destination is translated only after they have left by that
+    port, where their source is translated.
     """
     if nat.port is None or not nat.port.is_bridged:
         return

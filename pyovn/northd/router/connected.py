@@ -20,7 +20,7 @@ STATIC_SOURCE, LEARNED, STATIC, CONNECTED = 0, 2, 4, 6
 """Priority offsets for routes of equal prefix length, lowest first: `src-ip` static, learned, `dst-ip` static, connected."""
 
 MAX_NETWORK_ID = 15
-"""The highest value of `flags.network_id`; further networks of a port count as its first."""
+"""The highest value of `flags.network_id`. A port's networks beyond this index get id 0, that of its first network."""
 
 
 def priority(prefix_length: int, origin: int) -> int:
@@ -36,7 +36,7 @@ def to_next_hop(next_hop: str | None, source: Network | None, port: RouterPort, 
 
 
 def scoped(port: RouterPort, network: str, match: str) -> str:
-    """Restrict the match of a link-local route to packets from its own port, because every port has that network."""
+    """Restrict the match of an IPv6 link-local route to packets from `port`, because every router port has the same link-local network."""
     return f"inport == {port.json} && {match}" if network.startswith("fe80:") else match
 
 
@@ -45,7 +45,8 @@ def routing(db: Engine, traits: Routing) -> Iterator[Flow]:
     yield Flow(Stage.LR_IN_IP_ROUTING_PRE, 0, ALWAYS, f"{ROUTE_TABLE} = 0; {NEXT}")
     # Router solicitations and advertisements are never routed.
     yield Flow(ROUTING, 10550, "nd_rs || nd_ra", DROP)
-    # Without an ECMP group, the next hop is already known. Without a policy, the route's next hop is kept.
+    # Skip the ECMP stages for packets without an ECMP group, whose next hop is already known. If no policy matches, keep the route's next
+    # hop.
     yield Flow(Stage.LR_IN_IP_ROUTING_ECMP, 150, f"{ECMP_GROUP} == 0", NEXT)
     yield Flow(Stage.LR_IN_POLICY, 0, ALWAYS, f"{ECMP_GROUP} = 0; {NEXT}")
     yield Flow(Stage.LR_IN_POLICY_ECMP, 150, f"{ECMP_GROUP} == 0", NEXT)
@@ -67,7 +68,7 @@ def forwarding(db: Engine, port: RouterPort, match: str, priority: int, chosen: 
     actions = f"{ECMP_GROUP} = 0; {chosen}{NEXT}"
     yield Flow(ROUTING, priority, match, f"ip.ttl--; {actions}", hint=hint)
     if is_run(db, port.name):
-        # BFD packets keep TTL 255, which shows that no router has forwarded them (RFC 5881 5).
+        # Do not decrement the TTL of BFD packets, because the receiver requires TTL 255 (RFC 5881 5).
         yield Flow(ROUTING, priority + 1, f"{match} && udp.dst == {PORT}", actions, hint=hint)
 
 

@@ -17,13 +17,13 @@ PASS_BY_DEFAULT = (
     Stage.LR_IN_CHK_PKT_LEN, Stage.LR_IN_LARGER_PKTS, Stage.LR_IN_GW_REDIRECT, Stage.LR_IN_NETWORK_ID, Stage.LR_IN_ARP_REQUEST,
     Stage.LR_OUT_UNDNAT, Stage.LR_OUT_POST_UNDNAT, Stage.LR_OUT_SNAT, Stage.LR_OUT_POST_SNAT, Stage.LR_OUT_EGR_LOOP,
 )  # fmt: skip
-"""Stages that pass on packets without a matching flow."""
+"""The stages whose default flow continues in the next stage."""
 
 DROP_BY_DEFAULT = (
     Stage.LR_IN_ADMISSION, Stage.LR_IN_LEARN_NEIGHBOR, Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP, Stage.LR_IN_POLICY_ECMP,
     Stage.LR_IN_ARP_RESOLVE, Stage.LR_OUT_DELIVERY,
 )  # fmt: skip
-"""Stages that drop packets without a matching flow."""
+"""The stages whose default flow drops the packet."""
 
 
 def empty_stages(db: Engine, traits: Routing) -> Iterator[Flow]:

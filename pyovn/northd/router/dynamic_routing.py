@@ -18,7 +18,7 @@ REDISTRIBUTE = RouterOptions.dynamic_routing_redistribute
 
 
 ROUTERS = some(LogicalRouter, lambda row: RouterOptions.dynamic_routing(row.options))
-"""Routers with `dynamic-routing`; other routers cause no work here."""
+"""The routers with `dynamic-routing`. Queries over this subset do not run for other routers."""
 
 
 def _ports(db: Engine, ref: str) -> Iterator[str]:

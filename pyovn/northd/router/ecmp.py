@@ -35,7 +35,7 @@ GROUPS = each((ROUTES_TO, _group))
 
 
 def owner(destination: Destination) -> str:
-    """The name under which the number of a destination's ECMP group is assigned."""
+    """The key of the `RoutingNumber` row that holds the id of a destination's ECMP group."""
     return " ".join(map(str, destination))
 
 
@@ -44,8 +44,8 @@ def group_flows(db: Engine, destination: Destination) -> Iterator[Flow]:
     routes, allotted = routes_to(db, destination), db.get(RoutingNumber, owner(destination))
     if allotted is None or not is_group(destination, routes):
         return
-    # Keep the order of the routes stable, so that existing connections keep their next hop.
-    routes = tuple(sorted(routes, key=lambda one: _place(db, one)))
+    # Sort the routes by their assigned numbers, so that the order is stable and existing connections keep their next hop.
+    routes = tuple(sorted(routes, key=lambda one: _member_number(db, one)))
     number, fields = allotted.key, _common_fields(routes)
     protocols: tuple[str, ...] = ("",)
     if not fields.isdisjoint(PORTS):
@@ -60,13 +60,13 @@ def group_flows(db: Engine, destination: Destination) -> Iterator[Flow]:
     yield from _members(number, routes)
 
 
-def _place(db: Engine, one: Route) -> int:
+def _member_number(db: Engine, one: Route) -> int:
     allotted = db.get(RoutingNumber, one.uuid)
     return allotted.key if allotted else 0
 
 
 def _common_fields(routes: tuple[Route, ...]) -> frozenset[str]:
-    """The selection fields that all routes of the group name. L4 ports imply `ip_proto`."""
+    """The `selection_fields` that all routes of the ECMP group have in common. L4 ports imply `ip_proto`."""
     named = [{*one.selection_fields, *(["ip_proto"] if not set(PORTS).isdisjoint(one.selection_fields) else [])} for one in routes]
     return frozenset(set.intersection(*named))
 
@@ -99,7 +99,7 @@ def _members(number: int, routes: tuple[Route, ...]) -> Iterator[Flow]:
 
 
 def _replies(db: Engine, routes: tuple[Route, ...], match: str) -> Iterator[Flow]:
-    """On a gateway router, replies leave by the port where the connection came in."""
+    """Flows that make a gateway router send replies out of the port by which their connection came in (`ecmp_symmetric_reply`)."""
     by_port = {one.port.name: one for one in reversed(routes) if one.port and one.symmetric}
     for name, one in sorted(by_port.items()):
         allotted = db.get(PortKey, name)

@@ -1,4 +1,4 @@
-"""External addresses of NAT: the router answers ARP and ND for them, though no port has them."""
+"""Flows for the external addresses of NAT rules. The router answers ARP and ND for these addresses, although no router port has them."""
 
 from __future__ import annotations
 
@@ -36,16 +36,16 @@ def _answer(nat: Nat, mac: str) -> str:
 
 
 def answers(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Requests for the address get the port's MAC address; on a gateway port's network one chassis answers."""
+    """Flows that answer ARP and ND requests for a NAT rule's external address. On a gateway port's network, only one chassis answers."""
     meter = controller_meter(db, nat.router, "nd-na") if nat.external.is_ipv6 else None
     yield Flow(INPUT, 90, _asks(nat), _answer(nat, PORT_MAC), hint=nat.uuid, meter=meter)
     for port in nat.responding_ports:
-        # If all routing happens on the gateway chassis, no other chassis sees the request.
+        # Skip these flows if all routing happens on the gateway chassis, because no other chassis then sees the request.
         if port.peer and redirect_port_of(db, port.peer):
             continue
         here = f"inport == {port.json} && {_asks(nat)}"
         yield Flow(INPUT, 91, here, DROP, hint=nat.uuid)
-        # A distributed NAT address is answered on the VM's chassis, even if the gateway translates for it.
+        # With `external_mac` and `logical_port`, the VM's chassis answers, even if the gateway chassis does the translation.
         own = nat.external_mac if nat.logical_port else None
         speaker = nat.logical_port if own else port.redirect
         yield Flow(INPUT, 92, f"{here} && {resident(speaker or '')}", _answer(nat, own or PORT_MAC), hint=nat.uuid, meter=meter)
@@ -61,7 +61,7 @@ def resolution(db: Engine, nat: Nat) -> Iterator[Flow]:
     register = NEXT_HOP_IPV6 if nat.external.is_ipv6 else NEXT_HOP_IPV4
     match = f"outport == {nat.port.json} && {register} == {nat.external.address}"
     yield Flow(Stage.LR_IN_ARP_RESOLVE, 100, match, f"eth.dst = {nat.mac or nat.port.mac}; {NEXT}", hint=nat.uuid)
-    # A packet that came in by the port untranslated would loop.
+    # Drop a packet that came in by the gateway port and was not translated, because it would loop.
     match = f"inport == {nat.port.json} && outport == {nat.port.json} && {nat.ip}.dst == {nat.external.address}"
     yield Flow(Stage.LR_IN_ARP_RESOLVE, 150, match, DROP, hint=nat.uuid)
 
@@ -96,7 +96,7 @@ def _beside(db: Engine, ref: str) -> Iterator[Beside]:
     if not is_port_source(db, rule):
         sides = [peer_port_of(db, rule.gateway_port)] if rule.gateway_port else SIDES(db, rule.router)
         yield from (Beside(rule.router, rule.external.address, "", "", side) for side in sides if side)
-    # ARP and ND do not pass a disabled port, but packets to the rule's `external_mac` do.
+    # Add the flows for the rule's `external_mac` separately, because they also apply to a disabled port, unlike those for ARP and ND.
     for port in rule.responding_ports if rule.own_mac else ():
         egress_towards = switch_port(db, port.peer) if port.peer else None
         if egress_towards is not None:
@@ -108,8 +108,9 @@ BESIDE = each((NAT, _beside))
 
 
 def on_switch(db: Engine, beside: Beside) -> Iterator[Flow]:
-    """The switch sends ARP and ND requests for the external address to the router, and frames for the rule's own MAC address to the VM's
-    chassis."""
+    """Flows on a switch for a NAT rule: send ARP and ND requests for the external address to the router, and, on the VM's chassis, also
+    frames for the rule's `external_mac`.
+    """
     address, side = beside.address, beside.side
     if address and not is_answered(db, beside.router, address):
         yield from request_flows(side, address)

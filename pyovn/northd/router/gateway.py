@@ -26,7 +26,9 @@ def on_gateway(port: RouterPort) -> str:
 
 
 def where_central(db: Engine, port: RouterPort) -> str:
-    """Like `on_gateway`, but empty if the router has a distributed load balancer."""
+    """A match suffix that restricts a flow to the gateway port's chassis. Empty for other ports, and if the router has a distributed load
+    balancer.
+    """
     return on_gateway(port) if port.redirect and not is_distributing(db, port.router) else ""
 
 
@@ -59,7 +61,7 @@ def redirection(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 
 def one_chassis_listens(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Flows of a gateway port for chassis other than its gateway chassis."""
+    """Flows that handle path MTU errors and multicast ND for a gateway port, on every chassis except the gateway chassis."""
     if not port.redirect:
         return
     elsewhere = f"!{resident(port.redirect)}"

@@ -24,7 +24,7 @@ FLAG = {"skip_snat": "flags.skip_snat_for_lb = 1; ", "force_snat": "flags.force_
 
 
 def connections(db: Engine, router: Router) -> Iterator[Flow]:
-    """Packets of balanced connections keep their backend, and related ICMP errors are translated."""
+    """Flows that keep the packets of a load-balanced connection on its backend, and translate related ICMP errors."""
     if not has_vips(db, router.uuid):
         return
     yield Flow(Stage.LR_IN_CT_EXTRACT, 100, "ct.new && ip", f"{TRACKED_PROTOCOL} = ct_proto(); {TRACKED_PORT} = ct_tp_dst(); {NEXT}")
@@ -48,10 +48,10 @@ def balancer_flows(db: Engine, placed: Placed) -> Iterator[Flow]:
         if lb.has(LoadBalancerOptions.use_stateless_nat):
             yield Flow(Stage.LR_IN_CT_EXTRACT, 120, to_vip, picked_by_hash(lb, vip), hint=lb.uuid)
         else:
-            # Conntrack must process packets to the VIP, fragments included.
+            # Send packets for the VIP through conntrack, which also reassembles fragments.
             yield Flow(Stage.LR_IN_DEFRAG, 100, to_vip, "ct_dnat;", hint=lb.uuid)
         if vip.is_variable:
-            # The VIP may be an address of the router itself.
+            # Let packets for the VIP through IP input, because a template variable may expand to an address of the router itself.
             yield Flow(Stage.LR_IN_IP_INPUT, 100, f"{vip.ip}.dst == {vip.seen.address}", NEXT, hint=lb.uuid)
         yield from _event_flows(lb, vip, traits)
         yield from _balanced(db, lb, vip, traits)
@@ -75,9 +75,9 @@ def _event_flows(found: Balancer, vip: Vip, traits: OnRouters) -> Iterator[Flow]
 
 
 def not_replies(db: Engine, rule: Nat) -> Iterator[Flow]:
-    """If an SNAT address is also a VIP, packets to the VIP's port skip unSNAT.
+    """If an SNAT address is also a VIP, flows that let packets for the VIP's L4 port skip unSNAT.
 
-    Unlike upstream, this excludes a VIP without a port, which would capture all replies to the SNAT address's connections.
+    Unlike upstream, a VIP without an L4 port gets no such flow, because the flow would also match all replies to SNAT connections.
     """
     for ref in BY_ADDRESS(db, rule.external.address):
         found = balancer(db, ref) if is_on(db, ref, rule.router) else None
@@ -103,7 +103,8 @@ def _balanced(db: Engine, lb: Balancer, vip: Vip, traits: OnRouters) -> Iterator
             yield from without_conntrack(lb, vip, port, redirect, meter)
         return
     for port, redirect in traits.gateways:
-        # Any chassis may reject; only the gateway chassis chooses a backend, unless the load balancer is distributed.
+        # Restrict the choice of a backend to the gateway chassis, unless the load balancer is distributed. Rejecting may happen on any
+        # chassis.
         central = not lb.has(LoadBalancerOptions.distributed) and (vip.backends or not lb.has(LoadBalancerOptions.reject))
         where = f" && {resident(redirect)}" if central else ""
         yield Flow(DNAT, priority, _new(lb, vip) + where, actions, hint=lb.uuid, meter=meter)
@@ -124,10 +125,10 @@ def _reply_flows(lb: Balancer, vip: Vip, gateway: tuple[str, str], actions: str)
 
 
 def _affinity_flows(lb: Balancer, vip: Vip, snat_mode: str) -> Iterator[Flow]:
-    """Affinity: a client's next connection gets the same backend for some time."""
+    """Flows for session affinity: a client's new connections get the same backend until `affinity_timeout` expires."""
     yield Flow(Stage.LR_IN_LB_AFF_CHECK, 100, _new(lb, vip), f"{HAS_BACKEND} = chk_lb_aff(); {NEXT}", hint=lb.uuid)
     if lb.has(LoadBalancerOptions.template):
-        # As in OVN, all addresses of a template load balancer count as IPv6 here.
+        # Treat all addresses of a template load balancer as IPv6 here, as upstream does.
         vip = vip._replace(seen=vip.seen._replace(ipv6=True), backends=tuple(backend._replace(ipv6=True) for backend in vip.backends))
     for backend in kept_backends(vip):
         match, actions = learned(lb, vip, backend)

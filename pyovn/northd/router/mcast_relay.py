@@ -21,7 +21,9 @@ def _copy(forwarding: str) -> str:
 
 
 def forwarding(db: Engine, router: Router) -> Iterator[Flow]:
-    """Packets to groups without members go to ports with `mcast_flood`, if there are any."""
+    """The default multicast flows of a router. With `mcast_relay`, packets for groups without members go to the ports with `mcast_flood`;
+    otherwise they are dropped.
+    """
     relaying, floods = relays(db, router.uuid), router_floods(db, router.uuid)
     yield Flow(INPUT, 82, TO_GROUPS, NEXT if relaying else DROP)
     if floods:
@@ -39,7 +41,9 @@ def forwarding(db: Engine, router: Router) -> Iterator[Flow]:
 
 
 def port_forwarding(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Multicast leaves with the egress port's MAC address; copies that the router has flooded are not accepted again."""
+    """Flows that set the egress port's MAC address as the source of relayed multicast, and drop IGMP and MLD messages that the router
+    itself has flooded.
+    """
     if not relays(db, port.router):
         return
     if port.enabled:
@@ -51,7 +55,7 @@ def port_forwarding(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 
 def group_flows(db: Engine, group: SnoopedGroup) -> Iterator[Flow]:
-    """Packets to a group go to its members."""
+    """The flow that routes packets for a multicast group to the router ports that lead to its members."""
     if db.get(GroupKey, group.owner) is None or not relays(db, group.datapath):
         return
     ip = "ip6" if ":" in group.name else "ip4"

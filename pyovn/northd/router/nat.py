@@ -38,7 +38,7 @@ class Nat:
     responding_ports: tuple[RouterPort, ...]
     """The gateway ports that answer ARP and ND for the external address: the rule's port, or all whose networks contain it."""
     gateway_port: str | None
-    """The uuid of the router port that the rule names."""
+    """The UUID of the router port in the rule's `gateway_port` column."""
     is_placed: bool
     """Whether any chassis applies the rule. If not, the router only answers ARP and ND for the address."""
     is_central: bool
@@ -78,7 +78,11 @@ class Nat:
 
     @property
     def place(self) -> str:
-        """The port whose chassis answers for the external address. Valid only for a rule with a gateway port."""
+        """The name of the port whose chassis answers for the external address: the VM's port for distributed NAT, otherwise the
+        chassis-redirect port.
+
+        Valid only for a rule with a gateway port.
+        """
         assert self.port is not None and self.port.redirect is not None
         return self.logical_port if self.mac and self.logical_port else self.port.redirect
 
@@ -175,7 +179,7 @@ def belongs(db: Engine, rule: Nat, port: RouterPort) -> bool:
 
 
 def any_port_responds(db: Engine, router: str) -> bool:
-    """Whether the router has at most one gateway port, so that its NAT rules need not be told apart by port."""
+    """Whether the router has at most one gateway port, so that any of its ports may answer for any NAT rule."""
     return not has_gateway_port(db, router) or only_gateway_port(db, router) is not None
 
 

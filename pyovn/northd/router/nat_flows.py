@@ -31,7 +31,7 @@ AT_GATEWAY_PORT = 128
 def tracking(db: Engine, router: Router) -> Iterator[Flow]:
     """A gateway router with NAT or VIPs sends all outgoing IP packets through conntrack, so that replies are recognized."""
     if gateway_chassis(db, router.uuid) and (translates(db, router.uuid) or has_vips(db, router.uuid)):
-        # ND is not part of a connection.
+        # Keep ND out of conntrack, because it is not part of a connection.
         yield Flow(Stage.LR_OUT_UNDNAT, 100, "nd || nd_rs || nd_ra", NEXT)
         yield Flow(Stage.LR_OUT_UNDNAT, 50, "ip", "flags.loopback = 1; ct_dnat;")
         if not commits_all(db, router.uuid):
@@ -76,7 +76,7 @@ def unsnat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
         priority = 100 if nat.port else 90
         if uses_common_zone(db, nat) and not nat.stateless:
             yield Flow(Stage.LR_IN_UNSNAT, priority, f"{match} && flags.loopback == 0", "ct_snat_in_czone;", hint=nat.uuid)
-            # Hairpin packets were translated in the SNAT zone.
+            # Use the separate SNAT zone for hairpin packets, because their source was translated in that zone.
             yield Flow(Stage.LR_IN_UNSNAT, priority, f"{match} && flags.loopback == 1 && {TURNED_HERE} == 1", "ct_snat;", hint=nat.uuid)
             return
         yield Flow(Stage.LR_IN_UNSNAT, priority, match, NEXT if nat.stateless else "ct_snat;", hint=nat.uuid)
@@ -167,9 +167,9 @@ def snat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
 
 
 def tracked(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """At a gateway port, tracks and commits connections of a NAT rule's internal addresses in both directions.
+    """Flows that track and commit, at a gateway port, the connections of a NAT rule's internal addresses in both directions.
 
-    Connections that began outside are not translated by SNAT, so conntrack must tell which are new.
+    SNAT must not translate replies in connections that began outside, so conntrack has to know these connections too.
     """
     if nat.port is None or nat.stateless or not nat.translates_sources or uses_common_zone(db, nat):
         return
@@ -205,7 +205,9 @@ def translated_before(db: Engine, router: Router) -> Iterator[Flow]:
 
 
 def hairpin(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Hairpin: packets from one NAT address to another have left by the gateway port and come back in as if from outside."""
+    """The hairpin flow: a packet that is about to leave by the gateway port for one of the router's own NAT addresses re-enters the ingress
+    pipeline as if from outside.
+    """
     if nat.port is None:
         return
     match = f"{nat.ip}.dst == {nat.external.address} && outport == {nat.port.json} && {resident(nat.place)}"

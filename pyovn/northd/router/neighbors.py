@@ -27,12 +27,12 @@ def lookup(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Flows that look up whether the sender of an ARP reply or ND message is in MAC_Binding already."""
     always = traits.learns_from_requests
     wanted, to_remote_zones = "" if always else WANTED, traits.flood_to_remote_zones
-    # Nothing is learned from other packets.
+    # Mark packets other than ARP and ND as known, so that nothing is learned from them.
     yield Flow(LOOKUP, 0, ALWAYS, f"{NEIGHBOR_KNOWN} = 1; {NEXT}")
-    # The sender of an ARP reply is learned.
+    # Look up the sender of an ARP reply or neighbor advertisement, so that the next stage learns it if it is unknown.
     yield Flow(LOOKUP, 100, "arp.op == 2", f"{KNOWS_ARP}{wanted}{to_remote_zones}{NEXT}")
     yield Flow(LOOKUP, 100, "nd_na", f"{KNOWS_NA}{wanted}{to_remote_zones}{NEXT}")
-    # The reply to a unicast solicitation may lack the target's link-layer address (RFC 4861 7.2.4).
+    # Use `eth.src` if the target's link-layer address is missing, as it may be in the reply to a unicast solicitation (RFC 4861 7.2.4).
     yield Flow(LOOKUP, 105, "nd_na && nd.tll == 0", f"{KNOWS_NA_SENDER}{wanted}{to_remote_zones}{NEXT}")
     asks = "" if always else f"{LEARN_WANTED} = lookup_nd_ip(inport, ip6.src); "
     yield Flow(LOOKUP, 100, "nd_ns", f"{KNOWS_NS}{asks}{NEXT}")
@@ -45,7 +45,7 @@ def lookup(db: Engine, traits: Routing) -> Iterator[Flow]:
 
 
 def port_lookup(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """The sender of an ARP request is learned if it is in a network of the port."""
+    """Flows that look up the sender of an ARP request for learning, if the sender is in one of the router port's networks."""
     holder = router(db, port.router)
     always = holder is None or RouterOptions.always_learn_from_arp_request(holder.options)
     for network in port.ipv4:

@@ -1,4 +1,4 @@
-"""The router as a host: ARP, ND and ping for its own addresses, rejection of other traffic to them, and ICMP errors for expired TTLs."""
+"""Flows for the router's own addresses: replies to ARP, ND and ping, and rejection of other traffic. Also ICMP errors for expired TTLs."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def sanity(db: Engine, traits: Routing) -> Iterator[Flow]:
     yield Flow(INPUT, 50, "eth.bcast", DROP)
     # No ICMP error is sent for an expired multicast packet.
     yield Flow(INPUT, 32, f"{EXPIRED} && (ip4.mcast || ip6.mcast)", DROP)
-    # No ICMP error is sent if the port has no source address for it.
+    # Drop the remaining expired packets silently: their ingress port has no source address for an ICMP error.
     yield Flow(INPUT, 29, "ip.ttl == {0, 1}", DROP)
     yield Flow(Stage.LR_OUT_SNAT, 120, "nd_ns", NEXT)
 
@@ -94,7 +94,9 @@ def unreachable(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 
 def _dropped(db: Engine, port: RouterPort, version: int, networks: tuple[Network, ...]) -> Iterator[Flow]:
-    """Packets to the port's addresses are dropped; if they may be replies to SNAT, only after conntrack has seen them."""
+    """Flows that drop packets for the port's addresses. For an SNAT address or VIP, the drop comes after NAT, so that translated packets
+    still pass.
+    """
     shared = [network.address for network in networks if _is_listened_on(db, port.router, network.address)]
     every = uses_port_addresses(db, port.router)
     others = [network.address for network in networks if network.address not in shared and not every]
@@ -120,9 +122,10 @@ def _refusals(db: Engine, port: RouterPort, network: Network, version: int, code
 
 
 def ttl_exceeded(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Expired packets are answered with “time exceeded”, from the address through which the sender reaches the router.
+    """Flows that answer expired packets with ICMP “time exceeded”, from the port's address in the sender's network or else its first
+    address.
 
-    At a gateway port only its chassis answers, so that physical switches learn the port's MAC address in one place.
+    At a gateway port only the gateway chassis answers, so that physical switches learn the port's MAC address in one place.
     """
     for network in port.ipv4:
         yield _expired(db, port, 31, f"ip4 && ip4.src == {network.cidr}", _exceeded_v4(port, network.address))

@@ -35,7 +35,7 @@ def measuring(db: Engine, port: RouterPort) -> str:
 
 
 def _header(db: Engine, port: RouterPort) -> int:
-    """Bytes of a frame before the IP header: four more where the localnet port has a VLAN tag."""
+    """The length in bytes of the frame's Ethernet header, including a VLAN tag if the switch's localnet port has one."""
     side = switch_port(db, port.peer) if port.peer else None
     for name in ports_of_type(db, side.switch, "localnet") if side else ():
         rows = (db.get(LogicalSwitchPort, ref) for ref in db.find(LogicalSwitchPort, "name", name))
@@ -127,7 +127,7 @@ def _refused(limited: LimitedPort, source: ErrorSource) -> Iterator[Placed]:
     if limited.port == source.port:
         return
     match = f"inport == {source.json} && outport == {limited.json} && ip{source.version} && {TOO_LARGE}"
-    # For replies in a DNAT connection, the ICMP error is translated, too.
+    # For a reply in a DNAT connection, also set `flags.icmp_snat`, so that the ICMP error is translated.
     for priority, matched, prefix in ((150, match, ""), (160, f"{match} && {limited.translated}", "flags.icmp_snat = 1; ")):
         refusal = _refusal(source, limited.mtu, prefix)
         yield Placed(limited.router, Flow(Stage.LR_IN_LARGER_PKTS, priority, matched, refusal, hint=source.port, meter=source.meter))

@@ -1,4 +1,4 @@
-"""The switch ports that connect to a router, called its peer ports or sides."""
+"""The logical switch ports that connect to a router port. The code calls such a switch port a `PeerPort` or a `side`."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ class PeerPort(NamedTuple):
     half: str | None
     """The name of its chassis-redirect port, if there is one."""
     is_shared: bool
-    """Whether the switch also has ports that do not connect to routers."""
+    """Whether the switch also has ports that do not connect to a router, such as VM ports."""
 
     @property
     def json(self) -> str:

@@ -66,7 +66,7 @@ def hops(db: Engine, row: LogicalRouterPolicy, router: str) -> tuple[Hop, ...]:
 
 
 def watchers(db: Engine, row: LogicalRouterPolicy, towards: tuple[Hop, ...]) -> Iterator[tuple[Hop, Session]]:
-    """The BFD sessions of a policy's next hops."""
+    """Yields (next hop, BFD session) for each of a policy's next hops that has a BFD session."""
     sessions = [found for ref in row.bfd_sessions if (found := session(db, ref)) is not None]
     for hop in towards:
         watching = next((one for one in sessions if one == (hop.port.name, hop.address)), None)
@@ -75,7 +75,7 @@ def watchers(db: Engine, row: LogicalRouterPolicy, towards: tuple[Hop, ...]) -> 
 
 
 def answering(db: Engine, row: LogicalRouterPolicy, router: str) -> tuple[Hop, ...]:
-    """The usable next hops of a policy; none if they mix IPv4 and IPv6."""
+    """The next hops of a policy that are reachable and not down according to BFD; none if they mix IPv4 and IPv6."""
     towards = hops(db, row, router)
     silent = [hop for hop, watching in watchers(db, row, towards) if not answers(db, watching)]
     good = tuple(hop for hop in towards if hop not in silent)
@@ -93,7 +93,7 @@ CHAINS = each((LogicalRouterPolicy, _chain))
 
 
 def chain_of(router: str, name: str) -> str:
-    """The name under which a policy chain's number is assigned."""
+    """The key of the `RoutingNumber` row that holds a policy chain's number."""
     return f"{router} {name}"
 
 
@@ -133,7 +133,7 @@ def _group(db: Engine, ref: str) -> Iterator[KeyRequest]:
 
 
 GROUPS = each((LogicalRouterPolicy, _group))
-"""Policies with several next hops (ECMP), which need a number."""
+"""Requests for an ECMP group id, one for each policy with several next hops."""
 
 
 def policy_flows(db: Engine, ref: str) -> Iterator[Flow]:

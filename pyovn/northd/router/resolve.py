@@ -1,4 +1,4 @@
-"""The next hop's MAC address: known from the northbound database, or learned, or resolved by ARP or ND."""
+"""Flows that find the next hop's MAC address: from the northbound database, from MAC_Binding, or by sending ARP or ND requests."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ UNRESOLVED = "eth.dst == 00:00:00:00:00:00"
 
 def resolution(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Unknown next hops are looked up in MAC_Binding, and resolved by ARP or ND if they are not there."""
-    # The MAC address of a multicast group follows from its IP address.
+    # Skip resolution for multicast, whose MAC address follows from the IP address.
     yield Flow(RESOLVE, 500, "ip4.mcast || ip6.mcast", NEXT)
     yield Flow(RESOLVE, 1, f"{IS_IPV4_NEXT_HOP} == 1", f"get_arp(outport, {NEXT_HOP_IPV4}); {NEXT}")
     yield Flow(RESOLVE, 1, f"{IS_IPV4_NEXT_HOP} == 0", f"get_nd(outport, {NEXT_HOP_IPV6}); {NEXT}")
@@ -77,7 +77,7 @@ def _neighbors(port: SwitchPort, towards: RouterPort) -> Iterator[tuple[str, Net
 
 
 class Learner(NamedTuple):
-    """A router port that gets flows to resolve the addresses of other routers on its switch."""
+    """A router port that gets static flows to resolve the IP addresses of other routers on its switch to MAC addresses."""
 
     router: str
     port: str
@@ -112,7 +112,7 @@ def _known(db: Engine, ref: str) -> Iterator[tuple[str, Known]]:
 
 
 def _pair_flows(learner: Learner, known: Known) -> Iterator[Placed]:
-    """The flows by which `learner` resolves the addresses of `known` to its MAC address."""
+    """The flows by which the router port `learner` resolves the IP addresses of the router port `known` to that port's MAC address."""
     if learner.port != known.port:
         for asked in known.asked:
             yield Placed(learner.router, Flow(RESOLVE, 100, f"outport == {learner.json} && {asked}", known.actions, learner.hint))

@@ -32,7 +32,7 @@ def _of_translations(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 _TRANSLATIONS = index((NAT, _of_translations))
-"""NAT rules of a router, or of a gateway port, with `add_route`."""
+"""The UUIDs of the NAT rules with `add_route`, by router UUID and also by the UUID of their gateway port."""
 
 
 def _vips(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -54,7 +54,9 @@ class Reached(NamedTuple):
 
 
 def _reached(db: Engine, port: RouterPort) -> Iterator[Reached]:
-    """The addresses that are reached through a port. Each distributed NAT rule has its own entry; other rules and VIPs share an entry."""
+    """The `add_route` addresses behind a router port, grouped by MAC address. Each distributed NAT rule has its own MAC address; other
+    rules and VIPs use the port's.
+    """
     central = []
     for rule in (nat(db, ref) for ref in _TRANSLATIONS(db, port.router if any_port_responds(db, port.router) else port.uuid)):
         if rule is None:
@@ -69,7 +71,7 @@ def _reached(db: Engine, port: RouterPort) -> Iterator[Reached]:
 
 
 def routes(db: Engine, port: RouterPort) -> Iterator[tuple[str, Flow]]:
-    """Flows for the other routers of a port's switch; yields the router with each flow."""
+    """Yields (router UUID, flow) to give each other router on the port's switch routes to the port's `add_route` addresses."""
     side = switch_port(db, port.peer) if port.peer else None
     for reached in _reached(db, port) if side else ():
         for ref in ATTACHED(db, side.switch) if side else ():

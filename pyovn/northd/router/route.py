@@ -51,7 +51,7 @@ class Route:
 
 
 def egress_towards(db: Engine, router: str, output_port: str | None, next_hop: str | None, ipv6: bool) -> tuple[RouterPort, Network] | None:
-    """The port, and its address, through which a next hop is reached."""
+    """The router port through which a next hop is reached, and the port's source address for it; None if there is no such port."""
     if output_port:
         ref = router_port_named(db, output_port)
         port = router_port(db, ref) if ref else None
@@ -65,7 +65,7 @@ def egress_towards(db: Engine, router: str, output_port: str | None, next_hop: s
 
 
 def source_towards(port: RouterPort, next_hop: str | None, *, ipv6: bool) -> Network | None:
-    """The port's address in the next hop's network, or its first one."""
+    """The port's address in the next hop's network, or else its first address of that IP version."""
     networks = _networks(port, next_hop, ipv6)
     return _member(networks, next_hop) or next(iter(networks), None)
 

@@ -52,7 +52,7 @@ _STAGES = {stage.stage_name for stage in (Stage.LR_IN_IP_ROUTING_PRE, Stage.LR_I
 
 
 def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int]:
-    """The route table numbers in a previous ovn-northd's flows for ports and routes."""
+    """The route table numbers, by table name, that the logical flows of a previous ovn-northd use."""
     numbers: dict[str, int] = {}
     routes = [(ref, row.route_table) for ref in db.every(LogicalRouterStaticRoute) if (row := db.get(LogicalRouterStaticRoute, ref))]
     tables = {ref[:8]: name for ref, name in routes}

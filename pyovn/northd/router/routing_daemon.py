@@ -1,4 +1,4 @@
-"""A routing daemon in a VM on the router port's switch (`routing-protocol-redirect`) speaks BGP and BFD with the port's addresses."""
+"""Redirects BGP and BFD for a router port's addresses to a routing daemon in a VM on the same switch (`routing-protocol-redirect`)."""
 
 from __future__ import annotations
 
@@ -34,7 +34,9 @@ def daemon(db: Engine, port: RouterPort) -> SwitchPort | None:
 
 
 def redirection(db: Engine, port: RouterPort) -> Iterator[tuple[str, Flow]]:
-    """Packets of the protocols go to the VM, which does not answer ARP and ND for the addresses; yields the switch with each flow."""
+    """Yields (switch UUID, flow) to send routing protocol packets to the daemon's VM, and to drop that VM's ARP replies and ND
+    advertisements.
+    """
     machine = daemon(db, port) if RouterPortOptions.routing_protocol_redirect in port.options and protocols(port) else None
     side = switch_port(db, port.peer) if port.peer else None
     if machine is None or side is None:

@@ -28,7 +28,7 @@ def _backends(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
 
 
 _BACKENDS = index((LoadBalancer, _backends))
-"""By a backend's address: the load balancer, and a match suffix for the source port of its replies."""
+"""For each backend address: (load balancer UUID, a match suffix for the source port of the backend's replies)."""
 
 
 def replies(db: Engine, nat: Nat) -> Iterator[Flow]:

@@ -79,9 +79,9 @@ _ROUTES_BY = index((LogicalRouterStaticRoute, _by_next_hop))
 
 
 def solicitation(db: Engine, hop: NextHop) -> Iterator[Flow]:
-    """Solicitations for an IPv6 next hop go to its solicited-node address.
+    """The flow that sends neighbor solicitations for an IPv6 next hop to the next hop's solicited-node address.
 
-    The `ovn-controller` of OVN 26.03.2 needs this flow: it derives that address from the packet's destination, not from the next hop.
+    Upstream's `ovn-controller` 26.03.2 needs this flow, because it derives that address from the packet's destination instead.
     """
     group = solicited_node(hop.address.partition("/")[0])
     mac = "33:33:" + ":".join(f"{octet:02x}" for octet in ip_address(group).packed[-4:])

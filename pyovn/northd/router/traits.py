@@ -1,4 +1,6 @@
-"""The router properties that the common flows depend on. Routers with equal traits share these flows, so they are generated once."""
+"""The router properties (*traits*) that the common router flows depend on. Routers with equal traits share these flows, which are generated
+only once.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +22,7 @@ class Routing(NamedTuple):
     meters: tuple[tuple[str, str], ...]
 
     def meter(self, protocol: str) -> str | None:
-        """The meter for a kind of packet, if it exists."""
+        """The name of the router's CoPP meter for a kind of packet, such as "arp"; None if there is none."""
         return dict(self.meters).get(protocol)
 
 

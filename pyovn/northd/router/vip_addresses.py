@@ -1,4 +1,4 @@
-"""ARP and ND for VIPs on routers: all of them, those in the ports' networks, or none (`neighbor_responder`)."""
+"""Flows that answer ARP and ND for a router's VIPs. `neighbor_responder` selects all VIPs, only those in the router's networks, or none."""
 
 from __future__ import annotations
 
@@ -48,18 +48,18 @@ def _ports_towards(db: Engine, balancer: str, address: str) -> Iterator[RouterPo
 
 
 ANSWERED = index((LoadBalancer, _answered))
-"""VIPs that a router answers for, by (router, is IPv6)."""
+"""The VIP addresses for which a router answers ARP or ND, by (router UUID, is IPv6)."""
 
 
 @query
 def is_answering(db: Engine, router: str, ipv6: bool) -> bool:
-    """Whether a router answers for any VIP of a family."""
+    """Whether a router answers ARP (or, with `ipv6`, ND) for any VIP."""
     return bool(ANSWERED(db, (router, ipv6)))
 
 
 @query
 def is_answered(db: Engine, router: str, address: str) -> bool:
-    """Whether a router answers for the address as a VIP."""
+    """Whether `address` is a VIP for which the router answers ARP or ND."""
     modes = {_mode(found) for ref in BY_ADDRESS(db, address) if is_on(db, ref, router) and (found := balancer(db, ref))}
     return "all" in modes or ("reachable" in modes and any(port.router == router for port in ports_towards(db, EVERY_ROUTER, address)))
 
@@ -84,7 +84,7 @@ def answers(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 
 def on_switches(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
-    """Switches send ARP and ND requests for VIPs to the router; yields the switch with each flow."""
+    """Yields (switch UUID, flow) to send ARP and ND requests for a load balancer's VIPs from each attached switch to the router."""
     found = balancer(db, ref)
     if found is None or found.has(LoadBalancerOptions.template) or found.options.get(LoadBalancerOptions.neighbor_responder) == "none":
         return

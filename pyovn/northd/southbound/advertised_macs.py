@@ -36,7 +36,7 @@ def advertised_mac_binding(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def _addresses_of(db: Engine, port: SwitchPort) -> Addresses | None:
-    """The MAC and IP addresses of a port: those of its router, or the first ones of a VM."""
+    """The addresses to advertise for a switch port: those of its peer router port, or the first entry in a VM port's `addresses`."""
     peer = router_port(db, port.peer) if port.peer else None
     if peer is not None:
         return Addresses(peer.mac, peer.ipv4, peer.ipv6)

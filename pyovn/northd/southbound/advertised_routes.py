@@ -1,6 +1,6 @@
-"""Advertised_Route: routes that ports of a router with `dynamic-routing` advertise through their chassis.
+"""Advertised_Route: the routes that the ports of a router with `dynamic-routing` advertise through their chassis.
 
-A route to a single address may have a tracked port: the chassis that binds this port advertises the preferred route.
+A host route may have a *tracked port*. The chassis that binds this port advertises the route with a higher preference.
 """
 
 from __future__ import annotations
@@ -210,7 +210,9 @@ _TRACKED = index((CLAIMS, lambda db, claim: (claim,)))
 
 
 def advertised_route(db: Engine, claim: Claim) -> Iterator[Wanted]:
-    """The row of a route; a claim without a tracked port is skipped if another claim for the route has one."""
+    """The Advertised_Route row for a candidate. A candidate without a tracked port is skipped if another candidate for the same route has
+    one.
+    """
     announcement, tracked = claim
     if not tracked and len(_TRACKED(db, announcement)) > 1:
         return

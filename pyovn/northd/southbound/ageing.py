@@ -25,7 +25,7 @@ PAUSE_S = 5.0
 """The delay in seconds after a full batch of removals (`mac_binding_removal_limit`) before the next batch."""
 
 LIMITS: dict[type[Table], str] = {sb.MACBinding: GlobalOptions.mac_binding_removal_limit, sb.FDB: GlobalOptions.fdb_removal_limit}
-"""The options that limit a batch, by table."""
+"""For each table, the NB_Global option that limits how many rows are deleted in one batch."""
 
 
 class Deadline(NamedTuple):

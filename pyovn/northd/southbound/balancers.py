@@ -54,7 +54,7 @@ class Datapaths(NamedTuple):
 
 def _attachments(db: Engine, ref: str) -> Iterator[Attachment]:
     """The attachments of a load balancer. Most load balancers are in the same groups, so their datapaths are computed once."""
-    # Chassis of older releases read switches from another column.
+    # Use the older `datapath_group` column for switches until all chassis can read `ls_datapath_group`.
     for_switches = "ls_datapath_group" if everywhere(db, GROUP_OF_SWITCHES) else "datapath_group"
     is_alone = any(db.referrers(table, "load_balancer", ref) for table in (nb.LogicalSwitch, nb.LogicalRouter))
     for column in (for_switches, OF_ROUTERS):
@@ -87,7 +87,10 @@ def _group_key(db: Engine, attachment: Attachment) -> Iterator[tuple[Attachment,
 
 
 _GROUP = index((ATTACHMENTS, _group_key))
-"""The natural key of each datapath group. Where possible it names load balancer groups, so a change of datapaths updates one row."""
+"""The natural key of the datapath group for each `Attachment`.
+
+Where possible, the key names load balancer groups instead of datapaths, so that adding a switch or router updates one existing row.
+"""
 
 
 def load_balancer(db: Engine, ref: str) -> Iterator[Wanted]:
@@ -105,7 +108,7 @@ def load_balancer(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def group(db: Engine, attachment: Attachment) -> Iterator[Wanted]:
-    """The datapath group of an attachment."""
+    """The Logical_DP_Group row with the switches or routers of a load balancer `Attachment`."""
     for key in _GROUP(db, attachment):
         yield wanted(sb.LogicalDPGroup, tuple(key), datapaths=tuple(map(datapath, _datapaths(db, attachment).members)))
 

@@ -1,4 +1,6 @@
-"""BFD: a row for each session; its chassis runs it and reports the state, which goes to the northbound database."""
+"""Generates a southbound BFD row for each session. The session's chassis reports the state there, and ovn-northd copies it to the
+northbound row.
+"""
 
 from __future__ import annotations
 
@@ -56,12 +58,12 @@ SESSION_PORTS = each((nb.BFD, _request))
 
 
 def owner(session: Session) -> str:
-    """The name under which a session's UDP source port is assigned."""
+    """The key of the `SessionPort` row that holds a BFD session's UDP source port."""
     return f"{session.logical_port} {session.dst_ip}"
 
 
 def session_of(word: str) -> Session:
-    """The inverse of `owner`."""
+    """Convert a key that `owner` returned back to the BFD session."""
     port, _, address = word.rpartition(" ")
     return Session(port, address)
 
@@ -101,7 +103,7 @@ def discriminator(session: Session) -> int:
 
 
 def _chassis_name(db: Engine, session: Session) -> str | None:
-    """The chassis that runs a session: that of its port, or of the port's chassis-redirect port."""
+    """The name of the chassis that runs a BFD session: the chassis that has bound the router port, or its chassis-redirect port."""
     ref = router_port_named(db, session.logical_port)
     port = router_port(db, ref) if ref else None
     return chassis_of(db, port.redirect or port.name) if port else None

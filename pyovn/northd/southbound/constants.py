@@ -24,7 +24,9 @@ PERMISSIONS: tuple[tuple[str, tuple[str, ...], bool, tuple[str, ...]], ...] = (
     ("Port_Binding", ("",), False, ("additional_chassis", "additional_encap", "chassis", "encap", "options", "up", "virtual_parent")),
     ("Service_Monitor", ("chassis_name",), False, ("status",)),
 )
-"""RBAC for chassis: table, the columns that must name the chassis (or ""), whether it may insert and delete, the columns it may change."""
+"""The RBAC permissions of chassis, as tuples: the table; the columns that must hold the chassis's name ("" for no check); whether a chassis
+may insert and delete rows; the columns that it may update.
+"""
 
 ROLE = "ovn-controller"
 

@@ -38,7 +38,7 @@ class KeyRequest(NamedTuple):
     table: str = "Logical_Switch_Port"
     """The table of an owner that has `requested-tnl-key`."""
     held: int = 0
-    """The key that the owner's northbound row has, for kinds of keys that are stored there."""
+    """The number that the owner's northbound row already has, for kinds that are stored there, such as a container's VLAN tag."""
 
 
 def _requested(options: dict[str, str]) -> int:

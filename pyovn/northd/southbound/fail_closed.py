@@ -21,7 +21,7 @@ from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import DatapathIds, FlowIds
 
 HARMLESS = {stage.stage_name for stage in Stage if not re.search("ACL|STATEFUL|PORT_SEC|POLICY", stage.name)}
-"""The stages in which a missing or stale flow cannot let a packet bypass a rule."""
+"""The names of the stages in which a missing or stale flow cannot let a packet bypass an ACL, port security or a routing policy."""
 
 FIRST_STAGES = {False: (Stage.LS_IN_CHECK_PORT_SEC, Stage.LS_OUT_LOOKUP_FDB), True: (Stage.LR_IN_ADMISSION, Stage.LR_OUT_CHK_DNAT_LOCAL)}
 """The first ingress and egress stage, by whether the datapath is a router."""
@@ -54,20 +54,26 @@ class Versions:
         yield from ((uuid, values) for (of, uuid), values in self._wanted.items() if of is table)
 
     def guarded_by(self, flow: Values) -> set[str]:
-        """The datapaths of a flow; empty if its stage is in `HARMLESS`."""
+        """The UUIDs of the datapaths whose security depends on a logical flow: the flow's datapaths, or none if its stage is in
+        `HARMLESS`.
+        """
         if FlowIds.stage_name(flow["external_ids"]) in HARMLESS:
             return set()
         grouped = {uuid for group in self.of(sb.LogicalDPGroup, flow["logical_dp_group"]) for uuid in group["datapaths"]}
         return grouped | {flow["logical_datapath"]} - {None}
 
     def naming(self, pattern: str) -> set[str]:
-        """The datapaths that have a flow outside the `HARMLESS` stages whose match contains the pattern."""
+        """The UUIDs of the datapaths that have a flow whose match contains the regular expression `pattern`. Flows in `HARMLESS` stages are
+        ignored.
+        """
         word = re.compile(pattern)
         return {uuid for _, flow in self.every(sb.LogicalFlow) if word.search(flow["match"]) for uuid in self.guarded_by(flow)}
 
 
 def fail_closed(store: Store, kept: list[Operation], left_out: Sequence[Write]) -> list[Operation]:
-    """The transaction for the kept operations, with the drop flows and without the update of `nb_cfg`."""
+    """The transaction to send while the operations `left_out` are refused: `kept` plus the drop flows, and without the
+    update of `nb_cfg`.
+    """
     if not left_out:
         return kept
     versions, operations = Versions(store, [*kept, *left_out]), by_subject(kept)
@@ -82,13 +88,15 @@ def fail_closed(store: Store, kept: list[Operation], left_out: Sequence[Write]) 
 
 
 def _exposed(versions: Versions, operation: Write) -> Iterator[tuple[str, str]]:
-    """The datapaths whose rules may be bypassed if an operation is left out, each with the affected port's name (empty for all ports)."""
+    """Yields (datapath UUID, port name) for the traffic that may bypass ACLs, port security or policies if `operation` is left out. An
+    empty name means all ports.
+    """
     subject = subject_of(operation)
     rows = versions.of(subject.table, subject.uuid)
     if subject.table is not sb.PortBinding:
         yield from ((datapath, "") for row in rows for datapath in _datapaths(versions, subject, row))
     elif subject.kind is Delete or "port_security" in subject.columns:
-        # A binding that could not be deleted is no longer in any port group.
+        # Block the port. If its binding could not be deleted, it is no longer in any port group, so their ACLs do not apply to it.
         yield rows[0]["datapath"], rows[0]["logical_port"]
 
 
@@ -108,7 +116,7 @@ def _datapaths(versions: Versions, subject: Subject, row: Values) -> set[str]:
         case sb.ChassisTemplateVar:
             return versions.naming(r"\^")
         case sb.DatapathBinding if "tunnel_key" in subject.columns:
-            # The names of the datapath's port groups begin with its tunnel key.
+            # Block the datapath, because the names of its port groups begin with its tunnel key and no longer match.
             return {subject.uuid}
     return set()
 

@@ -61,11 +61,12 @@ class Entry:
     def __init__(self, identity: Identity) -> None:
         self.identity = identity
         self.where: FlowTarget | None = None
-        """The only datapath or scope that wants the flow, if a single unit yields it; otherwise None."""
+        """The only datapath or `FlowScope` that needs the flow, if just one generator call yields it; otherwise None."""
         self.hint = ""
         """The stage hint that goes with `where`."""
         self.hints: dict[FlowTarget, tuple[str, ...]] | None = None
-        """Replaces `where` and `hint` if several query units yield the flow: all their hints, by datapath or scope."""
+        """Used instead of `where` and `hint` if several generator calls yield the flow: all their stage hints, by datapath or `FlowScope`.
+        """
         self.signature = 0
         """An order-independent hash of the datapaths and scopes, to compare large sets."""
         self.source = ""
@@ -73,7 +74,7 @@ class Entry:
         self.row: LogicalFlow | None = None
 
     def add(self, where: FlowTarget, hint: str) -> None:
-        """Count one more unit that yields the flow for `where`."""
+        """Record that one more generator call yields the flow for `where`."""
         if self.hints is None:
             if self.where is None:
                 self.where, self.hint, self.signature = where, hint, _bits(where)
@@ -86,7 +87,7 @@ class Entry:
         self.hints[where] = (*others, hint)
 
     def remove(self, where: FlowTarget, hint: str) -> None:
-        """Count one fewer unit that yields the flow for `where`."""
+        """Record that one generator call no longer yields the flow for `where`."""
         if self.hints is None:
             assert self.where == where, "the flow was never added for this target"
             self.where, self.signature = None, 0
@@ -108,14 +109,14 @@ class Entry:
         return () if self.where is None else (self.where,)
 
     def is_hinted(self, row: LogicalFlow) -> bool:
-        """Whether the row's stage hint belongs to one of the units that yield the flow."""
+        """Whether the row's `stage-hint` names one of the northbound rows that produce the flow."""
         hint = FlowIds.stage_hint(row.external_ids)
         if self.hints is None:
             return hint == self.hint[:8]
         return any(hint == wanted[:8] for wanted in self._wanted())
 
     def new_hint(self) -> str:
-        """The hint for a new row; it does not depend on the order in which the units were added."""
+        """The `stage-hint` for a new row. It does not depend on the order of the calls to `add`."""
         return intern((self.hint if self.hints is None else min(self._wanted()))[:8])
 
     def _wanted(self) -> Iterable[str]:
@@ -145,7 +146,9 @@ class FlowTable:
         self._sent: dict[str, Entry] = {}
         """The flows whose inserts were sent, keyed by row uuid. These rows need no comparison when they arrive."""
         self._expected: dict[str, tuple[str, ...] | None] = {}
-        """Datapath groups whose flows must be compared, unless the group arrives with these members."""
+        """The datapath groups whose flows must be compared again, by UUID. The comparison is skipped if the database reports the group with
+        the members stored here.
+        """
 
     def move(self, difference: Difference[Member]) -> None:
         """Apply changes of the scopes' members; the flows of these scopes are compared again."""
@@ -220,7 +223,7 @@ class FlowTable:
             self._learn(uuid, row, self._sent.pop(uuid, None))
 
     def _learn(self, uuid: str, row: LogicalFlow, sent: Entry | None) -> None:
-        """Record an existing row. `sent` is the flow for which this instance inserted the row, if it did."""
+        """Record an existing Logical_Flow row. `sent` is the flow for which this ovn-northd inserted the row, or None."""
         if sent is not None and sent.signature and sent.row is None:
             sent.row = row
             return
@@ -290,8 +293,11 @@ class FlowTable:
         return is_in_place and entry.is_hinted(row)
 
     def _grown_groups(self, sets: DatapathSets, misplaced: list[Misplaced]) -> dict[tuple[str, DatapathSet], None]:
-        """If most flows of a datapath group move to the same datapaths, update the group's row instead of each flow. The remaining flows
-        leave the group."""
+        """Choose the datapath groups whose members are to be updated, which saves updating each of their flows.
+
+        A group is chosen if most of its flows move to the same new set of datapaths. Its other flows are added to `misplaced`, so that
+        they leave the group.
+        """
         moves = Counter((entry.row.logical_dp_group, target) for entry, target in misplaced if entry.row is not None)
         grown: dict[tuple[str, DatapathSet], None] = {}
         # Several groups may compete for one set of datapaths. Sort them, so that the same group wins in every round.
@@ -319,7 +325,7 @@ class FlowTable:
                 yield self._new_group(target)
             uuid = _uuid_of(entry.identity)
             while uuid in taken:
-                # Another client has changed the row that was created for this flow.
+                # The UUID derived from this flow is taken, because another client has changed that row. Derive another one.
                 uuid = uuid_of_text(uuid)
             self._sent[uuid] = entry
             made.append((uuid, sets.columns(target, entry)))
@@ -330,7 +336,7 @@ class FlowTable:
         return Insert(LogicalDPGroup, {"datapaths": target.datapaths}, uuid=target.group)
 
     def _move(self, row: LogicalFlow, entry: Entry, sets: DatapathSets, target: DatapathSet) -> Iterator[Operation]:
-        """Moves a flow's row to these datapaths."""
+        """The operations that assign a flow's existing row to the datapaths `target`, and correct its `stage-hint`."""
         if sets.must_make_group(target):
             yield self._new_group(target)
         columns: dict[str, Any] = {"logical_datapath": target.alone, "logical_dp_group": target.group}
@@ -355,7 +361,7 @@ class DatapathSet:
 
 
 Misplaced = tuple[Entry, DatapathSet]
-"""A flow whose row is missing or wrong, and its datapaths."""
+"""A flow whose Logical_Flow row is missing or wrong, and the datapaths that the row must have."""
 
 
 class DatapathSets:

@@ -83,7 +83,7 @@ def max_tunnel_id(db: Engine) -> int:
 
 @query
 def max_port_key(db: Engine) -> int:
-    """The highest tunnel key of a port that all tunnels can carry; the upper half is for multicast groups."""
+    """The highest tunnel key of a port that all tunnels can carry. The upper half of the key range is reserved for multicast groups."""
     return MAX_VXLAN_PORT_KEY if shares_tunnel_ids(db) else MAX_PORT_KEY
 
 

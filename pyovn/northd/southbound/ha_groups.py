@@ -49,6 +49,6 @@ def _group(db: Engine, name: str, members: Iterable[nb.HAChassis | nb.GatewayCha
         keys.append(Key(sb.HAChassis, key))
         ids = {HAChassisIds.chassis_name: member.chassis_name}
         yield wanted(sb.HAChassis, key, chassis=chassis_called(db, member.chassis_name), priority=member.priority, external_ids=ids)
-    # A group with a single member needs no BFD.
+    # Leave `ref_chassis` empty for a group with a single member, because there is no failover to monitor by BFD.
     watching = watchers(db, name) if len(keys) > 1 else ()
     yield wanted(sb.HAChassisGroup, name, name=name, ha_chassis=tuple(keys), ref_chassis=watching, external_ids={})

@@ -1,4 +1,4 @@
-"""Service_Monitor: a row for each health check; the chassis of the port probes and reports."""
+"""Generates a Service_Monitor row for each health check. The chassis of the checked port sends the probes and reports the status."""
 
 from __future__ import annotations
 
@@ -76,7 +76,9 @@ def function_monitor(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def _where(db: Engine, probed: Probed, *ports: str) -> dict[str, Any]:
-    """The columns that depend on the ports' bindings: `chassis_name`, and `status` "offline" if it is online while a port is down."""
+    """The Service_Monitor columns that depend on the ports' bindings: `chassis_name`, and `status`, which changes from online to offline if
+    a port is down.
+    """
     columns: dict[str, Any] = {}
     for ref in (ref for port in ports for ref in db.find(sb.PortBinding, "logical_port", port)):
         row = db.get(sb.PortBinding, ref)

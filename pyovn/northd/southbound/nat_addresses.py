@@ -38,8 +38,9 @@ def announced(db: Engine, side: SwitchPort) -> tuple[str, ...]:
 
 
 def _announces_itself(db: Engine, side: SwitchPort, port: RouterPort) -> bool:
-    """Whether the router port's own addresses are announced: at a gateway port, with `reside-on-redirect-chassis`, or on a gateway
-    router's physical network."""
+    """Whether gratuitous ARPs are sent for the router port's own addresses: at a gateway port, with `reside-on-redirect-chassis`, or on a
+    gateway router's physical network.
+    """
     if SwitchPortOptions.exclude_router_ips_from_garp(side.options):
         return False
     if not topology.has_gateway_port(db, port.router):

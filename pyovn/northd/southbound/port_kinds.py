@@ -11,5 +11,5 @@ def port_kind(type_: str, parent: str | None) -> str:
 
 
 def needs_release(before: str, after: str) -> bool:
-    """Whether a port with a new kind must be released by its chassis."""
+    """Whether a port must be released by its chassis when its `port_kind` changes from `before` to `after`."""
     return before != after and ("virtual" in (before, after) or "" not in (before, after))

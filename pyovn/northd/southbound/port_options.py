@@ -76,7 +76,7 @@ def _bound(db: Engine, ref: str) -> Iterator[tuple[str, BindingState]]:
 
 
 _BOUND = index((some(sb.PortBinding, lambda row: row.chassis is not None), _bound))
-"""The binding states, keyed by port name. A new binding has no chassis, so its arrival causes no recomputation."""
+"""The `BindingState` of each bound port, by name. Unbound ports are left out, so that a new Port_Binding row causes no recomputation."""
 
 
 def binding_state(db: Engine, name: str) -> BindingState:

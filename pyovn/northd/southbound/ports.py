@@ -190,7 +190,7 @@ def redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
         return
     bridged = row.options.get(RouterPortOptions.redirect_type)
     options: dict[str, str] = {PortOptions.distributed_port: port.name} | ({PortOptions.redirect_type: bridged} if bridged else {})
-    # With distributed NAT, or `redirect-type=bridged`, not all packets go to the gateway chassis.
+    # Set `always-redirect` only if all packets go to the gateway chassis, which is not so with distributed NAT or `redirect-type=bridged`.
     central = not is_distributing(db, port.router) and not DISTRIBUTED(db, port.router)
     if central and bridged != "bridged" and not serves_vtep(db, port):
         options[PortOptions.always_redirect] = "true"

@@ -1,7 +1,8 @@
 """Compares the wanted southbound rows with the existing rows, and turns the differences into operations.
 
-Matching rows are kept, whichever ovn-northd created them. The natural keys of existing rows are computed once, from the whole database, and
-those of new rows when they are sent. The order of rows in an update does not matter.
+Rows are matched by *natural key*, such as a port's name, and not by UUID. Matching rows are kept, whichever ovn-northd created them. The
+natural keys of existing rows are computed once, from the whole database, and those of new rows when they are sent. The order of rows in
+an update does not matter.
 """
 
 from __future__ import annotations
@@ -62,7 +63,9 @@ KEY_OF: dict[type[Table], KeyOf] = {
     ),
     sb.SBGlobal: lambda reconciler, row: "",
 }
-"""The tables that ovn-northd owns, each with the function that computes a row's natural key. Keys may use those of earlier tables."""
+"""The tables that ovn-northd owns, each with the function that computes a row's natural key. A function may use the keys of rows in earlier
+tables.
+"""
 
 SAME_UUID = {sb.LoadBalancer, sb.ACLID, sb.DNS, sb.ChassisTemplateVar, sb.StaticMACBinding, sb.Mirror}
 """Tables whose rows have the uuid of their northbound row."""
@@ -90,20 +93,22 @@ class Reconciler:
         self._keys: dict[str, Key] = {}
         """The key of each row, by uuid."""
         self.spare: dict[str, Table] = {}
-        """Duplicates and replaced rows, which have the key of another row, by uuid."""
+        """The rows that have the same natural key as another row, because they are duplicates or are being replaced. Keyed by UUID."""
         self._datapaths: dict[Hashable, str] = {}
         """Maps the uuids of switches and routers to the uuids of their datapaths."""
         self._unsettled: dict[Key, None] = {}
         self._sent: dict[str, tuple[Wanted, dict[str, Any]]] = {}
         """The columns of inserts that were sent, by uuid. These rows need little comparison when they arrive."""
         self._made: dict[Key, str] = {}
-        """A cache of uuids for rows that do not exist yet. Every change clears it."""
+        """A cache of the UUIDs chosen for rows that do not exist yet. Every database change clears it."""
         self._missed: set[Key] = set()
-        """Keys that a set of references names, but that have no wanted row. If one becomes wanted, all rows are compared again."""
+        """Natural keys that appear in a set of references but have no wanted row. If one of them gets a wanted row, all rows are compared
+        again.
+        """
         self.is_replacing = False
         """Whether the latest operations replace bindings. The next transaction may have to restore weak references to them."""
         self._holders: dict[str, str] = {}
-        """While the rows are read: the parent's name for rows without a key of their own (see `_members`), by uuid."""
+        """Used only in `__init__`: the parent's name for each row that has no natural key of its own (see `_members`), by UUID."""
         for row in sorted(rows, key=lambda row: (ORDER[type(row)], row.uuid)):
             self._read(row)
         self._holders.clear()
@@ -186,7 +191,7 @@ class Reconciler:
             self._unsettled.update(dict.fromkeys(self._wanted))
 
     def _adopt(self, key: Key, group: Wanted) -> None:
-        """Reuse an existing datapath group with these members that another ovn-northd has created."""
+        """Reuse an existing Logical_DP_Group row that another ovn-northd created, if it has the members of the wanted `group`."""
         column, *_ = cast("tuple[str, ...]", group.key)
         datapaths = cast("dict[str, tuple[Key, ...]]", group.columns)["datapaths"]
         alike = Key(sb.LogicalDPGroup, (column, tuple(member.key for member in datapaths)))
@@ -214,7 +219,7 @@ class Reconciler:
                 self._forget(uuid)
             elif not (self._inserted(new) if old is None else self._modified(old, new)):
                 return False
-        # A spare duplicate may have to replace a deleted row.
+        # Request a rebuild if a table lost a row and also has a duplicate row, which may have to replace the deleted one.
         return not any(type(row) in thinned for row in self.spare.values())
 
     def _inserted(self, row: Table) -> bool:
@@ -263,7 +268,8 @@ class Reconciler:
         unsettled.update((Key(want.table, want.key), None) for want, _ in self._sent.values())
         self._sent.clear()
         self._made.clear()
-        # A binding is replaced in one transaction, because a host that saw a state without it would flush the port's connections.
+        # Delete and recreate a binding in one transaction, because a host that saw a state without the binding would flush the port's
+        # connections.
         for key in self._leaving(unsettled):
             unsettled[key] = None
             if (old := self._existing.pop(key, None)) is not None:
@@ -307,7 +313,9 @@ class Reconciler:
         return type(row) not in CHILDREN
 
     def _leaving(self, unsettled: Iterable[Key]) -> dict[Key, None]:
-        """Bindings that are replaced by those of another port with the same name, and the rows that refer to them."""
+        """The keys of the rows to delete and recreate: each Port_Binding that now belongs to another port with the same name, and the rows
+        that refer to it.
+        """
         bindings = {key: have for key in unsettled if key.table is sb.PortBinding and (have := self._replaced(key))}
         if not bindings:
             return {}

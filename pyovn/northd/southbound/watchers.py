@@ -1,7 +1,8 @@
-"""Finds the chassis that monitor the members of a gateway group by BFD: those with a port on a switch that the gateway's router reaches.
+"""Computes `ref_chassis`: the chassis that monitor the members of an HA chassis group by BFD.
 
-Switches and routers that reach each other form a connected component, called an island here. All islands are computed together, and each
-node reads only its own, so a new link recomputes only the islands that it joins.
+These are the chassis that have a port on a switch which the gateway's router can reach. Switches and routers that reach each other form
+a connected component, called an *island* here. All islands are computed together, but each query reads only one island, so a new link
+recomputes only the queries for the islands that it joins.
 """
 
 from __future__ import annotations

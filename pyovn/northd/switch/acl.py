@@ -42,13 +42,13 @@ ABOVE_DEFAULTS = 1000
 """The offset added to an ACL's priority, which puts its flows above the default flows."""
 
 VERDICTS = {"drop": f"{ACL_DROP} = 1; ", "reject": f"{ACL_REJECT} = 1; ", "pass": ""}
-"""The register assignments of each ACL action; the actions that are not listed allow."""
+"""The register assignment for each ACL action that does not allow the packet. Any other action sets `ACL_ALLOW`."""
 
 REDIRECTING = ("allow", "allow-related")
-"""Actions that may redirect to network functions."""
+"""The ACL actions that may redirect packets to a network function."""
 
 REFUSING = ("drop", "reject")
-"""Actions that discard the packet, and so apply regardless of the ACL's network function group."""
+"""The ACL actions that discard the packet. They apply regardless of the ACL's network function group."""
 
 
 def acl_flows(db: Engine, applied: Applied) -> Iterator[Flow]:
@@ -78,7 +78,7 @@ def _evaluated(db: Engine, row: ACL, asked: Policy) -> Iterator[Flow]:
     new, established = _observed(db, row, both=False), _observed(db, row, both=True)
     tracked = is_on(db, GlobalOptions.acl_ct_translation)
     if row.network_function_group and row.action not in REFUSING and not (asked.is_stateful and row.action in REDIRECTING):
-        # Without conntrack, replies could not be redirected to the network function.
+        # Skip the ACL, because without conntrack the replies could not be redirected to the network function.
         return
     if not asked.is_stateful or row.action in ("pass", "allow-stateless"):
         yield Flow(stage, priority, f"{tier}({row.match})", f"{verdict}{new}{NEXT}", hint=row.uuid)

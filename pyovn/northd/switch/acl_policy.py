@@ -1,6 +1,7 @@
-"""Finds the ACLs that apply to each switch, and the pipeline features that they need.
+"""Finds the ACLs that apply to each switch, and the pipeline features (*traits*) that they need, such as conntrack or a tier.
 
-A switch depends on the traits of its ACLs, not on the ACLs: adding an ACL with the same traits does not recompute the switch's other flows.
+The switch's other flows depend on these features and not on the ACLs themselves, so adding an ACL that needs no new feature does not
+recompute those flows.
 """
 
 from __future__ import annotations
@@ -22,7 +23,7 @@ EVAL = (Stage.LS_IN_ACL_EVAL, Stage.LS_IN_ACL_AFTER_LB_EVAL, Stage.LS_OUT_ACL_EV
 
 
 class Applied(NamedTuple):
-    """An ACL, by uuid, on a switch or on a `FlowScope` whose traits are a `Policy`."""
+    """An ACL's UUID and where the ACL applies: on one switch, or on a `FlowScope` of switches that have the same `Policy`."""
 
     acl: str
     where: FlowTarget
@@ -45,7 +46,7 @@ The kind is `STATEFUL`, `TIER`, or the UUID of a network function group.
 
 
 def _traits(row: ACL) -> Iterator[Trait]:
-    # Every ACL has a tier, so a switch with ACLs has at least this trait.
+    # Always yield the tier, so that `Policy.has_acls` is true for every switch with an ACL.
     yield TIER, place_of(row), row.tier
     if row.action == "allow-related":
         yield STATEFUL, 0, 0
@@ -60,7 +61,8 @@ def _traits_of_holders(db: Engine, ref: str) -> Iterator[tuple[str, Trait]]:
 
 
 _TRAITS_OF_HOLDERS = index((ACL, _traits_of_holders))
-"""The traits of the ACLs that are attached directly to a switch or port group, by its UUID."""
+"""The pipeline features (`Trait`) that the ACLs attached directly to a switch or port group need, by the UUID of that switch or port group.
+"""
 
 
 def _traits_of_switch(db: Engine, ref: str) -> Iterator[tuple[str, Trait]]:
@@ -73,7 +75,7 @@ def _traits_by_group(db: Engine, pair: tuple[str, str]) -> Iterator[tuple[str, T
 
 
 TRAITS = index((LogicalSwitch, _traits_of_switch), (GROUPS_ON_SWITCHES, _traits_by_group))
-"""Traits of all ACLs that apply to a switch."""
+"""The pipeline features (`Trait`) that all ACLs on a switch need, including the ACLs of its port groups, by switch UUID."""
 
 
 def redirections(db: Engine, switch: str) -> Iterator[tuple[str, bool]]:
@@ -109,7 +111,7 @@ def policy(db: Engine, switch: str) -> Policy:
 
 
 def member_by_group(db: Engine, pair: tuple[str, str]) -> Iterator[Member]:
-    """A switch's membership in the `FlowScope` of a port group that has ports on it."""
+    """For a (port group, switch) pair, yields the switch's membership in the `FlowScope` that gets the flows of the group's ACLs."""
     group, switch = pair
     if _TRAITS_OF_HOLDERS(db, group):
         yield Member(FlowScope(group, policy(db, switch)), switch)

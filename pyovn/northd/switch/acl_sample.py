@@ -35,7 +35,7 @@ def samples(db: Engine, row: ACL, asked: Policy) -> Iterator[Flow]:
 
 def _begins(db: Engine, row: ACL, sample: Sample, tracked: bool) -> Iterator[Flow]:
     place = place_of(row)
-    # On the way out `ct_state` may have been cleared, for ports that do not use conntrack.
+    # In the egress pipeline, also match untracked packets, because `ct_state` is cleared for ports that do not use conntrack.
     state = ("ip && (ct.new || !ct.trk)" if place == 2 else "ip && ct.new") if tracked else "ip"
     collector = collector_of(db, sample) if everywhere(db, SAMPLE_REGISTERS) else None
     if collector is None:

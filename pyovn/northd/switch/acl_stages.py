@@ -1,4 +1,6 @@
-"""The stages around ACLs: conntrack before them, hints from `ct_state`, and the execution of verdicts."""
+"""The flows of the stages around ACL evaluation: sending packets to conntrack, setting hint bits from `ct_state`, and executing the
+verdicts.
+"""
 
 from __future__ import annotations
 
@@ -62,12 +64,12 @@ def tracked(db: Engine, traits: Filtering) -> Iterator[Flow]:
     if not traits.policy.stateful_acls:
         return
     for stage in PRE:
-        # ND, MLD and DHCPv6 do not belong to connections.
+        # Keep ND, MLD and DHCPv6 out of conntrack, because they do not belong to connections.
         yield Flow(stage, 110, "nd || nd_rs || nd_ra || mldv1 || mldv2 || (udp && udp.src == 546 && udp.dst == 547)", NEXT)
         if not is_on(db, GlobalOptions.acl_ct_translation):
             yield Flow(stage, 110, "eth.mcast", NEXT)
         yield Flow(stage, 100, "ip", f"{CT_WANTED} = 1; {NEXT}")
-    # An ICMP error about a tunnel packet belongs to no connection here.
+    # Keep path MTU errors about tunnel packets out of conntrack, because they match no connection on this logical switch.
     too_big = "((ip4 && icmp4.type == 3 && icmp4.code == 4) || (ip6 && icmp6.type == 2 && icmp6.code == 0))"
     yield Flow(PRE[0], 110, f"{too_big} && flags.tunnel_rx == 1", NEXT)
 
@@ -116,7 +118,7 @@ def established(db: Engine, traits: Filtering) -> Iterator[Flow]:
         (IN_EVAL, asked.tiers[0], f"{ALLOWED_AS_RELATED} = 1; ", f"{ACL_PERSISTED} = 1; "),
         (OUT_EVAL, asked.tiers[2], "", ""),
     ):
-        # The default is to allow, so a blocked connection resumes once no ACL of any tier blocks it.
+        # Allow a blocked connection again once no ACL in any tier matches it, because the default verdict is to allow.
         undecided = f" && {ACL_TIER} == {last_tier}" if last_tier else ""
         yield Flow(stage, 1, f"ip && ct.est && ct_mark.blocked == 1{undecided}", ALLOWED)
         yield Flow(stage, 1, "ip && !ct.est", NEXT)
@@ -135,7 +137,7 @@ def established(db: Engine, traits: Filtering) -> Iterator[Flow]:
 
 
 def verdicts(db: Engine, traits: Filtering) -> Iterator[Flow]:
-    """Executes the verdict in registers; without one, the next tier is evaluated."""
+    """Flows that execute the ACL verdict stored in registers: allow, drop or reject. Without a verdict, the next tier is evaluated."""
     asked = traits.policy
     default = drop_actions(db) if is_on(db, GlobalOptions.default_acl_drop) else NEXT
     for stage, eval_stage, last_tier in zip(ACTION, EVAL, asked.tiers):

@@ -24,7 +24,7 @@ def request_flows(side: PeerPort, address: str) -> Iterator[Flow]:
     else:
         match = f"flags[1] == 0 && eth.dst == ff:ff:ff:ff:ff:ff && arp.op == 1 && arp.tpa == {address}"
         if side.is_shared:
-            # Gratuitous ARP is meant for all VMs.
+            # Flood a gratuitous ARP for the address, because all VMs must see it.
             yield Flow(LOOKUP, 90, f"{match} && arp.spa == {address}", FLOOD_L2, hint=side.uuid)
     if side.half is None:
         yield Flow(LOOKUP, 80, match, _bring(side, side.json), hint=side.uuid)
@@ -34,5 +34,5 @@ def request_flows(side: PeerPort, address: str) -> Iterator[Flow]:
 
 
 def _bring(side: PeerPort, exit_: str) -> str:
-    # A switch with only router ports has no port with unknown addresses to flood to.
+    # Also send a copy to ports with the address `unknown`, unless the switch has only router ports.
     return f"clone {{outport = {exit_}; output; }}; {FLOOD_UNKNOWN}" if side.is_shared else f"outport = {exit_}; {OUTPUT}"

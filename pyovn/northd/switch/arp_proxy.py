@@ -1,4 +1,6 @@
-"""ARP and ND proxies (`arp_proxy`): a port towards a router answers for other networks, with its own MAC address or the router's."""
+"""ARP and ND proxy (`arp_proxy`): a switch port that connects to a router answers for the listed networks, with the option's MAC address or
+the router's.
+"""
 
 from __future__ import annotations
 

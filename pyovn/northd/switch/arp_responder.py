@@ -48,7 +48,7 @@ def replies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         return
     meter = controller_meter(db, port.switch, "nd-na")
     nd_action = "nd_na_router" if port.is_router else "nd_na"
-    # On a physical network only the VM's chassis answers; otherwise every chassis would.
+    # Let only the VM's chassis answer requests from a physical network, because every chassis receives them.
     where = ""
     if ports_of_type(db, port.switch, "localnet"):
         where = f" && ((flags.localnet == 1 && is_chassis_resident({port.json})) || flags.localnet == 0)"
@@ -93,5 +93,5 @@ def _is_up(db: Engine, ref: str) -> bool:
 
 def _answer(port: SwitchPort, asked: str, where: str, reply: str, meter: str | None = None) -> Iterator[Flow]:
     yield Flow(ARP_RSP, 50, asked + where, reply, hint=port.uuid, meter=meter)
-    # The owner asks for its own address to detect duplicates: it must get no reply.
+    # Do not answer a port's request for its own address, because the VM would take the reply for an address conflict.
     yield Flow(ARP_RSP, 100, f"{asked} && inport == {port.json}", NEXT, hint=port.uuid, port=port.name)

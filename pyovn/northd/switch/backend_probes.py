@@ -1,4 +1,4 @@
-"""Health checks on a switch: requests for their source address are answered, and backends' replies go to `ovn-controller`."""
+"""Switch flows for health checks: answer ARP and ND for the probes' source address, and send the backends' replies to `ovn-controller`."""
 
 from __future__ import annotations
 
@@ -59,7 +59,9 @@ def reserved(mac: str, source: str, hint: str) -> Flow:
 
 
 def _answered(db: Engine, found: Balancer, probe: Probe, port: SwitchPort, source: RouterPort) -> Flow:
-    """Sends replies to probes to `ovn-controller`, not to the router port that has the source address. For UDP they are ICMP errors."""
+    """The flow that sends a backend's probe replies to `ovn-controller` instead of the router port that owns the source address. For UDP,
+    the replies are ICMP errors.
+    """
     ip, refused = ("ip6", "icmp6.type == 1") if ":" in probe.source else ("ip4", "icmp4.type == 3")
     what = f"tcp.src == {probe.backend.port}" if found.protocol == "tcp" else refused
     match = (

@@ -34,7 +34,7 @@ PASS_BY_DEFAULT = (
     Stage.LS_OUT_ACL_SAMPLE, Stage.LS_OUT_MIRROR, Stage.LS_OUT_QOS, Stage.LS_OUT_PRE_NETWORK_FUNCTION,
     Stage.LS_OUT_STATEFUL, Stage.LS_OUT_NETWORK_FUNCTION,
 )  # fmt: skip
-"""Stages that pass on packets without a matching flow."""
+"""The stages whose default flow continues in the next stage."""
 
 NEIGHBOR_TALK = "nd || nd_rs || nd_ra || mldv1 || mldv2"
 TOO_BIG = "(ip4 && icmp4.type == 3 && icmp4.code == 4)"
@@ -49,14 +49,14 @@ def empty_stages(db: Engine, traits: Switching) -> Iterator[Flow]:
 
 def conntrack(db: Engine, traits: Switching) -> Iterator[Flow]:
     """Flows that send packets to conntrack as the register bits request, and exempt packets that never need it."""
-    # ND and MLD do not belong to connections.
+    # Keep ND and MLD out of conntrack, because they do not belong to connections.
     for stage in (Stage.LS_IN_PRE_LB, Stage.LS_OUT_PRE_LB):
         yield Flow(stage, 110, NEIGHBOR_TALK, NEXT)
         # Multicast is not load balanced.
         yield Flow(stage, 110, "eth.mcast", NEXT)
         # Packets of a stateless ACL bypass conntrack.
         yield Flow(stage, 110, f"{ACL_STATELESS} == 1", NEXT)
-    # An ICMP error about a tunnel packet belongs to no connection here.
+    # Keep path MTU errors about tunnel packets out of conntrack, because they match no connection on this logical switch.
     yield Flow(Stage.LS_IN_PRE_LB, 110, f"({TOO_BIG} ||{TOO_BIG_V6}) && flags.tunnel_rx == 1", NEXT)
     # Flag fragments, so that a later stage takes their VIP from conntrack.
     yield Flow(Stage.LS_IN_PRE_STATEFUL, 115, f"{NAT_WANTED} == 1 && ip.is_frag", f"{IS_FRAGMENT} = 1; ct_lb_mark;")
@@ -92,7 +92,9 @@ def service_monitor(db: Engine, traits: Switching) -> Iterator[Flow]:
 
 
 def router_and_localnet_bypass(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Packets from routers skip port security and ARP proxies; those of routers and physical networks bypass conntrack."""
+    """Flows that let packets from routers skip port security and ARP proxies, and packets of router, switch and localnet ports bypass
+    conntrack.
+    """
     if port.is_router and port.enabled:
         for name in (port.name, redirect_port_of(db, port.uuid)):
             if name is not None:
@@ -101,7 +103,7 @@ def router_and_localnet_bypass(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     if not port.peer and port.type not in ("switch", "localnet"):
         return
     asked = policy(db, port.switch)
-    # Packets from a physical network may be for a VIP.
+    # Do not bypass conntrack for a localnet port on a switch with VIPs, because its packets may need load balancing.
     if port.is_localnet and asked.has_vips:
         return
     yield Flow(Stage.LS_IN_PRE_LB, 110, f"ip && inport == {port.json}", NEXT, hint=port.uuid, port=port.name)

@@ -89,7 +89,7 @@ def dhcpv6(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 def _dhcpv6_flows(port: SwitchPort, inport: str, lease: Lease, options: dict[str, str], mac: str) -> Iterator[Flow]:
     stateless = flag(options, "dhcpv6_stateless")
     carried = [f"{name} = {value}" for name, value in sorted(options.items()) if name != "dhcpv6_stateless"]
-    # A client with SLAAC asks only for the other options.
+    # Offer no address in stateless mode, where the client uses SLAAC and asks only for the other options.
     arguments = ", ".join(carried if stateless else [f"ia_addr = {lease.address}", *carried])
     client = f"inport == {quoted(inport)} && eth.src == {lease.mac} && {V6_SERVERS}"
     offer = f"{DHCP_RESULT} = put_dhcpv6_opts({arguments}); {NEXT}"
@@ -115,7 +115,9 @@ def _is_served(db: Engine, port: SwitchPort) -> bool:
 
 
 def _inports(db: Engine, port: SwitchPort) -> Sequence[str]:
-    """The ports by which a port's requests enter the switch."""
+    """The names of the ports by which a client's DHCP requests enter the switch: the localnet ports for an external port, otherwise the
+    port itself.
+    """
     return ports_of_type(db, port.switch, "localnet") if port.type == "external" else (port.name,)
 
 

@@ -18,7 +18,9 @@ STAGE = Stage.LS_IN_EXTERNAL_PORT
 
 
 def only_its_chassis(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Every chassis sees the host's frames, but only the port's chassis passes them on to a router."""
+    """Flows that drop an external host's packets and ARP or ND requests for a router, on every chassis except the one that has bound the
+    external port.
+    """
     if port.type != "external":
         return
     sides = (switch_port(db, ref) for ref in sides_towards_routers(db, port.switch))

@@ -21,12 +21,13 @@ FLOOD = f'outport = "_MC_flood"; {OUTPUT}'
 
 def multicast(db: Engine, traits: Switching) -> Iterator[Flow]:
     """Flows that flood broadcast and multicast frames."""
-    # The redirection to a network function has already set `outport`.
+    # Output a packet that is redirected to a network function without an L2 lookup, because `outport` is already set.
     yield Flow(LOOKUP, 100, f"{FROM_NETWORK_FUNCTION} == 1", OUTPUT)
     if not traits.floods_requests:
-        # Only ports with unknown addresses get a copy. Requests for a router's address match the flows of `router_addresses` instead.
+        # Flood ARP and ND requests only to ports with the address `unknown`. Requests for a router's address match the flows of
+        # `router_addresses` instead.
         yield Flow(LOOKUP, 72, "eth.mcast && (arp.op == 1 || nd_ns)", FLOOD_UNKNOWN)
-    # Routers need neighbor advertisements, router solicitations and advertisements, and ARP.
+    # Flood these messages to all ports, because routers need them too.
     yield Flow(LOOKUP, 72, "eth.mcast && (nd_na || nd_rs || nd_ra)", FLOOD)
     yield Flow(LOOKUP, 71, "eth.mcast && arp", FLOOD)
     # Other broadcasts are not sent to routers.

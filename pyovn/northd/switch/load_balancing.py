@@ -35,7 +35,7 @@ IN_REQUESTS = "ct.trk && ct.est && !ct.rpl"
 
 
 def connections(db: Engine, traits: Filtering) -> Iterator[Flow]:
-    """On a switch with a VIP every packet passes conntrack, so that an invalid reply does not reach the client untranslated."""
+    """On a switch with a VIP, flows that send every IP packet through conntrack, so that no reply reaches the client untranslated."""
     if not traits.policy.has_vips:
         return
     for stage in (Stage.LS_IN_PRE_LB, Stage.LS_OUT_PRE_LB):
@@ -90,7 +90,7 @@ def _event_flows(found: Balancer, vip: Vip, meters: Meters) -> Iterator[Flow]:
 
 
 def _tracked(found: Balancer, vip: Vip) -> Iterator[Flow]:
-    """Stores the VIP before conntrack replaces it."""
+    """The flow that stores the VIP in registers, before conntrack replaces the packet's destination with a backend."""
     match = f"{NAT_WANTED} == 1 && {addressed(found, vip)}"
     yield Flow(PRE_STATEFUL, 120, match, f"{remembered(vip)}ct_lb_mark;", hint=found.uuid)
 
@@ -112,7 +112,7 @@ def _balanced(db: Engine, found: Balancer, vip: Vip, meters: Meters) -> Iterator
 
 
 def _affinity_flows(lb: Balancer, vip: Vip) -> Iterator[Flow]:
-    """Affinity: a client's next connection gets the same backend for some time."""
+    """Flows for session affinity: a client's new connections get the same backend until `affinity_timeout` expires."""
     check = f"ct.new && {vip.ip} && {tracked(lb, vip)}"
     yield Flow(Stage.LS_IN_LB_AFF_CHECK, 100, check, f"{HAS_BACKEND} = chk_lb_aff(); {NEXT}", hint=lb.uuid)
     for backend in kept_backends(vip):

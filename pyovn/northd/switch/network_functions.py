@@ -1,7 +1,7 @@
 """Network functions: packets that an ACL allows are sent through a middlebox, and their replies return through it.
 
-For `from-lport` ACLs, packets enter the function by its first port and leave by the second; for `to-lport` ACLs it is the other way
-round. On a switch that does not have the function's own ports, their child ports on that switch are used instead.
+For `from-lport` ACLs, packets enter the network function by its `inport` and leave by its `outport`; for `to-lport` ACLs it is the other
+way round. On a switch that does not have these two ports, their child ports on that switch are used instead.
 """
 
 from __future__ import annotations
@@ -83,7 +83,7 @@ def pair_on(db: Engine, switch: str, function: NetworkFunction) -> Pair | None:
 
 
 def _standing_for(db: Engine, switch: str, ref: str) -> SwitchPort | None:
-    """The port itself if it is on the switch, or else its nested port on the switch."""
+    """The switch port with UUID `ref` if it is on `switch`; otherwise one of its child ports on `switch`, or None."""
     children = db.find(LogicalSwitchPort, "parent_name", port_name(db, ref))
     found = [port for each in (ref, *children) if (port := switch_port(db, each)) and port.switch == switch]
     return min(found, key=lambda port: (port.uuid != ref, port.name), default=None)
@@ -101,12 +101,12 @@ def _sent(function: NetworkFunction, pair: Pair, *, on_the_way_in: bool) -> Iter
 
 
 def _passing(pair: Pair) -> Iterator[Flow]:
-    """Packets from a function, or on their way to it, are not redirected again."""
+    """Flows that keep packets from or to a network function's own ports from being redirected again."""
     for port in pair:
-        # Packets from the function return through the tunnel that they came from.
+        # Load the tunnel by which the packet reached the network function, so that the packet returns through that tunnel.
         yield Flow(IN, 100, f"inport == {port.json}", f"{TUNNEL_INTERFACE} = ct_label.tun_if_id; {NEXT}")
         yield Flow(OUT, 100, f"outport == {port.json}", NEXT)
-    # Packets redirected in the egress pipeline have passed the earlier stages, and conntrack, already.
+    # Skip the earlier egress stages, because a packet that was redirected in the egress pipeline has already passed them and conntrack.
     skipped = f"next(pipeline=egress, table={OUT.number + 1});"
     yield Flow(Stage.LS_OUT_PRE_ACL, 110, f"inport == {pair.first.json}", skipped)
 

@@ -22,7 +22,7 @@ def switch_port_security(db: Engine, traits: Switching) -> Iterator[Flow]:
     """The port security flows that are the same for all ports of a switch."""
     # Drop ICMP errors about tunnel packets, unless a flow of `too_big_turned_around` matches them.
     yield Flow(CHECK, 105, f"{UNDERLAY_TOO_BIG} && flags.tunnel_rx == 1", DROP, desc="ICMP: packet too big")
-    # Logical networks have no VLAN tags, and no sender has a multicast address.
+    # Drop VLAN-tagged frames (unless `vlan-passthru` is set) and frames with a multicast source address.
     if not traits.carries_vlans:
         yield Flow(CHECK, 100, "vlan.present", DROP, desc="VLANs blocked due to vlan-passthru option")
     yield Flow(CHECK, 100, "eth.src[40]", DROP, desc="Incoming Broadcast/multicast sourceaddress is invalid")
@@ -57,7 +57,7 @@ def _turned_to_router(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     if peer is None:
         return
     if gateway_chassis(db, peer.router):
-        # A gateway router is on another chassis, so its packets come through a tunnel, too.
+        # Match the gateway router's own packets too, because from another chassis they also travel through a tunnel.
         match = f"{UNDERLAY_TOO_BIG} && eth.src == {peer.mac} && outport == {port.json} && flags.tunnel_rx == 1"
         yield Flow(CHECK, 120, match, "outport <-> inport; next;")
     else:

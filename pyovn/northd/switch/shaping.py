@@ -1,4 +1,4 @@
-"""Egress queues: traffic of a port with a bandwidth limit has its own queue."""
+"""Egress queues for QoS: the traffic of a switch port with a bandwidth limit goes into a separate queue."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Multicast on switches: reports go to `ovn-controller`, packets to a group go to its members."""
+"""IGMP and MLD snooping on switches: reports go to `ovn-controller`, and packets for a multicast group go to the group's members."""
 
 from __future__ import annotations
 
@@ -35,7 +35,7 @@ def reports(db: Engine, switch: Switch) -> Iterator[Flow]:
 
 
 def remote_reports(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """On a transit switch, reports from other availability zones are handled where they arrive."""
+    """On a transit switch, flows that send a copy of IGMP and MLD reports from other availability zones to the local `ovn-controller`."""
     holder = switch(db, port.switch)
     spans = holder is not None and SwitchConfig.interconn_ts in holder.other_config
     if not spans or port.type != "remote" or not snooping(db, port.switch).enabled:
@@ -59,7 +59,7 @@ def unknown_groups(db: Engine, switch: Switch) -> Iterator[Flow]:
 
 
 def group_flows(db: Engine, group: SnoopedGroup) -> Iterator[Flow]:
-    """Packets to a group go to its members."""
+    """The flow that outputs packets for a snooped multicast group to its members, to relaying routers and to ports with `mcast_flood`."""
     ipv6 = ":" in group.name
     if db.get(GroupKey, group.owner) is None or not is_looked_up(group.name) or group.name in too_many(db, group.datapath, ipv6):
         return

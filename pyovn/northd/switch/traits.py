@@ -1,4 +1,6 @@
-"""The switch properties that the common flows depend on. Switches with equal traits share these flows, so they are generated once."""
+"""The switch properties (*traits*) that the common switch flows depend on. Switches with equal traits share these flows, which are
+generated only once.
+"""
 
 from __future__ import annotations
 

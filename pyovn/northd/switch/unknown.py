@@ -1,4 +1,6 @@
-"""Ports with `unknown` addresses: MAC addresses behind them are learned (FDB), and packets to unknown ones are flooded to all of them."""
+"""Flows for ports with the address `unknown`. MAC addresses behind such ports are learned in the FDB, and packets for unknown MAC addresses
+are flooded to these ports.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +35,7 @@ def learning(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     if _learns(port) and port.unknown and not port.is_secured:
         localnet = "flags.localnet = 1; " if port.is_localnet else ""
         lookup = f"{localnet}{FDB_KNOWN} = lookup_fdb(inport, eth.src); {NEXT}"
-        # Packets from a remote port passed the ingress pipeline in their own availability zone, so they are learned in the egress pipeline.
+        # For a remote port, learn in the egress pipeline, because its packets passed the ingress pipeline in their own availability zone.
         look, keep = OUT_STAGES if port.type == "remote" else IN_STAGES
         yield Flow(look, 100, f"inport == {port.json}", lookup, hint=port.uuid, port=port.name)
         put = f"inport == {port.json} && {FDB_KNOWN} == 0"

@@ -1,4 +1,4 @@
-"""Virtual ports, whose address moves between VMs (VRRP). The VM that has announced the address last owns it."""
+"""Virtual ports, whose IP address moves between VMs, as with VRRP. The VM that last sent ARP or ND for the address owns the port."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ from pyovn.query import Engine
 
 
 def admission(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Marks packets from a VTEP gateway, and lets them skip the stages for VMs."""
+    """The flow that marks packets from a VTEP gateway and lets them skip the ingress stages for ACLs, QoS and load balancers."""
     if port.type == "vtep" and port.enabled:
         skip = f"{queue(db, port)}{FROM_VTEP} = 1; next(pipeline=ingress, table={Stage.LS_IN_HAIRPIN.number});"
         yield Flow(Stage.LS_IN_CHECK_PORT_SEC, 70, f"inport == {port.json}", skip, hint=port.uuid, port=port.name)

@@ -30,15 +30,18 @@ class Fed(NamedTuple):
 
 
 def key_of(edit: Edit) -> Key:
-    """The key of an edit. The edit's own operation is the last one, after the inserts of the rows that it refers to."""
+    """The `Key` by which the `Writer` tracks an edit. It describes the edit's last operation, since earlier ones only insert rows that it
+    refers to.
+    """
     *_, own = operations([edit if isinstance(edit, New) else Remove(edit.table, edit.row)])
     return Key(subject([own]), edit)
 
 
 class Editor:
-    """Reads the `tables` of `stores`, which are keyed by schema module, and writes `edits`.
+    """Reads the `tables` of `stores`, and writes the edits in the collection `edits`. Both mappings are keyed by the name of the schema
+    module.
 
-    Once no such edit is pending, it writes the first non-empty collection in `later`.
+    Once `edits` is empty, the edits of the first non-empty collection in `later` are written.
     """
 
     def __init__(

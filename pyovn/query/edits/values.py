@@ -17,9 +17,10 @@ from pyovn.ovsdb.row import Table, table_schema
 
 @dataclass(frozen=True, slots=True)
 class New:
-    """Insert a row, unless another client has inserted one with the same value in an `alone` column.
+    """An edit that inserts a row. The insert fails if another client has inserted a row with the same value in one of the columns in
+    `alone`.
 
-    If it is `shared`, equal `New` values in one transaction become one row.
+    With `shared`, equal `New` values in one transaction become one row.
     """
 
     table: type[Table]

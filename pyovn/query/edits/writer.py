@@ -33,25 +33,25 @@ Unit = Sequence[Operation]
 
 
 class Key(NamedTuple):
-    """Identifies a unit; several units may concern the same row."""
+    """Identifies one indivisible change (a *unit*): a description of its row, and a `part` that distinguishes changes of the same row."""
 
     row: str
     part: Hashable
 
 
 class Units(NamedTuple, Generic[U]):
-    """The functions that a writer needs for its type of unit."""
+    """The functions by which a `Writer` handles its type of *unit*: a change that is written completely or not at all."""
 
     operations: Callable[[Sequence[U]], Iterable[Operation]]
     """The operations of a transaction with these units."""
     key: Callable[[U], Key]
     is_wanted: Callable[[U], bool] = lambda unit: True
-    """Whether a unit from a refused transaction is still needed, and so worth resending."""
+    """Returns whether a change from a refused transaction is still needed, and so worth resending."""
 
 
 @dataclass(slots=True)
 class Refusal:
-    """Why the database refused a unit, and when it is retried."""
+    """The reason why the database refused a change, and the time of the next retry."""
 
     reason: str
     again_at: float
@@ -93,7 +93,7 @@ class Writer(Generic[U]):
 
     @property
     def left_out(self) -> list[str]:
-        """A line for each unit that the database refuses."""
+        """A log line for each change that the database refuses."""
         return [f"{self.name} refuses {key.row}: {refusal.reason}" for key, refusal in self._refused.items()]
 
     def ready(self, now: float) -> bool:
@@ -110,7 +110,7 @@ class Writer(Generic[U]):
         return not self._sent and now >= self._again_at
 
     def take_loss(self) -> bool:
-        """Whether, since the last call, a transaction got no reply or a unit was refused for the first time.
+        """Whether, since the last call, a transaction got no reply or a change was refused for the first time.
 
         In either case another host may have written the same row first.
         """
@@ -118,7 +118,9 @@ class Writer(Generic[U]):
         return is_lost
 
     def send(self, units: Iterable[U], now: float) -> bool:
-        """Send the units as one transaction, if there are any; units that were refused are sent alone when they are due."""
+        """Send the changes in `units` as one transaction. A change that was refused before goes in a separate transaction once its retry is
+        due. Returns whether anything was sent.
+        """
         wanted = [unit for unit in units if unit]
         retried: list[U] = []
         if self._refused:
@@ -144,7 +146,7 @@ class Writer(Generic[U]):
             self.count += 1
 
     def _read_results(self, now: float) -> list[Sequence[U]]:
-        """Process the answered transactions, and return the parts of those that were refused."""
+        """Process the replies. A refused transaction with several changes is split, and its parts are returned for resending."""
         sent, self._sent = self._sent, []
         parts: list[Sequence[U]] = []
         for pending, units in sent:
@@ -182,7 +184,7 @@ class Writer(Generic[U]):
 
 
 def key_of(unit: Unit) -> Key:
-    """The row of a unit's first operation, and the columns that it changes there."""
+    """The `Key` for a list of operations: the row of the first operation, and the columns that this operation writes."""
     first = unit[0]
     if isinstance(first, Mutate):
         return Key(subject(unit), tuple(mutation.column for mutation in first.mutations))
@@ -190,7 +192,7 @@ def key_of(unit: Unit) -> Key:
 
 
 def subject(unit: Unit) -> str:
-    """Describe a unit's row for messages: a new row by its unique columns, an existing row by its UUID."""
+    """Describe the row of the first operation, for messages: a new row by its unique columns, an existing row by its UUID."""
     first = unit[0]
     if isinstance(first, Insert):
         keys = first.table.__indexes__[0] if first.table.__indexes__ else tuple(first.row)

@@ -37,7 +37,7 @@ def encoded(text: str, groups: Numbers) -> tuple[openflow.Action, ...]:
 
 
 @pytest.mark.parametrize(("text", "expected", "lines"), ENCODED, ids=[text[:60] for text, _, _ in ENCODED])
-def test_encoded_actions_round_trip(text: str, expected: str, lines: list[str]) -> None:
+def test_openflow_actions_survive_encoding_and_decoding(text: str, expected: str, lines: list[str]) -> None:
     actions = encoded(text, Numbers())
     assert (not actions) == (expected == "drop")
     data = encode_actions(actions, OF15)
@@ -45,14 +45,14 @@ def test_encoded_actions_round_trip(text: str, expected: str, lines: list[str]) 
 
 
 @pytest.mark.parametrize(("text", "expected", "lines"), ENCODED, ids=[text[:60] for text, _, _ in ENCODED])
-def test_userdata_equals_the_recording(text: str, expected: str, lines: list[str]) -> None:
+def test_packet_in_userdata_equals_the_recording_from_upstream(text: str, expected: str, lines: list[str]) -> None:
     found = [a for a in encoded(text, Numbers()) if isinstance(a, openflow.Controller)]
     recorded = re.findall(r"userdata=([0-9a-f.]+)(,pause)?", expected)
     assert [(a.userdata.hex("."), ",pause" if a.pause else "") for a in found] == recorded
 
 
 @pytest.mark.parametrize(("text", "expected", "lines"), [case for case in ENCODED if "uses group" in str(case)], ids=lambda t: str(t)[:60])
-def test_groups_equal_the_recording(text: str, expected: str, lines: list[str]) -> None:
+def test_openflow_groups_equal_the_recording_from_upstream(text: str, expected: str, lines: list[str]) -> None:
     groups = Numbers()
     encoded(text, groups)
     recorded = next(line for line in lines if line.startswith("uses group: ")).partition("name(")[2].removesuffix(")")
@@ -72,7 +72,7 @@ def _as_open_vswitch_prints(actions: tuple[openflow.Action, ...], match: Match) 
     message = encode(FlowMod(match=match, actions=actions), OF15, 1)
     printed = subprocess.run([program("ovs-ofctl"), "ofp-print", message.hex()], capture_output=True, text=True, timeout=PATIENCE_S)
     shown = printed.stdout.partition("actions=")[2].strip() or printed.stdout + printed.stderr
-    # Upstream's test program prints `dec_ttl` even when its list of controllers is empty.
+    # Remove the parentheses, because the recording from upstream's test program has plain `dec_ttl` for an empty list of controllers.
     return shown.replace("dec_ttl()", "dec_ttl")
 
 
@@ -109,6 +109,6 @@ def test_ct_recirculates_to_the_next_table_of_the_pipeline() -> None:
     assert isinstance(ct, openflow.Ct) and ct.table == Pipeline.EGRESS + 5
 
 
-def test_controller_action_uses_the_meter() -> None:
+def test_packet_in_uses_the_controller_meter_of_its_flow() -> None:
     (action,) = encode_all(parse_actions("igmp;").actions, EncodeEnvironment(lambda name: 1, controller_meter=9))
     assert isinstance(action, openflow.Controller) and action.meter_id == 9

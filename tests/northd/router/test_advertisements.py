@@ -48,11 +48,11 @@ def test_solicitation_gets_an_advertisement(said: dict[str, str], parts: str) ->
     "quiet",
     [rows({}), rows({"address_mode": "none"}), rows({"address_mode": "slaac"}, "10.0.0.1/24"), rows({"address_mode": "slaac"}, peer="x")],
 )
-def test_port_without_ra_settings_has_no_flows(quiet: list[Table]) -> None:
+def test_port_that_cannot_advertise_gets_no_router_advertisement_flows(quiet: list[Table]) -> None:
     check(quiet, Stage.LR_IN_ND_RA_OPTIONS)
 
 
-def test_prefix_delegation_replies_are_handled() -> None:
+def test_prefix_delegation_replies_are_sent_to_ovn_controller() -> None:
     found = rows({}, options={"prefix_delegation": "true"})
     for address in ("fd00::1", OWN):
         match = f"ip6.dst == {address} && udp.src == 547 && udp.dst == 546"
@@ -60,7 +60,7 @@ def test_prefix_delegation_replies_are_handled() -> None:
 
 
 def told(said: dict[str, str], **options: str) -> dict[str, str]:
-    """The options of the port's binding."""
+    """The options of the Port_Binding of a router port that has `said` as its `ipv6_ra_configs`."""
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *rows(said, options=options)])
     return next(row.options for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp")
@@ -77,7 +77,9 @@ def told(said: dict[str, str], **options: str) -> dict[str, str]:
         ({"max_interval": "nonsense"}, ("600", "200")),
     ],
 )
-def test_periodic_advertisement_options_reach_the_binding(intervals: dict[str, str], expected: tuple[str, str]) -> None:
+def test_periodic_advertisement_options_are_clamped_and_copied_to_the_port_binding(
+    intervals: dict[str, str], expected: tuple[str, str]
+) -> None:
     options = told({"address_mode": "slaac", "send_periodic": "true", **intervals})
     assert (options["ipv6_ra_max_interval"], options["ipv6_ra_min_interval"]) == expected
     assert options["ipv6_ra_prefixes"] == "fd00::/64"

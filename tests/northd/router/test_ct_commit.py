@@ -19,7 +19,7 @@ def at_a_port() -> list[Table]:
     return [replace(row, options=ALL) if isinstance(row, LogicalRouter) else row for row in at_a_gateway_port(snat())]
 
 
-def test_gateway_router_commits_in_both_zones() -> None:
+def test_gateway_router_commits_in_the_snat_and_dnat_conntrack_zones() -> None:
     rows = at_a_gateway_router(snat(), options=ALL)
     check_among(rows, Stage.LR_IN_DEFRAG, "10 ip && (!ct.trk || !ct.rpl) -> ct_next(dnat);")
     check_among(rows, Stage.LR_IN_DNAT, "10 ip && ct.new -> ct_commit_to_zone(dnat);")
@@ -28,7 +28,7 @@ def test_gateway_router_commits_in_both_zones() -> None:
     check(rows, Stage.LR_OUT_POST_UNDNAT, *zones)
 
 
-def test_gateway_port_commits_on_its_chassis() -> None:
+def test_gateway_port_commits_connections_only_on_the_gateway_chassis() -> None:
     check_among(at_a_port(), Stage.LR_IN_DNAT, f'10 ip && ct.new && inport == "out" && {HERE} -> ct_commit_to_zone(dnat);')
     check_among(at_a_port(), Stage.LR_OUT_SNAT, f'10 ip && ct.new && outport == "out" && {HERE} -> ct_commit_to_zone(snat);')
 
@@ -41,5 +41,5 @@ def test_gateway_port_commits_on_its_chassis() -> None:
         [*at_a_port(), Chassis("old", name="old", encaps=("e",))],
     ],
 )
-def test_router_without_conntrack_or_zone_support_commits_nothing(rows: list[Table]) -> None:
+def test_nothing_is_committed_without_stateful_nat_or_with_an_old_chassis(rows: list[Table]) -> None:
     check(rows, Stage.LR_IN_POST_UNSNAT)

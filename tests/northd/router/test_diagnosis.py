@@ -51,7 +51,7 @@ def with_routes(*routes: dict[str, Any]) -> list[Table]:
         (router(router_port("out", MAC, peer="no")), 'peer "no" is not a router port that names this port'),
     ],
 )
-def test_each_problem_has_a_usable_remedy(rows: list[Table], fact: str) -> None:
+def test_each_router_mistake_is_reported_with_a_valid_ovn_nbctl_remedy(rows: list[Table], fact: str) -> None:
     (problem,) = engine(rows).items(PROBLEMS)
     assert fact in problem.fact
     assert can_be_typed(problem.remedy)

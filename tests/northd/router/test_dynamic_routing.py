@@ -22,7 +22,7 @@ ON = {"dynamic-routing": "true"}
         ("connected-as-host,odd", None, "connected connected-as-host"),
     ],
 )
-def test_port_advertises_by_its_own_or_its_routers_options(router_says: str, port_says: str | None, expected: str) -> None:
+def test_redistribute_option_of_a_port_overrides_that_of_its_router(router_says: str, port_says: str | None, expected: str) -> None:
     said = {} if port_says is None else {"dynamic-routing-redistribute": port_says}
     options = {"dynamic-routing-redistribute": router_says}
     port = router_port("lrp", MAC, "10.0.0.1/24", options=said)
@@ -47,7 +47,7 @@ NO_LEARNING = {"dynamic-routing-no-learning": "true"}
         (ON, {"dynamic-routing-redistribute-local-only": "true"}, False, {"dynamic-routing-redistribute-local-only": "true"}),
     ],
 )
-def test_routing_options_reach_the_port_binding(
+def test_dynamic_routing_options_are_copied_to_the_port_binding(
     options: dict[str, str], said: dict[str, str], is_redirect: bool, expected: dict[str, str]
 ) -> None:
     db = engine(router(router_port("lrp", MAC, "10.0.0.1/24", options=said), options=options))
@@ -57,10 +57,10 @@ def test_routing_options_reach_the_port_binding(
 
 
 @pytest.mark.parametrize(("table", "told"), [("7", True), ("4294967295", True), ("0", False), ("-1", False), ("odd", False), ("", False)])
-def test_vrf_id_reaches_the_datapath_binding(table: str, told: bool) -> None:
+def test_valid_vrf_id_is_copied_to_the_datapath_binding(table: str, told: bool) -> None:
     assert datapath_ids({"dynamic-routing-vrf-id": table}) == ({"dynamic-routing-vrf-id": table} if told else {})
 
 
-def test_next_hop_options_reach_the_datapath_binding() -> None:
+def test_next_hop_options_are_copied_to_the_datapath_binding() -> None:
     options = {"dynamic-routing-v4-prefix-nexthop": "10.0.0.1", "dynamic-routing-v6-prefix-nexthop": ""}
     assert datapath_ids(options) == {"dynamic-routing-v4-prefix-nexthop": "10.0.0.1"}

@@ -50,7 +50,7 @@ def test_hash_selects_one_of_several_next_hops() -> None:
         ((("ip_src", "tp_dst"), ("ip_src", "tp_dst", "tp_src")), "ip_proto,ip_src", "ip_proto,ip_src,tcp_dst"),
     ],
 )
-def test_selection_fields_of_the_members_are_merged(
+def test_ecmp_group_hashes_only_the_selection_fields_common_to_all_routes(
     fields: tuple[tuple[str, ...], tuple[str, ...]], all_protocols: str, tcp: str | None
 ) -> None:
     found = rows(*(via(f"172.16.0.{8 + number}", selection_fields=names) for number, names in enumerate(fields)))
@@ -60,7 +60,7 @@ def test_selection_fields_of_the_members_are_merged(
         check_among(found, Stage.LR_IN_IP_ROUTING, f'197 {TO} && tcp -> {PICKS} select(values=(1, 2); hash_fields="{tcp}");')
 
 
-def test_route_with_another_routers_port_belongs_to_that_router() -> None:
+def test_route_whose_output_port_is_on_another_router_gets_its_flow_on_that_router() -> None:
     other = LogicalRouter("other", name="other", ports=("far",))
     found = [*rows(via("10.0.0.9", output_port="far")), other, router_port("far", MAC, "10.0.0.1/24")]
     places = {placed.where for placed in engine(found).items(FLOWS) if placed.flow.hint == "route-0"}
@@ -74,11 +74,11 @@ def test_group_with_a_discard_route_discards_everything() -> None:
     check(found, Stage.LR_IN_IP_ROUTING_ECMP, f"{group} 1 -> drop;", f"{group} 2 -> drop;", quiet)
 
 
-def test_single_symmetric_route_forms_a_group() -> None:
+def test_single_route_with_symmetric_reply_forms_an_ecmp_group() -> None:
     found = rows(via("172.16.0.8", options=SYMMETRIC))
     check_among(found, Stage.LR_IN_IP_ROUTING, f"196 {TO} -> {PICKS} 1; next;")
     check_among(found, Stage.LR_IN_IP_ROUTING_ECMP, member(1, "172.16.0.8", "reg9[10] = 1; "))
-    # Only a gateway router sees both directions on one chassis, so a distributed router gets no flows here.
+    # Expect no flows here, because only a gateway router sees both directions of a connection on one chassis.
     check(found, Stage.LR_IN_ECMP_STATEFUL)
 
 
@@ -90,12 +90,12 @@ def test_single_symmetric_route_forms_a_group() -> None:
         (via("", output_port="out"), 'reg0 = ip4.dst; reg5 = 172.16.0.1; eth.src = MAC; outport = "out"; flags.loopback = 1; reg9[9] = 1'),
     ],
 )
-def test_single_route_needs_no_group(columns: dict[str, Any], actions: str) -> None:
+def test_single_route_gets_a_direct_flow_without_an_ecmp_group(columns: dict[str, Any], actions: str) -> None:
     expected = f"196 {TO} -> ip.ttl--; reg8[0..15] = 0; {actions.replace('MAC', MAC)}; next;"
     check_among(rows(columns), Stage.LR_IN_IP_ROUTING, expected)
 
 
-def test_route_for_a_connected_network_is_preferred_and_not_grouped() -> None:
+def test_static_route_with_origin_connected_gets_a_higher_priority_and_no_ecmp_group() -> None:
     found = rows(*(via(f"172.16.0.{number}", options={"origin": "connected"}) for number in (8, 9)))
     for number in (8, 9):
         to = f'reg0 = 172.16.0.{number}; reg5 = 172.16.0.1; eth.src = {MAC}; outport = "out"; flags.loopback = 1; reg9[9] = 1; next;'

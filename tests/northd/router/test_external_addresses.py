@@ -73,7 +73,7 @@ def test_switch_forwards_arp_requests_to_the_router() -> None:
     check_among(at_a_gateway_port(floating()), Stage.LS_IN_L2_LKUP, expected)
 
 
-def test_nat_does_not_capture_the_address_of_the_port() -> None:
+def test_snat_to_the_router_ports_own_address_adds_no_duplicate_arp_flows() -> None:
     rows = at_a_gateway_port(snat(external_ip="172.16.0.1"))
     found = [flow for flow in flows(rows) if "arp.tpa == 172.16.0.1" in flow.match and flow.stage is Stage.LS_IN_L2_LKUP]
     assert sorted(flow.priority for flow in found) == [80, 90]
@@ -82,7 +82,7 @@ def test_nat_does_not_capture_the_address_of_the_port() -> None:
     assert dropped == ["2 ip4.dst == {172.16.0.1} -> drop;"]
 
 
-def test_bridged_redirection_resolves_distributed_nat_addresses() -> None:
+def test_distributed_nat_resolves_next_hops_on_the_vms_chassis_with_bridged_redirect() -> None:
     rows = at_a_gateway_port(distributed(), options={"redirect-type": "bridged"})
     at_vm = 'is_chassis_resident("vm")'
     own_way = f'90 outport == "out" && ip4.src == 10.0.0.3 && {at_vm} -> get_arp(outport, reg0); next;'
@@ -107,14 +107,14 @@ def requests_on_switches(rows: list[Table]) -> set[str]:
 
 
 @pytest.mark.parametrize(("gateway_port", "sides"), [(None, {"sw-out", "sw-in"}), ("out", {"sw-out"})])
-def test_requests_go_only_to_the_gateway_port_that_a_rule_names(gateway_port: str | None, sides: set[str]) -> None:
+def test_arp_requests_go_only_to_the_gateway_port_that_a_nat_rule_names(gateway_port: str | None, sides: set[str]) -> None:
     holder, *others = at_a_gateway_port(floating(gateway_port=gateway_port))
     inner = [router_port("in", "00:00:00:00:ff:02", "10.0.0.1/24"), towards("sw-in", "in"), LogicalSwitch("inner", ports=("sw-in",))]
     assert requests_on_switches([replace(holder, ports=("in", "out")), *others, *inner]) == sides
 
 
 @pytest.mark.parametrize(("address", "options"), [("192.0.2.3", {}), ("172.16.0.3", {"neighbor_responder": "none"}), ("172.16.0.3", {})])
-def test_requests_reach_the_router_when_the_address_is_also_a_vip(address: str, options: dict[str, str]) -> None:
+def test_arp_requests_are_sent_to_the_router_when_the_nat_address_is_also_a_vip(address: str, options: dict[str, str]) -> None:
     holder, *others = at_a_gateway_port(floating(external_ip=address))
     forwarding = LoadBalancer("lb", vips={f"{address}:80": "10.0.0.3:80"}, options=options)
     assert requests_on_switches([replace(holder, load_balancer=("lb",)), *others, forwarding]) == {"sw-out"}

@@ -32,7 +32,7 @@ def test_dnat_sets_the_force_snat_flag() -> None:
     check(rows, Stage.LR_IN_DNAT, f"100 ip && ip4.dst == 172.16.0.3 -> {actions}")
 
 
-def test_router_ip_uses_the_port_address_in_the_network_of_the_next_hop() -> None:
+def test_lb_force_snat_ip_router_ip_uses_the_port_address_in_the_next_hops_network() -> None:
     port = router_port("out", MAC, "172.16.0.1/24", "172.17.0.1/24")
     rows = [*router(port, options={"chassis": "hv1", "lb_force_snat_ip": "router_ip"}), *switch(towards("side", "out"))]
     forced = "flags.force_snat_for_lb == 1"
@@ -51,7 +51,7 @@ def test_port_without_a_peer_gets_no_force_snat_flows() -> None:
     check(rows, Stage.LR_OUT_SNAT, "120 nd_ns -> next;")
 
 
-def test_unsnat_covers_networks_beyond_the_id_limit() -> None:
+def test_unsnat_flows_exist_even_for_networks_beyond_the_highest_network_id() -> None:
     port = router_port("out", MAC, *(f"172.16.{number}.1/24" for number in range(17)))
     rows = [*router(port, options={"chassis": "hv1", "lb_force_snat_ip": "router_ip"}), *switch(towards("side", "out"))]
     check_among(rows, Stage.LR_IN_UNSNAT, '110 inport == "out" && ip4.dst == 172.16.16.1 -> ct_snat;')

@@ -14,7 +14,7 @@ def test_outgoing_traffic_is_redirected_to_the_gateway_chassis() -> None:
     check(at_a_gateway_port(), Stage.LR_IN_GW_REDIRECT, '50 outport == "out" -> outport = "cr-out"; next;')
 
 
-def test_only_the_gateway_chassis_receives_for_the_port() -> None:
+def test_only_the_gateway_chassis_accepts_frames_for_the_gateway_port() -> None:
     rows = at_a_gateway_port()
     taken = f'50 eth.dst == {MAC} && inport == "out" && {HERE} -> xreg0[0..47] = {MAC}; next;'
     check_among(rows, Stage.LR_IN_ADMISSION, taken)
@@ -22,18 +22,18 @@ def test_only_the_gateway_chassis_receives_for_the_port() -> None:
     check_among(rows, Stage.LS_IN_L2_LKUP, f'50 eth.dst == {MAC} && {HERE} -> outport = "sw-out"; output;')
 
 
-def test_disabled_gateway_port_still_limits_neighbor_learning() -> None:
+def test_disabled_gateway_port_still_learns_multicast_nd_only_on_the_gateway_chassis() -> None:
     ignored = f'120 inport == "out" && (nd_na || nd_ns) && eth.mcast && !{HERE} -> reg9[2] = 1; next;'
     check_among(at_a_gateway_port(enabled=False), Stage.LR_IN_LOOKUP_NEIGHBOR, ignored)
 
 
-def test_bridged_packets_are_addressed_to_the_port() -> None:
+def test_bridged_redirect_sends_packets_to_the_mac_of_the_gateway_port() -> None:
     rows = at_a_gateway_port(options={"redirect-type": "bridged"})
     check_among(rows, Stage.LR_IN_ARP_RESOLVE, f'50 outport == "out" && !{HERE} -> eth.dst = {MAC}; next;')
 
 
 @pytest.mark.parametrize(("kind", "known"), [("bridged", ["xxreg0"]), ("Bridged", ["xxreg0"]), ("overlay", ["reg0", "xxreg0"])])
-def test_vlan_backed_networks_resolve_vms_by_arp(kind: str, known: list[str]) -> None:
+def test_bridged_redirect_omits_the_static_ipv4_resolution_flows_for_vms(kind: str, known: list[str]) -> None:
     out = router_port("out", MAC, "172.16.0.1/24", "fd00::1/64", gateway_chassis=("gc",), options={"redirect-type": kind})
     around = switch(towards("sw-out", "out"), port("vm", "00:00:00:00:00:09 172.16.0.9 fd00::9"))
     rows = [*router(out), *around, GatewayChassis("gc", name="out-hv1", chassis_name="hv1", priority=1)]
@@ -41,7 +41,7 @@ def test_vlan_backed_networks_resolve_vms_by_arp(kind: str, known: list[str]) ->
     assert sorted(match.split()[-3] for match in found) == known
 
 
-def test_reside_on_redirect_chassis_centralizes_a_port() -> None:
+def test_port_with_reside_on_redirect_chassis_gets_frames_only_on_the_gateway_chassis() -> None:
     out = router_port("out", MAC, "172.16.0.1/24", gateway_chassis=("gc",))
     inner = router_port("in", "00:00:00:00:ff:02", "10.0.0.1/24", options={"reside-on-redirect-chassis": "true"})
     around = switch(towards("sw-in", "in"), port("wire", "unknown", type="localnet"))
@@ -49,7 +49,7 @@ def test_reside_on_redirect_chassis_centralizes_a_port() -> None:
     check_among(rows, Stage.LS_IN_L2_LKUP, f'50 eth.dst == 00:00:00:00:ff:02 && {HERE} -> outport = "sw-in"; output;')
 
 
-def test_a_gateway_router_has_no_gateway_ports() -> None:
+def test_gateway_router_ignores_the_gateway_chassis_of_its_ports() -> None:
     out = router_port("out", MAC, "172.16.0.1/24", gateway_chassis=("gc",))
     rows = [*router(out, options={"chassis": "hv1"}), GatewayChassis("gc", name="out-hv1", chassis_name="hv1", priority=1)]
     assert not [flow for flow in flows(rows) if "cr-out" in flow.match]

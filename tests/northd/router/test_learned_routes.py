@@ -108,7 +108,7 @@ def test_gateway_port_learns_routes_only_while_it_is_bound() -> None:
     assert len(routes(pair, "172.16.0.0")) == 1
 
 
-def test_moved_port_loses_its_learned_routes() -> None:
+def test_port_that_moves_to_another_router_loses_its_learned_routes() -> None:
     pair = Pair()
     out = router_port("out", MAC, "10.0.0.1/24")
     options = {**ON, "dynamic-routing-redistribute": "connected"}

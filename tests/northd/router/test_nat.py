@@ -25,13 +25,15 @@ def facts(rule: NAT, *, at_port: bool = True) -> Nat | None:
         (distributed(), False, None, None),
     ],
 )
-def test_nat_is_placed_on_the_right_chassis(rule: NAT, at_port: bool, mac: str | None, place: str | None) -> None:
+def test_nat_rule_applies_on_the_vms_chassis_only_if_it_is_distributed(
+    rule: NAT, at_port: bool, mac: str | None, place: str | None
+) -> None:
     found = facts(rule, at_port=at_port)
     assert found is not None and found.is_placed and found.mac == mac
     assert place is None or found.place == place
 
 
-def test_address_or_gateway_port_column_selects_the_gateway_port() -> None:
+def test_gateway_port_of_a_nat_rule_is_chosen_by_external_ip_or_the_gateway_port_column() -> None:
     ports = [
         router_port("a", MAC, "172.16.0.1/24", gateway_chassis=("gc",)),
         router_port("b", "00:00:00:00:ff:02", "172.17.0.1/24", gateway_chassis=("gc",)),

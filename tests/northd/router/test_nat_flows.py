@@ -27,7 +27,7 @@ AT_VM = 'is_chassis_resident("vm")'
         (snat(logical_ip="fd01::/64", external_ip="fd02::2"), f"65 ip && ip6.src == fd01::/64 && {NEW} -> ct_snat(fd02::2);"),
     ],
 )
-def test_snat_flows_of_a_gateway_router(rule: NAT, expected: str) -> None:
+def test_gateway_router_gets_an_snat_flow_for_each_kind_of_nat_rule(rule: NAT, expected: str) -> None:
     check_among(at_a_gateway_router(rule), Stage.LR_OUT_SNAT, expected)
 
 
@@ -42,7 +42,7 @@ def test_snat_flows_of_a_gateway_router(rule: NAT, expected: str) -> None:
         ),
     ],
 )
-def test_snat_flows_of_a_gateway_port(rule: NAT, expected: str) -> None:
+def test_gateway_port_gets_snat_flows_that_are_restricted_to_one_chassis(rule: NAT, expected: str) -> None:
     check_among(at_a_gateway_port(rule), Stage.LR_OUT_SNAT, expected)
 
 
@@ -104,7 +104,7 @@ def test_connections_of_nat_addresses_are_committed_to_the_snat_zone() -> None:
     check(at_a_gateway_port(floating(options={"stateless": "true"})), Stage.LR_OUT_POST_SNAT)
 
 
-def test_with_a_common_zone_one_pass_through_conntrack_is_enough() -> None:
+def test_use_common_zone_makes_snat_and_dnat_share_one_conntrack_zone() -> None:
     rows = [*at_a_gateway_port(snat(), floating()), NBGlobal("global", options={"use_common_zone": "true"})]
     came = f"ip && ip4.dst == 172.16.0.2 && {IN}"
     check_among(rows, Stage.LR_IN_UNSNAT, f"100 {came} && flags.loopback == 0 -> ct_snat_in_czone;")
@@ -117,7 +117,7 @@ def test_with_a_common_zone_one_pass_through_conntrack_is_enough() -> None:
     check(rows, Stage.LR_OUT_POST_SNAT)
 
 
-def test_unbound_virtual_port_sends_nothing() -> None:
+def test_distributed_nat_drops_packets_of_a_virtual_port_that_is_not_bound_locally() -> None:
     rows = [*at_a_gateway_port(distributed()), port("vm", type="virtual")]
     check_among(rows, Stage.LR_IN_GW_REDIRECT, '80 ip4.src == 10.0.0.3 && outport == "out" -> drop;')
 

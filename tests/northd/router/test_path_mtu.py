@@ -55,6 +55,6 @@ def test_icmp_error_comes_from_the_floating_ip() -> None:
     assert "eth.src = 00:00:00:00:00:99; ip4.dst = ip4.src; ip4.src = 172.16.0.3;" in found[0].actions
 
 
-def test_invalid_gateway_mtu_adds_no_check() -> None:
+def test_missing_or_invalid_gateway_mtu_adds_no_packet_length_check() -> None:
     for options in ({}, {"gateway_mtu": "many"}):
         check(router(router_port("out", MAC, "172.16.0.1/24", options=options)), Stage.LR_IN_CHK_PKT_LEN)

@@ -48,7 +48,7 @@ def test_policy_actions_become_flows(columns: dict[str, object], actions: str) -
     {"action": "jump"},
     {"action": "allow", "nexthop": "172.16.0.8"},
 ])  # fmt: skip
-def test_reroute_without_a_reachable_next_hop_gets_no_flow(columns: dict[str, object]) -> None:
+def test_policy_without_a_usable_next_hop_or_jump_target_gets_no_flow(columns: dict[str, object]) -> None:
     check(rows(**columns), Stage.LR_IN_POLICY)
 
 

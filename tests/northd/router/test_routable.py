@@ -28,13 +28,13 @@ def rows(**options: Any) -> list[Table]:
     ]  # fmt: skip
 
 
-def test_neighbor_routers_get_routes_to_routable_addresses() -> None:
+def test_neighboring_routers_get_routes_to_addresses_with_add_route() -> None:
     to = f'reg0 = ip4.dst; reg5 = 172.16.0.9; eth.src = {OTHER}; outport = "side"; flags.loopback = 1; reg9[9] = 1; next;'
     for address in ("172.16.0.3", "172.17.0.1"):
         check_among(rows(), Stage.LR_IN_IP_ROUTING, f"262 ip4.dst == {address}/32 -> ip.ttl--; reg8[0..15] = 0; {to}")
 
 
-def test_routers_on_one_chassis_know_the_mac_of_routable_addresses() -> None:
+def test_gateway_router_gets_a_flow_that_resolves_the_mac_of_add_route_addresses() -> None:
     known = f'100 outport == "side" && reg0 == {{172.16.0.3, 172.17.0.1}} -> eth.dst = {MAC}; next;'
     check_among(rows(chassis="hv1"), Stage.LR_IN_ARP_RESOLVE, known)
     learning = flows(rows(chassis="hv1", dynamic_neigh_routers="true"))

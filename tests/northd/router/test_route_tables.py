@@ -27,26 +27,26 @@ def choosing() -> Pair:
     return pair
 
 
-def test_route_table_keeps_its_id() -> None:
+def test_route_table_keeps_its_id_when_another_table_is_removed() -> None:
     pair = choosing()
     assert chosen(pair) == {'inport == "one"': "reg7 = 1; next;", 'inport == "two"': "reg7 = 3; next;"}
     pair.say(Update(nb.LogicalRouterPort, by_uuid("one"), {"options": {}}))
     assert chosen(pair) == {'inport == "two"': "reg7 = 3; next;"}
 
 
-def test_no_table_name_aliases_the_main_table() -> None:
+def test_route_table_named_main_is_distinct_from_the_default_table() -> None:
     flows = (row for row in choosing().southbound(sb.LogicalFlow) if row.external_ids.get("stage-hint") == "0e000000")
     assert [row.match for row in flows if row.external_ids["stage-name"] == "lr_in_ip_routing"] == ["reg7 == 2 && ip4.dst == 1.0.0.0/8"]
 
 
-def test_takeover_keeps_the_table_ids() -> None:
+def test_new_northd_keeps_the_route_table_ids() -> None:
     pair = choosing()
     successor = Northd(Local(pair.nb_database), Local(pair.sb_database))
     successor.tick(0.0)
     assert successor.transactions == 0
 
 
-def test_takeover_keeps_the_id_of_a_table_with_only_ecmp_routes() -> None:
+def test_new_northd_keeps_the_id_of_a_route_table_with_only_ecmp_routes() -> None:
     pair = Pair()
     routes = [nb.LogicalRouterStaticRoute(f"route{n}", ip_prefix="1.0.0.0/8", nexthop=f"10.0.0.{n}", route_table="z") for n in (8, 9)]
     pair.load([nb.NBGlobal("global"), *router(router_port("one", MAC, "10.0.0.1/24"), static_routes=("route8", "route9")), *routes])

@@ -27,7 +27,7 @@ def test_routing_daemon_receives_the_traffic_of_the_router_port() -> None:
     check_among(rows(), Stage.LS_IN_L2_LKUP, f"100 arp.op == 2 && arp.tpa == 10.0.0.1 -> {BOTH}")
 
 
-def test_bfd_sessions_of_the_chassis_are_not_redirected() -> None:
+def test_bfd_goes_to_both_the_router_and_the_daemon_if_the_port_has_a_bfd_session() -> None:
     found = [*rows(), BFD("bfd", logical_port="lrp", dst_ip="10.0.0.9")]
     check_among(found, Stage.LS_IN_L2_LKUP, f"100 ip4.dst == 10.0.0.1 && udp.dst == 3784 -> {BOTH}")
 

@@ -66,7 +66,7 @@ def numbers(pair: Pair, stage: str) -> dict[str, int]:
         ("lr_in_policy", less("policies", "0c000000-chained"), {"0c000000"}),
     ],
 )
-def test_ecmp_group_keeps_its_id(stage: str, change: Operation, gone: set[str]) -> None:
+def test_ecmp_groups_and_policy_chains_keep_their_ids_when_another_is_removed(stage: str, change: Operation, gone: set[str]) -> None:
     pair = choosing()
     before = numbers(pair, stage)
     assert set(before.values()) == {1, 2, 3}

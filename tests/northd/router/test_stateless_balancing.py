@@ -1,4 +1,4 @@
-"""Load balancers without conntrack at several gateway ports."""
+"""Tests of stateless load balancers (`use_stateless_nat`) on a router with several gateway ports."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def test_a_hash_picks_the_backend(vips: dict[str, str], columns: dict[str, Any],
     check_among(rows(vips, **columns), Stage.LR_IN_CT_EXTRACT, f"120 ip && ip4.dst == 20.0.0.10 -> {action}")
 
 
-def test_addresses_are_rewritten_both_ways() -> None:
+def test_vip_and_backend_addresses_are_rewritten_in_requests_and_replies() -> None:
     to_vip = f"{HERE} && ip4 && ip4.dst == 20.0.0.10 && tcp && tcp.dst == 80"
     check_among(rows(VIP), Stage.LR_IN_DNAT, f"120 {to_vip} && reg1[0..15] == 1 -> ip4.dst = 10.0.0.3; tcp.dst = 82; next;")
     backends = "ip4 && ((ip4.src == 10.0.0.2 && tcp.src == 81) || (ip4.src == 10.0.0.3 && tcp.src == 82))"

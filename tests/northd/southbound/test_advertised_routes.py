@@ -130,7 +130,7 @@ CASES |= {
 
 
 @pytest.mark.parametrize("case", CASES)
-def test_routes_are_advertised(case: str) -> None:
+def test_each_kind_of_route_is_advertised_with_the_expected_tracked_port(case: str) -> None:
     rows, expected = CASES[case]
     assert announced(compiled(*rows)) == expected
 
@@ -141,7 +141,7 @@ def test_router_without_dynamic_routing_advertises_nothing() -> None:
     assert announced(pair) == []
 
 
-def test_distributed_nat_route_tracks_its_port() -> None:
+def test_route_of_a_distributed_nat_rule_has_the_vms_port_as_tracked_port() -> None:
     rule = {"type": "dnat_and_snat", "external_ip": "9.9.9.9", "logical_ip": "10.0.0.9", "external_mac": MACS[8]}
     wire = port("wire", "unknown", type="localnet", options={"network_name": "physnet"})
     pair = compiled(
@@ -154,7 +154,7 @@ def test_distributed_nat_route_tracks_its_port() -> None:
     assert announced(pair) == ["r a 9.9.9.9"]
 
 
-def test_virtual_address_is_advertised_where_it_is_bound() -> None:
+def test_virtual_ip_is_advertised_only_after_a_parent_port_claims_it() -> None:
     pair = compiled(
         router("r", router_port("a", MACS[1], "10.0.0.1/24"), kinds="connected-as-host"),
         switch(towards("sw-a", "a"), port("vm", MACS[3]), port("virtual", f"{MACS[5]} 10.0.0.5", type="virtual")),

@@ -57,13 +57,13 @@ def test_refreshed_binding_does_not_expire() -> None:
 
 
 @pytest.mark.parametrize(("text", "left"), [("172.16.0.0/24:0;10", 1), ("172.16.0.0/24:10", 0), ("nonsense", 1), ("", 1), ("0", 1)])
-def test_thresholds_apply_by_network(text: str, left: int) -> None:
+def test_mac_binding_expires_by_the_threshold_of_its_prefix(text: str, left: int) -> None:
     pair = learned(text)
     pair.northd.tick(111.0)
     assert counts(pair)[0] == left
 
 
-def test_removal_limit_bounds_each_batch() -> None:
+def test_mac_binding_removal_limit_caps_the_rows_deleted_per_batch() -> None:
     pair = learned("10", "172.16.0.7", "172.16.0.8", "172.16.0.9", mac_binding_removal_limit="2")
     pair.northd.tick(110.0)
     assert counts(pair)[0] == 1
@@ -72,7 +72,7 @@ def test_removal_limit_bounds_each_batch() -> None:
     assert counts(pair)[0] == 0
 
 
-def test_nothing_expires_if_a_chassis_lacks_timestamps() -> None:
+def test_mac_bindings_do_not_expire_if_a_chassis_lacks_timestamp_support() -> None:
     pair = learned()
     encap = Insert(sb.Encap, {"type": "geneve", "ip": "1.1.1.1"}, "e")
     pair.hear(encap, Insert(sb.Chassis, {"name": "old", "encaps": (Named("e"),)}), now=101.0)

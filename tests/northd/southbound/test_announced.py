@@ -32,17 +32,17 @@ def around() -> list[Table]:
     return switch(towards("sw-out", "out"), port("wire", "unknown", type="localnet"))
 
 
-def test_a_gateway_router_announces_itself_on_a_physical_network() -> None:
+def test_gateway_router_sends_garps_for_its_port_only_on_a_physical_network() -> None:
     check([*at_a_gateway_router(), *around()], "", OWN)
     check([*at_a_gateway_router(), *switch(towards("sw-out", "out"))], "")
 
 
 @pytest.mark.parametrize("wish", ["", "router"])
-def test_a_gateway_port_announces_itself_from_one_chassis(wish: str) -> None:
+def test_garps_for_a_gateway_port_are_restricted_to_the_gateway_chassis(wish: str) -> None:
     check(at_a_gateway_port(), wish, f"{OWN} {HERE}")
 
 
-def test_nat_addresses_are_announced_by_their_chassis() -> None:
+def test_garps_for_nat_addresses_are_sent_by_the_chassis_that_translates_them() -> None:
     rules = (snat(), floating())
     check([*at_a_gateway_router(*rules), *around()], "router", OWN, f"{MAC} 172.16.0.3 172.16.0.2")
     check(at_a_gateway_port(*rules), "router", f"{OWN} {HERE}", f"{MAC} 172.16.0.3 172.16.0.2 {HERE}")

@@ -27,7 +27,7 @@ def groups(pair: Pair) -> set[str | None]:
     return {row.ls_datapath_group for row in pair.southbound(sb.LoadBalancer)}
 
 
-def test_adding_a_load_balancer_group_rewrites_no_load_balancer() -> None:
+def test_new_switch_with_a_load_balancer_group_rewrites_no_load_balancer_row() -> None:
     pair = grouped()
     (before,) = groups(pair)
     pair.sb.take_changes()

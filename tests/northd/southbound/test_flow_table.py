@@ -1,4 +1,4 @@
-"""Tests of the flow table: equal flows share a row with a datapath group, and matching rows are kept."""
+"""Tests of ovn-northd's `FlowTable`: equal logical flows share one row with a datapath group, and existing rows that match are kept."""
 
 from __future__ import annotations
 
@@ -21,12 +21,12 @@ def placed(*datapaths: str, flow: Flow = FLOW) -> tuple[Placed, ...]:
 
 
 def asked(table: FlowTable) -> list[Operation]:
-    """The table's pending operations, with bulk inserts split into single rows."""
+    """The pending operations of the `FlowTable`, with bulk inserts split into single rows."""
     return [one for operation in table.operations() for one in (operation.inserts() if isinstance(operation, InsertRows) else (operation,))]
 
 
 def follow(table: FlowTable, operations: list[Operation]) -> None:
-    """Report the inserts among `operations` to the table as committed."""
+    """Report the inserts among `operations` to the `FlowTable` as committed."""
     changes: list[Change] = []
     for operation in operations:
         if isinstance(operation, Insert):
@@ -36,7 +36,7 @@ def follow(table: FlowTable, operations: list[Operation]) -> None:
 
 
 def made(*datapaths: str) -> tuple[FlowTable, list[Operation]]:
-    """A table with `FLOW` written for these datapaths, and the operations that wrote it."""
+    """A `FlowTable` that has written `FLOW` for these datapaths, and the operations that wrote it."""
     table = FlowTable(Reconciler())
     table.want(Difference(placed(*datapaths), ()))
     operations = asked(table)
@@ -65,7 +65,7 @@ OTHERS = tuple(FLOW._replace(priority=number) for number in range(1, 6))
 
 
 def grouped() -> tuple[FlowTable, str]:
-    """A table with all of `OTHERS` written for two datapaths, and the UUID of their datapath group."""
+    """A `FlowTable` that has written all of `OTHERS` for two datapaths, and the UUID of their datapath group."""
     table = FlowTable(Reconciler())
     table.want(Difference(tuple(each for flow in OTHERS for each in placed("a", "b", flow=flow)), ()))
     operations = asked(table)
@@ -73,7 +73,7 @@ def grouped() -> tuple[FlowTable, str]:
     return table, operations[0].uuid or "" if isinstance(operations[0], Insert) else ""
 
 
-def test_group_is_extended_for_most_flows_and_the_others_get_a_new_one() -> None:
+def test_datapath_group_grows_with_most_of_its_flows_and_the_rest_get_a_new_group() -> None:
     table, group = grouped()
     table.want(Difference(tuple(each for flow in OTHERS[1:] for each in placed("c", flow=flow)), ()))
     grown, made_, left = asked(table)
@@ -99,7 +99,7 @@ def test_unwanted_flow_is_deleted() -> None:
     assert isinstance(gone, Delete)
 
 
-def test_stage_hint_of_either_owner_is_accepted() -> None:
+def test_stage_hint_is_kept_when_a_second_northbound_row_generates_the_flow() -> None:
     table, _ = made("a")
     table.want(Difference(placed("b", flow=FLOW._replace(hint="9876543210")), ()))
     operations = asked(table)
@@ -140,7 +140,7 @@ PLACE = FlowScope("group", ())
 
 
 def in_place(*datapaths: str) -> tuple[FlowTable, LogicalFlow]:
-    """A table with `FLOW` written for a scope with these members, and the flow's row."""
+    """A `FlowTable` that has written `FLOW` for a `FlowScope` with these datapaths, and the flow's row."""
     table = FlowTable(Reconciler())
     table.move(Difference(members(*datapaths), ()))
     table.want(Difference((Placed(PLACE, FLOW),), ()))
@@ -155,14 +155,14 @@ def members(*datapaths: str) -> tuple[Member, ...]:
     return tuple(Member(PLACE, datapath) for datapath in datapaths)
 
 
-def test_flow_follows_the_members_of_its_scope() -> None:
+def test_datapath_group_is_updated_when_the_members_of_a_flow_scope_change() -> None:
     table, _ = in_place("a", "b")
     table.move(Difference(members("c"), members("a")))
     (moved,) = asked(table)
     assert isinstance(moved, Update) and moved.table is LogicalDPGroup and len(moved.row["datapaths"]) == 2
 
 
-def test_flow_of_an_empty_scope_is_deleted_and_inserted_again() -> None:
+def test_flow_is_deleted_when_its_scope_is_empty_and_inserted_when_it_gains_a_member() -> None:
     table, row = in_place("a")
     table.move(Difference((), members("a")))
     (gone,) = asked(table)

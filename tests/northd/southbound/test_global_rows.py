@@ -25,7 +25,7 @@ BETWEEN_ZONES = LogicalSwitch("ts", name="ts", other_config={"ic-vxlan_mode": "t
         ([VXLAN, BETWEEN_ZONES], 1023, 2047),
     ],
 )
-def test_tunnel_type_limits_the_keys(rows: list[Table], datapaths: int, ports: int) -> None:
+def test_vxlan_lowers_the_highest_datapath_and_port_keys(rows: list[Table], datapaths: int, ports: int) -> None:
     db = engine(rows)
     assert (max_tunnel_id(db), max_port_key(db)) == (datapaths, ports)
 

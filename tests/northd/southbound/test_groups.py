@@ -18,7 +18,7 @@ def compiled(rows: Iterable[Table]) -> Pair:
     return pair
 
 
-def test_multicast_groups_have_the_right_ports() -> None:
+def test_flood_and_unknown_groups_contain_the_expected_enabled_ports() -> None:
     ports = [port("vm", MAC), port("any", "unknown"), port("off", "unknown", enabled=False), towards("side", "end")]
     pair = compiled([*switch(*ports), *router(router_port("end", MAC, "10.0.0.1/24"))])
     names = {row.uuid: row.logical_port for row in pair.southbound(sb.PortBinding)}

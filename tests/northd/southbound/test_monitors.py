@@ -19,7 +19,7 @@ BALANCER = nb.LoadBalancer(
 CHECKED = [BALANCER, nb.LoadBalancerHealthCheck("hc", vip="10.1.1.1:80")]
 
 
-def test_remote_monitor_is_kept_until_a_local_load_balancer_needs_it() -> None:
+def test_monitor_requested_by_another_zone_is_kept_until_a_local_load_balancer_takes_it_over() -> None:
     pair = Pair()
     pair.load(NETWORK)
     pair.hear(Insert(sb.ServiceMonitor, COLUMNS))

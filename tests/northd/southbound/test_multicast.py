@@ -51,7 +51,7 @@ def test_snooping_settings_are_clamped() -> None:
     assert (row.idle_timeout, row.query_interval, row.table_size) == (3600, 1800, 1)
 
 
-def test_group_has_its_members_and_relaying_routers() -> None:
+def test_igmp_group_is_created_on_the_switch_and_on_its_relaying_router() -> None:
     pair = relayed()
     heard(pair, "239.0.0.1", "vm")
     found = groups(pair)
@@ -67,7 +67,7 @@ def test_link_local_groups_are_not_relayed() -> None:
     assert ("sw", "ff02::7") in groups(pair) and ("lr", "ff02::7") not in groups(pair)
 
 
-def test_flood_port_is_in_no_learned_group() -> None:
+def test_port_with_mcast_flood_is_left_out_of_learned_groups() -> None:
     pair = relayed(options={"mcast_flood": "true"})
     heard(pair, "239.0.0.1", "other")
     assert groups(pair)["sw", "_MC_static"] == ("other",)
@@ -80,7 +80,7 @@ def test_learned_multicast_routers_join_the_mrouter_group() -> None:
     assert groups(pair)["sw", "_MC_mrouter_flood"] == ("side", "vm")
 
 
-def test_send_only_ports_are_in_no_group() -> None:
+def test_port_with_receive_multicast_off_is_not_in_the_flood_group() -> None:
     pair = relayed(options={"receive_multicast": "false"})
     assert "other" not in groups(pair)["sw", "_MC_flood"]
 
@@ -92,7 +92,7 @@ def test_igmp_groups_are_deleted_with_their_switch() -> None:
     assert not pair.southbound(sb.IGMPGroup) and not groups(pair)
 
 
-def test_moved_port_joins_the_groups_of_its_new_switch() -> None:
+def test_port_leaves_the_l2_flood_group_while_its_type_is_router() -> None:
     pair = relayed()
     for type_, members in (("virtual", ("other", "side", "vm")), ("router", ("other", "vm"))):
         pair.say(Update(nb.LogicalSwitchPort, by_uuid("side"), {"type": type_}))

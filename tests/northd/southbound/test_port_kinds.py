@@ -1,4 +1,4 @@
-"""Tests that a port's binding is replaced when the port changes its kind or its switch."""
+"""Tests that a Port_Binding is replaced when its port moves to another switch, or changes between VM, container and virtual port."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ MACHINE, CONTAINER, VIRTUAL, OTHER = port_kind("", None), port_kind("", "vm"), p
         (VIRTUAL, MACHINE, True), (VIRTUAL, VIRTUAL, False),
     ],
 )  # fmt: skip
-def test_type_change_releases_the_binding(before: str, after: str, expected: bool) -> None:
+def test_binding_is_released_only_for_changes_between_vm_container_and_virtual_ports(before: str, after: str, expected: bool) -> None:
     assert needs_release(before, after) is expected
 
 

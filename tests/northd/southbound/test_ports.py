@@ -19,13 +19,13 @@ def bindings(rows: Iterable[Table]) -> dict[str, sb.PortBinding]:
     return {row.logical_port: row for row in pair.southbound(sb.PortBinding)}
 
 
-def test_vm_port_binding_has_its_columns() -> None:
+def test_vm_port_binding_gets_addresses_port_security_and_neutron_name() -> None:
     row = bindings(switch(port("vm", f"{MAC} 10.0.0.2", port_security=(MAC,), external_ids={"neutron:port_name": "blue"})))["vm"]
     assert (row.type, row.mac, row.port_security, row.up, row.tunnel_key) == ("", (f"{MAC} 10.0.0.2",), (MAC,), False, 1)
     assert row.external_ids == {"name": "blue", "neutron:port_name": "blue"}
 
 
-def test_router_and_switch_ports_are_patched() -> None:
+def test_connected_router_and_switch_ports_become_patch_ports_that_name_each_other() -> None:
     rows = bindings([*switch(towards("side", "end")), *router(router_port("end", MAC, "10.0.0.1/24"))])
     assert (rows["side"].type, rows["side"].options) == ("patch", {"peer": "end"})
     assert (rows["end"].type, rows["end"].options, rows["end"].mac) == ("patch", {"peer": "side"}, (f"{MAC} 10.0.0.1/24",))

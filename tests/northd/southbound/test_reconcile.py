@@ -79,24 +79,24 @@ def test_conflict_between_wanted_rows_is_resolved_independently_of_order() -> No
         assert isinstance(left, Insert) and left.row["addresses"] == ("10.0.0.2",)
 
 
-def test_references_use_the_existing_row() -> None:
+def test_reference_uses_the_uuid_of_the_existing_row() -> None:
     group = wanted(sb.MulticastGroup, ("sw", "g"), datapath=Key(sb.DatapathBinding, "sw"), name="g", tunnel_key=32768, ports=())
     held = reconciler([group], [sb.DatapathBinding("theirs", nb_uuid="sw")])
     insert = next(operation for operation in held.operations() if isinstance(operation, Insert))
     assert insert.row["datapath"] == "theirs"
 
 
-def test_a_difference_is_reported_until_it_is_gone() -> None:
+def test_operations_are_repeated_until_the_database_shows_their_effect() -> None:
     held = reconciler([SET], [sb.AddressSet("old", name="old")])
     assert sorted(type(operation).__name__ for operation in held.operations()) == ["Delete", "Insert"]
     assert sorted(type(operation).__name__ for operation in held.operations()) == ["Delete", "Insert"]
 
 
-def test_foreign_insert_invalidates_the_reconciler() -> None:
+def test_insert_by_another_client_forces_a_rebuild_of_the_reconciler() -> None:
     assert not reconciler([SET], []).saw(there(sb.AddressSet("theirs", name="s")))
 
 
-def test_a_set_refers_only_to_rows_that_are_wanted() -> None:
+def test_reference_set_omits_a_row_until_that_row_is_wanted() -> None:
     members = (Key(sb.PortBinding, "p"),)
     group = wanted(sb.MulticastGroup, ("sw", "g"), name="g", ports=members)
     held = reconciler([group], [sb.MulticastGroup("group", datapath="sw", name="g")])
@@ -105,7 +105,7 @@ def test_a_set_refers_only_to_rows_that_are_wanted() -> None:
     assert Update(sb.MulticastGroup, by_uuid("group"), {"ports": (made_uuid("Port_Binding", "p"),)}) in held.operations()
 
 
-def test_permission_of_the_chassis_role_is_preferred() -> None:
+def test_of_duplicate_rbac_permissions_the_one_in_the_ovn_controller_role_is_updated() -> None:
     rows = [sb.RBACPermission(uuid, table="FDB") for uuid in ("an operator's", "ours")]
     role = sb.RBACRole("role", name="ovn-controller", permissions={"FDB": "ours"})
     (update,) = reconciler([wanted(sb.RBACPermission, "FDB", insert_delete=True)], [*rows, role]).operations()

@@ -56,7 +56,7 @@ def test_bfd_session_gets_a_southbound_row() -> None:
 
 
 @pytest.mark.parametrize(("status", "expected"), [("down", (False, 1)), ("init", (True, 2)), ("up", (True, 2))])
-def test_bfd_status_is_written_back(status: str, expected: tuple[bool, int]) -> None:
+def test_bfd_status_is_written_back_and_decides_which_next_hops_are_used(status: str, expected: tuple[bool, int]) -> None:
     pair = compiled(rows())
     says(pair, status)
     assert ways(pair) == expected
@@ -82,14 +82,14 @@ def test_session_of_a_missing_port_has_no_row() -> None:
     assert not compiled(rows(logical_port="nowhere")).southbound(sb.BFD)
 
 
-def test_bfd_packets_are_routed_to_the_controller() -> None:
+def test_incoming_bfd_packets_go_to_ovn_controller_and_outgoing_ones_keep_their_ttl() -> None:
     found = rows()
     check_among(found, Stage.LR_IN_IP_INPUT, "110 ip4.dst == 172.16.0.1 && udp.dst == 3784 -> handle_bfd_msg(); ")
     to = f'reg0 = ip4.dst; reg5 = 172.16.0.1; eth.src = {MAC}; outport = "out"; flags.loopback = 1; reg9[9] = 1; next;'
     check_among(found, Stage.LR_IN_IP_ROUTING, f"199 ip4.dst == 172.16.0.0/24 && udp.dst == 3784 -> reg8[0..15] = 0; {to}")
 
 
-def test_a_session_names_the_chassis_that_has_its_gateway_port() -> None:
+def test_bfd_row_names_the_chassis_that_has_bound_its_gateway_port() -> None:
     out = router_port("out", MAC, "172.16.0.1/24", gateway_chassis=("gateway",))
     session = nb.BFD("bfd", logical_port="out", dst_ip="172.16.0.9")
     pair = compiled([*router(out), nb.GatewayChassis("gateway", chassis_name="hv1"), session])

@@ -51,7 +51,7 @@ def test_both_chassis_of_a_migrating_port_are_ref_chassis() -> None:
     assert watchers(engine([*network(), moving]), "out") == ("hv2", "hv3")
 
 
-def test_group_without_a_gateway_has_no_ref_chassis() -> None:
+def test_ha_group_that_no_gateway_port_uses_has_no_ref_chassis() -> None:
     assert watchers(engine(network()), "other") == ()
 
 

@@ -11,7 +11,7 @@ def test_every_stage_has_a_default_flow() -> None:
     assert stages == {stage for stage in Stage if stage.name.startswith("LS_")}
 
 
-def test_conntrack_runs_for_flagged_packets() -> None:
+def test_packets_flagged_in_reg0_are_sent_through_conntrack() -> None:
     check(
         switch(),
         Stage.LS_IN_PRE_STATEFUL,

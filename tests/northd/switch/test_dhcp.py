@@ -48,7 +48,7 @@ def test_dhcpv6_options_become_flows() -> None:
     )
 
 
-def test_disabled_and_unconnected_external_ports_get_no_dhcp() -> None:
+def test_no_dhcp_with_incomplete_options_a_wrong_subnet_or_a_disabled_or_unserved_port() -> None:
     incomplete = DHCPOptions("v4", cidr="10.0.0.0/24", options={"server_id": "10.0.0.1"})
     check([incomplete, *switch(port("vm", f"{MAC} 10.0.0.2", dhcpv4_options="v4"))], Stage.LS_IN_DHCP_OPTIONS)
     check([V4, *switch(port("vm", f"{MAC} 10.1.0.2", dhcpv4_options="v4"))], Stage.LS_IN_DHCP_OPTIONS)
@@ -56,7 +56,7 @@ def test_disabled_and_unconnected_external_ports_get_no_dhcp() -> None:
     check([V4, *switch(port("vm", f"{MAC} 10.0.0.2", dhcpv4_options="v4", type="external"))], Stage.LS_IN_DHCP_OPTIONS)
 
 
-def test_an_external_port_is_served_by_its_chassis() -> None:
+def test_dhcp_for_an_external_port_is_answered_only_on_its_chassis() -> None:
     afar = port("afar", f"{MAC} 10.0.0.2", dhcpv4_options="v4", type="external", ha_chassis_group="group")
     rows = [V4, *switch(afar, port("wire", "unknown", type="localnet"))]
     matches = [flow.match for flow in flows(rows) if flow.stage in (Stage.LS_IN_DHCP_OPTIONS, Stage.LS_IN_DHCP_RESPONSE) and flow.priority]

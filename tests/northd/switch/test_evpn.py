@@ -16,14 +16,14 @@ THERE = "outport = remote_outport; output;"
 NOWHERE = '50 outport == "none" && remote_outport == "none" ->'
 
 
-def test_macs_at_other_vteps_are_looked_up_too() -> None:
+def test_evpn_switch_looks_up_macs_in_the_local_and_the_remote_fdb() -> None:
     check_among(
         switch(other_config=EVPN), Stage.LS_IN_L2_LKUP,
         "0 1 -> outport = get_fdb(eth.dst); remote_outport = get_remote_fdb(eth.dst); next;",
     )  # fmt: skip
 
 
-def test_option_chooses_between_local_and_remote_fdb() -> None:
+def test_fdb_prefer_local_option_chooses_between_the_local_and_the_remote_entry() -> None:
     flood = f'{NOWHERE} outport = "_MC_unknown"; output;'
     remote = [f"0 1 -> {THERE}", '25 remote_outport == "none" -> output;']
     local = ["0 1 -> output;", f'25 outport == "none" -> {THERE}']
@@ -55,5 +55,5 @@ def test_evpn_traffic_skips_conntrack() -> None:
         ({**LOCAL_FIRST, "dynamic-routing-arp-prefer-local": "true"}, ["arp-prefer-local", "vni"]),
     ],
 )
-def test_evpn_settings_reach_the_datapath_binding(config: dict[str, str], told: list[str]) -> None:
+def test_valid_evpn_settings_are_copied_to_the_datapath_binding(config: dict[str, str], told: list[str]) -> None:
     assert datapath_ids(config) == {f"dynamic-routing-{name}": config[f"dynamic-routing-{name}"] for name in told}

@@ -26,5 +26,5 @@ def test_external_port_reaches_the_router_only_on_its_chassis() -> None:
     )
 
 
-def test_external_port_needs_a_localnet_port() -> None:
+def test_external_port_gets_no_flows_without_a_localnet_port() -> None:
     check(switch(port("afar", MAC, type="external")), Stage.LS_IN_EXTERNAL_PORT)

@@ -9,7 +9,7 @@ from tests.northd.compiled import check_among, switch
 MAC = "00:11:11:11:11:11"
 
 
-def test_vip_is_answered_and_vmac_is_spread_over_the_children() -> None:
+def test_forwarding_group_answers_arp_for_its_vip_and_balances_frames_over_its_ports() -> None:
     group = ForwardingGroup("fg", name="fg", vip="10.0.0.9", vmac=MAC, liveness=True, child_port=("p1", "p2"))
     rows = [group, *switch(forwarding_groups=("fg",))]
     reply = f"eth.dst = eth.src; eth.src = {MAC}; arp.op = 2; /* ARP reply */ arp.tha = arp.sha; arp.sha = {MAC}; arp.tpa = arp.spa;"

@@ -15,11 +15,11 @@ def test_port_gets_the_frames_for_its_macs() -> None:
     check_among(switch(port("vm", MAC, enabled=False)), LOOKUP, f"50 eth.dst == {MAC} -> drop;")
 
 
-def test_external_port_is_reached_through_the_localnet_port() -> None:
+def test_external_port_gets_no_l2_lookup_flow_for_its_mac() -> None:
     assert not [flow for flow in flows(switch(port("afar", MAC, type="external"))) if flow.match == f"eth.dst == {MAC}"]
 
 
-def test_request_for_a_router_is_flooded_only_if_gratuitous() -> None:
+def test_arp_request_for_a_router_address_is_flooded_only_if_gratuitous() -> None:
     side = [towards("sw-lr", "lr-sw"), port("vm", MAC)]
     rows = [*switch(*side), *router(router_port("lr-sw", "00:00:00:00:ff:01", "10.0.0.1/24"))]
     check_among(

@@ -42,7 +42,7 @@ def test_mirrored_packets_leave_by_a_dedicated_port() -> None:
     assert len(bindings["vm"].mirror_rules) == 1
 
 
-def test_first_of_two_switches_with_one_name_has_the_mirror_port() -> None:
+def test_only_the_first_of_two_switches_with_the_same_name_gets_the_mirror_port() -> None:
     twin = nb.LogicalSwitch("sw2", name="sw", ports=("other",))
     other = port("other", mirror_rules=("mirror",))
     pair = Pair()

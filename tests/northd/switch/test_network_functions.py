@@ -115,13 +115,13 @@ def test_health_check_needs_probe_addresses() -> None:
     assert not [*function_monitor(engine(rows), "f1")]
 
 
-def test_fallback_decides_when_no_function_is_healthy() -> None:
+def test_only_fail_open_bypasses_the_group_when_no_function_is_healthy() -> None:
     bypass = f"10 {REQUEST} == 7 -> reg8[21] = 0; reg0[22..29] = 0; next;"
     for fallback, more in (("fail-open", (bypass,)), ("fail-close", ()), (None, ())):
         check(redirecting(checks=("f1", "f2"), fallback=fallback), Stage.LS_IN_PRE_NETWORK_FUNCTION, NO_MEMBER, *more)
 
 
-def test_child_ports_represent_the_function_on_another_switch() -> None:
+def test_child_ports_are_used_for_a_network_function_on_another_switch() -> None:
     children = [port("c-in", parent_name="f1-in", tag_request=1), port("c-out", parent_name="f1-out", tag_request=1), port("guest")]
     other = nb.LogicalSwitch("other", name="other", ports=("c-in", "c-out", "guest"))
     group = nb.PortGroup("pg", name="pg", ports=("guest",), acls=("acl",))

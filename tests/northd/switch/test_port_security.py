@@ -30,7 +30,7 @@ def test_a_disabled_port_sends_nothing() -> None:
     check_among(switch(port("vm", enabled=False)), Stage.LS_IN_CHECK_PORT_SEC, '100 inport == "vm" -> reg0[15] = 1; next;')
 
 
-def test_icmp_errors_from_tunnels_are_sent_back() -> None:
+def test_path_mtu_errors_from_tunnels_are_returned_to_the_inner_sender() -> None:
     machine = f'eth.src == {MAC} && outport == "vm" && !is_chassis_resident("vm")'
     check_among(
         switch(port("vm", MAC)),

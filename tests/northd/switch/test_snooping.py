@@ -33,6 +33,6 @@ def test_unregistered_multicast_goes_to_relay_routers_and_flood_ports() -> None:
     check_among(rows, Stage.LS_IN_L2_LKUP, f'80 ip4.mcast || ip6.mcast -> {copy}outport ="_MC_static"; output;')
 
 
-def test_igmp_reports_from_other_zones_are_accepted() -> None:
+def test_igmp_reports_from_other_zones_are_copied_to_ovn_controller() -> None:
     rows = switch(port("afar", type="remote"), other_config={"mcast_snoop": "true", "interconn-ts": "ts"})
     check_among(rows, Stage.LS_OUT_PRE_LB, '120 inport == "afar" && igmp && flags.igmp_loopback == 0 -> clone { igmp; }; next;')

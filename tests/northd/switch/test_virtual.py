@@ -12,7 +12,7 @@ def vip(address: str, parents: str = "vm") -> list[object]:
     return [port("vip", type="virtual", options={"virtual-ip": address, "virtual-parents": parents}), port("vm")]
 
 
-def test_parent_that_announces_the_address_binds_the_port() -> None:
+def test_virtual_port_is_bound_to_the_parent_that_sends_arp_for_its_address() -> None:
     claims = "(arp.op == 1 && arp.spa == 10.0.0.9 && arp.tpa == 10.0.0.9) || (arp.op == 2 && arp.spa == 10.0.0.9)"
     rows = switch(*vip("10.0.0.9", "vm,nobody"))  # type: ignore[arg-type]
     check(rows, Stage.LS_IN_ARP_RSP, f'100 inport == "vm" && ({claims}) -> bind_vport("vip", inport); next;')

@@ -6,7 +6,7 @@ from pyovn.northd.pipeline import Stage
 from tests.northd.compiled import check_among, flows, port, switch
 
 
-def test_vtep_traffic_is_marked_and_skips_stages() -> None:
+def test_packets_from_a_vtep_gateway_are_marked_and_skip_to_the_l2_lookup() -> None:
     rows = switch(port("gw", "unknown", type="vtep"))
     hairpin, lookup = Stage.LS_IN_HAIRPIN.number, Stage.LS_IN_L2_LKUP.number
     check_among(rows, Stage.LS_IN_CHECK_PORT_SEC, f'70 inport == "gw" -> reg0[14] = 1; next(pipeline=ingress, table={hairpin});')
