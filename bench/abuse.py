@@ -29,7 +29,7 @@ SAMPLES = 1500
 ROWS = 20_000
 READERS = 20
 MAX_MEMORY = 4 << 30
-"""The memory limit of a flooded server, so that one which buffers a whole message cannot exhaust the machine's memory."""
+"""The memory limit of a flooded server, so that a server that buffers a whole message cannot exhaust the machine's memory."""
 MEGABYTE = 1 << 20
 
 NUMBERS = iter(range(10**9))
@@ -54,7 +54,9 @@ def format_latencies(latencies: list[float]) -> str:
 
 @contextlib.contextmanager
 def flood_of(action: Callable[[], None]) -> Iterator[Callable[[], bool]]:
-    """Run `action` in a child process, so that it does not slow the measuring client. Yields a test of whether it is still running."""
+    """Run `action` in a child process, so that it does not slow the measuring client. Yields a function that returns whether the child
+    is still running.
+    """
     pid = os.fork()
     if pid == 0:
         with contextlib.suppress(OSError):
@@ -93,7 +95,7 @@ def slow_readers(server: Running) -> None:
 
 
 def measure(programs: Path, folder: Path, megabytes: int, connections: int) -> None:
-    """Print the figures of one server."""
+    """Run each flood against the ovsdb-server in the directory `programs`, and print the latencies and the memory growth."""
     folder.mkdir()
     with served(programs, folder) as server:
         resource.prlimit(server.pid, resource.RLIMIT_AS, (MAX_MEMORY, MAX_MEMORY))

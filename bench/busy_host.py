@@ -1,4 +1,4 @@
-"""A busy hypervisor's slow path, with our ovs-vswitchd and, if `PYOVN_REFERENCE` names its directory, with Open vSwitch's.
+"""Measure a busy hypervisor's slow path, with our ovs-vswitchd and, if `PYOVN_REFERENCE` names its directory, with Open vSwitch's.
 
     python bench/busy_host.py [--vms 100] [--clients 10000] [--seconds 30] [--provider-ports 300] [--rounds 1]
                               [--of ours|reference] [--kernel] [--json]
@@ -6,7 +6,7 @@
 The host has VMs of 20 tenants, each with a router, a security group, floating IPs and a load balancer, on one provider network. It is
 the gateway, with BFD to two standby hosts. All other programs are ours in both runs.
 
-By default the devices are dummies. Then each switch also forwards cached packets itself, which counts as its CPU time. With `--kernel`,
+By default the devices are dummies. Then ovs-vswitchd also forwards megaflow hits, which adds to its CPU time. With `--kernel`,
 as root, they are veth pairs in a network namespace of the benchmark, and there are no other hosts. Open vSwitch then needs Linux's
 openvswitch module. `tests/kernels/guest.sh` has a kernel with it; use about 40 VMs and 200 clients there.
 """
@@ -34,20 +34,20 @@ from hypervisor.site import Site, running
 from reference import resident_megabytes
 
 CLIENTS_PER_S, PAIRS_PER_S = 100, 100
-"""In the steady state: new outside clients of each address family, and new exchanges between VMs."""
+"""The rates of the steady state: new external clients of each address family per second, and new exchanges between VMs per second."""
 UNCHANGED_FLOWS = 4000
 CLONE_NEWNET = 0x40000000
 
 
 class Usage:
-    """The switch's CPU time in seconds and its misses during a `with` block."""
+    """The CPU seconds that ovs-vswitchd used, and the number of datapath misses, during a `with` block."""
 
     cpu_s = misses = 0
 
 
 @contextmanager
 def measured(site: Site) -> Iterator[Usage]:
-    """Measure a block, and the work that it leaves to the switch."""
+    """Measure ovs-vswitchd during the block and afterwards until it is idle."""
     usage, misses = Usage(), site.misses()
     began = site.cpu_s()
     yield usage
@@ -56,7 +56,7 @@ def measured(site: Site) -> Iterator[Usage]:
 
 
 def masks(megaflows: Iterable[str]) -> int:
-    """The number of different sets of bits that lines of `dpctl/dump-flows` match."""
+    """The number of distinct masks among the lines of `dpctl/dump-flows`."""
     flags = (re.sub(r"[+-](?=[a-z]{3})", "?", line.partition(", packets:")[0]) for line in megaflows)
     return len({re.sub(r"(?<=[=(])[^,()/=?]+(?=[,)/])", "", key) for key in flags})
 
@@ -129,18 +129,20 @@ def steady_state(site: Site, asked: argparse.Namespace) -> dict[str, float]:
 
 
 def provider_ports(site: Site, count: int) -> dict[str, float]:
-    """Ports on the provider network come up at once, and ovn-controller announces their addresses."""
+    """Measure ovs-vswitchd's CPU time while `count` ports on the provider network come up at once and ovn-controller sends their GARPs."""
     site.nbctl(*map(provider_port, range(count)))
     site.nbctl()
     with measured(site) as usage:
         site.plug([f"public{number}" for number in range(count)])
-        # The announcements come after 0, 1, 3, 7 and 15 seconds.
+        # Wait for all GARPs, which ovn-controller sends after 0, 1, 3, 7 and 15 seconds.
         time.sleep(17)
     return {"provider ports come up: CPU, s": usage.cpu_s}
 
 
 def unchanged_flows(site: Site) -> dict[str, float]:
-    """Measure an `ovs-ofctl replace-flows` that changes nothing: the CPU time of the switch and of its own ovs-ofctl together."""
+    """Measure an `ovs-ofctl replace-flows` that changes nothing: the CPU time of ovs-vswitchd plus that of the same implementation's
+    ovs-ofctl.
+    """
     path = site.host.path / "flows"
     flow = "cookie={0},priority=110,tcp,in_port=1,nw_dst=172.30.{1}.{2},tp_dst=80,actions=ct(commit,zone=9,nat(dst=10.1.{1}.{2}),table=6)\n"
     path.write_text("".join(flow.format(number, *divmod(number, 256)) for number in range(UNCHANGED_FLOWS)))
@@ -159,14 +161,14 @@ def results(programs: Path, asked: argparse.Namespace) -> dict[str, float]:
     if asked.kernel and ctypes.CDLL(None).unshare(CLONE_NEWNET):
         raise SystemExit("--kernel needs root")
     with TemporaryDirectory(prefix="busy") as work, running(Path(work), programs, asked.vms, is_dummy=not asked.kernel) as site:
-        found = first_packets(site, asked) | unrelated_port(site)
-        found |= steady_state(site, asked) if asked.seconds else {}
-        found |= provider_ports(site, asked.provider_ports) if asked.provider_ports else {}
-        return found | unchanged_flows(site) | {"BFD flaps": site.bfd_flaps()}
+        figures = first_packets(site, asked) | unrelated_port(site)
+        figures |= steady_state(site, asked) if asked.seconds else {}
+        figures |= provider_ports(site, asked.provider_ports) if asked.provider_ports else {}
+        return figures | unchanged_flows(site) | {"BFD flaps": site.bfd_flaps()}
 
 
 def table(found: dict[str, list[dict[str, float]]]) -> Iterator[str]:
-    """For each result and switch, the median and range of the rounds."""
+    """The lines of the result table: for each figure and implementation, the median and range of the rounds."""
     yield f"{'':40}" + "".join(f"{name:>32}" for name in found) + f"{'ratio':>8}" * (len(found) == 2)
     for row in next(iter(found.values()))[0]:
         columns = [[each[row] for each in rounds] for rounds in found.values()]
@@ -177,21 +179,21 @@ def table(found: dict[str, list[dict[str, float]]]) -> Iterator[str]:
 
 
 def main() -> None:
-    """Measure each switch, and print a table."""
+    """Measure each ovs-vswitchd, and print a table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     for name, default in (("vms", 100), ("clients", 10_000), ("seconds", 30), ("provider-ports", 300), ("rounds", 1)):
         parser.add_argument(f"--{name}", type=int, default=default)
     parser.add_argument("--of", choices=("ours", "reference"))
     parser.add_argument("--kernel", action="store_true")
     parser.add_argument("--json", action="store_true")
-    asked = parser.parse_args()
+    options = parser.parse_args()
     switches = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
-    found: dict[str, list[dict[str, float]]] = {name: [] for name in switches if asked.of in (None, name)}
-    for _ in range(asked.rounds):
-        for name, rounds in found.items():
-            rounds.append(results(switches[name], asked))
+    figures: dict[str, list[dict[str, float]]] = {name: [] for name in switches if options.of in (None, name)}
+    for _ in range(options.rounds):
+        for name, rounds in figures.items():
+            rounds.append(results(switches[name], options))
             print(f"round {len(rounds)} of {name}: {json.dumps(rounds[-1])}", file=sys.stderr, flush=True)
-    print(json.dumps(found) if asked.json else "\n".join(table(found)))
+    print(json.dumps(figures) if options.json else "\n".join(table(figures)))
 
 
 if __name__ == "__main__":

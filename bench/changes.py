@@ -35,7 +35,7 @@ from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 
 NEW = 40
-"""The first `uuid` kind for rows that changes add."""
+"""The first value of the `kind` argument of `uuid()` that is free for the rows that changes add."""
 
 Change = Callable[[Shape, int], list[Operation]]
 """Returns the operations of the n-th change of a kind."""
@@ -102,7 +102,7 @@ def balancer(shape: Shape, number: int) -> list[Operation]:
 
 
 def switch_balancer(shape: Shape, number: int) -> list[Operation]:
-    """Add a load balancer to one node's switch."""
+    """Add a load balancer to one node's logical switch."""
     new = service(shape, shape.services + 100 + number)
     return [new, add(nb.LogicalSwitch, uuid(SWITCH, number), "load_balancer", str(new.uuid))]
 
@@ -151,7 +151,9 @@ def router(shape: Shape, number: int) -> list[Operation]:
 
 
 def joining_router(shape: Shape, number: int) -> list[Operation]:
-    """Add a gateway router to the join switch. With 250 routers there, the flows for each pair make about a thousand rows."""
+    """Add a gateway router to the join switch. With 250 routers on that switch, this adds about a thousand logical flows, because each
+    pair of routers has flows.
+    """
     new = end(f"joins-{number}", NEW + 8, number, f"100.64.100.{number}/16")
     towards = side(f"join-joins-{number}", uuid(NEW + 9, number), f"joins-{number}")
     options = {"chassis": f"more-{number}"}
@@ -213,4 +215,4 @@ CHANGES: dict[str, Change] = {
     "router among 250": joining_router, "router port": router_port, "router port's MAC": port_mac, "DHCP": dhcp, "DNS": dns,
     "number of the state": state, "load balancer less": remove_balancer, "policy less": remove_policy, "switch less": remove_switch,
 }  # fmt: skip
-"""The changes by kind. The first run of each is not counted, because it may build an index."""
+"""The changes by name. The first run of each change is not measured, because ovn-northd may build an index for it."""

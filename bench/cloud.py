@@ -7,9 +7,9 @@ ovs-vswitchd with dummy devices, and has one VM from each of five tenants. ovn-n
 with none:
 
     writing   `ovn-nbctl` writes the northbound; without this part, pyovn writes it once and `--keep` saves it for the next run
-    central   ovn-northd's start again, for pyovn as `ovn-central`, which is one process with both servers
+    central   ovn-northd's start is measured again, for pyovn as `ovn-central` (one process with both database servers)
     hosts     ovn-controller starts on each host, and an unrelated tenant gets ports
-    clients   the southbound server is restarted under the light clients of `crowd.py`, while ports are added for the hosts
+    clients   the southbound server is restarted under the simulated clients of `crowd.py`, while ports are added for the hosts
     relays    like `clients`, with two relays in front of a RAFT cluster whose members are always upstream's
     provider  all routers share a provider network and have a floating IP; for `--seconds`, two hosts get ACLs and ports amid churn
     turnover  `--ports` ports are added and removed on the host of one tenant
@@ -49,7 +49,7 @@ REST_S = 0.05
 
 
 def children_cpu_s() -> float:
-    """The processor time of the commands that have ended."""
+    """The CPU seconds of all child processes that have exited."""
     usage = resource.getrusage(resource.RUSAGE_CHILDREN)
     return usage.ru_utime + usage.ru_stime
 
@@ -89,7 +89,7 @@ def compiled(central: Central) -> Figures:
 
 
 def balanced(central: Central, tenants: int) -> Figures:
-    """Give the switches of some of the last tenants a load balancer."""
+    """Measure the time until `--wait=sb` returns when a logical switch gets its first load balancer, for the last few tenants."""
     spent = []
     for tenant in range(tenants)[-BALANCERS:]:
         start = time.perf_counter()
@@ -100,7 +100,7 @@ def balanced(central: Central, tenants: int) -> Figures:
 
 
 def in_one_process(path: Path, northbound: Path) -> tuple[float, float]:
-    """Fill a southbound by `ovn-central`: seconds and megabytes."""
+    """Let `ovn-central` fill an empty southbound. Returns the elapsed seconds and its memory in megabytes."""
     with closing(Central(path, OURS)) as node:
         shutil.copy(northbound, path / "ovnnb_db.db")
         node.daemon("central", "ovn-central", "--dry-run", f"--remote=p{node.remote('nb')}")
@@ -114,7 +114,9 @@ def in_one_process(path: Path, northbound: Path) -> tuple[float, float]:
 
 
 def started(central: Central, hosts: Sequence[Host], tenants: int, proxies: Sequence[Proxy] = ()) -> Figures:
-    """Start ovn-controller on all hosts at once. Hosts with proxies are on the provider network."""
+    """Start ovn-controller on all hosts at once, and measure the start. With `proxies`, the hosts connect to the southbound through
+    them and get a bridge mapping for the provider network.
+    """
     ports = [[f"p{tenant}-{vm}" for tenant, vm in vms_of(number, tenants)] for number in range(len(hosts))]
     for number, host in enumerate(hosts):
         host.begin(number, proxies[number].remote if proxies else central.remote("sb"), ports[number])
@@ -138,11 +140,11 @@ def controllers_cpu_s(hosts: Sequence[Host]) -> float:
 
 
 def elsewhere(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
-    """Add ports to a tenant that has no VM on any host."""
+    """Measure the CPU time of ovn-controller and of the southbound server for new ports of a tenant that has no VM on any host."""
     await_idle(lambda: central.cpu_s(*central.running))
     for number in range(PORTS, PORTS + MORE_PORTS + 1):
         if number == PORTS + 1:
-            # The first port is not counted, because it may build indexes.
+            # Start measuring after the first port, because the daemons may build indexes for it.
             agents, server = controllers_cpu_s(hosts), central.cpu_s("sb")
         transact(central.nb, nb.SCHEMA, port_operations(tenants - 1, number))
         time.sleep(REST_S)
@@ -152,7 +154,7 @@ def elsewhere(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
 
 
 class Storm:
-    """Restarts of servers under the light clients, while each host gets more VMs of its first tenant."""
+    """Restarts southbound servers while the simulated clients of `crowd.py` reconnect and each host gets more VMs of its first tenant."""
 
     def __init__(self, central: Central, hosts: Sequence[Host], tenants: int, clients: int) -> None:
         self._central, self._hosts = central, hosts
@@ -161,7 +163,9 @@ class Storm:
         self._next = PORTS + MORE_PORTS + 1
 
     def restart(self, title: str, node: Node, servers: dict[str, str]) -> Figures:
-        """Restart `servers` (database by server name), and measure how fast the clients catch up and new ports come up."""
+        """Restart `servers`, and measure how fast the clients catch up and new ports come up. `servers` maps each server's name to its
+        database argument.
+        """
         numbers, self._next = range(self._next, self._next + VMS), self._next + VMS
         for host, tenant in zip(self._hosts, self._tenants):
             host.plug([f"p{tenant}-{number}" for number in numbers])
@@ -186,7 +190,9 @@ class Storm:
 
 
 def clustered(central: Central, hosts: Sequence[Host], cluster: Node, front: Node) -> dict[str, str]:
-    """Move the southbound to three members with two relays on another node; returns the relays with their databases."""
+    """Move the southbound to a RAFT cluster of three members on `cluster`, with two relays on `front`. Returns each relay's name with
+    its database argument.
+    """
     central.stop("northd")
     central.stop("sb")
     raft = [f"unix:{cluster.path}/{number}.raft" for number in range(3)]
@@ -210,7 +216,7 @@ def clustered(central: Central, hosts: Sequence[Host], cluster: Node, front: Nod
 
 
 def prepare_provider(kept: Path, tenants: int) -> Path:
-    """A file with the northbound whose routers are on the provider network."""
+    """The northbound database file in which all routers are on the provider network, created in `kept` on first use."""
     file = kept / f"provider{tenants}.db"
     if not file.exists():
         with TemporaryDirectory(prefix="cloud") as work, closing(Central(Path(work, "central"), OURS)) as central:
@@ -260,7 +266,7 @@ def measured(programs: Path, asked: argparse.Namespace) -> Figures:
 
 
 def of_separate_tenants(programs: Path, asked: argparse.Namespace) -> Figures:
-    """The figures of the first five parts."""
+    """The figures of the parts `writing`, `central`, `hosts`, `clients` and `relays`, in which the tenants share no network."""
     with TemporaryDirectory(prefix="cloud") as work, ExitStack() as nodes:
         central = nodes.enter_context(closing(Central(Path(work, "central"), programs)))
         central.begin(None if "writing" in asked.only else prepare(asked.keep, asked.tenants))

@@ -1,8 +1,8 @@
 """The northbound database of a container platform's cluster, on which ovn-northd is benchmarked.
 
-Each node has a switch with its pods, a gateway router that translates their addresses, and a switch to the outside; one
-router joins the nodes' switches, one switch the routers. Services are load balancers in a group that every node's switch
-and gateway router has; policies are port groups with ACLs that name address sets.
+Each node has a logical switch with its pods, a gateway router that does SNAT for them, and an external switch. The cluster router
+connects the nodes' switches, and the join switch connects all routers. Services are load balancers in one group, which every node's
+switch and gateway router uses. Network policies are port groups with ACLs that refer to address sets.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 
 BACKENDS = 3
-"""Pods behind a service."""
+"""The number of pods behind each service."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,7 +55,7 @@ def subnet(node: int, *, gateway: bool = False) -> str:
 
 
 def join_ip(node: int) -> str:
-    """The address of a node's gateway router on the switch of routers."""
+    """The address of a node's gateway router on the join switch."""
     return f"100.64.{node + 2 >> 8}.{node + 2 & 255}"
 
 
@@ -95,7 +95,9 @@ def route(kind: int, node: int, prefix: str, next_hop: str, **columns: Any) -> I
 
 
 def node(shape: Shape, number: int) -> Iterator[Insert]:
-    """A node's switch with its pods, its port on the cluster's router, its gateway router and its way out."""
+    """The rows of one node: its logical switch with the pods, its port on the cluster router, its gateway router and its external
+    switch.
+    """
     yield from (pod(number, each) for each in range(shape.pods))
     yield side(f"stor-{number}", uuid(SIDE, number), f"rtos-{number}")
     yield end(f"rtos-{number}", END, number, subnet(number, gateway=True))
@@ -108,7 +110,7 @@ def node(shape: Shape, number: int) -> Iterator[Insert]:
 
 
 def gateway(number: int) -> Iterator[Insert]:
-    """A node's gateway router between the switch of routers and the switch to the outside."""
+    """The rows of a node's gateway router, which connects the join switch to the node's external switch."""
     yield side(f"jtor-{number}", uuid(JOINED, number), f"rtoj-{number}")
     yield end(f"rtoj-{number}", JOIN_END, number, f"{join_ip(number)}/16")
     yield end(f"rtoe-{number}", OUT_END, number, f"{outside_ip(number)}/16")
@@ -132,7 +134,7 @@ GROUPED = uuid(GROUP)
 
 
 def joining(shape: Shape) -> Iterator[Insert]:
-    """The cluster's router and the switch between the routers."""
+    """The rows of the cluster router and of the join switch, and the NB_Global row."""
     nodes = range(shape.nodes)
     # A long probe interval, so that ovn-northd does not disconnect from a server that is busy with the whole network.
     yield insert(nb.NBGlobal, uuid(BETWEEN, 2), options={"northd_probe_interval": "600000"})
@@ -146,7 +148,7 @@ def joining(shape: Shape) -> Iterator[Insert]:
 
 
 def service(shape: Shape, number: int) -> Insert:
-    """A service in front of some pods."""
+    """The load balancer of one service, with `BACKENDS` pods as backends."""
     total = shape.nodes * shape.pods
     pods = (divmod((number * 17 + 101 * each) % total, shape.pods) for each in range(BACKENDS))
     backends = ",".join(f"{pod_ip(*each)}:8080" for each in pods)

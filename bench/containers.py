@@ -1,11 +1,11 @@
-"""How soon a new container's packets pass on a host that has many, with `ovn-cni` and with the CNI project's `bridge` plugin.
+"""Measure how soon a new container's packets pass on a host with many containers, with `ovn-cni` and with the CNI project's `bridge`.
 
     python bench/containers.py [CONTAINERS [FOLDER]]
 
-FOLDER has `bridge` and `host-local` (default: /usr/lib/cni). It needs root, and runs in namespaces of its own. The time is that of the
-plugin's process for ADD, and then of a first ping to another container, with its ARP; a ping that is lost is counted. The containers before
-these are added without a pause, so that each ADD meets what the earlier ones still cause. `ovn-cni` is measured twice: with its defaults,
-and with DNS records and the host as the gateway.
+FOLDER contains the plugins `bridge` and `host-local` (default: /usr/lib/cni). The benchmark needs root, and runs in its own
+namespaces. It times the plugin's process for ADD, and then a first ping to another container, including ARP. Lost pings are counted.
+The first CONTAINERS containers are added without a pause, so that each ADD competes with the work that earlier ADDs left to the
+daemons. `ovn-cni` is measured twice: with its defaults, and with DNS records and the host as the gateway.
 """
 
 from __future__ import annotations

@@ -1,4 +1,6 @@
-"""Light southbound clients. Each sends the monitor request of a reconnecting ovn-controller with five tenants, and discards the rows."""
+"""Simulated southbound clients. Each sends the monitor request of a reconnecting ovn-controller with five tenants, and discards the
+rows.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,7 @@ from pyovn.programs.client.blocking import BlockingClient
 from pyovn.schemas import sb
 
 MARK = b'"in step"'
-"""The id of an echo request that follows the monitor request; its reply follows the rows."""
+"""The id of an echo request that is sent after the monitor request. The echo reply shows that all rows have arrived."""
 FLOW = b'"stage-name"'
 """A string that occurs only in Logical_Flow rows."""
 
@@ -135,7 +137,7 @@ class Crowd:
             self._selector.modify(sock, selectors.EVENT_READ, None)
             self._stuck = self._stuck or _connected(self._stuck_client)
         else:
-            # A relay takes connections before it has the rows.
+            # Retry later: the connection closed, or the server is a relay that accepted it before it had the rows.
             self._selector.unregister(sock)
             sock.close()
             self._waiting.append(_Client(client.path, client.request, time.perf_counter() + BACKOFF_S))

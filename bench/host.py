@@ -2,7 +2,7 @@
 
     python bench/host.py [--of NAME] [--only WORD] [--rounds N] [--json] [--switch] [--keep DIR] [NODES [PODS [SERVICES [POLICIES]]]]
 
-Both get the same surroundings: pyovn's `ovn-central`, the chassis and port bindings of the other hosts, and a fake switch that
+Both get the same surroundings: pyovn's `ovn-central`, the chassis and port bindings of the other hosts, and a fake ovs-vswitchd that
 acknowledges every OpenFlow flow at once (with `--switch`, upstream's ovs-vswitchd with a dummy datapath). After the start, each kind of
 change is timed from the northbound transaction until `hv_cfg` follows, as with `ovn-nbctl --wait=hv sync`.
 
@@ -100,7 +100,7 @@ class Network:
         options = (f"--unixctl={node.path}/central.ctl", "-vconsole:off", f"--log-file={node.path}/central.log", "--no-chdir")
         node.start("central", OURS / "ovn-central", *options)
         self.remote = f"unix:{node.path}/ovnsb_db.sock"
-        # A large database takes a while to be read.
+        # Wait for the socket first, because ovn-central takes a while to read a large database.
         await_file(node.path / "ovnsb_db.sock")
         self.nb, self.sb = reached(f"unix:{node.path}/ovnnb_db.sock"), reached(self.remote)
         rows = transact(self.nb, "OVN_Northbound", [{"op": "select", "table": "NB_Global", "where": [], "columns": ["nb_cfg"]}])[0]["rows"]
@@ -145,14 +145,14 @@ def describe_network(path: Path, shape: Shape) -> None:
     """Create the cluster's northbound and southbound databases in a directory."""
     with folder(path) as node:
         network = Network(node)
-        # ovn-central has already created the NB_Global row.
+        # Leave out the NB_Global row, which ovn-central has already created.
         network.describe([row for row in cluster(shape) if row.table is not nb.NBGlobal])
         network.follow("sb_cfg")
         network.populate(shape)
 
 
 def host_rows(shape: Shape, remote: str) -> Iterator[Operation]:
-    """The host's own database: its settings, and an interface for each of its pods."""
+    """The rows of the host's Open_vSwitch database: its settings, its bridges, and an interface for each of its pods."""
     settings = {
         "system-id": HOST, "ovn-remote": remote, "ovn-encap-type": "geneve", "ovn-encap-ip": "172.19.0.0", "hostname": HOST,
         "ovn-bridge-mappings": "physnet:br-ex", "ovn-remote-probe-interval": "0", "ovn-openflow-probe-interval": "0",
@@ -175,7 +175,9 @@ def host_rows(shape: Shape, remote: str) -> Iterator[Operation]:
 
 
 def start_host(host: Folder, shape: Shape, remote: str, switch: Path | None) -> None:
-    """Start the host's database server and its switch: the ovs-vswitchd in `switch`, or else the fake one."""
+    """Start the host's ovsdb-server, and either the ovs-vswitchd in the directory `switch` or, if that is None, the fake one in
+    `peer.py`.
+    """
     schema = host.path / "schema"
     schema.write_text(json.dumps(schema_of(vswitch).to_json()))
     subprocess.run([find_program(OURS, "ovsdb-tool"), "create", host.path / "conf.db", schema], check=True)
@@ -192,7 +194,9 @@ def start_host(host: Folder, shape: Shape, remote: str, switch: Path | None) -> 
 
 
 def number_interfaces(client: BlockingClient, first: int) -> None:
-    """Assign OpenFlow port numbers to new interfaces until the database closes. ovn-controller waits for those of its tunnels."""
+    """Assign OpenFlow port numbers to new interfaces until the database connection closes, because ovn-controller waits until its
+    tunnels have port numbers.
+    """
     new = {"table": "Interface", "where": [["ofport", "==", ["set", []]]], "columns": ["_uuid"]}
     ofports = count(first)
     with suppress(ConnectError):
@@ -235,7 +239,7 @@ def started(programs: Path, host: Folder, network: Network) -> dict[str, Any]:
 
 
 def count_flows(host: Folder) -> int | None:
-    """The number of OpenFlow flows that the fake switch has received, or None with a real switch."""
+    """The number of OpenFlow flows that the fake ovs-vswitchd has received, or None with a real ovs-vswitchd."""
     path = host.path / "br-int.rules"
     if path.with_suffix(".mgmt").exists() and host.running["switch"].args[0] == sys.executable:  # type: ignore[index]
         host.running["switch"].send_signal(signal.SIGUSR1)
@@ -277,16 +281,16 @@ def options() -> argparse.Namespace:
 
 
 def main() -> None:
-    asked = options()
-    shape = Shape(*asked.shape)
-    with TemporaryDirectory(prefix="network") as made:
-        kept = asked.keep or Path(made)
+    args = options()
+    shape = Shape(*args.shape)
+    with TemporaryDirectory(prefix="network") as temporary:
+        kept = args.keep or Path(temporary)
         if not (kept / "ovnsb_db.db").exists():
             kept.mkdir(exist_ok=True)
             describe_network(kept, shape)
         agents = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
-        figures = {name: measured(programs, kept, shape, asked) for name, programs in agents.items() if asked.of in name}
-    if asked.json:
+        figures = {name: measured(programs, kept, shape, args) for name, programs in agents.items() if args.of in name}
+    if args.json:
         print(json.dumps(figures))
         return
     print(f"{'':28}" + "".join(f"{name:>24}" for name in figures))

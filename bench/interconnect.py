@@ -56,7 +56,9 @@ def build(world: World) -> None:
 
 
 def add(world: World, first: int, last: int) -> None:
-    """Give the first zone's router these static routes, and wait until the other zone's has learned them."""
+    """Add the static routes numbered from `first` to `last - 1` to the first zone's router, and wait until the other zone's router has
+    learned them.
+    """
     operations: list[dict[str, Any]] = []
     for number in range(first, last):
         row = {"ip_prefix": f"10.{100 + number // 250}.{number % 250}.0/24", "nexthop": "10.9.0.9"}

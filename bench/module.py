@@ -2,7 +2,7 @@
 
     python bench/module.py [KERNEL]
 
-Without KERNEL, only the daemon's part of a miss is measured. With 6.1 or 6.12, both switches then run in turn on that Debian kernel in
+Without KERNEL, only our daemon's handling of an upcall is measured. With 6.1 or 6.12, each ovs-vswitchd also runs on that Debian kernel in
 QEMU, whose clock counts instructions. `PYOVN_REFERENCE` selects an Open vSwitch other than Debian's, which `make system` unpacks.
 """
 
@@ -83,7 +83,7 @@ def misses(net: Network) -> list[float]:
 
 
 def in_guest(net: Network, kernel: str) -> int:
-    """Run guest/traffic.py on the network's tables."""
+    """Run guest/traffic.py in a QEMU guest, with the OpenFlow flows and groups of `net`. Returns its exit status."""
     reference = os.environ.get("PYOVN_REFERENCE") or f"{ROOT}/.venv/debian/usr"
     with tempfile.TemporaryDirectory() as folder:
         ofctl = "ovs-ofctl -O OpenFlow15 --no-names"

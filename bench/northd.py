@@ -63,7 +63,7 @@ class Ours:
         self.store.take_changes()
         spent = time.perf_counter() - start
         self.cpu.append(time.process_time() - cpu)
-        # Give the garbage collector its turn, as the daemon's loop does.
+        # Let the garbage collector run between changes, as the daemon's event loop does.
         self.collector.turn(0.0)
         return spent
 
@@ -83,7 +83,7 @@ class Ours:
 
 
 def measured(commit_and_wait: TimedCommit, shape: Shape, name: str, rounds: int) -> str:
-    """Median and worst, in milliseconds, of a kind of change."""
+    """The median and maximum time in ms of the kind of change `name`, formatted for the table."""
     return shown([commit_and_wait(CHANGES[name](shape, number)) for number in range(rounds + 1)])
 
 

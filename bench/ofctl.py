@@ -1,9 +1,9 @@
 """`ovs-ofctl` as a whole process: short commands, and `dump-flows` of many flows. Where `PYOVN_REFERENCE` names upstream's programs,
-both clients are run against both switches.
+each ovs-ofctl is run against each ovs-vswitchd.
 
     python bench/ofctl.py [FLOWS [ours|reference]]
 
-The flows are like OVN's, and each has its own cookie and address. Times are the best of some runs, with the client's own work.
+The flows are like OVN's, and each has its own cookie and address. Each figure is the best of several runs: elapsed time, and the client's CPU time.
 """
 
 from __future__ import annotations
@@ -42,7 +42,7 @@ def flows(count: int) -> Iterator[str]:
 
 @contextmanager
 def bridge(programs: Path) -> Iterator[Path]:
-    """Run the switch in `programs` with an empty bridge br0 during the block. Yields its run directory."""
+    """Run ovsdb-server and ovs-vswitchd from `programs`, with an empty bridge br0, during the block. Yields their run directory."""
     with tempfile.TemporaryDirectory() as folder, ExitStack() as running:
         os.environ.update(dict.fromkeys(("OVS_RUNDIR", "OVS_LOGDIR", "OVS_DBDIR"), folder))
         write(Path(folder))

@@ -40,7 +40,7 @@ SUBJECTS: dict[str, Callable[[], object]] = {
 
 
 def main() -> None:
-    """Print the best of five rounds of each."""
+    """Print the best time of five rounds for each operation."""
     for name, subject in SUBJECTS.items():
         best = min(timeit.repeat(subject, number=10_000, repeat=5, timer=time.process_time)) / 10_000
         print(f"{name:42} {best * 1e6:6.2f} us")

@@ -1,13 +1,14 @@
-"""A quiet VM's DHCP, DNS, ARP and new connections while another guest overloads the slow path of its host. As root.
+"""Measure a quiet VM's DHCP, DNS, ARP and new connections while another VM overloads the slow path of their host. It needs root.
 
     sudo .venv/bin/python bench/overload.py [--only NAME ...] [--seconds S] [--rate PACKETS]
 
-Two hosts with real daemons and BFD between them, a router with a gateway on the first, security groups, and a machine outside. All is in
-network namespaces that end with this program. For each overload it prints the share of the quiet VM's requests that were answered within
-100 ms, the changes of BFD's state, and the time that `ovn-nbctl --wait=hv sync` takes meanwhile. The conntrack table is made large
-enough for the flood.
-`--only conntrack` prints the longest iteration of the switch's loop, in CPU time, while it counts, lists and flushes 1,000,000 connections.
-`PYOVN_REFERENCE` names the programs of OVN and Open vSwitch, which then run too, with their userspace datapath.
+The network has two hosts with real daemons and BFD between them, a router whose gateway is the first host, security groups, and an
+external machine. Everything runs in network namespaces that are removed when this program exits. For each overload, the program
+prints the share of the quiet VM's requests that were answered within 100 ms, the number of BFD state changes, and the time that
+`ovn-nbctl --wait=hv sync` takes meanwhile. The conntrack table is made large enough for the flood.
+
+`--only conntrack` prints the CPU time of ovs-vswitchd's longest event loop iteration while it counts, lists and flushes 1,000,000
+connections. If `PYOVN_REFERENCE` names the directory of upstream's programs, they are measured too, with their userspace datapath.
 """
 
 from __future__ import annotations
@@ -44,7 +45,7 @@ CONNECTIONS = 1_000_000
 DEADLINE_S, INTERVAL_S, WARM_UP_S = 0.1, 0.025, 1.0
 BROADCAST, ROUTER, GATEWAY, OUTSIDE = b"\xff" * 6, *map(bytes.fromhex, ("020000000101", "020000000102", "020000000201"))
 QUIET, NOISY, NEIGHBOR, REMOTE, BRIDGE = range(11, 16)
-"""The last bytes of the VMs' addresses. The last VM has no port security, and its addresses are learned."""
+"""The last byte of each VM's addresses. The VM `BRIDGE` has no port security, and OVN learns its MAC addresses."""
 NET, PUBLIC, SERVERS = 0x0A000000, 0xC0000200, 0x64400000
 REJECTED, LOGGED, CLOSED = 9, 514, 81
 
@@ -138,7 +139,7 @@ def dhcp_or_dns(number: int) -> bytes:
 
 
 def new_mac(number: int) -> bytes:
-    """A datagram from another Ethernet address each time."""
+    """The n-th datagram of a sequence in which each has a new source MAC address."""
     return udp((b"\x02\x01" + number.to_bytes(4), mac(NEIGHBOR)), NET + BRIDGE, NET + NEIGHBOR, (40000, CLOSED))
 
 
@@ -157,7 +158,7 @@ OVERLOADS: dict[str, tuple[str, Callable[[int], bytes] | None]] = {
 
 
 def wire(net: Network, machine: str, eth_type: int = 0) -> socket.socket:
-    """A socket for a machine's frames, which receives those of one type."""
+    """A packet socket on a machine's interface. It receives only frames of `eth_type`, and none by default."""
     with inside(net.namespace(machine)):
         made = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0)
         made.bind(("eth0" if machine == "out" else machine, eth_type))
@@ -165,7 +166,7 @@ def wire(net: Network, machine: str, eth_type: int = 0) -> socket.socket:
 
 
 def flood(sender: socket.socket, frames: list[bytes], rate: int, going: Going) -> float:
-    """Send the frames again and again; returns the rate that was reached."""
+    """Send the frames in a cycle at `rate` packets per second. Returns the rate that was achieved."""
     began, sent = time.monotonic(), 0
     while going():
         for _ in range(min(int((time.monotonic() - began) * rate) - sent, 100)):
@@ -189,10 +190,10 @@ def receive_until(sock: socket.socket, is_answer: Callable[[bytes], bool]) -> No
 
 @cache
 def quiet_wire(net: Network, eth_type: int) -> socket.socket:
-    """The quiet VM's socket. It is kept, because opening and closing one can take longer than a request."""
+    """The quiet VM's packet socket. It is cached, because opening and closing a packet socket can take longer than a request."""
     sock = wire(net, f"vm{QUIET}", eth_type)
     if eth_type == ARP:
-        # Other guests' broadcasts would fill it, so it takes only replies.
+        # Accept only ARP replies, so that other VMs' broadcasts do not fill the socket's buffer.
         attach_filter(sock, [(LOAD_HALF, 0, 0, 20), (IF_EQUAL, 0, 1, 2), (RETURN, 0, 0, 0xFFFF), (RETURN, 0, 0, 0)])
     return sock
 
@@ -227,7 +228,7 @@ def ask_arp(net: Network, number: int) -> None:
 
 
 def connect(net: Network, number: int) -> None:
-    """Open a connection to a new address outside, or through the tunnel."""
+    """Open a TCP connection, alternately to a new external address and to the VM on the other host."""
     target = SERVERS + 1 + number * 257 % 0xFFFE if number % 2 else NET + REMOTE
     socket.create_connection((socket.inet_ntoa(target.to_bytes(4)), 80), DEADLINE_S).close()
 
@@ -266,7 +267,7 @@ def flaps(net: Network) -> int:
 
 
 def measure(net: Network, name: str, options: argparse.Namespace) -> list[str]:
-    """The cells of an overload's row."""
+    """Run the overload `name`, and return the cells of its row in the result table."""
     machine, frame_of = OVERLOADS[name]
     frames = [] if frame_of is None else [frame_of(number) for number in range(int(options.rate * (options.seconds + 2 * WARM_UP_S)))]
     before = flaps(net)
@@ -299,7 +300,7 @@ exec {python} {turns} --watched "$OVS_RUNDIR/turn" ovs-vswitchd "$@"
 
 
 def walks(net: Network) -> Iterator[list[str]]:
-    """Fill the conntrack table, then yield a table row for each command that walks it."""
+    """Fill the conntrack table, then yield a row of the result table for each command that iterates over all connections."""
     net.run("on hv1 ovs-vsctl -- --id=@d create Datapath datapath_version=0 -- set Open_vSwitch . datapaths:system=@d")
     net.run("on hv1 ovs-vsctl add-zone-tp system zone=999 udp_first=900")
     net.run(f"on hv1 ovs-ofctl add-flow br-int 'priority=999,udp,in_port=vm{NOISY},actions=ct(commit,zone=999)'")

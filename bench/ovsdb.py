@@ -97,7 +97,7 @@ def find_program(programs: Path, name: str) -> str:
 
 @contextlib.contextmanager
 def served(programs: Path, folder: Path) -> Iterator[Running]:
-    """Run a server on `sb.db` in the directory, which is created if it is missing."""
+    """Run ovsdb-server on `sb.db` in `folder` during the block. The database file is created if it is missing."""
     database = folder / "sb.db"
     if not database.exists():
         (folder / "schema").write_text(json.dumps(schema_of(sb).to_json()))
@@ -251,7 +251,7 @@ def per(count: int, figure: Figure) -> Figure:
 
 
 def copied(reply: bytes) -> Figure:
-    """The time that a replica needs to turn its first monitor reply, arriving in pieces, into rows."""
+    """The time that a client needs to decode its initial monitor reply, which arrives in pieces, into the rows of its replica."""
     classes = tables_of(sb)
     copy = Copy(sb.SCHEMA, classes, dict.fromkeys(classes, EVERYTHING))
     cpu, start = time.process_time(), time.perf_counter()

@@ -1,11 +1,13 @@
-"""Traffic between two VMs of a real network, as root: through our switch, Open vSwitch's userspace switch, and the kernel alone.
+"""Measure traffic between two VMs through our ovs-vswitchd, through Open vSwitch's userspace datapath, and through the kernel alone.
 
     sudo .venv/bin/python bench/packets.py [--only NAME ...] [--seconds S] [--rounds N] [--internal] [--json]
 
-Two VMs on two logical switches, a router between them, stateful ACLs on both; on one host, then on two with a tunnel on a
-wire of 1,500 bytes. It needs a C compiler. Everything is in network namespaces that end with this program.
-`--only` takes names of figures, of what is compared, and `one-host` or `two-hosts`: `--only python tcp one-host` gives one figure.
-`PYOVN_REFERENCE` names another Open vSwitch than Debian's, which `make system` unpacks.
+The VMs are on two logical switches with stateful ACLs and a router between them. They run first on one host, and then on two hosts
+with a tunnel over a link with an MTU of 1,500. The benchmark needs root and a C compiler. Everything runs in network namespaces that
+are removed when this program exits.
+
+`--only` takes names of figures, names of implementations, and `one-host` or `two-hosts`: `--only python tcp one-host` gives one
+figure. `PYOVN_REFERENCE` selects an Open vSwitch other than Debian's, which `make system` unpacks.
 """
 
 from __future__ import annotations
@@ -71,8 +73,10 @@ def main() -> None:
     names = [*FIGURES, *available, *PLACES]
     parser.add_argument("--only", nargs="+", default=[], choices=names, metavar="NAME", help=", ".join(names))
     parser.add_argument("--seconds", type=float, default=1.0, help="how long each measurement takes (default: 1)")
-    parser.add_argument("--rounds", type=int, default=5, help="how many there are of each, of which the median counts (default: 5)")
-    parser.add_argument("--internal", action="store_true", help="machines have ports of type internal, not veth pairs")
+    parser.add_argument(
+        "--rounds", type=int, default=5, help="how often each measurement is repeated; the table shows the median (default: 5)"
+    )
+    parser.add_argument("--internal", action="store_true", help="attach the VMs through ports of type internal instead of veth pairs")
     parser.add_argument("--json", action="store_true", help="print every value of every round")
     options = parser.parse_args()
     if reason := missing("ping", "ethtool", "nft", "cc"):
@@ -88,7 +92,7 @@ def main() -> None:
         print_progress(f"{place}: {', '.join(wanted)}")
         figures = chosen(FIGURES, options.only)
         if options.internal and "restart" not in options.only:
-            figures.remove("restart")  # A VM can lose an internal port's device when the switch restarts.
+            figures.remove("restart")  # Skip this figure, because a VM can lose an internal port's device when ovs-vswitchd restarts.
         with networks(wanted, hosts, "internal" if options.internal else "veth") as nets:
             results[place] = measure(nets, figures, hosts, options)
         if not options.json:

@@ -1,4 +1,4 @@
-"""The tenants of `cloud.py` with routers on one provider network and floating IPs, while other tenants keep changing theirs."""
+"""The tenants of `cloud.py`, with floating IPs and with routers on one provider network, measured while other tenants make changes."""
 
 from __future__ import annotations
 
@@ -36,7 +36,7 @@ def network_commands() -> list[list[str]]:
 
 
 def outside(number: int) -> tuple[str, str]:
-    """A MAC and an IP address on the provider network."""
+    """The n-th pair of a MAC and an IP address on the provider network."""
     high, low = divmod(number + 2, 256)
     return f"0e:00:00:00:{high:02x}:{low:02x}", f"172.16.{high}.{low}"
 
@@ -70,7 +70,7 @@ def gateway_operations(tenant: int) -> Json:
 
 
 def floating_operations(tenant: int, port: int) -> Json:
-    """A distributed floating IP for one of a tenant's first ports."""
+    """The operations that give a tenant's port number `port` a distributed floating IP."""
     mac, ip = outside(8192 * (port + 1) + tenant)
     inside = {"logical_port": f"p{tenant}-{port}", "logical_ip": addresses(tenant, port).split()[1]}
     row = _insert("NAT", f"f{tenant}", type="dnat_and_snat", external_ip=ip, external_mac=mac, **inside)
@@ -78,7 +78,7 @@ def floating_operations(tenant: int, port: int) -> Json:
 
 
 def acl_operations(tenant: int, number: int) -> Json:
-    """An ACL that names a new address set."""
+    """The operations that add a new address set, and an ACL that refers to it, for a tenant."""
     name = f"a{tenant}_{number}"
     match = f"outport == @g{tenant} && ip4.src == ${name} && tcp.dst == {1000 + number}"
     acl = _insert("ACL", "a", direction="to-lport", priority=1002, match=match, action="drop")
@@ -141,14 +141,14 @@ def _background(function: Callable[..., None], *arguments: object) -> None:
 
 
 class Arrivals:
-    """The times at which a column of a table's row reaches each `nb_cfg`."""
+    """Records when a column of one database row reaches each value of `nb_cfg`."""
 
     def __init__(self, node: Node, server: str, database: str, row: dict[str, Any], read: Callable[[Any], int]) -> None:
         self._times: list[tuple[int, float]] = []
         self._node, self._server, self._database, self._row, self._read = node, server, database, row, read
 
     def follow(self, last: int) -> None:
-        """Record the times until it has reached `last`."""
+        """Record the time of each change of the column until its value is at least `last`."""
         select = {"op": "select", **self._row}
         with closing(self._node.client(self._server)) as client:
             operations = [select]
@@ -207,7 +207,7 @@ class Churn:
         yield "  CPU of ovn-controller, ms", 1e3 * (self._hosts[0].cpu_s("agent") - agent) / QUIET_CHANGES
 
     def delays(self, seconds: int) -> Figures:
-        """Add an ACL and a port a second for each host, while the foreign changes go on."""
+        """Measure how long new ACLs and ports take to be installed: one of each per second and host, while other tenants make changes."""
         for host, tenant in zip(self._hosts, self._own):
             host.plug([f"p{tenant}-{PORTS + number}" for number in range(seconds)])
         self._rest()
@@ -244,7 +244,9 @@ class Churn:
 
 
 def turnover(central: Central, host: Host, tenant: int, ports: int) -> Figures:
-    """Add and remove ports with new addresses on a host. Yields ovn-controller's memory after a fifth of them and at the end."""
+    """Add and remove `ports` ports with new addresses on a host. Yields ovn-controller's memory after a fifth of the ports and at the
+    end.
+    """
     rounds = max(ports // PORTS_A_ROUND, 5)
     for done in range(1, rounds + 1):
         names = [f"t{done}-{number}" for number in range(PORTS_A_ROUND)]

@@ -1,4 +1,4 @@
-"""The query engine's figures: build 25,000 rows × 10 generators, change one row; the same with twice the rows.
+"""Measure the query engine: the first build with 25,000 rows × 10 generators, and a change of one row. Then repeat with twice the rows.
 
 python bench/query.py
 """
@@ -60,7 +60,7 @@ FLOWS = each(*((Port, generator(number)) for number in range(GENERATORS)))
 
 
 def measure(size: int) -> tuple[float, float, float]:
-    """Seconds to build; the median and the worst milliseconds from a changed row to the differences."""
+    """Returns the seconds of the first build, and the median and maximum ms from a row change until the changed flows are known."""
     rows = [Port(f"{number:036x}", f"port{number}") for number in range(size)]
     start = time.perf_counter()
     db = Engine()

@@ -1,9 +1,9 @@
-"""Command lines as whole processes, on an almost empty and on a large database, beside upstream's where `PYOVN_REFERENCE` names it.
+"""Time the command-line tools on an almost empty and on a large database: pyovn's and, if `PYOVN_REFERENCE` is set, upstream's.
 
     python bench/startup.py [PORTS]
 
-Medians of 30 runs each, through the launchers that `pip install` makes: the time of the whole process, and its CPU time
-(which a busy machine does not change as much). `bare` is what the interpreter alone takes.
+Each figure is the median of 30 runs through the launcher that `pip install` creates. It gives the elapsed time of the whole process
+and its CPU time, which varies less on a busy machine. `bare` is the start-up time of the interpreter alone.
 """
 
 from __future__ import annotations
@@ -63,17 +63,17 @@ def served(programs: Path, work: Path) -> Iterator[str]:
 
 
 def reached(remote: str) -> BlockingClient:
-    """A connection, as soon as the server takes one."""
+    """Connect to `remote`, retrying for about ten seconds while the server starts."""
     for _ in range(200):
         try:
             return connect(remote)
         except ConnectError:
             time.sleep(0.05)
-    raise ConnectError(f"{remote} does not come up")
+    raise ConnectError(f"{remote} still accepts no connection after 10 seconds")
 
 
 def transact(client: BlockingClient, database: str, operations: list[dict[str, Any]]) -> None:
-    """A transaction that must succeed."""
+    """Run a transaction, and assert that it succeeds."""
     results: Any = client.call("transact", [database, *operations])
     assert not any("error" in result for result in results), results[-1]
 
@@ -96,7 +96,7 @@ def fill(remote: str, ports: int) -> None:
 
 
 def crowd(number: int) -> list[dict[str, Any]]:
-    """Insert operations for `number` unrelated ACLs, routes and load balancers, and for the rows that the measured commands name."""
+    """Insert operations for `number` unrelated ACLs, routes and load balancers, and for the rows that the measured commands refer to."""
     operations: list[dict[str, Any]] = []
     holders = {"acl": ("Port_Group", "acls", "ACL"), "route": ("Logical_Router", "static_routes", "Logical_Router_Static_Route")}
     for kind, (table, column, member) in holders.items():

@@ -51,7 +51,7 @@ def commands(tenant: int) -> Iterator[list[str]]:
 
 
 def vms_of(host: int, tenants: int) -> list[tuple[int, int]]:
-    """The tenant and number of each VM of a host. Ten hosts leave the last tenant without any, if there are more than 50."""
+    """The tenant and port number of each VM on a host. With ten hosts and more than 50 tenants, the last tenant has no VM on any host."""
     return [((host * VMS + vm) % tenants, (host * VMS + vm) // tenants % PORTS) for vm in range(VMS)]
 
 
@@ -128,7 +128,7 @@ class Node(Folder):
         return reached(self.remote(name))
 
     def cpu_s(self, *names: str) -> float:
-        """The processor time of some daemons."""
+        """The total CPU seconds of the named daemons."""
         return sum(cpu_s(self.running[name].pid) for name in names)
 
     def close(self) -> None:
@@ -152,7 +152,7 @@ class Central(Node):
         self.run("ovn-nbctl", "-vconsole:err", f"--db={self.remote('nb')}", *words)
 
     def count_up(self, operations: list[dict[str, Any]]) -> int:
-        """Change the northbound; returns the new `nb_cfg`."""
+        """Commit operations to the northbound and increment `nb_cfg`. Returns the new `nb_cfg`."""
         top = {"table": "NB_Global", "where": []}
         count, read = top | {"op": "mutate", "mutations": [["nb_cfg", "+=", 1]]}, top | {"op": "select", "columns": ["nb_cfg"]}
         return int(transact(self.nb, nb.SCHEMA, [*operations, count, read])[-1]["rows"][0]["nb_cfg"])
@@ -171,7 +171,7 @@ class Host(Node):
     """A hypervisor: ovsdb-server, ovs-vswitchd with dummy devices, and ovn-controller."""
 
     def begin(self, number: int, southbound: str, ports: Sequence[str]) -> None:
-        """Start the database and the switch, but not ovn-controller."""
+        """Start ovsdb-server and ovs-vswitchd, but not ovn-controller."""
         self.create("db", vswitch)
         self.serve("db")
         self.db = self.client("db")
@@ -186,7 +186,7 @@ class Host(Node):
         self.run("ovs-vsctl", f"--db={self.remote('db')}", *words)
 
     def point_to(self, southbound: str) -> None:
-        """Set the southbound's remote."""
+        """Set `ovn-remote`, the address of the southbound database."""
         self.vsctl("--no-wait", "set", "Open_vSwitch", ".", f'external_ids:ovn-remote="{southbound}"')
 
     def plug(self, ports: Sequence[str]) -> None:

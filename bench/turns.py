@@ -1,12 +1,13 @@
-"""The longest turn of each daemon's loop with a large host, the cost of one more port, and that of an idle switch.
+"""Measure each daemon's longest event loop iteration on a large host, and ovs-vswitchd's CPU time for one more port and when idle.
 
     python bench/turns.py [PORTS [TUNNELS [FLOWS]]]
     python bench/turns.py --megaflows COUNT
     unshare --net python bench/turns.py --veth [PORTS [TUNNELS [FLOWS]]]
 
-The host has so many VMs on switches of 50, and so many tunnels; ACLs on a set of 5,000 addresses then add so many flows. All times are
-processor time; a turn is one iteration of a loop. The devices are dummies, or with `--veth` the kernel's, which needs root.
-With `--megaflows`, the host has no OVN, but a bridge on which each source address needs a megaflow.
+The host has PORTS VMs, 50 on each logical switch, and TUNNELS tunnels. ACLs on a set of 5,000 addresses then add FLOWS OpenFlow
+flows. All times are CPU time. The output calls one iteration of an event loop a "turn". The devices are dummies, or, with `--veth`,
+veth pairs, which needs root.
+With `--megaflows`, the host runs no OVN, and has a bridge on which each source address needs its own megaflow.
 """
 
 from __future__ import annotations
@@ -68,14 +69,14 @@ def run_watched(file: str, program: str, *words: str) -> None:
 
 
 class Watched(Node):
-    """A machine whose daemons note their longest turns."""
+    """A machine whose daemons record their longest event loop iteration."""
 
     def start(self, name: str, *command: str | Path) -> subprocess.Popen[bytes]:
         (file := self.path / f"{name}.turn").write_bytes(bytes(8))
         return super().start(name, sys.executable, __file__, "--watched", file, Path(command[0]).name, *command[1:])
 
     def take_turns(self) -> Iterator[str]:
-        """The longest turn of each daemon since the last call."""
+        """Yield each daemon's longest event loop iteration since the last call, in ms, and reset it."""
         for name in sorted(self.running):
             longest = longest_in(self.path / f"{name}.turn")
             yield f"{name} {1e3 * longest[0]:4.0f}"
@@ -83,7 +84,7 @@ class Watched(Node):
 
 
 class WatchedCentral(Watched, Central):
-    """A central node whose daemons record their longest turns."""
+    """A central node whose daemons record their longest event loop iteration."""
 
 
 class DummyHost(Watched, Host):
@@ -91,7 +92,7 @@ class DummyHost(Watched, Host):
 
 
 class VethHost(DummyHost):
-    """A host with the kernel's devices."""
+    """A host with veth devices."""
 
     def daemon(self, name: str, program: str, *words: str | Path) -> None:
         super().daemon(name, program, *(word for word in words if word not in ("--enable-dummy=override", "--disable-system")))
@@ -127,7 +128,7 @@ def phases(central: Central, host: Host, asked: argparse.Namespace) -> Iterator[
     host.daemon("agent", "ovn-controller", host.remote("db"))
     host.await_installed(ports[0])
     yield "first start"
-    # An ACL that allows has two flows for each address.
+    # Add half as many ACLs, because an `allow-related` ACL produces two OpenFlow flows for each address.
     acls = [f"-- acl-add s0 to-lport {n} ip4.src==$many&&tcp.dst=={n} allow-related" for n in range(1, asked.flows // SET // 2 + 1)]
     central.nbctl(*" ".join(acls).split(), "--", "sync")
     yield f"{asked.flows} more flows"
@@ -149,12 +150,12 @@ def phases(central: Central, host: Host, asked: argparse.Namespace) -> Iterator[
 
 
 def megaflow_phases(host: Host, count: int) -> Iterator[str]:
-    """Like `phases`, for the work of the revalidator."""
+    """Like `phases`, but the phases create `count` megaflows and make the revalidator work on them."""
     host.begin(0, "", ["p1", "p2", "p3"])
     host.vsctl("set", "Open_vSwitch", ".", "other_config:max-idle=3600000")
     appctl = partial(host.run, "ovs-appctl", "-t", host.path / "switch.ctl")
     add_flow = partial(host.run, "ovs-ofctl", "add-flow", "br-int")
-    # As many look-ups as an OVN packet has.
+    # Chain 50 tables, so that a packet needs about as many lookups as in OVN's pipeline.
     for table in range(1, 50):
         add_flow(f"table={table},metadata=1,actions=load:{table}->reg0,resubmit(,{table + 1})")
     add_flow("table=50,actions=output:p2")
@@ -181,7 +182,7 @@ def megaflow_phases(host: Host, count: int) -> Iterator[str]:
 
 
 def revalidator(count: int) -> None:
-    """Print the switch's longest turns with many megaflows."""
+    """Print ovs-vswitchd's longest event loop iteration in each phase of `megaflow_phases`."""
     with TemporaryDirectory(prefix="turns") as work, closing(DummyHost(Path(work, "host"), OURS)) as host:
         for name in megaflow_phases(host, count):
             await_idle(lambda: host.cpu_s("switch"))
@@ -189,7 +190,7 @@ def revalidator(count: int) -> None:
 
 
 def one_more_port(host: Host) -> float:
-    """The switch's CPU seconds for adding an interface that has no logical port."""
+    """The CPU seconds that ovs-vswitchd needs to add an interface that has no logical port."""
     spent = [await_idle(lambda: host.cpu_s("switch"))]
     for number in range(5):
         host.plug([f"more{number}"])
@@ -207,7 +208,7 @@ def main() -> None:
     if asked.veth and (os.geteuid() or len(socket.if_nameindex()) > 1):
         parser.error("--veth needs root, and a network namespace of its own")
     if not inspect.isfunction(Loop._dispatch):
-        parser.error("the turns of a compiled loop cannot be timed: run `make pure` first")
+        parser.error("the iterations of a compiled event loop cannot be timed: run `make pure` first")
     if asked.megaflows:
         revalidator(asked.megaflows)
         return

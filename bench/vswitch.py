@@ -1,4 +1,4 @@
-"""Packets per second through the embedded switch, in memory: cache hits and misses in a pipeline shaped like an integration bridge's."""
+"""Packets per second through an in-process OpenFlow switch, for megaflow hits and misses, in a pipeline similar to br-int's."""
 
 from __future__ import annotations
 

@@ -1,9 +1,9 @@
-"""`pyovn why`, `pyovn check` and `ovn-nbctl --preview` on a cluster, beside upstream's `ovn-trace` where `PYOVN_REFERENCE` names it.
+"""Time `pyovn why`, `pyovn check` and `ovn-nbctl --preview` on a cluster, and upstream's `ovn-trace` if `PYOVN_REFERENCE` is set.
 
     python bench/why.py [NODES [PODS [SERVICES [POLICIES]]]]
 
-The servers and ovn-northd are separate processes. Each figure is the time of a whole process by the clock, with the servers' share in it;
-`CPU` is the processor time of all of them together.
+The database servers and ovn-northd are separate processes. Each figure is the elapsed time of a whole command, including its waits
+for the servers. `CPU` is the CPU time of the command and the daemons together.
 """
 
 from __future__ import annotations
@@ -34,7 +34,9 @@ REPEAT = 9
 
 
 def scattered(operations: list[Any]) -> list[Any]:
-    """The operations with UUIDs that differ in their first digits, as real ones do. Logical flows refer to rows by that prefix."""
+    """Rewrite the operations' UUIDs so that their first eight digits differ, as in real UUIDs, because logical flows refer to rows by
+    that prefix.
+    """
     uuid = re.compile(r"[0-9a-f]{8}(-[0-9a-f-]{27})")
     return json.loads(uuid.sub(lambda found: blake2b(found[0].encode(), digest_size=4).hexdigest() + found[1], json.dumps(operations)))
 
@@ -54,7 +56,7 @@ def host(shape: Shape, number: int) -> list[dict[str, Any]]:
 
 
 def build(node: Central, shape: Shape) -> None:
-    """Describe the cluster, compile it, and bind its ports."""
+    """Write the cluster to the northbound, let ovn-northd compile it, and bind its ports."""
     transact(node.nb, "OVN_Northbound", scattered([operation_to_json(operation) for operation in cluster(shape)]))
     node.compile()
     # Create the pidfile and control socket through which `pyovn why` finds ovn-northd, as `ovn-ctl start_northd` would.
@@ -67,7 +69,7 @@ def build(node: Central, shape: Shape) -> None:
 
 @contextmanager
 def running(shape: Shape) -> Iterator[Central]:
-    """The cluster's central node, which the commands of this process find."""
+    """Run the cluster's central node during the block, and set the environment variables through which child processes find it."""
     with TemporaryDirectory(prefix="bench") as work:
         node = Central(OURS, Path(work))
         os.environ.update(OVN_RUNDIR=work, OVS_RUNDIR=work, OVN_NB_DB=f"unix:{work}/nb.sock", OVN_SB_DB=f"unix:{work}/sb.sock")

@@ -1,4 +1,6 @@
-"""Short exchanges by `exchanges.c`, which is compiled at the first use: with Python at both ends, the load would be the limit."""
+"""Measures short TCP and UDP exchanges with `exchanges.c`, which is compiled at first use. A client and server in Python would be the
+bottleneck.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +17,7 @@ from tests.integration.traffic import inside
 PORTS = "8000", "4"
 """The first server port and the number of ports: enough that no two queries in one second have the same port pair."""
 WARM_S, WARM_EXCHANGES, MAX_WARM_UPS = 0.1, 5000, 50
-"""The warm-up limits. A switch first needs a few dozen megaflows, because OVN's flows match parts of both L4 ports."""
+"""The limits of the warm-up, in which ovs-vswitchd installs a few dozen megaflows, because OVN's flows match parts of both L4 ports."""
 _FOLDER = TemporaryDirectory(prefix="exchanges")
 
 
@@ -40,7 +42,9 @@ def serving(namespace: str) -> Iterator[None]:
 
 
 def rate(namespace: str, protocol: str, address: str, size: int, seconds: float, *, forget: Callable[[], None]) -> tuple[float, int]:
-    """Answered exchanges a second, and the number of those that failed. `forget` is called after the warm-up."""
+    """Returns the answered exchanges per second and the number of failed exchanges. `forget` is called between the warm-up and the
+    measurement, to flush the conntrack tables.
+    """
 
     def run(duration: float) -> list[int]:
         with inside(namespace):

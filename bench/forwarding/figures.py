@@ -34,7 +34,7 @@ SMALL = 64
 PACED = 10_000
 FLOOD, OVERFLOW = 3_000, 30_000
 BACK_S = 20.0
-"""How long a killed switch has to come back."""
+"""The seconds within which traffic must resume after ovs-vswitchd is killed and restarted."""
 
 
 @dataclass(frozen=True)
@@ -97,7 +97,7 @@ def tcp4(way: Way, seconds: float) -> Found:
 
 
 def udp(way: Way, seconds: float, port: int = 0) -> Found:
-    """Thousands of small datagrams received per second under overload, and the µs that each costs the first host's switch."""
+    """Thousands of small datagrams received per second under overload, and the CPU µs per datagram of the first host's ovs-vswitchd."""
     with traffic.datagrams(*way.ends, port) as (near, far), working(partial(traffic.shoot, near, SMALL)):
         traffic.catch(far, during(WARM_S))
         began, worked = time.monotonic(), switch_s(way.network)
@@ -190,7 +190,9 @@ def million(way: Way, seconds: float) -> Found:
 
 
 def overflow(address: str, going: Going, *, count: int = 0) -> None:
-    """Send datagrams that nobody answers, each with other ports: `count` as fast as possible, or else at the rate `OVERFLOW`."""
+    """Send UDP datagrams that get no reply, each with a different port pair: `count` of them as fast as possible, or, without `count`,
+    `OVERFLOW` per second.
+    """
     ports = itertools.cycle(itertools.product(range(9000 + 20 * bool(count), 9020 + 20 * bool(count)), range(10_000, 60_000)))
     began, sent = time.monotonic(), 0
     with socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_UDP) as sender:
@@ -202,7 +204,7 @@ def overflow(address: str, going: Going, *, count: int = 0) -> None:
 
 
 def full(way: Way, seconds: float) -> Found:
-    """New TCP connections a second, while another machine keeps the table of connections full."""
+    """New TCP connections per second, while another VM keeps the conntrack table full."""
     network, (client, _, address) = way.network, way.ends
     limit = Path("/proc/sys/net/netfilter/nf_conntrack_max").read_text()
     table = int(network.run("on hv1 ovs-appctl dpctl/ct-get-maxconns") if has_switch(network) else limit)
@@ -222,7 +224,7 @@ def full(way: Way, seconds: float) -> Found:
 
 
 def restart(way: Way, _: float) -> Found:
-    """Datagrams of an established exchange that are lost while the switch is killed and started again."""
+    """The number of datagrams of an established UDP flow that are lost while ovs-vswitchd is killed and restarted."""
     network = way.network
     with contextlib.ExitStack() as stack:
         near, far = stack.enter_context(traffic.datagrams(*way.ends))
@@ -239,8 +241,8 @@ def restart(way: Way, _: float) -> Found:
 
 
 def beside(addresses: list[str], name: str) -> Callable[[Way, float], Found]:
-    """A measurement of the percentage of a TCP stream's throughput that remains, and of the switch's memory growth, while another VM opens
-    thousands of connections a second.
+    """A measurement of the percentage of a TCP stream's throughput that remains, and of ovs-vswitchd's memory growth, while another VM
+    opens thousands of connections a second.
     """
 
     def measure(way: Way, seconds: float) -> Found:
@@ -255,7 +257,7 @@ def beside(addresses: list[str], name: str) -> Callable[[Way, float], Found]:
 
 
 def switch_megabytes(network: Network) -> int:
-    """The memory of the first host's switch; the kernel's is not counted."""
+    """The resident memory of the first host's ovs-vswitchd, without kernel memory."""
     return resident_megabytes(network.pid("hv1", SWITCH)) if has_switch(network) else 0
 
 

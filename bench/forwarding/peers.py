@@ -26,7 +26,7 @@ class Peer:
     script: str = "services.sh"
     settings: dict[str, str] = field(default_factory=dict)
     hosts: tuple[int, ...] = (1, 2)
-    """The numbers of hosts with which it is measured."""
+    """The host counts for which this implementation is measured."""
 
 
 def open_vswitch() -> dict[str, str]:
@@ -57,7 +57,7 @@ def peers() -> dict[str, Peer]:
 
 
 def put_first(network: Network | None = None) -> None:
-    """Give this process, or a network's daemons, the highest scheduling priority (through each one's autogroup)."""
+    """Give this process, or the daemons of `network`, the highest scheduling priority, by setting the nice value of their autogroups."""
     pids = [file.read_text().strip() for file in network.folder.glob("run/*/*.pid")] if network else ["self"]
     for pid in pids:
         with suppress(OSError):

@@ -14,7 +14,7 @@ Measured = dict[str, dict[str, list[float]]]
 
 @dataclass(frozen=True)
 class Row:
-    """A line of the table."""
+    """A row of the result table."""
 
     title: str
     less_is_better: bool = False

@@ -41,7 +41,9 @@ def inside(vm: str) -> Iterator[None]:
 
 
 class Traffic:
-    """Both ends of each exchange in one thread, so that the processor is never idle. Clients are made in the current namespace."""
+    """Runs the client and the server of each exchange in one thread, so that the CPU is never idle. Client sockets are created in the
+    current network namespace.
+    """
 
     def __init__(self) -> None:
         self.tcp, self.udp = [], []
@@ -92,7 +94,9 @@ def cost(exchange: Callable[[], None], seconds: float) -> float:
 
 
 def observed(kinds: dict[str, Callable[[], None]]) -> dict[str, float]:
-    """The costs of two kinds of exchange while `pyovn observe` runs. No ovn-controller runs here, so its share is missing."""
+    """The instructions per exchange for two kinds of exchange while `pyovn observe` runs. The guest has no ovn-controller, so the
+    result omits ovn-controller's work.
+    """
     command, env = [sys.executable, "-m", "pyovn.programs.pyovn", "observe"], {"OVS_RUNDIR": "/run", "OVN_RUNDIR": "/run"}
     with subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as observer, inside("vm1"):
         observer.stderr.readline()
@@ -105,7 +109,7 @@ def observed(kinds: dict[str, Callable[[], None]]) -> dict[str, float]:
 
 
 def measure(switch: str, traffic: Traffic) -> dict[str, float]:
-    """Start a switch, and take its figures."""
+    """Start ovs-vswitchd with the command `switch`, and return the instructions for each kind of exchange."""
     sh(f"""{switch} --pidfile --detach -vconsole:off
         ovs-ofctl add-tlv-map br-int '{{class=0x102,type=0x80,len=4}}->tun_metadata0'
         ovs-ofctl -O OpenFlow15 add-groups br-int {FOLDER}/groups
@@ -118,15 +122,15 @@ def measure(switch: str, traffic: Traffic) -> dict[str, float]:
         "16 MB by TCP": traffic.transfer,
     }
     with inside("vm1"):
-        found = {"the first connection, which makes megaflows": cost(kinds["a balanced TCP connection"], 0)}
+        figures = {"the first connection, which makes megaflows": cost(kinds["a balanced TCP connection"], 0)}
         for name, exchange in kinds.items():
             cost(exchange, ROUND_S)
-            found[name] = statistics.median(cost(exchange, ROUND_S) for _ in range(ROUNDS))
-    found["megaflows for all this"] = sh("ovs-dpctl dump-flows").count("eth_type(0x0800)")
+            figures[name] = statistics.median(cost(exchange, ROUND_S) for _ in range(ROUNDS))
+    figures["megaflows for all this"] = sh("ovs-dpctl dump-flows").count("eth_type(0x0800)")
     if switch == SWITCHES["ours"]:
-        found |= observed(kinds)
+        figures |= observed(kinds)
     sh("ovs-appctl dpctl/flush-conntrack; ovs-appctl exit --cleanup; while [ -e /run/ovs-vswitchd.pid ]; do sleep 0.1; done")
-    return found
+    return figures
 
 
 def main() -> None:

@@ -1,6 +1,6 @@
 """The logical network of a busy host, and its traffic.
 
-VM number n belongs to tenant n % TENANTS, and to the first or second network of that tenant in turn. It has a floating IPv4 address and
+VM number n belongs to tenant n % TENANTS. A tenant's VMs alternate between its two networks. Each VM has a floating IPv4 address and
 a routed IPv6 address. Its security group admits port 80 from everywhere, and everything from the tenant's other VMs.
 """
 
@@ -18,7 +18,7 @@ OUTSIDE = "0a:ff:00:00:00:01"
 """The MAC address of the provider network's router, behind the port `out`."""
 
 Packets = list[tuple[str, bytes]]
-"""Frames with the ports that receive them."""
+"""Pairs of an ingress port name and a frame."""
 
 
 def _place(vm: int) -> tuple[int, int, int]:
@@ -93,7 +93,7 @@ def _router_commands(tenant: int, gateways: list[str]) -> Iterator[str]:
 
 
 def between_vms(vms: int, port: int) -> Packets:
-    """One packet from each VM to each other VM of its tenant in both families, and one to the tenant's load balancer."""
+    """One packet from each VM to each other VM of its tenant over both IPv4 and IPv6, and one to the tenant's load balancer."""
     packets = []
     for vm in range(vms):
         tenant, network, _ = _place(vm)
@@ -107,7 +107,9 @@ def between_vms(vms: int, port: int) -> Packets:
 
 
 def from_clients(vms: int, clients: Iterable[int], port: int) -> Packets:
-    """For each client, a request to a VM in each family; then the replies. The clients' addresses are scattered like the internet's."""
+    """For each external client, an IPv4 and an IPv6 request to a VM; then all replies. The clients' addresses are random, like those on
+    the internet.
+    """
     requests, replies = [], []
     for client in clients:
         random, vm = Random(client), client % vms
@@ -125,7 +127,7 @@ _FIRST_BYTES = [byte for byte in range(1, 224) if byte not in (10, 127, 172, 198
 
 
 def datagram(source_mac: str, target_mac: str, ends: tuple[str, str], ports: tuple[int, int]) -> bytes:
-    """A UDP packet of either family."""
+    """An Ethernet frame with a UDP datagram over IPv4 or IPv6."""
     macs, addresses = bytes.fromhex((target_mac + source_mac).replace(":", "")), b"".join(ip_address(end).packed for end in ends)
     udp = pack(">4H", *ports, 26, 0) + bytes(18)
     udp = udp[:6] + pack(">H", checksum(addresses + pack(">HH", 17, len(udp)) + udp) or 0xFFFF) + udp[8:]

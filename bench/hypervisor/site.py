@@ -22,7 +22,7 @@ from pyovn.schemas import vswitch
 BATCH = 30
 """The number of frames that fit into a dummy device's queue and into a port's upcall queue."""
 IDLE_S, IDLE_SHARE = 0.3, 0.25
-"""The switch counts as idle once it uses less than `IDLE_SHARE` of a core for `IDLE_S` seconds."""
+"""ovs-vswitchd counts as idle once it uses less than `IDLE_SHARE` of a core for `IDLE_S` seconds."""
 
 
 class Site:
@@ -54,7 +54,7 @@ class Site:
             assert time.monotonic() < deadline, "BFD does not come up"
             time.sleep(0.5)
         self.nbctl()
-        # The routers announce their addresses for 15 seconds.
+        # Wait out the GARPs that are sent for the routers during the first 15 seconds, so that they do not affect the measurements.
         time.sleep(16)
         self._flaps = self._all_flaps()
 
@@ -90,7 +90,7 @@ class Site:
         self.central.nbctl("--", *words) if commands else self.central.nbctl("--wait=hv", "sync")
 
     def ofctl(self, *words: str | Path) -> None:
-        """Run the `ovs-ofctl` of the same implementation as the switch."""
+        """Run the `ovs-ofctl` of the same implementation as the measured ovs-vswitchd."""
         subprocess.run([find_program(self._programs, "ovs-ofctl"), *words], check=True, env={"OVS_RUNDIR": str(self.host.path)})
 
     def appctl(self, command: str, *words: str) -> str:
@@ -102,7 +102,7 @@ class Site:
             if data.rstrip().endswith(b"}") and (reply := _decoded(data)):
                 assert not reply.get("error"), reply
                 return reply["result"]
-        raise ConnectionError("the switch has ended")
+        raise ConnectionError("ovs-vswitchd closed the control connection")
 
     def plug(self, ports: Sequence[str]) -> None:
         """Attach VM interfaces to br-int and wait until ovn-controller has installed their flows."""
@@ -129,7 +129,7 @@ class Site:
         self.host.vsctl(*(word for port in ports for word in each.format(port).split()))
 
     def send(self, packets: Packets) -> None:
-        """Inject frames into ports, no faster than the switch takes them. Frames from outside go first."""
+        """Inject frames into ports, no faster than ovs-vswitchd processes them. Frames from the external port go first."""
         for port, group in groupby(sorted(packets, key=lambda packet: packet[0]), key=lambda packet: packet[0]):
             frames = [frame for _, frame in group]
             for start in range(0, len(frames), BATCH):
@@ -142,12 +142,13 @@ class Site:
             self.await_idle(0.003)
             return
         self.appctl("netdev-dummy/receive", port, *(frame.hex() for frame in frames))
-        # Open vSwitch can take many commands before it empties a dummy's queue, but it does that before it sleeps.
+        # Wait until ovs-vswitchd sleeps, so that the dummy device's queue cannot overflow. Open vSwitch may accept many commands
+        # before it empties the queue, but it always empties the queue before it sleeps.
         while _is_running(Path(f"/proc/{self.pid}/stat")):
             time.sleep(0.0005)
 
     def transmitted(self) -> int:
-        """The number of frames that the switch has sent to VMs and to the outside."""
+        """The number of frames that ovs-vswitchd has sent to the VMs and to the external port."""
         words = [find_program(OURS, "ovs-ofctl"), "--names", "dump-ports"]
         text = "".join(subprocess.check_output([*words, f"unix:{self.host.path}/{name}.mgmt"], text=True) for name in ("br-int", "br-ex"))
         return sum(map(int, re.findall(r'port +"?(?:vm\d+|out)"?:.*\n +tx pkts=(\d+)', text)))
@@ -169,11 +170,11 @@ class Site:
         return sum(map(int, re.findall(r'flap_count="(\d+)"', subprocess.check_output(words, text=True))))
 
     def cpu_s(self) -> float:
-        """The CPU time of all threads of the switch."""
+        """The CPU seconds of all threads of ovs-vswitchd."""
         return self.host.cpu_s("switch")
 
     def await_idle(self, seconds: float = IDLE_S) -> None:
-        """Return once the switch has finished its work, or after two minutes."""
+        """Wait until ovs-vswitchd is idle, for at most two minutes."""
         for _ in range(int(120 / seconds)):
             before = self._runnable_s()
             time.sleep(seconds)
@@ -181,7 +182,7 @@ class Site:
                 return
 
     def _runnable_s(self) -> float:
-        """The time for which the switch has run, or has waited for a CPU."""
+        """The seconds that ovs-vswitchd has spent running or waiting for a CPU."""
         return sum(sum(map(int, path.read_text().split()[:2])) for path in Path(f"/proc/{self.pid}/task").glob("*/schedstat")) / 1e9
 
     def _is_runnable(self) -> bool:
@@ -201,7 +202,7 @@ def _decoded(data: bytearray) -> dict[str, str] | None:
 
 @contextmanager
 def running(work: Path, programs: Path, vms: int, *, is_dummy: bool) -> Iterator[Site]:
-    """A site with the switch from `programs`, whose daemons end with the block."""
+    """Run a `Site` with the ovs-vswitchd from the directory `programs` during the block."""
     with ExitStack() as stack:
         site = Site(work, programs, stack, is_dummy=is_dummy)
         site.start(vms)
