@@ -44,7 +44,7 @@ if TYPE_CHECKING:
             """Close the session."""
 
     OpenSwitch = Callable[[str, Mapping[str, str]], Switch]
-    """Opens a session at a remote with these TLS options; raises `Unreachable`."""
+    """Opens an OpenFlow session, given a remote and the TLS options; raises `Unreachable` on failure."""
 
 
 class Target:
@@ -103,11 +103,11 @@ class Unreachable(Exception):
 
 
 class TimedOut(Exception):
-    """The time allowed by --timeout is over. (Over a socket, SIGALRM ends the process instead, as scripts expect.)"""
+    """The --timeout has expired. (Over a real socket, SIGALRM ends the process instead, as scripts expect.)"""
 
 
 class TryAgain(Exception):
-    """A command such as wait-until waits for a change: run it again after the next one."""
+    """Raised by a command such as wait-until whose condition is not met yet. The command line runs again when the database changes."""
 
 
 class Exit(Exception):

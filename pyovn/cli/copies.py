@@ -1,5 +1,5 @@
-"""In-process copies of a server's databases, processed by an in-process ovn-northd, so that commands also work with
-upstream's ovn-northd.
+"""Copies a server's databases into this process and runs ovn-northd on the copies. Commands that need ovn-northd's internal state can
+then also work where upstream's ovn-northd is deployed.
 """
 
 from __future__ import annotations
@@ -27,7 +27,9 @@ if TYPE_CHECKING:
     from pyovn.ovsdb.store import Store
 
 NUMBERED = (Stage.LR_IN_IP_ROUTING_PRE, Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP, Stage.LR_IN_POLICY, Stage.LR_IN_POLICY_ECMP)
-"""The stages from whose flows `ovn-northd` reads the numbers of route tables, ECMP groups and policy chains."""
+"""The stages whose southbound flows must be copied, because `ovn-northd` recovers the ids of route tables, ECMP groups and policy
+chains from them.
+"""
 
 
 class ReadOnlyClient:
@@ -50,7 +52,7 @@ class ReadOnlyClient:
 
 
 def whole_tables(client: Client, module: ModuleType) -> list[Selection]:
-    """All tables that both the server's release and this one have."""
+    """Selections of all rows of each table that is in both the server's schema and this release's schema."""
     ours = tables_of(module)
     return [(table, []) for table in client.call("get_schema", [module.SCHEMA])["tables"] if table in ours]
 
@@ -78,7 +80,7 @@ def scratch(module: ModuleType, rows: Iterable[Change] = ()) -> Local:
 
 
 def copy_of(module: ModuleType, store: Store) -> Local:
-    """A database in memory with all rows of a store, which are not checked again, nor reported as changes."""
+    """An in-memory database with all rows of a store. The rows are copied without constraint checks and without change notifications."""
     copy = Local(_empty(module))
     for data in copy.database.tables.values():
         data.add(dict(store.rows(data.table).items()))
@@ -86,7 +88,9 @@ def copy_of(module: ModuleType, store: Store) -> Local:
 
 
 def compiler_beside(northbound: Client, southbound: Client) -> Northd:
-    """A paused in-process ovn-northd that computes the same flows as these servers' own. Most logical flows are not copied."""
+    """A paused in-process ovn-northd on copies of these two databases. It computes the same flows as the deployed ovn-northd. Of the
+    logical flows, only those of the `NUMBERED` stages are copied.
+    """
     some = [selection for selection in whole_tables(southbound, sb) if selection[0] != "Logical_Flow"]
     some += [("Logical_Flow", [["external_ids", "includes", ["map", [["stage-name", stage.stage_name]]]]]) for stage in NUMBERED]
     compiler = Northd(scratch(nb, selected(northbound, nb, whole_tables(northbound, nb))), scratch(sb, selected(southbound, sb, some)))

@@ -120,7 +120,7 @@ class Store:
 
 
 class Explainer:
-    """Finds the rows behind cookies and port numbers; a database that is missing is left out."""
+    """Looks up the rows behind OpenFlow cookies and port numbers. If a database is None, its part of the explanation is omitted."""
 
     def __init__(self, northbound: Store | None, southbound: Store | None, host: Store | None, *, all_rows: bool = False) -> None:
         self.northbound = northbound
@@ -190,19 +190,19 @@ class Explainer:
 
 def explained(lines: Iterable[str], explainer: Explainer) -> Iterator[str]:
     """The lines of a trace, with an explanation after each step."""
-    about: list[str] = []
+    pending: list[str] = []
     for line in lines:
-        if about and (BLOCK_END.match(line) or not line.strip() or COOKIE.search(line)):
-            yield from about
-            about = []
+        if pending and (BLOCK_END.match(line) or not line.strip() or COOKIE.search(line)):
+            yield from pending
+            pending = []
         yield line.rstrip()
         indent = " " * ((len(line) - len(line.lstrip(" "))) // 4 * 4)
-        if found := COOKIE.search(line):
-            about += [indent + each for each in explainer.cookie(found[1])]
+        if match := COOKIE.search(line):
+            pending += [indent + note for note in explainer.cookie(match[1])]
         for pattern in PORTS:
-            if found := pattern.match(line):
-                about += [indent + each for each in explainer.port(found[1])]
-    yield from about
+            if match := pattern.match(line):
+                pending += [indent + note for note in explainer.port(match[1])]
+    yield from pending
 
 
 def run(argv: list[str], env: Mapping[str, str], lines: Iterable[str], *, out: Writer, err: Writer, connect: Connect) -> int:
@@ -242,5 +242,5 @@ def run(argv: list[str], env: Mapping[str, str], lines: Iterable[str], *, out: W
 def parse(argv: list[str]) -> dict[str, str]:
     given, operands = options_in_order(argv, OPTIONS)
     if operands:
-        raise CommandError(f"{operands[0]}: the trace comes from the standard input (use --help for help)")
+        raise CommandError(f"{operands[0]}: unexpected argument; the trace is read from standard input (use --help for help)")
     return dict(given)

@@ -26,7 +26,9 @@ class RowsBehind:
         self._rows = FlowRows(compiler_beside(northbound, southbound))
 
     def lines(self, uuid: str, datapath: str | None = None) -> Iterator[str]:
-        """Describe the northbound rows behind the logical flow with this uuid, on one datapath or on all that have the flow."""
+        """Describe the northbound rows from which the logical flow with this uuid was generated, for one datapath or for all datapaths
+        that have the flow.
+        """
         flows = (row.new for row in selected(self._southbound, sb, [("Logical_Flow", [["_uuid", "==", ["uuid", uuid]]])]))
         rows = [row for flow in flows if isinstance(flow, sb.LogicalFlow) for row in self._rows.behind(flow, datapath)]
         if not rows:

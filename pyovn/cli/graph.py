@@ -29,7 +29,7 @@ OPTIONS = (
 
 
 def wanted_part(options: Options) -> str:
-    """Which of `PARTS` the command line asks for."""
+    """The part of the picture that the operands ask for, one of `PARTS`."""
     wanted = " ".join(options.operands) or "all"
     if wanted not in PARTS:
         raise OptionError(f"'{wanted}' cannot be drawn; there are {', '.join(PARTS)}")
@@ -37,7 +37,7 @@ def wanted_part(options: Options) -> str:
 
 
 def drawn(stores: Sequence[Store], options: Options, *, color: bool = False) -> str:
-    """The picture of a northbound and perhaps a southbound database: SVG with `--output`, else text."""
-    found, wanted = picture(stores[0], stores[1] if stores[1:] else None, Finder(*stores).find()), wanted_part(options)
-    found = found if wanted == "all" else part(found, hosts=wanted == "hosts")
-    return svg(draw(found), PICTURE) if "output" in options else text(found, color=color)
+    """Draw the northbound database and, if there is a second store, the southbound one. Returns SVG with `--output`, else text."""
+    diagram, wanted = picture(stores[0], stores[1] if stores[1:] else None, Finder(*stores).find()), wanted_part(options)
+    diagram = diagram if wanted == "all" else part(diagram, hosts=wanted == "hosts")
+    return svg(draw(diagram), PICTURE) if "output" in options else text(diagram, color=color)

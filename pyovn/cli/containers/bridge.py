@@ -1,4 +1,4 @@
-"""Containers' ports on the integration bridge, in the host's database."""
+"""Adds and removes containers' ports on the integration bridge, through the host's Open_vSwitch database."""
 
 from __future__ import annotations
 
@@ -15,7 +15,9 @@ if TYPE_CHECKING:
     from pyovn.cli.containers.database import Database, Json
 
 NETWORK, CONTAINER, INTERFACE = "cni-network", "cni-container", "cni-interface"
-"""The external ids by which an interface and its logical port name their attachment."""
+"""The `external_ids` keys that record the network, container and container interface to which an Interface row or a logical port
+belongs.
+"""
 SECURED = "secured"
 """The `iface-id-ver` of a container's interface. Its logical port gets this value, and so can be bound, only once it has port security."""
 INSTALLED = {"ovn-installed": "true"}
@@ -46,7 +48,7 @@ def read_chassis(database: Database) -> Chassis:
 
 
 def check_joined(chassis: Chassis) -> None:
-    """Refuse a host whose ovn-controller has never run."""
+    """Raise `CniError` if the host has no system-id or no integration bridge, as is the case before ovn-controller first runs."""
     if not (chassis.name and chassis.has_bridge):
         lacking = f"bridge {chassis.bridge}" if chassis.name else "external_ids:system-id"
         raise CniError(TRY_AGAIN_LATER, f"this host has no {lacking}; `ovn-ctl join` makes it a host of the network")
@@ -64,7 +66,7 @@ def attachment_in(row: Json) -> Attachment:
 
 
 def add_port(database: Database, attachment: Attachment, chassis: Chassis) -> None:
-    """Put an attachment's device on the bridge."""
+    """Add the host end of an attachment's veth pair to the integration bridge."""
     ids = {**ids_of(attachment), "iface-id": attachment.port(chassis.name), "iface-id-ver": SECURED}
     database.transact(
         insert("Interface", {"name": attachment.device, "external_ids": as_map(ids)}),
@@ -91,9 +93,9 @@ def delete_port(database: Database, device: str) -> None:
 
 
 def without_device(database: Database) -> dict[Attachment, list[str]]:
-    """The attachments whose device the switch cannot open, each with the uuid of its interface."""
+    """The attachments whose device ovs-vswitchd cannot open (`ofport` is -1), each with the uuid of its Interface row."""
     rows = database.rows("Interface", "_uuid external_ids", ["ofport", "==", -1])
-    return {found: row["_uuid"] for row in rows if (found := attachment_in(row)).container}
+    return {attachment: row["_uuid"] for row in rows if (attachment := attachment_in(row)).container}
 
 
 def delete_interfaces(database: Database, uuids: Collection[list[str]]) -> None:

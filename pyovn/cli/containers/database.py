@@ -1,4 +1,6 @@
-"""Transactions in JSON values (RFC 7047, section 5.2). The plugin knows its few columns, so it does not fetch the schemas."""
+"""Builds and runs OVSDB transactions as JSON values (RFC 7047, section 5.2). The CNI plugin uses only a few known columns, so it does
+not fetch the schemas.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ if TYPE_CHECKING:
 
 
 class Database:
-    """A database, which is connected when it is needed, and again after a failure."""
+    """A database client that connects on first use, and reconnects after a failure."""
 
     def __init__(self, connect: Connect, target: Target) -> None:
         self._connect = connect
@@ -69,14 +71,14 @@ def inserted(table: str) -> list[str]:
 
 
 def change_ports(table: str, mutator: str, port: list[str], *where: list[Any]) -> Json:
-    """The operation that inserts a port into the `ports` of a switch or bridge, or deletes it. The server garbage-collects a
-    removed port.
+    """The operation that inserts a port into the `ports` column of a logical switch or bridge, or deletes it from there. ovsdb-server
+    garbage-collects a removed port.
     """
     return ops.mutate(table, where, ["ports", mutator, port])
 
 
 def without_port(table: str, port: list[str]) -> Json:
-    """The operation that deletes a port from its switch or bridge."""
+    """The operation that deletes a port from its logical switch or bridge."""
     return change_ports(table, "delete", port, ["ports", "includes", port])
 
 

@@ -14,9 +14,9 @@ if TYPE_CHECKING:
     from pyovn.cli.containers.request import AddParameters
 
 PORT, UUID = "cni-port", "cni-port-uuid"
-"""The external ids by which a row names its logical port."""
+"""The `external_ids` keys in which a DNS row records the name and the uuid of its logical port."""
 OWNER = "cni-owner"
-"""The external id that is the same for a container and for one that replaces it."""
+"""The `external_ids` key whose value stays the same when a container is replaced by a new one of the same name."""
 
 
 def add(ids: Mapping[str, str], wishes: AddParameters, addresses: Sequence[IPv4Interface | IPv6Interface]) -> list[Json]:
@@ -33,5 +33,5 @@ def add(ids: Mapping[str, str], wishes: AddParameters, addresses: Sequence[IPv4I
 
 
 def delete(ids: Mapping[str, str]) -> Json:
-    """The operation that deletes the rows with these external ids. A switch's references to them are weak."""
+    """The operation that deletes the DNS rows with these external ids. A logical switch refers to them weakly, so it needs no update."""
     return ops.delete("DNS", [having(ids)])

@@ -5,14 +5,18 @@ from __future__ import annotations
 INCOMPATIBLE_VERSION, UNSUPPORTED_FIELD, INVALID_ENVIRONMENT, IO_FAILURE, DECODING_FAILURE, INVALID_CONFIG = 1, 2, 4, 5, 6, 7
 TRY_AGAIN_LATER = 11
 NOT_AVAILABLE, LIMITED_CONNECTIVITY = 50, 51
-"""Codes of STATUS: no container can be added; with LIMITED_CONNECTIVITY, running containers may be cut off as well."""
+"""Error codes of the STATUS command. Both mean that no container can be added. With LIMITED_CONNECTIVITY, running containers may have
+lost connectivity too.
+"""
 IN_USE, REFUSED, NOT_AS_ADDED = 100, 101, 102
 """Plugin-specific codes: a name or address is taken; a database refuses a transaction; CHECK has found a difference."""
 MAX_MESSAGE_LENGTH = 400
 
 
 class CniError(Exception):
-    """A command has failed; the runtime shows the text to its user. The text is one printable line, whatever input it quotes."""
+    """A CNI command has failed. The container runtime shows the message to its user, so the message is always reduced to one printable
+    line.
+    """
 
     def __init__(self, code: int, text: str) -> None:
         if len(text) > MAX_MESSAGE_LENGTH:

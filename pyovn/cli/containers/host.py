@@ -78,15 +78,15 @@ if TYPE_CHECKING:
             """A session with a database; raises `Unreachable`."""
 
         def namespace(self, file: str = "", /) -> Namespace:
-            """The network namespace at path `file`, by default the host's. Raises `OSError` if the file is not a namespace, or is the
-            host's.
+            """The network namespace at path `file`, by default the host's. Raises `OSError` if `file` is given and is not a network
+            namespace, or is the host's own namespace.
             """
 
         def ask(self, daemon: str, command: str, /) -> str | None:
-            """A daemon's answer to a management command; None if it does not run."""
+            """The reply of a daemon to a unixctl command; None if the daemon is not running."""
 
         def lock(self) -> AbstractContextManager[object]:
-            """Exclude other processes of this host that take the lock. It is released if this process dies."""
+            """Hold a host-wide lock for the duration of the `with` block. The lock is released if this process dies."""
 
         def limit(self, seconds: float, /) -> None:
             """Set a deadline after which any wait raises `TimedOut`. It replaces an earlier deadline."""

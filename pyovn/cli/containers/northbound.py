@@ -1,10 +1,12 @@
 """Containers' logical ports in the northbound database.
 
-A port is made in two steps, because port security needs the addresses that ovn-northd assigns. Only the second gives it the
-`iface-id-ver` of its interface. So ovn-controller cannot bind it earlier, and an interface that is `ovn-installed` has port security.
+A port is created in two steps, because port security needs the addresses that ovn-northd assigns. Only the second step sets port
+security and gives the port the `iface-id-ver` of its interface. So ovn-controller cannot bind the port earlier, and an interface
+that is `ovn-installed` always has port security.
 
-The second step also claims the addresses: it records them in the port's external ids, in a transaction that fails if another port of the
-switch has recorded one of them. So two containers never get one address, however their ADDs interleave, and on whichever hosts.
+The second step also claims the addresses: it records them in the port's external ids, in a transaction that fails if another port of
+the logical switch has recorded one of them. So two containers never get the same address, even if their ADD commands run
+concurrently on different hosts.
 """
 
 from __future__ import annotations
@@ -57,7 +59,7 @@ class Switch(Value, frozen=True):
     subnets: tuple[IPv4Network | IPv6Network, ...]
     """At most one subnet per IP version, IPv4 first."""
     routers: tuple[str, ...]
-    """The IP addresses of the router ports attached to the switch."""
+    """The IP addresses of the router ports attached to the logical switch."""
     has_ipsec: bool
     """Whether tunnels are encrypted."""
 
@@ -79,13 +81,17 @@ class Lease(Value, frozen=True):
         return " ".join((self.mac, *(str(address.ip) for address in self.addresses)))
 
     def claims(self, switch: str) -> dict[str, str]:
-        """The external ids that record the addresses. Each address is in a key, because the server has an index of keys."""
+        """The external ids that reserve these addresses on logical switch `switch`. The address is part of the key, because
+        ovsdb-server indexes map keys.
+        """
         return {f"cni-address-{address}": switch for address in self.text.split()}
 
 
 def find_switch(database: Database, name: str) -> Switch:
-    """@ found=router_ports"""
-    switches, to_routers, top = database.transact(
+    """Read a logical switch with its subnets and router addresses. Raises `CniError` unless exactly one has this name and it has a
+    subnet.
+    """
+    switches, to_routers, nb_global = database.transact(
         select("Logical_Switch", "_uuid ports other_config", named(name)),
         select(PORTS, "_uuid options", ["type", "==", "router"]),
         select("NB_Global", "ipsec"),
@@ -97,13 +103,13 @@ def find_switch(database: Database, name: str) -> Switch:
         raise CniError(INVALID_CONFIG, f"logical switch {name} has neither a valid other_config:subnet nor an ipv6_prefix")
     ports = frozenset(elements(switches[0]["ports"]))
     peers = sorted(plain(row["options"]).get("router-port", "") for row in to_routers if row["_uuid"][1] in ports)
-    found = database.transact(*(select("Logical_Router_Port", "networks", named(peer)) for peer in peers))
-    networks = (_interface(text) for rows in found for row in rows for text in elements(row["networks"]))
-    return Switch(name, ports, subnets, tuple(str(each.ip) for each in networks if each), any(row["ipsec"] for row in top))
+    router_ports = database.transact(*(select("Logical_Router_Port", "networks", named(peer)) for peer in peers))
+    networks = (_interface(text) for rows in router_ports for row in rows for text in elements(row["networks"]))
+    return Switch(name, ports, subnets, tuple(str(each.ip) for each in networks if each), any(row["ipsec"] for row in nb_global))
 
 
 def switch_of(database: Database, port: str) -> Switch:
-    """The switch that has the port of this name."""
+    """The logical switch that contains the named port."""
     uuids = [row["_uuid"] for row in database.rows(PORTS, "_uuid", named(port))]
     names = [row["name"] for uuid in uuids for row in database.rows("Logical_Switch", "name", ["ports", "includes", uuid])]
     return find_switch(database, next(iter(names), ""))
@@ -133,11 +139,11 @@ def is_in(text: str, subnet: IPv4Network | IPv6Network) -> bool:
 
 
 def taken(database: Database, switch: Switch, but: str = "") -> set[str]:
-    """The Ethernet and IP addresses on a switch, except those of the port named `but`."""
+    """The Ethernet and IP addresses in use on a logical switch, except those of the port named `but`."""
     conditions = ((with_uuid(["uuid", port]), ["name", "!=", but]) for port in switch.ports)
     found = database.transact(*(select(PORTS, "addresses dynamic_addresses", *where) for where in conditions))
     entries = (split_words(text.lower()) for rows in found for row in rows for value in row.values() for text in elements(value))
-    # An entry with `dynamic` requests an address, and does not own one yet.
+    # Skip entries with `dynamic`: they request an address and do not own one yet.
     words = (word for entry in entries if "dynamic" not in entry for word in entry)
     return {*switch.routers, *(str(each.ip) if (each := _interface(word)) else word for word in words)}
 
@@ -149,7 +155,7 @@ def is_full(database: Database, switch: Switch) -> bool:
 
 
 def check_wishes(database: Database, switch: Switch, wishes: AddParameters, port: str) -> None:
-    """Raise `CniError` if a requested address is not valid on the switch, or belongs to another port."""
+    """Raise `CniError` if a requested address is not valid on the logical switch, or belongs to another port."""
     for address in wishes.addresses:
         subnet = next((subnet for subnet in switch.subnets if address in subnet), None)
         if subnet is None:
@@ -162,7 +168,9 @@ def check_wishes(database: Database, switch: Switch, wishes: AddParameters, port
 
 
 def add_port(database: Database, attachment: Attachment, chassis: str, wishes: AddParameters) -> None:
-    """The first step: create a port with dynamic addresses. A request can fix the Ethernet address or the IP addresses, but not both."""
+    """Create a logical port with dynamic addresses, which cannot be bound until `secure_port` is called. The port's `addresses` can
+    name the requested Ethernet address or the requested IP addresses, but not both; the IP addresses take precedence.
+    """
     addresses = f"{wishes.mac} dynamic" if wishes.mac and not wishes.addresses else " ".join(("dynamic", *map(str, wishes.addresses)))
     ids = {
         **ids_of(attachment),
@@ -175,7 +183,9 @@ def add_port(database: Database, attachment: Attachment, chassis: str, wishes: A
 
 
 def await_lease(database: Database, port: str, switch: Switch, wishes: AddParameters, timeout_s: int) -> tuple[list[str], Lease]:
-    """The port's uuid, and the requested addresses together with those that ovn-northd assigns."""
+    """Wait until ovn-northd has assigned addresses to a port. Returns the port's uuid and its addresses; requested addresses take
+    precedence over assigned ones.
+    """
     _, (row,) = database.transact(
         wait_for_row(PORTS, port, ["dynamic_addresses", "!=", ["set", []]], timeout_s),
         select(PORTS, "_uuid dynamic_addresses", named(port)),
@@ -184,7 +194,8 @@ def await_lease(database: Database, port: str, switch: Switch, wishes: AddParame
     mac, *assigned = row["dynamic_addresses"].split()
     requested = [str(address) for address in wishes.addresses]
     if denied := tuple(address for address in wishes.addresses if str(address) not in assigned):
-        # Either `exclude_ips` reserves the address, or another port has just got it.
+        # ovn-northd did not assign a requested address. Fail if another port has just taken it; an address reserved by `exclude_ips`
+        # may be used.
         check_wishes(database, find_switch(database, switch.name), replace(wishes, mac="", addresses=denied), port)
     addresses = []
     for subnet in switch.subnets:
@@ -196,10 +207,11 @@ def await_lease(database: Database, port: str, switch: Switch, wishes: AddParame
 
 
 def secure_port(database: Database, uuid: list[str], switch: Switch, lease: Lease, more: Sequence[Json], *, forwards: bool) -> None:
-    """The second step, in one transaction with `more`; raises `ConditionUnmet` if another port has claimed one of the addresses.
+    """Claim a port's addresses, set its port security and let it be bound, in one transaction with the operations in `more`. Raises
+    `ConditionUnmet` if another port has claimed one of the addresses.
 
-    The addresses become static, because a container cannot follow if dynamic ones change. A port that `forwards` may send from any IP
-    address.
+    The addresses become static, because a container would not notice a change of dynamic ones. With `forwards`, the port may send
+    from any IP address.
     """
     row = {"addresses": lease.text, "port_security": lease.mac if forwards else lease.text, "options": as_map({"iface-id-ver": SECURED})}
     claims = lease.claims(switch.name)
@@ -235,7 +247,7 @@ def ports_of(database: Database, chassis: str, state: list[object]) -> dict[Atta
 
 
 def await_release(database: Database, uuids: Collection[list[str]], timeout_s: int) -> None:
-    """Return when none of these ports is up; raises `ConditionUnmet`."""
+    """Wait until none of these logical ports is up; raises `ConditionUnmet` on timeout."""
     database.transact(*(wait_for_none(PORTS, timeout_s, with_uuid(uuid), IS_UP) for uuid in uuids))
 
 

@@ -72,7 +72,7 @@ class Docker:
         address, gateway = _option(options, "ipaddress", ip_interface), _option(options, "gateway", ip_address)
         mtu, mac = _option(options, "mtu", _mtu) or ETHERNET_MTU, _option(options, "macaddress", device_mac) or ""
         if not is_device_name(interface):
-            raise CommandError(f"{interface!r} is not a name for an interface")
+            raise CommandError(f"{interface!r} is not a valid interface name")
         if self._ports(container, interface):
             raise CommandError(f"container {container} has a port for {interface} already")
         file, port = self._namespace_of(container), f"{digest(container, interface)}_l"

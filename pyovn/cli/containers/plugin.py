@@ -38,7 +38,7 @@ usage: ovn-cni reclaim [FILE...]
 """
 
 SPARE_S = 5
-"""Extra time for the work of ADD besides its waits for ovn-northd and ovn-controller."""
+"""The seconds allowed for ADD in addition to its waits for ovn-northd and ovn-controller."""
 
 
 class Plugin:
@@ -75,7 +75,7 @@ class Plugin:
             raise CniError(errors.IN_USE, f"the container has an interface {attachment.interface} already")
         wiring, here = self._wiring(), self._host.namespace()
         bridge.check_joined(wiring.chassis)
-        # After a crash of the host, a container can be added again without a DEL.
+        # After a host crash, the runtime can add a container again without a DEL, so remove the remains of its earlier attachment.
         wiring.remove_earlier(attachment)
         wiring.reclaim(but=gateway_of(wishes.switch) if wishes.host_gateway else None)
         switch = northbound.find_switch(self._northbound, wishes.switch)
@@ -102,7 +102,9 @@ class Plugin:
         self._wiring().detach(attachment)
 
     def collect(self) -> None:
-        """GC: remove this host's attachments to the network, except the valid ones. A failure does not stop the removal of the others."""
+        """The GC command: remove this host's attachments to the network, except those that the runtime lists as valid. If one removal
+        fails, the others are still tried.
+        """
         valid, network, wiring = self._request.valid_attachments, self._request.network, self._wiring()
         present = bridge.attachments(self._local, network) | northbound.attachments(self._northbound, network, wiring.chassis.name)
         if failures := [failure for attachment in present - valid for failure in wiring.try_to_detach(attachment)]:
@@ -114,29 +116,33 @@ class Plugin:
         return self._wiring().reclaim()
 
     def check(self) -> None:
-        """Compare an attachment with the result of its ADD, and look for anything else that cuts the container off."""
+        """The CHECK command: compare an attachment with the result of its ADD, and look for other faults that break the container's
+        connectivity.
+        """
         if differences := "; ".join(self._differences(self._request.attachment, self._request.previous, self._container())):
             raise CniError(errors.NOT_AS_ADDED, differences)
 
     def _differences(self, attachment: Attachment, result: Json, container: Namespace) -> Iterator[str]:
         name, device = attachment.interface, attachment.device
-        at = next((at for at, each in enumerate(result["interfaces"]) if each.get("name") == name and each.get("sandbox")), None)
-        if at is None:
+        index = next(
+            (index for index, entry in enumerate(result["interfaces"]) if entry.get("name") == name and entry.get("sandbox")), None
+        )
+        if index is None:
             raise CniError(errors.INVALID_CONFIG, f'"prevResult" has no interface {name} in a sandbox')
         link, peer = container.link(name), self._host.namespace().link(device)
         if not (link and peer and link.is_up and peer.is_up):
             yield f"{name} or its peer {device} is {'down' if link and peer else 'missing'}"
             return
-        addresses = [str(each.get("address")) for each in result["ips"] if each.get("interface") == at]
+        addresses = [str(entry.get("address")) for entry in result["ips"] if entry.get("interface") == index]
         present = container.addresses(name)
         yield from (f"{name} lacks the address {address}" for address in addresses if address not in present)
         subnets = [ip_interface(address).network for address in addresses if address in present]
-        # Other plugins' routes are in the result, too.
-        routes = {Route(str(each.get("dst")), str(each.get("gw"))) for each in result["routes"] if "table" not in each}
+        # The result also lists other plugins' routes, so check only routes whose gateway is in a subnet of this interface.
+        routes = {Route(str(entry.get("dst")), str(entry.get("gw"))) for entry in result["routes"] if "table" not in entry}
         for route in routes.difference(container.routes(name)):
             if any(northbound.is_in(route.gateway, subnet) for subnet in subnets):
                 yield f"{name} lacks the route to {route.destination}"
-        gateways = {str(each["gateway"]) for each in result["ips"] if each.get("interface") == at and each.get("gateway")}
+        gateways = {str(entry["gateway"]) for entry in result["ips"] if entry.get("interface") == index and entry.get("gateway")}
         yield from self._outages(attachment, {link.mac, *(address.partition("/")[0] for address in addresses)}, gateways)
 
     def _outages(self, attachment: Attachment, addresses: set[str], gateways: set[str]) -> Iterator[str]:
@@ -150,7 +156,7 @@ class Plugin:
         if northbound.addresses_of(self._northbound, port, ["enabled", "==", False]):
             yield f"logical port {port} is disabled"
         if not self._local.rows("Interface", "name", named(device), having({"iface-id": port, **bridge.INSTALLED})):
-            yield f"the switch has no flows for {device}"
+            yield f"ovn-controller has not installed the flows for {device}"
         switch = northbound.switch_of(self._northbound, port)
         for gateway in sorted(gateways.difference(switch.routers, wiring.host_addresses(switch).values())):
             yield f"the gateway {gateway} is no longer on logical switch {switch.name}"
@@ -180,8 +186,8 @@ COMMANDS: dict[str, tuple[Callable[[Plugin], Json | None], str]] = {
 
 
 def _add_route(container: Namespace, name: str, route: Route) -> bool:
-    """Add a route, unless its destination has one; returns whether it did. A container in several networks keeps its first
-    default route.
+    """Add a route unless there is already one to its destination; returns whether it was added. So a container in several networks
+    keeps its first default route.
     """
     try:
         container.add_route(name, route)

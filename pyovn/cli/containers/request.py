@@ -1,6 +1,7 @@
-"""Parses a runtime's request: environment variables and the network's configuration (CNI specification, section 2).
+"""Parses a container runtime's request: environment variables and the network's configuration (CNI specification, section 2).
 
-Each command reads only the fields that it needs. So an error that makes ADD fail does not make DEL fail, which runtimes repeat forever.
+Each command reads only the fields that it needs, so that an invalid field that makes ADD fail does not also make DEL fail. Runtimes
+retry a failed DEL forever.
 """
 
 from __future__ import annotations
@@ -24,7 +25,9 @@ VERSIONS = ("0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0")
 TIMEOUT_S = 30
 MAX_TIMEOUT_S = 3600
 MAX_BYTES, MAX_DEPTH = 1 << 20, 32
-"""Limits on a configuration. The largest that runtimes send is for GC, with about 100 bytes for each container."""
+"""The maximum size and nesting depth of a configuration. The largest configuration that runtimes send is for GC, with about 100 bytes
+for each container.
+"""
 MAX_LABEL_LENGTH, MAX_DOMAIN_LENGTH = 63, 253
 
 FIELDS = {
@@ -55,7 +58,7 @@ class Attachment(Value, frozen=True):
 
     @property
     def device(self) -> str:
-        """The name of the interface's peer on the host, and of its port on the bridge."""
+        """The name of the host end of the veth pair, which is also the name of its bridge port."""
         return f"cni{digest(self.network, self.container, self.interface)}"
 
     def port(self, chassis: str) -> str:
@@ -151,7 +154,9 @@ class Request:
 
     @property
     def timeout_s(self) -> int:
-        """The time limit of each wait. An invalid value gives the default here, and is reported by `wishes`."""
+        """The time limit of each wait, in seconds. An invalid "timeout" yields the default here; only the `wishes` property raises an
+        error for it.
+        """
         try:
             return _number(self._config, "timeout", 1, MAX_TIMEOUT_S) or TIMEOUT_S
         except CniError:
@@ -159,13 +164,15 @@ class Request:
 
     @property
     def previous(self) -> dict[str, Any]:
-        """The result of the plugins before this one, or for CHECK that of ADD. Its lists hold objects."""
+        """The "prevResult" field: the result of the preceding plugins or, for CHECK, of ADD. "interfaces", "ips" and "routes" are
+        always lists of objects.
+        """
         result = _field(self._config, "prevResult", dict, {})
         return {**result, **{key: _objects(result, key) for key in ("interfaces", "ips", "routes")}}
 
     @property
     def valid_attachments(self) -> set[Attachment]:
-        """The attachments that GC must keep. Go writes an empty list as null."""
+        """The attachments that GC must keep. A null list counts as empty, because runtimes written in Go encode an empty list as null."""
         key = "cni.dev/valid-attachments"
         if key not in self._config:
             raise CniError(INVALID_CONFIG, f'"{key}" is missing')

@@ -25,7 +25,9 @@ ESP = 46
 
 
 def tunnel_mtu(host: Namespace, chassis: Chassis, switch: Switch) -> int:
-    """The largest packet that fits into all of the host's tunnels. If the tunnel address is a loopback address, assume Ethernet's MTU."""
+    """The largest MTU that fits into all of the host's tunnels. If a tunnel address is a loopback address or on no device, the underlay
+    is assumed to have an MTU of 1500.
+    """
     headers = (VXLAN if chassis.encap_types == ("vxlan",) else GENEVE) + (ESP if switch.has_ipsec else 0)
     try:
         addresses = [address for address in map(ip_address, chassis.encap_ips) if not address.is_loopback]
@@ -36,7 +38,7 @@ def tunnel_mtu(host: Namespace, chassis: Chassis, switch: Switch) -> int:
 
 
 def routes_for(switch: Switch, wanted: Sequence[Route] | None) -> list[Route]:
-    """The routes of the configuration, each with a gateway."""
+    """The configured routes. A route without a gateway gets the logical switch's router; raises `CniError` if there is none."""
     routes = [
         Route(each.destination, each.gateway or switch.gateways.get(6 if ":" in each.destination else 4, "")) for each in wanted or ()
     ]

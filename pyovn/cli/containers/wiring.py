@@ -8,7 +8,7 @@ Runtimes do not always call DEL or GC, so `reclaim` finds the ports of container
 - The veth pair comes first, and the kernel deletes it with the container's namespace. So if a row is read, and its device is missing
   afterwards, then that row is stale, and does not belong to an ADD in progress.
 - Rows are deleted by uuid, so a new attachment of the same name is safe.
-- A daemon must confirm the loss: the logical port is not up, or the switch cannot open the interface. This protects running containers
+- A daemon must confirm the loss: the logical port is not up, or ovs-vswitchd cannot open the interface. This protects running containers
   from a plugin that runs in the wrong namespace, or on a second machine with the same chassis name.
 """
 
@@ -35,7 +35,9 @@ if TYPE_CHECKING:
 
 FAILURES = (CniError, OSError, TimedOut)
 ATTEMPTS = 4
-"""How often ADD tries to claim addresses. An attempt fails only if another container has requested that particular address."""
+"""The maximum number of times that ADD tries to claim addresses. An attempt fails only if another container has requested that
+particular address.
+"""
 
 
 def as_cni_error(error: Exception) -> CniError:
@@ -46,7 +48,9 @@ def as_cni_error(error: Exception) -> CniError:
 
 
 def gateway_of(switch: str) -> Attachment:
-    """The host's own attachment to a switch. All networks on the switch share it, so it has no network, and GC leaves it."""
+    """The attachment that connects the host itself to a logical switch, for "hostGateway". All CNI networks on that logical switch
+    share it, so its network name is empty and GC does not remove it.
+    """
     name = f"gw-{switch}"
     return Attachment("", "host", name if is_device_name(name) else f"gw-{digest(switch)}")
 
@@ -64,10 +68,10 @@ class Wiring:
     def attach(self, attachment: Attachment, namespace: str, switch: Switch, wishes: AddParameters, mtu: int) -> Lease:
         """Create the veth pair, logical port and bridge port. Configure the interface in `namespace` (a path; empty for the host's)."""
         name, inside = attachment.interface, self._host.namespace(namespace)
-        # In the host's namespace, udev would replace a random Ethernet address.
+        # Pass the Ethernet address at creation, because udev would replace a random one in the host's namespace.
         self._host.namespace().add_veth(attachment.device, name, namespace, mtu, wishes.mac)
         northbound.add_port(self._northbound, attachment, self.chassis.name, wishes)
-        # The switch opens the device while ovn-northd assigns addresses.
+        # Add the bridge port before waiting for the lease, so that ovs-vswitchd opens the device while ovn-northd assigns addresses.
         bridge.add_port(self._local, attachment, self.chassis)
         lease = self._lease(attachment, switch, wishes)
         # The plugin sets addresses and routes itself, so stop router and neighbor solicitations, which would be flooded to all containers.
@@ -78,8 +82,8 @@ class Wiring:
         return lease
 
     def _lease(self, attachment: Attachment, switch: Switch, wishes: AddParameters) -> Lease:
-        """Obtain and claim addresses. If another port has claimed one, retry with a new Ethernet address, which gives a new
-        IPv6 address.
+        """Obtain addresses from ovn-northd and claim them. If another port has claimed one of them, retry with a new Ethernet address,
+        and so with a new IPv6 address.
         """
         port, asked = attachment.port(self.chassis.name), wishes
         owner = digest(self.chassis.name, attachment.network, attachment.interface, wishes.name or port)
@@ -97,7 +101,9 @@ class Wiring:
         raise CniError(errors.IN_USE, f"another port of logical switch {switch.name} has one of the addresses {lease.text}")
 
     def check_wishes(self, attachment: Attachment, switch: Switch, wishes: AddParameters) -> None:
-        """Refuse addresses that are not free. Just after a boot, stale ports are still up, so this waits until they can be reclaimed."""
+        """Raise `CniError` if a requested address is invalid or in use. Just after a boot, the ports of former containers are still up
+        and hold addresses, so wait for them to go down and delete them before giving up.
+        """
         port = attachment.port(self.chassis.name)
         try:
             northbound.check_wishes(self._northbound, switch, wishes, port)
@@ -111,7 +117,9 @@ class Wiring:
             northbound.check_wishes(self._northbound, switch, wishes, port)
 
     def attach_host(self, switch: Switch, mtu: int) -> dict[int, str]:
-        """Attach the host itself, if necessary; returns its addresses by IP version. A re-created port keeps its earlier addresses."""
+        """Attach the host itself to the logical switch, if necessary; returns its addresses by IP version. A re-created port keeps its
+        earlier addresses.
+        """
         if addresses := self.host_addresses(switch):
             return addresses
         with self._host.lock():
@@ -126,14 +134,14 @@ class Wiring:
             return {address.version: str(address.ip) for address in lease.addresses}
 
     def host_addresses(self, switch: Switch) -> dict[int, str]:
-        """The host's addresses on a switch by IP version; none unless its attachment is complete."""
+        """The host's addresses on a logical switch by IP version; empty unless the host's attachment is complete."""
         gateway, here = gateway_of(switch.name), self._host.namespace()
         links = [here.link(gateway.device), here.link(gateway.interface)]
         if not all(link and link.is_up for link in links) or not self._local.rows("Interface", "name", named(gateway.device)):
             return {}
-        found = self._addresses(gateway.port(self.chassis.name), switch)
-        wanted = {f"{found.get(subnet.version)}/{subnet.prefixlen}" for subnet in switch.subnets}
-        return found if wanted.issubset(here.addresses(gateway.interface)) else {}
+        addresses = self._addresses(gateway.port(self.chassis.name), switch)
+        wanted = {f"{addresses.get(subnet.version)}/{subnet.prefixlen}" for subnet in switch.subnets}
+        return addresses if wanted.issubset(here.addresses(gateway.interface)) else {}
 
     def _addresses(self, port: str, switch: Switch) -> dict[int, str]:
         words = northbound.addresses_of(self._northbound, port)
@@ -153,7 +161,9 @@ class Wiring:
         self.detach(attachment)
 
     def detach(self, attachment: Attachment) -> None:
-        """Remove the parts that exist, except a logical port that may belong to another machine with this chassis name."""
+        """Remove the veth pair, bridge port and logical port, where they exist. The logical port is kept if it may belong to another
+        machine with the same chassis name.
+        """
         bridge.delete_port(self._local, attachment.device)
         is_foreign = self._port_without_device(attachment) and self._registration_failure()
         self._host.namespace().delete(attachment.device)
@@ -168,7 +178,7 @@ class Wiring:
         return [row["_uuid"] for row in self._northbound.rows(northbound.PORTS, "_uuid", name)]
 
     def _registration_failure(self) -> str:
-        """The reason why this host does not hold its chassis name, if ovn-controller gives one."""
+        """The reason that ovn-controller gives for failing to register this host's chassis; empty if it gives none."""
         # Imported here, because it is slow and most commands do not need it.
         from pyovn.core.management import CHASSIS_STATUS, CHASSIS_UNREGISTERED
 

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from pyovn.ovsdb.data.types import Column
 
 FILE_WANTED = 3
-"""The exit status for completion of file names."""
+"""The exit status that asks bash to complete file names."""
 
 OPTION_VALUES = {
     "format": "table list html csv json", "data": "string bare json", "wait": "none sb hv", "type": "switch port-group",
@@ -124,7 +124,7 @@ class Database:
         return [str(key) for row in rows for key in keys(described, row[column]) if key != ""]
 
     def records(self, table: str) -> list[str]:
-        """The names of a table's rows, or their uuids if they have none."""
+        """The names of a table's rows, or their uuids if the rows have no names."""
         names: list[str] = []
         for where, column, map_key, _ in self.rows.record_keys.get(table, ()):
             if column is None:
@@ -182,7 +182,9 @@ def values_of_option(name: str) -> list[str]:
 
 
 def options(line: Line) -> list[str]:
-    """The options allowed here: global options, if still permitted, and those of the commands that accept the options typed so far."""
+    """The options allowed at the cursor: the global options, if still permitted, and the options of every command that accepts all
+    options typed so far.
+    """
     valued = {"bool": "", "str | bool": "="}
     known = {name: valued.get(form, "=") for command in commands(line) for name, form in command.options.items()}
     if line.first and not line.local:

@@ -54,13 +54,16 @@ def compare(have: list[Any], want: list[Any], operator: str) -> bool:
 
 
 def pushed_down(db: Rows, spec: Spec) -> tuple[str, str, Any] | None:
-    """The condition as the server can evaluate it (function, column, value), or None: only equality with one atom can be sent."""
+    """The condition as (function, column, value) for the server to evaluate, or None if the server cannot. Only equality with a single
+    atom is sent to the server.
+    """
     if spec.operator != "=":
         return None
     try:
         return question(db, spec)
     except CommandError:
-        # Errors in a condition show only when it is applied to a row, so an empty table accepts anything.
+        # Leave the error to `holds`: an invalid condition is reported only when it is applied to a row, so it is accepted on an empty
+        # table.
         return None
 
 

@@ -34,7 +34,7 @@ COLUMNS = {"add": slice(2, 3), "remove": slice(2, 3), "clear": slice(2, None)}
 
 
 def look_ahead(db: Rows, name: str, arguments: list[str], options: dict[str, Any]) -> None:
-    """Raise for unknown tables and columns before any command of a chain runs."""
+    """Raise `CommandError` for unknown tables and columns before any command of the command line runs."""
     table = find_table(db.schema, arguments[0])
     if name == "create" and "id_" not in options and not table.is_root:
         warning = f'applying "create" command to table {table.name} without --id option will have no effect'
@@ -99,7 +99,7 @@ def find(db: Rows, table: str, *conditions: str, columns: str | None = None) -> 
     try:
         specs = [parse_spec(described, condition, OPERATORS) for condition in conditions]
     except CommandError:
-        # Errors in a condition show only when it is applied to a row, so an empty table accepts anything.
+        # Report an invalid condition only if the table has a row to apply it to.
         if db.all(described.name):
             raise
         return grid(db, wanted, [])
@@ -150,7 +150,7 @@ def value_of_key(db: Rows, row: Row, column: Column, key: str) -> str | None:
 
 
 def name_row(db: Rows, name: str, row: Row) -> None:
-    """Let @NAME refer to the row in the rest of the chain."""
+    """Let @NAME refer to the row in the later commands of the command line."""
     if not name.startswith("@"):
         raise CommandError(f'row id "{name}" does not begin with "@"')
     known = db.symbols.get(name)
@@ -261,7 +261,7 @@ def remove(db: Rows, table: str, record: str, column: str, *values: str, if_exis
 
 
 def members_to_remove(db: Rows, row: Row, column: Column, given: str) -> list[Any]:
-    """The atoms to remove, or the keys of a map whose values match."""
+    """The set members or map keys that an argument of `remove` selects. KEY=VALUE selects a key only if its value matches."""
     if column.type.value is None:
         return list(parse_members(db, column, given))
     try:

@@ -1,4 +1,6 @@
-"""Column values in a command's rows, and their JSON. A value is an atom, an atom or None, a sorted list, or a dict sorted by key."""
+"""Converts column values to and from JSON. In Python, a value is an atom, an optional atom (or None), a sorted list, or a dict sorted
+by key.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +26,7 @@ def default(column: Column) -> Any:
 
 
 def from_wire(column: Column, json: Any) -> Any:
-    """The value of a JSON <value>."""
+    """Decode a JSON <value> (RFC 7047, section 5.1)."""
     if column.type.value is not None:
         return plain(json)
     atoms = elements(json)
@@ -50,7 +52,7 @@ def atom_to_wire(atom: Any, base: BaseType, is_named: Callable[[str], bool]) -> 
 
 
 def symbol(uuid: str) -> str:
-    """The name of an inserted row within its transaction."""
+    """The `uuid-name` of an inserted row within its transaction."""
     return "row" + uuid.replace("-", "_")
 
 

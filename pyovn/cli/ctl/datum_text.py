@@ -1,4 +1,6 @@
-"""The text of column values (`ovsdb/data/text.py`) as commands need it: with lists for sets, names for new rows, and `CommandError`."""
+"""Parses and formats column values for commands. Wraps `ovsdb/data/text.py` to return sets as lists, resolve @NAME symbols, and raise
+`CommandError`.
+"""
 
 from __future__ import annotations
 
@@ -37,13 +39,13 @@ def uuid_of(name: str, symbols: dict[str, str]) -> str:
 
 
 def parse(type_: Type, given: str, symbols: dict[str, str]) -> Any:
-    """A value of this type."""
+    """Parse a value of this type."""
     value = _checked(parse_text, type_, given, lambda name: uuid_of(f"@{name}", symbols))
     return list(value) if type_.is_set else value
 
 
 def parse_atom(base: BaseType, given: str, symbols: dict[str, str]) -> Any:
-    """An atom of this type."""
+    """Parse an atom of this type."""
     return _checked(atom_text.parse_atom, base, given, lambda name: uuid_of(f"@{name}", symbols))
 
 

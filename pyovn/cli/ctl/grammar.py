@@ -17,7 +17,7 @@ COMMON = takes(
     "no-headings pretty bare max-column-width= private-key= certificate= ca-cert= ssl-protocols= ssl-ciphers= ssl-ciphersuites= "
     "ssl-server-name= bootstrap-ca-cert="
 )
-"""Global options of every program and whether they take a value; None: optional, after `=`."""
+"""The global options of every program, each mapped to whether it takes a value. None means an optional value after `=`."""
 
 DAEMON = takes("unixctl= detach no-self-confinement no-chdir pidfile? overwrite-pidfile monitor user=")
 """Global options of programs with a daemon mode."""
@@ -68,7 +68,7 @@ class Options:
         self.json = False
         """Print the preview as JSON."""
         self.check = ""
-        """A file of expectations that the commands must not break."""
+        """The argument of --check: a `pyovn check` file with expectations that the commands must not break."""
         self.well_behaved = False
         self.print_wait_time = False
         self.retry = False
@@ -150,7 +150,7 @@ def add_once(options: dict[str, str | bool], name: str, value: str | bool, given
 
 
 def parse_command(program: Program, words: list[str], local: dict[str, str | bool]) -> Call:
-    """Parse one command of a chain; `local` has its options that were found among the global ones."""
+    """Parse one of the commands that `--` separates. `local` holds those of its options that stood among the global options."""
     options = dict(local)
     at = 0
     while at < len(words) and words[at].startswith("-"):
@@ -191,7 +191,7 @@ def check_arguments(command: Command, arguments: list[str]) -> None:
 
 
 def keyword(command: Command, option: str) -> str:
-    """The parameter that receives an option's value."""
+    """The name of the command function's parameter that receives an option's value."""
     name = option.replace("-", "_")
     code = command.function.__code__
     return name if name in code.co_varnames[: code.co_argcount + code.co_kwonlyargcount] else name + "_"

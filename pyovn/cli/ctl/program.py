@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     Function = Callable[..., Any]
 
 TAKES_ANY = 0x04
-"""The flag of a code object whose function has `*arguments` (inspect.CO_VARARGS)."""
+"""The `co_flags` bit of a function that takes `*args` (inspect.CO_VARARGS)."""
 MANY = 1 << 30
 
 CLUSTER = "leader-only no-leader-only shuffle-remotes no-shuffle-remotes no-wait"
@@ -105,9 +105,11 @@ class Family:
 
 
 def takes(options: str) -> dict[str, bool | None]:
-    """Parse a short declaration of options: `flag`, `required=` and `optional?`. The result says which options take a value.
+    """Parse a declaration of options such as `flag required= optional?`. Returns for each option whether it takes a value (None:
+    optionally).
 
-    The ctl programs use this instead of `Option`, because their commands declare options in their signatures and they must start quickly.
+    The ctl programs use this instead of `Option`, because their commands declare options in their signatures and they must start
+    quickly.
     """
     return {word.rstrip("=?"): {"=": True, "?": None}.get(word[-1], False) for word in options.split()}
 
@@ -120,7 +122,7 @@ class Foresight:
         self.refusal = refusal
         """The reason why the transaction must not be committed; empty if it may be."""
         self.guards = guards
-        """Operations that fail unless the rows are still those from which this result was computed."""
+        """OVSDB operations that make the commit fail if the database has changed since this result was computed."""
 
 
 class Program:
@@ -155,11 +157,13 @@ class Program:
         """The command names (space-separated) of each module, so that a command line imports only the modules that it needs."""
         self.package = package
         self.options = takes(options)
-        """All options of commands and whether they take a value (None: optional), to split a line before commands are loaded."""
+        """The options of all commands and whether each takes a value (None: optional). Needed to parse the command line before any
+        command is imported.
+        """
         self.global_options = takes(global_options)
         """The program's own global options."""
         self.additions = additions
-        """Options that upstream lacks. An abbreviation that upstream accepts must not become ambiguous because of them."""
+        """Options that upstream lacks. They are ignored when they would make an abbreviation of an upstream option ambiguous."""
         self.unsupported = unsupported
         """Options that are recognized but not allowed."""
         self.waits_for = waits_for
@@ -174,7 +178,7 @@ class Program:
         self.daemon_variable = daemon_variable
         """The environment variable with the daemon's control socket; empty if the program has no daemon mode."""
         self.after_commit = after_commit
-        """A check that runs after waiting (ovs-vsctl: interfaces that could not be opened)."""
+        """A check that runs once the daemons have applied the change. ovs-vsctl uses it to report interfaces that could not be opened."""
         self.foresee = foresee
         """Computes the result of --preview or --check from the changed rows, the options, and the contents of the --check file."""
 

@@ -1,5 +1,6 @@
-"""Waits until other programs have applied a change: --wait of ovn-nbctl, and ovs-vsctl without --no-wait. Each change increments a counter,
-which the programs copy when they are done."""
+"""Waits until the daemons have applied a change, for `ovn-nbctl --wait` and for ovs-vsctl without --no-wait. The transaction increments
+a sequence number such as `nb_cfg`, and the daemons copy it to another column when they are done.
+"""
 
 from __future__ import annotations
 

@@ -1,5 +1,6 @@
-"""Finds the objects that a command line names: tables and columns by any unambiguous prefix, rows by uuid or by the names that their table
-defines."""
+"""Finds the objects that a command line names: tables and columns by any unambiguous prefix, and rows by uuid or by one of the name
+columns in `Program.keys`.
+"""
 
 from __future__ import annotations
 
@@ -75,7 +76,7 @@ class Spec:
 
 
 def check_names(table: Table, given: Iterable[str], *, writable: bool = False) -> None:
-    """Raise for arguments that begin with an unknown column; this precedes all other checks."""
+    """Raise `CommandError` if a COLUMN[:KEY]... argument names an unknown column. This runs before any other check of the arguments."""
     for argument in given:
         name, at = token(argument, 0)
         if at == 0:
@@ -116,11 +117,11 @@ def find_record(db: Rows, table: Table, name: str) -> Row | None:
     if name == "." and len(rows := db.all(table.name)) == 1:
         return rows[0]
     for key in db.record_keys.get(table.name, ()):
-        found = by_key(db, table, key, name)
-        if len(found) > 1:
+        matches = by_key(db, table, key, name)
+        if len(matches) > 1:
             raise CommandError(f'multiple rows in {table.name} match "{name}"')
-        if found:
-            return found[0]
+        if matches:
+            return matches[0]
     return by_beginning_of_uuid(db, table, name)
 
 

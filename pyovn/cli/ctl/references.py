@@ -1,5 +1,6 @@
-"""Checks rows named with --id=@NAME: an error if a name is never created, a warning if nothing refers to a new row, which is then deleted
-at once."""
+"""Checks rows named with --id=@NAME. It is an error to use a name whose row is never created. A new non-root row without a strong
+reference causes a warning, because the server would garbage-collect it at once.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +24,7 @@ def check_symbols(db: Rows) -> None:
 
 
 def references(row: Row, uuid: str) -> Iterator[bool]:
-    """For each written column that refers to `uuid`: whether the reference is weak."""
+    """For each changed column of `row` that refers to `uuid`, yield whether the reference is weak."""
     values = list(row.written.items())
     values += [(column, members) for column, steps in row.mutations.items() for mutator, members in steps if mutator == "insert"]
     for name, value in values:
@@ -36,7 +37,7 @@ def references(row: Row, uuid: str) -> Iterator[bool]:
 
 
 def warn_of_lost(db: Rows, module: str) -> None:
-    """Warn of named rows that will be deleted at the end of the transaction."""
+    """Warn of new rows named with --id that the server will garbage-collect, because nothing refers to them strongly."""
     for name, uuid in db.symbols.items():
         row = next((row for row in db.inserted() if row.uuid == uuid), None)
         if row is None or row.table.is_root:

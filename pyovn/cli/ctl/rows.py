@@ -20,11 +20,13 @@ if TYPE_CHECKING:
     from pyovn.ovsdb.data.types import Column
 
     Key = tuple[str, str | None, str | None, str | None]
-    """(table, column, map key, reference): a row of `table` is named by this column, or by that key in it; with a reference, the name finds
-    the row that this column refers to. Without a column, "." names the only row."""
+    """One way to name a row on the command line: (table, column, map key, reference column). The name is looked up in the column of
+    that table, or under the map key in it. With a reference column, the result is the row that the matching row refers to. Without a
+    column, "." names the table's only row.
+    """
 
 BATCH = 1000
-"""For more rows than this, the whole table is read."""
+"""When more rows than this are needed, the whole table is read instead of each row by uuid."""
 
 MISSING: Any = object()
 
@@ -115,7 +117,7 @@ class Changed:
         """Rows that have changed since the last look-up."""
 
     def candidates(self, value: Any) -> Iterable[Row]:
-        """The rows to which this transaction may have given the value."""
+        """The changed rows that may now have or contain `value`. The caller must check them, because the index keeps earlier values."""
         for row in self.stale:
             if not row.gone and (row.inserted or self.column in row.written or self.column in row.mutations):
                 has = row[self.column]
@@ -152,18 +154,24 @@ class Rows:
         self.connect: Connect | None = None
         self.ask_compiler: Callable[[str], str | None] | None = None
         self.ask_controller: Callable[[str], str | None] | None = None
-        """Environment, TLS options and access to switches, databases and daemons, for commands that contact more than their database."""
+        """The environment, TLS options, and access to OpenFlow switches, other databases, ovn-northd and ovn-controller, for commands
+        that need more than their own database.
+        """
         self.hints: list[Callable[[], str]] = []
-        """Hints that are printed after the output on a terminal; they are not computed for scripts."""
+        """Functions that return hints to print after the output. They are called only if stderr is a terminal."""
         self.symbols: dict[str, str] = {}
         """Rows named with --id=@NAME: their uuids, temporary for rows that are still to be created."""
         self._known: dict[tuple[str, str], Row] = {}
         self._touched: dict[str, dict[str, Row]] = {}
         self._lookups: dict[tuple[str, str, str, Any], list[Row]] = {}
         self._foreseen: dict[tuple[str, str, str, Any], list[Row]] = {}
-        """Prefetched results of look-ups that no command has made yet. They are guarded at commit only once a command uses them."""
+        """Prefetched results of look-ups that no command has made yet. A result gets a `wait` operation at commit only if a command
+        uses it.
+        """
         self.foresee: Callable[[Any], Sequence[str]] = lambda value: ()
-        """Given a value that the running command looks up, returns the values that later commands will probably look up in the same way."""
+        """Given a value that the running command looks up, returns the corresponding arguments of later commands, so that their
+        look-ups can be prefetched.
+        """
         self._changed: dict[str, dict[tuple[str, str], Changed]] = {}
         self._order: dict[Row, int] = {}
         """The changed rows in the order of their first changes."""
@@ -269,7 +277,7 @@ class Rows:
     # Building the transaction
 
     def operations(self) -> list[Any]:
-        """The transaction: checks, then changes. Empty if nothing changes."""
+        """The operations of the transaction: first the `wait` guards, then the changes. Empty if nothing changes."""
         changes = [op for table in self._touched.values() for row in table.values() for op in self._changes(row)]
         if not changes:
             return []
@@ -292,7 +300,7 @@ class Rows:
             return [] if row.gone else [self._insertion(row)]
         where = [["_uuid", "==", ["uuid", row.uuid]]]
         if row.gone and not row.table.is_root:
-            # A non-root row is deleted with the last reference to it, not explicitly.
+            # Send no operation: the server garbage-collects a non-root row when its last reference is removed.
             return []
         if row.gone:
             return [ops.delete(row.table.name, where)]
@@ -362,8 +370,8 @@ class Rows:
         return [row for row in cached if row.uuid not in touched] + sorted(own, key=self._order.__getitem__)
 
     def _ask(self, table: Table, column: str, function: str, values: list[Any], fetch: Sequence[str]) -> None:
-        """Look up `values` in one round trip. Values after the first are prefetched for later commands, and only in a `name` column,
-        because those commands have not validated them yet.
+        """Look up `values` in one round trip. The values after the first are prefetches for later commands. They are sent only for a
+        `name` column, where any string is valid, because those commands have not validated their arguments yet.
         """
         described, wanted = table.column(column), list(dict.fromkeys(["_uuid", *fetch]))
         values = list(dict.fromkeys(values if column == "name" else values[:1]))

@@ -28,10 +28,10 @@ SIGALRM_STATUS = 142
 QUOTED = frozenset(' "\\\n')
 
 MAX_CHECKS = 10
-"""The most attempts at --check, which restarts whenever another client commits in the meantime."""
+"""The maximum number of attempts at --check, which restarts whenever another client commits in the meantime."""
 
 MAX_FORESEEN = 1000
-"""The number of later commands whose look-ups of names are prefetched in one round trip."""
+"""The maximum number of later commands whose name look-ups are prefetched in one round trip."""
 
 
 def no_file(name: str) -> str:
@@ -174,7 +174,9 @@ def target_of(session: Session) -> Target:
 
 
 def transact(session: Session) -> tuple[Rows, str, int | None]:
-    """Run the commands until they are committed; returns the rows, the output, and the counter to wait for (None: nothing changed)."""
+    """Run the commands and commit them, retrying on conflicts. Returns the rows, the output, and the sequence number to wait for (None
+    if nothing was committed).
+    """
     watching, checks, expectations = False, 0, session.read_file(session.options.check) if session.options.check else ""
     while True:
         db = Rows(session.client, session.schema, session.program.keys)
@@ -210,7 +212,9 @@ def transact(session: Session) -> tuple[Rows, str, int | None]:
 
 
 def foreseen(session: Session, db: Rows, expectations: str, attempt: int) -> Foresight | None:
-    """The result of --preview or --check; None without these options. Without a preview, all output goes to `err`."""
+    """The result of --preview or --check; None without these options. Writes a refusal to stderr, and also the report of --check unless
+    --preview is given.
+    """
     options, program = session.options, session.program
     if program.foresee is None or not (options.preview or options.check):
         return None
@@ -223,7 +227,7 @@ def foreseen(session: Session, db: Rows, expectations: str, attempt: int) -> For
 
 
 def run_commands(session: Session, db: Rows) -> list[Any]:
-    """Run each command of the chain; returns their results."""
+    """Run each command of the command line; returns their results."""
     called = " ".join([session.program.name, *(shell_word(word) for word in session.argv)])
     db.comments.append(f"{session.program.name}: {called}")
     db.singleton(session.program.root)
@@ -288,7 +292,7 @@ def wrap_around(session: Session, progress: Progress) -> None:
 
 
 def watch(session: Session, tables: dict[str, Any]) -> None:
-    """Monitor these tables, so that the server notifies of changes."""
+    """Monitor these tables, so that `Client.wait` returns when one of them changes."""
     session.client.call("monitor", [session.program.database, "watch", tables])
 
 

@@ -1,4 +1,6 @@
-"""Settings in map columns such as `options`: warnings for those without effect, and tab completion of keys and values."""
+"""Supports the keys of map columns such as `options`: warns of keys and values that have no effect, and provides them for tab
+completion.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +45,7 @@ def _written(row: Row, columns: frozenset[str]) -> Iterator[tuple[str, dict[str,
 
 
 def keys_of(database: str, table: str, column: str) -> dict[str, tuple[str, ...]]:
-    """The keys of a column, each with sample values."""
+    """The known setting keys of a map column, each with example values."""
     if column not in COLUMNS.get(database, ()):
         return {}
     from pyovn.schemas import settings_for

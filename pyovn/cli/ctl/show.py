@@ -21,7 +21,9 @@ NOBODY = '"<null>"'
 
 
 class Shown:
-    """How the rows of one table are shown: the column with their name, further columns in order, and a table whose rows refer to them."""
+    """How `show` prints the rows of one table: the name column, the further columns in order, and optionally another table whose
+    referring rows are listed.
+    """
 
     __slots__ = ("columns", "name", "referrers")
 
@@ -41,7 +43,9 @@ def tree(db: Rows, root: str, tables: dict[str, Shown], filter_text: str | None)
 
 
 class Context:
-    """The inputs of one `show`: the rows, how each table is shown, and each table's filter strings, of which a row must contain one."""
+    """The inputs of one `show`: the database, the layout of each table, and the filter strings by table. A row is shown if its output
+    contains one of its table's strings.
+    """
 
     __slots__ = ("db", "filters", "tables")
 
@@ -69,7 +73,7 @@ def wanted(shown: Shown) -> list[str]:
 
 
 def target_of(column: Column, tables: dict[str, Shown]) -> str:
-    """The shown table that a column (or a map's values) refers to, or empty."""
+    """The table that a column (or a map's values) refers to; empty unless that table is in `tables`."""
     target = (column.type.value or column.type.key).ref_table or ""
     return target if target in tables else ""
 

@@ -20,7 +20,7 @@ GLOBALS = {
 
 
 def global_row(db: Rows) -> Row:
-    """The database's single row with connections and TLS files."""
+    """The database's root row, such as NB_Global, which holds the connection and TLS settings."""
     return db.singleton(GLOBALS[db.schema.name])
 
 

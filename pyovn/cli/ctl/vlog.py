@@ -59,7 +59,7 @@ class Console:
 
 
 def written(pattern: str, program: str, entry: tuple[str, str, str], number: int, now: datetime, *, facility: int = LOCAL0) -> str:
-    """Fill in a pattern; `now` is the time in UTC, `facility` a syslog number (RFC 5424 6.2.1)."""
+    """Format a log entry with a vlog pattern; `now` is the time in UTC, and `facility` a syslog facility number (RFC 5424 6.2.1)."""
     module, level, text = entry
     values = {
         "A": program, "B": str(facility * 8 + SEVERITIES[level.lower()]),
