@@ -3,7 +3,7 @@ each ovs-ofctl is run against each ovs-vswitchd.
 
     python bench/ofctl.py [FLOWS [ours|reference]]
 
-The flows are like OVN's, and each has its own cookie and address. Each figure is the best of several runs: elapsed time, and the client's CPU time.
+The flows are like OVN's, and each has its own cookie and address. Each figure is the best elapsed and CPU time of several runs.
 """
 
 from __future__ import annotations

@@ -81,7 +81,9 @@ def running(shape: Shape) -> Iterator[Central]:
 
 
 def cpu_seconds(node: Central, *others: subprocess.Popen[str]) -> float:
-    """The processor time of the daemons, of other running processes, and of the commands and forks that have ended."""
+    """The CPU seconds of the daemons, of the processes in `others`, and of the commands and ovn-northd child processes that have
+    exited.
+    """
     daemons = sum(int(Path(f"/proc/{each.pid}/schedstat").read_text().split()[0]) for each in (*node.running.values(), *others))
     forks = sum(map(int, Path(f"/proc/{node.running['northd'].pid}/stat").read_text().split()[15:17])) / os.sysconf("SC_CLK_TCK")
     return daemons / 1e9 + forks + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
@@ -94,7 +96,7 @@ def report(spent: list[tuple[float, float]], title: str) -> None:
 
 
 def timed(node: Central, command: list[Any], expected: str, repeat: int = REPEAT, title: str = "") -> None:
-    """Print how long a command takes: the median, and the first time, when indexes are made."""
+    """Print how long a command takes: the median, and separately the first run, in which the daemons build indexes."""
     spent = []
     for _ in range(repeat + 1):
         cpu, start = cpu_seconds(node), time.perf_counter()
@@ -129,7 +131,7 @@ def questions(node: Central, shape: Shape) -> None:
 
 
 def watching(node: Central, shape: Shape) -> None:
-    """From a northbound commit until `pyovn check --watch` has printed the changed results, with a line for each of 100 pods."""
+    """Time `pyovn check --watch` with 100 expectations, from a northbound commit until it has printed the changed results."""
     nodes = [(each % shape.nodes, (each * 7 + 1) % shape.nodes) for each in range(100)]
     lines = [f"must pod-{one}-1 pod-{other}-2 tcp/{open_port(shape, other, 2)}\n" for one, other in nodes]
     (node.work / "expected").write_text("".join(lines))

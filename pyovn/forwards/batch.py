@@ -1,4 +1,4 @@
-"""Recognizing a client's own rows by their JSON."""
+"""Recognizes the rows that an OVSDB client inserted itself in the server's update, by comparing their JSON."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The entry points of command lines that take their arguments as a list: `pyovn.cli.nbctl:main` and the like."""
+"""Entry points of earlier releases, such as `pyovn.cli.nbctl:main`, which take the command-line arguments as a list."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Registration of a program's own OpenFlow encoders and decoders. Message types use OpenFlow 1.3's numbers, even for 1.0."""
+"""Lets a library user register custom OpenFlow encoders and decoders. Message types use OpenFlow 1.3's numbers, even for 1.0."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ def frame(kind: int, version: int, xid: int, body: bytes) -> bytes:
     """Prepend the OpenFlow header to the body of a standard message."""
     size = HEAD.size + len(body)
     if size > MAX_SIZE:
-        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"a message of {size} bytes")
+        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"the message has {size} bytes, more than the maximum of {MAX_SIZE}")
     return HEAD.pack(version, _TYPES10.get(kind, kind) if version == OF10 else kind, size, xid) + body
 
 
@@ -43,7 +43,7 @@ def vendor_part_frame(direction: int, subtype: int, xid: int, body: bytes, *, mo
 
 
 def unsupported(what: str, version: int) -> OpenFlowError:
-    """The error for a message that a version does not have."""
+    """The error for a message type that does not exist in an OpenFlow version."""
     return OpenFlowError(Fault.OFPBRC_BAD_TYPE, f"OpenFlow version {version} has no {what}")
 
 
@@ -58,7 +58,7 @@ def encodes(*kinds: type) -> Callable[[F], F]:
 
 
 class _Decoder(WireForm):
-    """A wire form that a registered function decodes."""
+    """A `WireForm` that decodes with a function registered by the library user."""
 
     def __init__(self, decoder: Callable[..., Message], versions: str, direction: str) -> None:
         super().__init__(f"OFPT_{decoder.__name__} {direction}".strip(), versions, 0)
@@ -68,7 +68,7 @@ class _Decoder(WireForm):
         try:
             return self._decoder(data[start:], data[0], *([self.has_more(data)] if self.direction else []))
         except (error, IndexError, UnicodeDecodeError) as problem:
-            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"message of type {data[1]}, {len(data)} bytes: {problem}") from None
+            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"malformed message of type {data[1]}, {len(data)} bytes: {problem}") from None
 
 
 def _decodes(direction: str, vendor: int, numbers: dict[str, int]) -> Callable[[F], F]:

@@ -95,9 +95,10 @@ MOVED_PACKAGES = {
 
 
 def _moved_with_package(name: str) -> str | None:
-    """The source of a module whose package has moved.
+    """The source code that stands in for a module of a moved package, or None if `name` is no such module.
 
-    An old package is a stub with an empty path. With the new package's path, Python would load its modules a second time.
+    An old package becomes a stub with an empty `__path__`. If it had the new package's `__path__`, Python would load the modules a
+    second time under their old names.
     """
     old = next((old for old in MOVED_PACKAGES if f"{name}.".startswith(f"{old}.")), None)
     if old is None or (spec := util.find_spec(new := MOVED_PACKAGES[old] + name.removeprefix(old))) is None:

@@ -26,7 +26,9 @@ if TYPE_CHECKING:
 
 
 class Layout(NamedTuple):
-    """Where a field is in a flow: slot, shift within it, number of slots."""
+    """The position of a field in the list of a packet's field values: the first index, the bit offset there, and the number of list
+    items.
+    """
 
     slot: int
     shift: int = 0
@@ -62,7 +64,7 @@ def encode_match10(match: Match) -> bytes:
 def decode_match10(data: bytes, at: int = 0) -> Match:
     """Decode OpenFlow 1.0's `ofp_match`; fields without their prerequisites are ignored."""
     if len(data) < at + STRUCTURES[OF10].size:
-        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"match of {len(data) - at} bytes")
+        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"the match is truncated to {len(data) - at} bytes")
     return normalized(decode_fixed(data, at, OF10)[0])
 
 
@@ -88,7 +90,7 @@ def encode_stats(flow: FlowStats, version: int) -> bytes:
 def encode_counters(
     *, duration: tuple[int, int] | None = None, idle: tuple[int, int] | None = None, flows: int | None = None, packets: int, size: int
 ) -> bytes:
-    """OpenFlow 1.5's structure of counters; times are (seconds, nanoseconds), the idle time counts whole seconds."""
+    """Encode OpenFlow 1.5's `ofp_stats`. Times are (seconds, nanoseconds); the idle time is truncated to whole seconds."""
     times = dict(zip(("duration_s", "duration_ns"), duration or ()), idle_s=idle and idle[0])
     return COUNTERS.write({**times, "flows": flows, "packets": packets, "bytes": size, "length": 0}, OF15)
 
@@ -97,7 +99,7 @@ def decode_counters(data: bytes) -> dict[int, tuple[int, ...]]:
     """Decode OpenFlow 1.5's `ofp_stats` into counters by field number."""
     size, at, values = int.from_bytes(data[2:4]), 4, {}
     if not at <= size <= len(data):
-        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"counters of {size} bytes in {len(data)}")
+        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"bad length {size} of ofp_stats in {len(data)} bytes of data")
     while at < size:
         number, length = data[at + 2] >> 1, data[at + 3]
         if number in _COUNTERS and _COUNTERS[number].size == length:
@@ -117,7 +119,7 @@ def sized_entries(body: bytes, smallest: int) -> Iterator[bytes]:
     while body:
         size = int.from_bytes(body[:2])
         if not max(smallest, 1) <= size <= len(body):
-            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"entry of {size} bytes in {len(body)}")
+            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"bad entry length {size} with {len(body)} bytes left")
         yield body[:size]
         body = body[size:]
 
@@ -131,7 +133,7 @@ NXT_PACKET_IN2 = 30
 
 
 def encode_packet_in(message: PacketIn, version: int, xid: int, form: PacketInFormat) -> bytes:
-    """A packet-in in this format, or in one that can express it."""
+    """Encode a packet-in in the format `form`, or as NXT_PACKET_IN2 if it has userdata or a continuation."""
     if message.userdata is not None or message.continuation:
         form = PacketInFormat.NXT_PACKET_IN2
     return encode(message, version, xid, [PACKET_IN_FORMS[form or version == OF10]])

@@ -6,5 +6,5 @@ from pyovn.packet.address import format_mac
 
 
 def mac_text(mac: int) -> str:
-    """`format_mac`, whose parameter has another name."""
+    """The same as `format_mac`, with the parameter name of earlier releases."""
     return format_mac(mac)

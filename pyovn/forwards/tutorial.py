@@ -1,4 +1,6 @@
-"""`pyovn.lab.tutorial`: the `console` blocks of a Markdown page, each line `HOST# command` followed by what it prints."""
+"""`pyovn.lab.tutorial` of earlier releases: runs the `console` blocks of a Markdown page, in which each line `HOST# command` is
+followed by its expected output.
+"""
 
 from __future__ import annotations
 

@@ -2,11 +2,11 @@
 
 The daemons are those of real hosts (`pyovn.daemons`), and the commands are those of `pyovn.cli`. Only their environment is simulated:
 
-- `world.py`: the clock, which jumps to the next event. The same seed gives the same run.
+- `world.py`: the simulated clock and scheduler; time jumps to the next event. The same seed gives the same run.
 - `daemons/`: processes and their streams. `disk.py` has their files, and loses unsynced data in a power cut.
 - `underlay.py`: the network between hosts, with the faults of `link.py`.
 - `guest/`: the network stack of a VM.
-- `shell/`: the hosts' command language, with the programs of `ovn_tools/`, `net_tools/`, `text_tools/` and `system_tools/`.
+- `shell/`: the hosts' shell interpreter, with the commands of `ovn_tools/`, `net_tools/`, `text_tools/` and `system_tools/`.
 
 A site (`site.py`) is a set of hosts that run command lines. `cloud.py` builds switches, routers and VMs with command lines only. So
 topology files, the prompt and tutorial pages (`page/`) also work on real daemons in namespaces (`real/`). Begin with `network.py`, then

@@ -1,4 +1,4 @@
-"""`python -m pyovn.lab [PAGE…]`: as `pyovn lab PAGE…`. Without pages, the package's tutorials are played."""
+"""`python -m pyovn.lab [PAGE…]`: the same as `pyovn lab PAGE…`. Without pages, it runs the bundled tutorials."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pyovn.programs.subcommands.lab_pages import PAGES
 
 
 def main(words: Sequence[str]) -> int:
-    """Play the pages; returns the exit status."""
+    """Run the tutorial pages, and return the exit status."""
     return lab.main(words, PAGES)
 
 

@@ -26,7 +26,7 @@ class LabSwitch:
     dhcp: str = ""
     """The uuid of its DHCP options, if VMs get their addresses by DHCP."""
     gateways: tuple[Address, ...] = ()
-    """The addresses of its first router."""
+    """The addresses of the first router that was connected to this switch."""
     owners: dict[Address | str, str] = field(default_factory=dict)
     """The name of the VM or router that has each IP and MAC address."""
     _free: int = 2
@@ -73,7 +73,7 @@ class LabSwitch:
 
 
 def parse_subnet(text: str, *, strict: bool = True) -> Subnet:
-    """Parse a subnet; `Mistake` shows the expected form."""
+    """Parse a subnet. Raises `Mistake`, with an example of the expected form, if the text is invalid."""
     try:
         if "/" not in text:
             raise ValueError("it has no prefix length")
@@ -83,7 +83,7 @@ def parse_subnet(text: str, *, strict: bool = True) -> Subnet:
 
 
 def parse_address(text: str) -> Address:
-    """Parse an address; `Mistake` shows the expected form."""
+    """Parse an IP address. Raises `Mistake`, with an example of the expected form, if the text is invalid."""
     try:
         return ip_address(text.replace("%", " "))
     except ValueError:
@@ -91,12 +91,14 @@ def parse_address(text: str) -> Address:
 
 
 def parse_mac(text: str) -> str:
-    """Parse and normalize a unicast MAC address; `Mistake` shows the expected form."""
+    """Parse and normalize a unicast MAC address. Raises `Mistake`, with an example of the expected form, if the text is invalid."""
     if not re.fullmatch(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}", text.lower()):
         raise Mistake(f'"{text}" is not a unicast MAC address such as 02:00:00:00:00:05')
     return text.lower()
 
 
 def mac_for(addresses: Sequence[Address], number: int = 0) -> str:
-    """A MAC address whose last bytes are those of the first IP address or, without one, a number."""
+    """A locally administered MAC address that ends in the last four bytes of the first IP address, or in `number` if there is no IP
+    address.
+    """
     return format_mac(LOCAL | (int(addresses[0]) & 0xFFFFFFFF if addresses else 0xFF000000 | number))

@@ -15,7 +15,7 @@ class Seen(NamedTuple):
     at: float
     frame: bytes
     outwards: bool
-    """Whether the device's owner sent it."""
+    """True if the frame was sent on the device, False if it was received."""
 
 
 Tap = Callable[[Seen], None]
@@ -26,7 +26,7 @@ class Capture:
     """Records frames until `stop` is called; `wanted` selects them."""
 
     taps: Sequence[list[Tap]]
-    """The tap list of each captured device."""
+    """For each captured device, its list of capture callbacks, to which this capture adds itself."""
     wanted: Callable[[bytes], bool] | None = None
     max_frames: int = 0
     """The number of frames after which the capture ends; 0 for no limit."""

@@ -29,7 +29,7 @@ RESERVED = ("all", "default", "lo", "ens3", "eth0", "eth1", "br-int", "br-ex", "
 
 
 class Cloud(LabSite):
-    """A site with its switches, routers and VMs, by name."""
+    """A `LabSite` that can create logical switches, routers and VMs, and keeps them by name."""
 
     bridge_settings = ""
     """Column settings that ovs-vsctl applies to every new bridge."""
@@ -38,11 +38,11 @@ class Cloud(LabSite):
         super().__init__()
         self.switches: dict[str, LabSwitch] = {}
         self.routers: dict[str, str] = {}
-        """For each router, the gateway host that has its outside address; "" if it has none."""
+        """For each router, the name of its gateway host, or "" if the router has no `outside` address."""
         self.vms: dict[str, Vm] = {}
 
     def device(self, name: str) -> Guest:
-        """The simulated device of a VM, or that of a node in the underlay."""
+        """The simulated device of a VM, or a node's device on the underlay network."""
         raise Mistake(f"{name} is not simulated; run the system's tools there")
 
     def where(self, name: str, line: str) -> tuple[str, str]:
@@ -51,8 +51,8 @@ class Cloud(LabSite):
         return (vm.host, f"ip netns exec {name} sh -c {shlex.quote(line)}") if vm else (name, line)
 
     def why_not(self, source: str, destination: str, traffic: str = "icmp") -> str:
-        """Why traffic from a VM to a VM or an address is blocked: a stopped host, a faulty cable, or the answer of `pyovn why`. Empty if no
-        reason is found.
+        """Explain why traffic from a VM to a VM or an address is blocked: a stopped host, a faulty cable, or the answer of `pyovn why`.
+        Returns "" if no reason is found.
         """
         ends = [vm for vm in self.vms.values() if vm.name == source or destination in (vm.name, *map(str, vm.addresses))]
         hosts = sorted({vm.host for vm in ends})
@@ -79,7 +79,7 @@ class Cloud(LabSite):
             raise Mistake(f"there is no host {name}; the hosts are {', '.join(self.hosts())}")
 
     def switch(self, name: str, *subnets: str, dhcp: bool = False) -> LabSwitch:
-        """Add a logical switch. Its subnets give addresses to routers and VMs; with `dhcp`, VMs request theirs."""
+        """Add a logical switch. Routers and VMs get addresses from its subnets. With `dhcp`, VMs obtain their IPv4 addresses by DHCP."""
         self._check_name(name)
         added = LabSwitch(name, tuple(map(parse_subnet, subnets)))
         if dhcp:
@@ -142,7 +142,7 @@ class Cloud(LabSite):
         self.must(host, f"ip netns add {name}")
 
     def plug(self, host: str, name: str, mac: str, addresses: Sequence[str], *, port: str) -> None:
-        """Give a namespace a device of the same name, which is bound to a logical port."""
+        """Create the device `name` in the namespace `name`, configure it, and bind it to the logical port `port`."""
         for line in (
             *self.new_device(name, port),
             f"ip -n {name} link set dev lo up",
@@ -200,7 +200,9 @@ class Cloud(LabSite):
                     self._route(vm)
 
     def _outside(self, router: str, address: str) -> LabSwitch:
-        """The logical switch of the physical network. It may not have been created yet."""
+        """The logical switch for the physical network `outside`: the existing one, or a new `LabSwitch` that is not in the northbound
+        yet.
+        """
         switch = self.switches.get(OUTSIDE) or LabSwitch(OUTSIDE, (parse_subnet(address, strict=False),))
         if parse_address(address.partition("/")[0]) in switch.numbered(1):
             raise Mistake(f"{switch.numbered(1)[0]} is the address of the machine outside; give router {router} another one")
@@ -219,7 +221,9 @@ class Cloud(LabSite):
             self.nbctl("lr-nat-add", router, "snat", str(own), str(subnet))
 
     def connect_outside(self, address: str) -> None:
-        """Connect every node to the physical network `outside`, by a bridge, and add a machine there with this address."""
+        """Connect every node to the physical network `outside` through a bridge br-ex, and add an external machine with `address` to
+        that network.
+        """
         self.machine(OUTSIDE)
         self.lan(OUTSIDE, (OUTSIDE, "eth0"), *((node, "eth1") for node in self.addresses))
         self.must(OUTSIDE, f"ip addr add {address} dev eth0")

@@ -1,4 +1,4 @@
-"""The database servers of simulated hosts, and the sessions of command lines with them."""
+"""The database servers of simulated hosts, and the sessions that command-line tools open to them."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from pyovn.ovsdb.storage.database_file import create_file
 
 _PASSIVE = re.compile(r"p(?:tcp|ssl):([0-9]{0,5})(?::|$)")
 PATIENCE_S = 60.0
-"""How long a command line waits for the server's reply, in simulated seconds."""
+"""How long a command-line tool waits for the server's reply, in simulated seconds."""
 
 PLACES = {
     "Open_vSwitch": ("/etc/openvswitch/conf.db", "db.sock", "Open_vSwitch,manager_options"),
@@ -34,7 +34,7 @@ PLACES = {
     "OVN_IC_Northbound": ("/var/lib/ovn/ovn_ic_nb_db.db", "ovn_ic_nb_db.sock", "IC_NB_Global,connections"),
     "OVN_IC_Southbound": ("/var/lib/ovn/ovn_ic_sb_db.db", "ovn_ic_sb_db.sock", "IC_SB_Global,connections"),
 }
-"""For each database: its file, its socket, and the column that names further remotes."""
+"""For each database: its file, its socket, and the table and column that list additional remotes."""
 
 
 class Databases(LabDaemon[DatabaseServer]):
@@ -44,7 +44,7 @@ class Databases(LabDaemon[DatabaseServer]):
         super().__init__(host, "ovsdb-server", ovsdb_server.setup, ovsdb_server.OPTIONS)
         self.world = host.world
         self.watchers: list[Callable[[Committed], None]] = []
-        """Callbacks for each commit. They see only the databases that the server opened at its start."""
+        """Callbacks for each commit. They are not called for a database that was added after the server started."""
         for module in modules:
             self.add(module)
 
@@ -78,7 +78,7 @@ class Databases(LabDaemon[DatabaseServer]):
             self.ring()
 
     def named(self, name: str) -> Database:
-        """The database with this schema name. After changing it directly, call `ring`."""
+        """The database with this schema name. After changing it directly, call `ring()`, so that the server notifies its clients."""
         return self.server.databases[name].database
 
     @property
@@ -96,12 +96,12 @@ class Databases(LabDaemon[DatabaseServer]):
         return None
 
     def connect(self, peer: str) -> LabClient:
-        """Open a session for a command line."""
+        """Open a JSON-RPC session for a command-line tool."""
         return LabClient(self, peer)
 
 
 class Session:
-    """A client outside any simulated process, on the server's first socket. It receives events at once."""
+    """A connection to the server's first socket from outside any simulated process. Its callbacks run at once, without an event loop."""
 
     def __init__(self, databases: Databases, peer: str) -> None:
         self.streams: dict[LabStream, None] = {}
@@ -134,7 +134,7 @@ class Session:
 
 
 class LabClient(Session):
-    """A command line's JSON-RPC session with a server. Simulated time passes while it waits."""
+    """A command-line tool's JSON-RPC session with a database server. Simulated time passes while it waits for a reply."""
 
     def __init__(self, databases: Databases, peer: str) -> None:
         super().__init__(databases, peer)
@@ -162,7 +162,7 @@ class LabClient(Session):
         return self.answer(self.ask(method, params))
 
     def ask(self, method: str, params: list[Any], /) -> int:
-        """Send a request; returns its number."""
+        """Send a request, and return its JSON-RPC id."""
         ident, self._next_id = self._next_id, self._next_id + 1
         self._send({"id": ident, "method": method, "params": params})
         return ident

@@ -23,16 +23,16 @@ class Devices:
         self.world = world
         self.host = host
         self.guests: dict[str, Guest] = {}
-        """The devices by original name; if another namespace already had that name, `#` and the device's index are appended."""
+        """The devices by original name. If another device already had that name, the key is the name followed by `#` and the ifindex."""
         self.settings: dict[tuple[str, str], str] = {}
         """The values that sysctl(8) has set, by namespace and name."""
         self.bridges: dict[Device, LinuxBridge] = {}
         self.tunnel_taps: dict[int, list[Tap]] = {}
-        """The captures of frames inside tunnels, by UDP port."""
+        """The capture callbacks for the inner frames of tunnels, by the tunnel's UDP port."""
         self._indices = count(2)
 
     def add(self, name: str, mac: int, far: Hear, namespace: str = "") -> Guest:
-        """Add a device, which is down at first; its frames go to `far`."""
+        """Add a device, which starts down. `far` is called with each frame that the device sends."""
         index = next(self._indices)
         key = f"{name}#{index}" if name in self.guests else name
         guest = self.guests[key] = Guest(name, mac or physical_mac(self.host, key), self.world, far, host=self.host)
@@ -47,7 +47,7 @@ class Devices:
         return device
 
     def remove(self, device: Device) -> None:
-        """Remove a device, and the other end if it is one of a pair."""
+        """Remove a device, and its peer if it is one end of a veth pair."""
         for key, guest in list(self.guests.items()):
             if guest in (device, device.peer):
                 self.release(guest)
@@ -74,11 +74,11 @@ class Devices:
         return next((guest for guest in self.guests.values() if (guest.name, guest.namespace) == (name, namespace)), None)
 
     def wake(self, name: str) -> None:
-        """Let a guest send its queued frames."""
+        """Schedule the stack of the device `name` to run, so that it sends its queued frames."""
         self.guests[name].wake()
 
     def within(self, namespace: str) -> list[Guest]:
-        """The devices in a network namespace; the host's own is ""."""
+        """The devices in a network namespace. The host's root namespace is ""."""
         return [guest for guest in self.guests.values() if guest.namespace == namespace]
 
     # Each device has its own stack. The following methods make the stacks of one namespace behave like a single one.
@@ -88,12 +88,12 @@ class Devices:
         return next((guest for guest in self.within(namespace) if guest.stack.routing.is_own(address)), None)
 
     def towards(self, destination: Address, namespace: str) -> Guest | None:
-        """The device that has an address, or the best route to it."""
+        """The device of the namespace that owns `destination`, or else the device with the best route to it."""
         able = [guest for guest in self.within(namespace) if guest.reaches(destination)]
         return self.owner(destination, namespace) or max(able, key=lambda guest: _rank(guest, destination), default=None)
 
     def _send_elsewhere(self, sender: Guest, packet: Packet) -> bool:
-        """Send a packet by another device, if that has a better route."""
+        """If another device of the namespace has a better route than `sender`, send the packet through that device and return True."""
         better = [
             guest for guest in self.within(sender.namespace) if guest is not sender and _rank(guest, packet.dst) > _rank(sender, packet.dst)
         ]
@@ -103,7 +103,7 @@ class Devices:
         return bool(better)
 
     def _pass_on(self, receiver: Guest, packet: Packet) -> None:
-        """Deliver a packet to the other device of the namespace that has its address, or else forward it if forwarding is on."""
+        """Deliver a packet to the device of the namespace that owns its destination address, or else forward it if IP forwarding is on."""
         now, owner = self.world.now, self.owner(packet.dst, receiver.namespace)
         if owner is not None:
             owner.stack.send(packet, now)

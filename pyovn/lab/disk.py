@@ -33,7 +33,7 @@ class DiskFile:
 
 
 class Disk:
-    """Files by name. There are no links, and no locks."""
+    """A disk with files by path. It has no symbolic links, and its locks do nothing."""
 
     def __init__(self) -> None:
         self.files: dict[str, DiskFile] = {}
@@ -70,8 +70,9 @@ class Disk:
         self.files.pop(path, None)
 
     def cut_power(self, choose: Callable[[int, int], int]) -> None:
-        """Simulate a power cut. The directory keeps either its old or its new names. Each file keeps a prefix of its unsynced data, and may
-        be padded with zeros to its length. `choose` returns a number in an inclusive range."""
+        """Simulate a power cut. The directory keeps either its last synced entries or its current ones. Each file keeps a prefix of its
+        unsynced data, and may be padded with zeros to its length. `choose` returns a number in an inclusive range.
+        """
         files = {}
         for path, file in (self._synced_names, self.files)[choose(0, 1)].items():
             data = file.data[: choose(file.synced, len(file.data))]

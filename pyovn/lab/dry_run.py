@@ -13,7 +13,7 @@ from pyovn.lab.world import World
 
 
 class DryRun(Cloud):
-    """A site that only records command lines. `LabSite` documents the methods."""
+    """A `Cloud` that records command lines instead of running them. `LabSite` documents the methods."""
 
     def __init__(self) -> None:
         super().__init__()

@@ -32,7 +32,7 @@ class Files:
     here: str = "/root"
 
     def path(self, name: str) -> str:
-        """A name as an absolute path."""
+        """The absolute path of `name`, resolved against the current directory."""
         return "/" + normpath(join(self.here, name)).lstrip("/")
 
     def read(self, name: str) -> str:
@@ -77,7 +77,7 @@ class Files:
         return sorted({basename(path) for path in (*self.texts, *self.folders) if dirname(path) == folder and path != "/"})
 
     def matching(self, pattern: re.Pattern[str]) -> list[str]:
-        """The names in the current directory that match a pattern or, if there are none, the absolute paths that do."""
+        """The names in the current directory that match `pattern`. If none match, the absolute paths that match it."""
         paths = sorted((*self.texts, *self.folders))
         names = [name for name in self.inside(self.here) if pattern.match(name) and not name.startswith(".")]
         return names or [path for path in paths if pattern.match(path)]

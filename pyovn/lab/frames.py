@@ -56,7 +56,7 @@ class CapturedFrame:
     at: float
     data: bytes
     outwards: bool
-    """Whether the device's owner sent it."""
+    """True if the frame was sent on the device, False if it was received."""
 
     def __repr__(self) -> str:
         return Printer().frame(self.data)

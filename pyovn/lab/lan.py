@@ -1,4 +1,4 @@
-"""A physical network segment: a frame sent by one end reaches the others after a delay."""
+"""A simulated physical Ethernet segment: a frame that one attached device sends reaches the other devices after a delay."""
 
 from __future__ import annotations
 
@@ -18,15 +18,17 @@ class Lan:
     world: World
     ends: dict[tuple[str, str], Hear] = field(default_factory=dict)
     learned: dict[bytes, tuple[str, str]] | None = None
-    """None makes the segment a hub. With a dictionary it is a switch that learns the end of each MAC address, and never forgets it."""
+    """If None, the segment is a hub. Otherwise it is a learning switch, and this is its MAC table, whose entries never expire."""
 
     def plug(self, end: tuple[str, str], hear: Hear) -> Hear:
-        """Connect an end; returns the function that sends its frames."""
+        """Attach a device, given as (host, device), with its receive callback `hear`. Returns the function with which the device sends
+        frames.
+        """
         self.ends[end] = hear
         return lambda frame: self._send(end, frame)
 
     def unplug(self, end: tuple[str, str]) -> None:
-        """Disconnect an end, if it is connected."""
+        """Detach a device, if it is attached."""
         self.ends.pop(end, None)
 
     def _send(self, sender: tuple[str, str], frame: bytes) -> None:

@@ -22,7 +22,7 @@ class Link:
 
     world: World
     name: str
-    """The cable's name. Together with the world's seed, it determines which frames are lost."""
+    """The cable's name. Together with the simulation's seed, it determines which frames are lost."""
     up: bool = True
     """Whether the cable is plugged in."""
     loss: float = 0.0

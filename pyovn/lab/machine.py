@@ -1,4 +1,4 @@
-"""A physical machine outside the overlay: network devices, addresses and a shell, but no switch."""
+"""A simulated physical machine outside the overlay. It has network devices, addresses and a shell, but no Open vSwitch."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The OpenFlow session of a simulated ovn-controller with its switch, which passes messages without encoding them."""
+"""The OpenFlow session between a simulated ovn-controller and ovs-vswitchd. Messages are passed as objects, without encoding."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from pyovn.openflow.versions import OF15
 
 
 class BridgeSession:
-    """A `SwitchSession`, and the task that opens it as soon as its bridge exists."""
+    """Implements `SwitchSession`. It is also an event loop task, which opens the session as soon as the bridge exists."""
 
     def __init__(self, loop: LabLoop, vswitchd: Vswitchd) -> None:
         self._loop, self._vswitchd = loop, vswitchd

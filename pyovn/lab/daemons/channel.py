@@ -1,4 +1,4 @@
-"""The OpenFlow session between a simulated host's ovn-controller and its switch: a queue of messages that wakes the receiver."""
+"""The OpenFlow channel between a simulated host's ovn-controller and ovs-vswitchd: a message queue that wakes the receiver."""
 
 from __future__ import annotations
 

@@ -33,26 +33,30 @@ from pyovn.vswitch.sessions.session import Session
 from pyovn.vswitch.switch import Switch
 
 SYSTEM = "system"
-"""The interface type of devices that exist independently of the switch."""
+"""The interface type of devices that exist independently of ovs-vswitchd."""
 
 
 class Vswitchd(LabDaemon[Switch]):
-    """The switch, and the task that connects it to the host's devices. `wake_agent` is called when a bridge is added or removed."""
+    """A simulated ovs-vswitchd, and the event loop task that connects it to the host's devices. `wake_agent` wakes ovn-controller when
+    a bridge is added or removed.
+    """
 
     def __init__(self, host: Host, devices: Devices, underlay: Underlay, address: int, wake_agent: Callable[[], None]) -> None:
         super().__init__(host, "ovs-vswitchd", self._set_up)
         self.devices, self.underlay, self.address = devices, underlay, address
         self.world = devices.world
         self.taps: list[Callable[[str, bytes], None]] = []
-        """Functions that see every frame the switch sends to a device."""
+        """Callbacks for every frame that ovs-vswitchd sends to a device."""
         self.snoopers: dict[object, tuple[str, Callable[[bytes], None]]] = {}
-        """The receivers of `ovs-ofctl snoop`, each with its bridge; they get copies of ovn-controller's session with that bridge."""
+        """For each running `ovs-ofctl snoop`, its bridge and a callback. The callback gets a copy of each OpenFlow message between
+        ovn-controller and that bridge.
+        """
         self._wake_agent = wake_agent
         self._agents: dict[str, tuple[LocalChannel, Session]] = {}
         """The latest session of ovn-controller with each bridge."""
         self._opened: dict[str, Guest] = {}
         self._made: dict[str, Guest] = {}
-        """The internal devices by interface, wherever they were moved and however they were renamed."""
+        """The devices of internal ports, by interface name. A device stays here after it is renamed or moved to another namespace."""
 
     def _set_up(self, process: LabProcess) -> Switch:
         process.at_exit.append(self._close_sessions)
@@ -61,7 +65,7 @@ class Vswitchd(LabDaemon[Switch]):
 
     @property
     def switch(self) -> Switch:
-        """The switch of the latest process."""
+        """The `Switch` object of the most recently started ovs-vswitchd process."""
         return self.machine
 
     def stop(self, *, abruptly: bool = False) -> None:
@@ -78,7 +82,9 @@ class Vswitchd(LabDaemon[Switch]):
         return self.running and name in self.switch.applied.bridges and self.switch.applied.bridges[name].is_offered
 
     def attach_agent(self, bridge: str, end: LocalChannel, channel: Channel) -> None:
-        """Serve a new OpenFlow session of ovn-controller, and close the previous one. `channel` wraps `end`, the switch's side."""
+        """Serve a new OpenFlow session of ovn-controller, and close the previous one. `end` is ovs-vswitchd's end of the session, and
+        `channel` wraps it.
+        """
         self._end_session(bridge)
         self._agents[bridge] = end, self.switch.attach(bridge, channel)
         self.ring()
@@ -91,7 +97,7 @@ class Vswitchd(LabDaemon[Switch]):
         self._wake_agent()
 
     def receive(self, port: str | None, data: Any) -> None:
-        """Pass a frame, a device event or a datagram to the switch. A frozen switch loses frames and datagrams."""
+        """Pass a frame, a device event or a datagram to ovs-vswitchd. Frames and datagrams are dropped while the process is frozen."""
         if self.running and not (self.process.loop.is_frozen and isinstance(data, bytes | Datagram)):
             self.switch.receive(port, data, self.world.now)
             self.process.loop.ring()
@@ -140,7 +146,9 @@ class Vswitchd(LabDaemon[Switch]):
             device.hear(frame)
 
     def _open(self, wanted: OpenDevice) -> None:
-        """Open a device. One of type `system` must exist already. Any other is created with its own network stack, and starts down."""
+        """Open a device. A device of type `system` must exist already. A device of any other type is created with its own network
+        stack, and starts down.
+        """
         name = wanted.interface
         device = self._made.get(name) or self.devices.find(name)
         if device is None and wanted.kind == SYSTEM:

@@ -42,7 +42,7 @@ class Host(Protocol):
         """Open a stream. Raises `RemoteError` if no process listens there, or the host is unreachable."""
 
     def switch_session(self, process: LabLoop) -> SwitchSession:
-        """A session with a bridge of this host."""
+        """An OpenFlow session from `process` to a bridge of this host."""
 
     def announce_listener(self) -> None:
         """Tell clients that are waiting to reconnect that a process has begun to listen."""
@@ -114,7 +114,7 @@ class LabLoop:
         """Does nothing: events reach a process through `post`."""
 
     def tick(self, now: float) -> None:
-        """One iteration: the posted calls, then a turn for each task."""
+        """Run one event loop iteration: first the posted calls, then each task once."""
         if self.is_frozen:
             return
         if self._posted:
@@ -150,7 +150,9 @@ class LabProcess(DaemonProcess):
         return self.replicas[-1]
 
     def retry(self) -> None:
-        """Reconnect at once. On a real host, the back-off would end while the user types the next command."""
+        """Make the database clients reconnect at once. On a real host, their back-off would expire while the user types the next
+        command.
+        """
         for life in (replica.reconnect for replica in self.replicas):
             if life.state is State.BACKOFF and life.backoff_s:
                 life.backoff_s = 0.0
@@ -172,7 +174,7 @@ class LabProcess(DaemonProcess):
             raise OSError(0, str(error)) from None
 
     def is_running(self, name: str) -> bool:
-        """Always false. It is asked only about third-party daemons, which simulated hosts do not have."""
+        """Always false: only third-party daemons are looked up this way, and simulated hosts have none."""
         return False
 
     def trim(self) -> None:
@@ -196,7 +198,9 @@ class LabProcess(DaemonProcess):
 
 
 class LabDaemon(Generic[M]):
-    """A daemon of a host, running or not. `machine` is the result of `setup` for the latest process."""
+    """A daemon of a simulated host, running or not. `machine` is the state machine that `setup` returned for the most recently started
+    process.
+    """
 
     process: LabProcess
 

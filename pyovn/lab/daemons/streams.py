@@ -17,7 +17,9 @@ RESET = "Connection reset by peer"
 
 @dataclass(frozen=True, slots=True)
 class Way:
-    """The path of a connection: whether it works now, and the delay of the next segment in seconds."""
+    """The network path of a connection. `is_open` returns whether the path works now, and `latency` the delay of the next segment in
+    seconds.
+    """
 
     world: World
     is_open: Callable[[], bool] = lambda: True
@@ -25,7 +27,7 @@ class Way:
 
 
 class Owner(Protocol):
-    """The process that has one end of a stream."""
+    """The process that owns one end of a stream."""
 
     streams: dict[LabStream, None]
     """Its open streams, as an ordered set."""
@@ -102,7 +104,7 @@ class LabStream:
         self._end(RESET)
 
     def reset(self) -> None:
-        """Reset the connection, as a firewall does that has lost its state. Both ends are notified, and data in flight is lost."""
+        """Reset the connection, like a firewall that has lost its state. Both ends are notified, and data in flight is lost."""
         for end in filter(None, (self, self.peer)):
             end._in_flight.clear()
             end.hear(RESET)

@@ -65,9 +65,9 @@ class Autoconf:
         return message(own, ALL_ROUTERS, Icmp6(icmp6.ROUTER_SOLICIT, 0, 0, options))
 
     def receive(self, router: IPv6Address, icmp: Icmp6, mac: int, routing: Routing, now: float) -> None:
-        """Apply an advertisement; `Malformed` if it is invalid."""
+        """Apply a router advertisement. Raises `Malformed` if it is invalid."""
         if len(icmp.payload) < _ROUTER.size:
-            raise Malformed("nd", "an advertisement without its timers")
+            raise Malformed("nd", "the router advertisement is too short for its reachable time and retransmit timer")
         options = icmp6.parse_options(icmp.payload[_ROUTER.size :])
         self.due = NEVER
         self.managed = bool(icmp.rest >> 16 & MANAGED)

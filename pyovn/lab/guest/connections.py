@@ -22,7 +22,7 @@ Server = Callable[[TcpSocket, float], None]
 
 @dataclass(frozen=True, slots=True)
 class BoundServer:
-    """A server that accepts connections only at an address."""
+    """A TCP server that is bound to one local address."""
 
     address: Address | None
     serve: Server
@@ -32,7 +32,9 @@ class BoundServer:
 
 
 def answering(answer: Callable[[bytes], bytes | None]) -> Server:
-    """A server that answers once the request is complete, and then closes; `answer` returns None until then."""
+    """A TCP server that sends one reply and closes the connection. `answer` gets the bytes received so far, and returns the reply, or
+    None while the request is incomplete.
+    """
 
     def serve(connection: TcpSocket, now: float) -> None:
         reply = None if connection.done else answer(bytes(connection.received))
@@ -96,7 +98,7 @@ class Connections:
             connection.fail(failure.system)
 
     def tick(self, now: float) -> None:
-        """Run each connection's timers, and forget those that have ended."""
+        """Run each connection's timers, and remove the connections that have ended."""
         for ends, connection in list(self.by_ends.items()):
             connection.tick(now)
             if connection.over and not connection.segments:

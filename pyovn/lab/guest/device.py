@@ -1,4 +1,4 @@
-"""A network device with its stack, between a host or guest and a cable."""
+"""A simulated network device, which connects a network stack to a cable."""
 
 from __future__ import annotations
 
@@ -32,7 +32,9 @@ class Counter:
 
 
 class Device:
-    """Sent frames go over the cable to `far`. Received frames go to the stack, or to `master` if the device is a switch port."""
+    """A simulated network device. Sent frames cross the cable and are passed to `far`. Received frames go to the stack, or to `master`
+    if the device is a port of a bridge.
+    """
 
     def __init__(self, name: str, mac: int, world: World, far: Hear, *, host: str = "") -> None:
         self.name = name
@@ -122,7 +124,7 @@ class Device:
         self.link.carry(len(frame), lambda: self._arrive(frame), outwards=False)
 
     def capture(self, wanted: Callable[[bytes], bool] | None = None, *, most: int = 0) -> Capture:
-        """Capture the `wanted` frames on the device from now on, up to `most`."""
+        """Start capturing the frames on the device for which `wanted` is true. The capture ends after `most` frames, if that is not 0."""
         return Capture([self.taps], wanted, most)
 
     def _arrive(self, frame: bytes) -> None:

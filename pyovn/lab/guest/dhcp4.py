@@ -53,7 +53,7 @@ class Dhcp4Client:
     state: State = State.SELECTING
     lease: Lease | None = None
     log: list[str] = field(default_factory=list)
-    """Messages sent and received, in dhclient's format, with `{device}` for the device."""
+    """The log of sent and received messages, in dhclient's format. `{device}` is a placeholder for the device name."""
     _offer: Dhcp4 | None = None
     _due: float = field(init=False)
 
@@ -86,7 +86,7 @@ class Dhcp4Client:
         return [self._request(self._offer)]
 
     def receive(self, message: Dhcp4, now: float) -> list[Dhcp4]:
-        """Receive a server's message; those for other clients or transactions are ignored."""
+        """Receive a server's message. Messages for other clients or transactions are ignored."""
         if message.xid != self.xid or message.chaddr != self.mac or message.op != dhcp4.BOOT_REPLY:
             return []
         server = IPv4Address(message.address_option(dhcp4.SERVER_ID) or 0)

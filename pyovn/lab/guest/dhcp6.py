@@ -44,7 +44,7 @@ class Dhcp6Client:
     lifetime: Lifetime | None = None
     name_servers: tuple[IPv6Address, ...] = ()
     log: list[str] = field(default_factory=list)
-    """Messages sent and received, in dhclient's format, with `{device}` for the device."""
+    """The log of sent and received messages, in dhclient's format. `{device}` is a placeholder for the device name."""
     _server: bytes = b""
     _offered: bytes = b""
     """The identity association that the server has offered."""
@@ -71,7 +71,7 @@ class Dhcp6Client:
         return [self._message(kind, now)]
 
     def receive(self, data: bytes, source: IPv6Address, now: float) -> list[bytes]:
-        """Receive a server's message; those of other transactions are ignored."""
+        """Receive a server's message. Messages of other transactions are ignored."""
         options = dict(parse_options(data[4:]) or ())
         if int.from_bytes(data[1:4], "big") != self.xid or options.get(CLIENT_ID) != self._duid or data[0] not in NAMES:
             return []

@@ -10,7 +10,7 @@ from pyovn.packet import arp, icmp6
 from pyovn.packet.icmp6 import Icmp6, Neighbor
 
 HOPS = 255
-"""The hop limit of ND messages; those with a lower one have passed a router and are ignored (RFC 4861, 11.2)."""
+"""The hop limit of ND messages. A message with a lower hop limit has passed a router and is ignored (RFC 4861, 11.2)."""
 NOBODY = IPv4Address(0)
 UNSPECIFIED = IPv6Address("::")
 ALL_NODES, ALL_ROUTERS = IPv6Address("ff02::1"), IPv6Address("ff02::2")
@@ -24,10 +24,10 @@ class NeighborMessage(NamedTuple):
     """The IP address that `mac` belongs to."""
     mac: int
     asked: Address | None = None
-    """The address that the sender asks for."""
+    """The target address of a request; None in a reply."""
     answered: bool = False
     overrides: bool = True
-    """Whether the MAC address replaces a known one."""
+    """Whether `mac` replaces the MAC address in an existing neighbor cache entry (ND's Override flag)."""
     router: bool = False
 
 
@@ -52,14 +52,14 @@ def arp_reply(mac: int, own: Address, to: NeighborMessage) -> bytes:
 
 
 def parse_arp(payload: bytes) -> NeighborMessage:
-    """Read an ARP message; `Malformed` if it is invalid."""
+    """Parse an ARP message. Raises `Malformed` if it is invalid."""
     message = arp.parse(payload)
     asked = IPv4Address(message.tpa) if message.op == arp.REQUEST else None
     return NeighborMessage(IPv4Address(message.spa), message.sha, asked, answered=message.op == arp.REPLY)
 
 
 def solicitation(mac: int, own: IPv6Address, asked: IPv6Address, *, at_once: bool = False) -> Packet:
-    """A neighbor solicitation: multicast, or with `at_once` unicast."""
+    """A neighbor solicitation for `asked`. It goes to the solicited-node multicast address, or, with `at_once`, to `asked` itself."""
     body = icmp6.build_neighbor(Neighbor(int(asked), () if own == UNSPECIFIED else ((icmp6.SOURCE_LINK, _bytes(mac)),)))
     return message(own, asked if at_once else solicited_group(asked), Icmp6(icmp6.NEIGHBOR_SOLICIT, 0, 0, body))
 
@@ -72,7 +72,9 @@ def advertisement(mac: int, own: IPv6Address, asker: Address) -> Packet:
 
 
 def parse_neighbor(packet: Packet, icmp: Icmp6) -> NeighborMessage | None:
-    """Read a solicitation or advertisement; None if it contains no MAC address, `Malformed` if it is invalid."""
+    """Parse a neighbor solicitation or advertisement. Returns None for an advertisement without a MAC address. Raises `Malformed` if
+    the message is invalid.
+    """
     neighbor = icmp6.parse_neighbor(icmp.payload)
     target = IPv6Address(neighbor.target)
     wanted = icmp6.SOURCE_LINK if icmp.type == icmp6.NEIGHBOR_SOLICIT else icmp6.TARGET_LINK
@@ -86,7 +88,7 @@ def parse_neighbor(packet: Packet, icmp: Icmp6) -> NeighborMessage | None:
 
 
 def message(src: Address, dst: Address, icmp: Icmp6) -> Packet:
-    """An ICMPv6 message that stays on the link."""
+    """An IPv6 packet with an ICMPv6 message and the hop limit 255, as neighbor discovery requires."""
     return Packet(src, dst, ICMP6, icmp6.build(icmp, int(src), int(dst)), HOPS)
 
 

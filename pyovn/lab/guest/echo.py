@@ -71,7 +71,7 @@ class Ping:
         return f"from {errors[-1].source}: {errors[-1].error}" if errors else f"no answer from {self.destination}"
 
     def due(self) -> float:
-        """When the next request is to be sent, or the waiting ends."""
+        """The time at which the next request is sent, or at which the wait for the last reply ends."""
         if self.finished is not None:
             return NEVER
         if len(self.sent) < self.count:
@@ -79,7 +79,7 @@ class Ping:
         return max(self.sent.values()) + self.linger
 
     def tick(self, ident: int, source: Address, now: float) -> Packet | None:
-        """The next request, if it is due; ends the run after the last one."""
+        """The next echo request, if it is due. Marks the ping as finished when the wait for the last reply has ended."""
         if now < self.due():
             return None
         if len(self.sent) == self.count:
@@ -94,7 +94,7 @@ class Ping:
         return Packet(source, self.destination, ICMP6, body, self.ttl)
 
     def answered(self, answer: Answer, now: float) -> None:
-        """Record a reply or an error. The run ends when every request has one."""
+        """Record a reply or an ICMP error. The ping finishes when every request has got a reply or an error."""
         if self.finished is not None or answer.sequence not in self.sent:
             return
         self.answers.append(answer)

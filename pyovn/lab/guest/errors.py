@@ -19,7 +19,7 @@ QUOTED = {4: 548, 6: 1232}
 
 
 class Words(NamedTuple):
-    """For each error, ping's message and traceroute's annotation."""
+    """ping's message and traceroute's annotation for one kind of ICMP error."""
 
     text: str
     mark: str = ""
@@ -57,7 +57,7 @@ class Failure(NamedTuple):
     kind: tuple[int, int]
     mtu: int
     about: Packet
-    """The packet, with at least the first eight bytes of its payload."""
+    """The quoted packet that caused the error, with at least the first eight bytes of its payload."""
     ttl: int = 64
     """The TTL of the ICMP error packet, rather than of the quoted one."""
 
@@ -68,7 +68,7 @@ class Failure(NamedTuple):
 
     @property
     def mark(self) -> str:
-        """The annotation of traceroute(8), such as `!H`. Empty for the errors that traceroute expects."""
+        """The annotation of traceroute(8), such as `!H`. Empty for "time exceeded" and "port unreachable", which traceroute expects."""
         return WORDS[self.version][self.kind].mark.format(mtu=self.mtu)
 
     @property
@@ -88,7 +88,7 @@ class Failure(NamedTuple):
 
 
 def read(packet: Packet, message: Icmp4 | Icmp6) -> Failure | None:
-    """The failure that a message reports; None if it is no error, or quotes too little."""
+    """Parse an ICMP error. Returns None if the message is not a known error, or quotes too little of the original packet."""
     version = packet.src.version
     kind = message.type, message.code
     if kind not in WORDS[version]:

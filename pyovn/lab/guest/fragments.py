@@ -36,8 +36,8 @@ class Fragments:
     incomplete: dict[Key, Incomplete] = field(default_factory=dict)
 
     def add(self, packet: Packet, now: float) -> Packet | None:
-        """Take a fragment; returns the packet once it is complete."""
-        assert packet.part is not None, "a whole packet needs no other parts"
+        """Add a fragment. Returns the reassembled packet once all fragments have arrived, and None until then."""
+        assert packet.part is not None, "only fragments can be reassembled"
         self.incomplete = {key: datagram for key, datagram in self.incomplete.items() if now < datagram.since + PATIENCE_S}
         key = packet.src, packet.dst, packet.proto, packet.ident
         datagram = self.incomplete.setdefault(key, Incomplete(now))

@@ -57,8 +57,9 @@ class Guest(ReleasedGuest):
         self, destination: str, *, count: int = 1, interval: float = 1.0, timeout: float = LINGER_S, size: int = 56, ttl: int = 64,
         fragments: bool = True,
     ) -> Ping:  # fmt: skip
-        """Send echo requests and wait for the replies. In the result, `received` counts them, and `why` explains if none came. Raises
-        `NoRoute`."""
+        """Send echo requests and wait for the replies. In the result, `received` is the number of replies, and `why` gives the reason
+        if there were none. Raises `NoRoute` if there is no route to the destination.
+        """
         ping = Ping(address(destination), count, interval, timeout, ttl, size, fragments)
         self.begin_ping(ping)
         self.world.run_until(lambda: ping.finished is not None, self.world.now + count * interval + timeout)
@@ -80,7 +81,8 @@ class Guest(ReleasedGuest):
 
     def tcp_connect(self, destination: str, port: int, data: bytes = b"", *, timeout: float = CONNECT_S) -> TcpSocket:
         """Connect, send `data` if there is any, and wait for the peer to close. In the result, `connected` says whether the handshake
-        succeeded, `state` is the final state, and `received` has the peer's data. `NoRoute` without a route."""
+        succeeded, `state` is the final state, and `received` has the peer's data. Raises `NoRoute` if there is no route.
+        """
         connection = self.open_tcp(address(destination), port)
         connection.send(data, self.world.now)
 
@@ -109,7 +111,7 @@ class Guest(ReleasedGuest):
         self.stack.tcp.servers[port] = answering(answer)
 
     def ask_udp(self, destination: str, port: int, data: bytes, *, timeout: float = UDP_S) -> Datagram | None:
-        """Send a datagram and wait for one that comes back; None if there is none. `NoRoute` without a route."""
+        """Send a UDP datagram and return the reply, or None if no reply arrives. Raises `NoRoute` if there is no route."""
         to = address(destination)
         self._source(to)
         socket = self.stack.udp.open()
@@ -137,7 +139,7 @@ class Guest(ReleasedGuest):
         return self.run_dhcp(self.start_dhcp6()).address
 
     def start_dhcp(self, now: float | None = None) -> Dhcp4Client:
-        """Set the device up, and begin to ask for an IPv4 address, at the time `now` or at once."""
+        """Set the device up, and start the DHCPv4 client, at the time `now` or at once."""
         self.up = True
         xid = int.from_bytes(self.name.encode()[-4:], "big")
         client = self.stack.leases.v4 = Dhcp4Client(self.stack.mac, xid, self.world.now if now is None else now)
@@ -145,7 +147,7 @@ class Guest(ReleasedGuest):
         return client
 
     def start_dhcp6(self) -> Dhcp6Client:
-        """Set the device up, and begin to ask for an IPv6 address."""
+        """Set the device up, and start the DHCPv6 client."""
         self.up = True
         client = self.stack.leases.v6 = Dhcp6Client(self.stack.mac, self.stack.mac & 0xFFFFFF, self.world.now)
         return client
@@ -157,7 +159,7 @@ class Guest(ReleasedGuest):
         return client
 
     def resolve(self, name: str, version: int = 4) -> list[Address]:
-        """The addresses of a name, of one family, from the guest's DNS servers."""
+        """Resolve a name to its IPv4 or IPv6 addresses through the guest's DNS servers."""
         return self.look_up(name, ADDRESSES[version]).addresses()
 
     def look_up(self, name: str, kind: int = dns.A, servers: Sequence[Address] = ()) -> Lookup:

@@ -41,7 +41,9 @@ class Leases:
         return min(client.due() if client else NEVER for client in (self.v4, self.v6))
 
     def receive(self, port: int, datagram: Datagram, now: float) -> Iterator[Packet]:
-        """Take a datagram for a client's port; `Malformed` for an invalid message."""
+        """Pass a datagram to the DHCP client that uses `port`, and yield the client's responses. Raises `Malformed` for an invalid
+        message.
+        """
         if self.v4 is not None and port == dhcp4.CLIENT_PORT:
             yield from map(_broadcast, self.v4.receive(dhcp4.parse(datagram.payload), now))
             self._follow(self.v4.lease)
@@ -68,7 +70,7 @@ class Leases:
         return self._lease.mtu if self._lease else 0
 
     def _follow(self, lease: Lease | None) -> None:
-        """Add the leased address and its route to the device, or remove them."""
+        """Apply a new or lost DHCPv4 lease: add or remove the device's address and default route."""
         before, self._lease = self._lease, lease
         if before is not None and (lease is None or lease.interface != before.interface) and before.interface in self.routing.addresses:
             self.routing.withdraw(before.interface)

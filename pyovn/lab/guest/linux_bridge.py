@@ -1,4 +1,4 @@
-"""A Linux bridge: a MAC-learning switch between devices of a namespace and its own bridge device."""
+"""A Linux bridge: a MAC-learning switch that connects devices of a namespace with each other and with the bridge device."""
 
 from __future__ import annotations
 

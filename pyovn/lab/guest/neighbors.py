@@ -57,7 +57,7 @@ class Neighbors:
     questions: list[Question] = field(default_factory=list)
 
     def resolve(self, address: Address, packet: Packet, now: float) -> int | None:
-        """The MAC address to send a packet to; None if it has to wait for an answer."""
+        """The MAC address of the next hop `address`. If it is unknown, queue `packet`, start ARP or ND, and return None."""
         entry = self.known.setdefault(address, Neighbor())
         if entry.mac is None:
             entry.waiting = [*entry.waiting, packet][-MAX_WAITING:]
@@ -78,7 +78,9 @@ class Neighbors:
             self._ask(address, entry, now)
 
     def learn(self, address: Address, mac: int, now: float, *, answered: bool, router: bool = False) -> list[Packet]:
-        """Store the MAC address of a neighbor that answered, or that asked for this guest; returns the packets that waited for it."""
+        """Store the MAC address from a neighbor's ARP or ND message. `answered` means that the message was a reply. Returns the packets
+        that were queued for this neighbor.
+        """
         entry = self.known.setdefault(address, Neighbor())
         if entry.permanent:
             return []

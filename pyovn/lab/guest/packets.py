@@ -58,7 +58,9 @@ def is_bound(bound: Address | None, destination: Address) -> bool:
 
 
 def parse(kind: int, data: bytes, *, checked: bool = True) -> Packet:
-    """Parse the payload of an Ethernet frame; `Malformed` for invalid headers and, if `checked`, wrong checksums."""
+    """Parse the IP packet in an Ethernet frame of type `kind`. Raises `Malformed` for invalid headers and, if `checked`, for a wrong L4
+    checksum.
+    """
     packet = _parse4(data) if kind == ethernet.TYPE_IPV4 else _parse6(data)
     if checked and packet.part is None:
         verify(packet)
@@ -66,7 +68,7 @@ def parse(kind: int, data: bytes, *, checked: bool = True) -> Packet:
 
 
 def verify(packet: Packet) -> None:
-    """`Malformed` if the checksum of a complete packet's payload is wrong; UDP may have none."""
+    """Raise `Malformed` if the TCP, UDP or ICMPv6 checksum of an unfragmented packet is wrong. A UDP checksum of 0 is accepted."""
     src, dst, proto, payload = packet[:4]
     if proto not in _SUMMED or (proto == udp.PROTOCOL and payload[6:8] == b"\0\0"):
         return
@@ -126,5 +128,5 @@ def _build6(packet: Packet) -> bytes:
 
 
 def address(text: str) -> Address:
-    """An address as typed, such as `fe80::1%vm1` with its device; ValueError for anything else."""
+    """Parse an IP address, ignoring a zone such as the `%vm1` of `fe80::1%vm1`. Raises ValueError if it is invalid."""
     return ip_address(text.partition("%")[0])

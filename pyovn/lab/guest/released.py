@@ -21,8 +21,8 @@ from pyovn.packet.address import format_mac
 
 
 class Dhcp:
-    """The value of `guest.dhcp`. Calling it requests an address. Attributes such as `lease` are those of the latest DHCP client, and it is
-    false if there has been none.
+    """The value of `guest.dhcp`. Calling it requests an address. Attributes such as `lease` come from the guest's latest DHCP client.
+    The object is false if the guest has never run a DHCP client.
     """
 
     def __init__(self, ask: Callable[[], Interface | None], client: Dhcp4Client | None) -> None:
@@ -44,7 +44,9 @@ class ReleasedGuest(Device):
     def __init__(
         self, name: str, mac: int, world: World | str = "", far: Hear | None = None, *, host: str = "", namespace: str = ""
     ) -> None:
-        """Without a world, the third parameter is the namespace, and the caller runs the guest by `receive`, `tick` and `take`."""
+        """If `world` is a string instead of a `World`, it is the namespace, and the caller must drive the guest with `receive`, `tick`
+        and `take`.
+        """
         super().__init__(name, mac, world if isinstance(world, World) else World(), far or (lambda frame: None), host=host)
         self.namespace = world if isinstance(world, str) and world else namespace
 
@@ -78,7 +80,7 @@ class ReleasedGuest(Device):
         return self.stack.tcp
 
     def next_hop(self, dst: int) -> int | None:
-        """The neighbor that gets packets for an IPv4 address; None without a route."""
+        """The next hop for an IPv4 address, or None if there is no route."""
         way = self.stack.way(IPv4Address(dst))
         return None if way is None else int(way.hop)
 
@@ -113,5 +115,5 @@ class ReleasedGuest(Device):
         return self.stack.due()
 
     def take(self) -> list[bytes]:
-        """The frames that the stack is about to send; the device does not send them."""
+        """Remove and return the frames that the stack has queued, so that the device does not send them."""
         return self.stack.take()

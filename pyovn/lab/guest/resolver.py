@@ -1,4 +1,4 @@
-"""Looks up names at DNS servers (RFC 1035, 7), as programs of a guest do."""
+"""A guest's DNS stub resolver (RFC 1035, 7)."""
 
 from __future__ import annotations
 

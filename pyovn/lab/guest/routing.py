@@ -65,7 +65,7 @@ class Routing:
             self.lifetimes[interface] = lifetime
 
     def withdraw(self, interface: Interface) -> None:
-        """Remove an address, and the routes that need it."""
+        """Remove an address, and the routes whose next hop is then no longer on the link."""
         self.addresses.remove(interface)
         self.lifetimes.pop(interface, None)
         self.added = [route for route in self.added if route.via is None or self._on_link(route.via)]
@@ -129,7 +129,9 @@ class Routing:
         return any(address in own.network for own in self.addresses)
 
     def _source(self, hop: Address, destination: Address) -> Address | None:
-        """The source address: of the destination's scope if possible, then in the next hop's network (RFC 6724, 5)."""
+        """Select the source address. Prefer an address of the destination's scope, and then an address in the next hop's subnet (RFC
+        6724, 5).
+        """
         own = [interface for interface in self.addresses if interface.version == destination.version]
         if not own:
             return None

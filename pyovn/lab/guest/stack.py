@@ -47,7 +47,9 @@ class Stack:
         self.paths: dict[Address, tuple[int, float]] = {}
         """The path MTUs that are below the device's, each with its expiry time."""
         self.send_elsewhere: Callable[[Packet], bool] = lambda packet: False
-        """Sends a packet by another device of the namespace, if that has a better route."""
+        """A hook that sends a packet through another device of the namespace if that device has a better route. It returns whether it
+        did.
+        """
         self.pass_on: Callable[[Packet], None] = lambda packet: None
         """Called with packets for addresses that this device does not have."""
         self.loopback_taps: list[Tap] = []
@@ -84,7 +86,7 @@ class Stack:
     # The `Machine` interface
 
     def receive(self, port: Any, data: bytes, now: float) -> None:
-        """Receive a frame; malformed frames and those for others are ignored."""
+        """Receive a frame. Malformed frames, frames for other MAC addresses and frames with a VLAN ID are ignored."""
         if not self.up:
             return
         try:
@@ -140,7 +142,7 @@ class Stack:
         return way.source if way is not None else None
 
     def path_mtu(self, destination: Address, now: float) -> int:
-        """The largest packet that reaches a destination, as far as is known."""
+        """The known path MTU to a destination."""
         mtu, until = self.paths.get(destination, (self.mtu, NEVER))
         advised = self.autoconf.mtu if destination.version == 6 else self.leases.mtu
         return min(self.mtu, mtu if now < until else self.mtu, advised or self.mtu)
@@ -199,7 +201,7 @@ class Stack:
             self._transmit(mac or discovery.group_mac(packet.dst), packet, now)
 
     def _settle(self, now: float) -> None:
-        """Send the segments of all connections, and deliver the packets that this guest sends to itself."""
+        """Send the queued segments of all TCP connections, and deliver the packets that this guest sends to itself."""
         while True:
             for ends, segment in self.tcp.take():
                 data = tcp.build(segment, int(ends.local), int(ends.remote))
@@ -271,7 +273,7 @@ class Stack:
     def _receive_udp(self, packet: Packet, own: bool, now: float) -> None:
         message = udp.parse(packet.payload)
         datagram = Datagram(packet.src, message.src, message.payload, now)
-        # A DHCP client has no address yet, so its replies are handled before the address check.
+        # Give the datagram to the DHCP clients before the destination address is checked, because they have no address yet.
         for answer in self.leases.receive(message.dst, datagram, now):
             self.send(answer, now)
         socket = self.udp.bound.get(message.dst)

@@ -1,5 +1,6 @@
-"""A TCP connection (RFC 9293) with retransmission and congestion control (RFC 5681, 6298, 6582). Sequence numbers here count from the SYN,
-which is number 0, and do not wrap; on the wire they do."""
+"""A TCP connection (RFC 9293) with retransmission and congestion control (RFC 5681, 6298, 6582). The sequence numbers in this module do
+not wrap, and the local SYN is number 0. They are reduced to 32 bits only on the wire.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +22,7 @@ DUPLICATES = 3
 NOWHERE = -1
 _WRAP = 1 << 32
 _MSS = b"\2\4"
-"""The option with the maximum segment size."""
+"""The kind and length bytes of the TCP maximum segment size option."""
 
 
 class Ends(NamedTuple):
@@ -57,7 +58,7 @@ def near(reference: int, number: int) -> int:
 
 @dataclass(slots=True, eq=False)
 class TcpSocket:
-    """One connection of one guest; `mss` is the size of its segments."""
+    """One end of a TCP connection. `mss` is its maximum segment size."""
 
     ends: Ends
     state: State
@@ -101,7 +102,7 @@ class TcpSocket:
     _recover: int = NOWHERE
     """NewReno's recovery point: a partial acknowledgment below it indicates another loss."""
     _timed: tuple[int, float] | None = None
-    """A sequence number whose acknowledgment gives the round-trip time, and when it was sent."""
+    """The sequence number of the segment that is being timed for an RTT sample, and the time at which it was sent."""
     _rtt: float = 0.0
     _deviation: float = 0.0
 
@@ -130,7 +131,7 @@ class TcpSocket:
         return self._start + len(self._data)
 
     def send(self, data: bytes, now: float) -> None:
-        """Send data, as soon as the connection is established and the peer has room."""
+        """Queue data. It is sent once the connection is established and the windows allow it."""
         self._data += data
         self.push(now)
 

@@ -22,7 +22,7 @@ class Datagram(NamedTuple):
 
 
 Answer = Callable[[Datagram], bytes | None]
-"""A server: returns the reply to a datagram, or None."""
+"""A UDP server: a function that returns the reply to a datagram, or None."""
 
 
 @dataclass(slots=True, eq=False)

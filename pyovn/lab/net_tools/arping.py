@@ -1,4 +1,4 @@
-"""arping(8): asks for the MAC address of a neighbor."""
+"""arping(8): sends ARP requests to a neighbor."""
 
 from __future__ import annotations
 
@@ -56,7 +56,7 @@ def _device(call: Call, name: str, asked: object) -> Guest:
 
 
 def _ask(guest: Guest, source: Address, asked: Address, mac: int, operation: int) -> int:
-    """Send a request or a gratuitous reply, and wait for the reply's MAC address; 0 without one."""
+    """Send an ARP request or a gratuitous ARP reply, and wait for a reply. Returns the reply's MAC address, or 0 if none arrives."""
 
     def answers(frame: bytes) -> bool:
         seen = ethernet.parse(frame)

@@ -25,12 +25,12 @@ class Target(NamedTuple):
 
 
 class Names(NamedTuple):
-    """The state that the programs of a host share. It also resolves names, like the resolver of a namespace."""
+    """The state that the network tools of a host share: its devices and its shell. It also resolves host names for each namespace."""
 
     devices: Devices
     shell: Shell
     listening: Callable[[], list[int]]
-    """The TCP ports of the host's databases."""
+    """Returns the TCP ports on which the host's database servers listen."""
 
     @property
     def files(self) -> Files:
@@ -85,7 +85,7 @@ class Names(NamedTuple):
 
 
 class Call(NamedTuple):
-    """One call of a program: its arguments, the namespace ("" for the host's own), and its standard input."""
+    """One invocation of a network tool: its arguments, its network namespace ("" for the root namespace), and its standard input."""
 
     names: Names
     words: list[str]

@@ -1,4 +1,4 @@
-"""dhclient(8): asks for an address for at most a minute."""
+"""dhclient(8): obtains an address by DHCP, and gives up after a minute."""
 
 from __future__ import annotations
 

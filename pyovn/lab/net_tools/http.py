@@ -1,4 +1,4 @@
-"""The part of HTTP (RFC 9112) that shows which server answered: one request for one file per connection."""
+"""Minimal HTTP (RFC 9112), enough to show which server answered: each connection carries one request for one file."""
 
 from __future__ import annotations
 
@@ -51,7 +51,7 @@ def request(url: Url, method: str, headers: dict[str, str]) -> bytes:
 
 
 def answer(files: Files, folder: str, request: bytes) -> bytes | None:
-    """The server's response for a directory's files; None until the request is complete."""
+    """The HTTP response that serves a file of `folder`, or None while the request is incomplete."""
     if END not in request:
         return None
     words = request.split(b"\r\n", 1)[0].decode("latin-1").split(" ")

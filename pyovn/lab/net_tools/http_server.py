@@ -29,7 +29,7 @@ def python3(call: Call) -> Outcome:
     port, directory, bind = server_arguments(call.words)
     files, devices = call.names.files, call.devices
     folder = files.path(directory)
-    # Python listens in both families if it is bound to `::`.
+    # Treat `::` like no bind address, because Python's server then accepts both IPv4 and IPv6.
     server = BoundServer(None if bind in ("", "::") else call.own(bind), answering(lambda request: http.answer(files, folder, request)))
     for guest in devices:
         guest.stack.tcp.servers[port] = server
