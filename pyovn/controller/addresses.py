@@ -1,4 +1,4 @@
-"""Converts addresses in rows to numbers."""
+"""Converts the IP and MAC addresses in database rows from text to numbers."""
 
 from __future__ import annotations
 

@@ -73,7 +73,7 @@ def _dump(machine: Controller, dump: Callable[[Engine], str], _: Sequence[str]) 
 
 
 def _numbers(given: Mapping[str, int]) -> str:
-    return "".join(f"{thing}: {given[thing]}\n" for thing in sorted(given))
+    return "".join(f"{name}: {given[name]}\n" for name in sorted(given))
 
 
 def _recompute(machine: Controller) -> str:
@@ -95,7 +95,7 @@ def _delay(machine: Controller, words: Sequence[str]) -> str:
 
 
 def _packets(machine: Controller) -> str:
-    """For each service: how many packets it received, and how many were invalid."""
+    """`debug/packets`: for each packet-in service, such as DHCP, the number of packets served and dropped."""
     counters = machine.desk.counters
     names = sorted({*counters.served, *counters.dropped})
     return "".join(f"{name}: served {counters.served[name]}, dropped {counters.dropped[name]}\n" for name in names)

@@ -1,7 +1,7 @@
 """The main loop of ovn-controller, as one `Machine`.
 
 It turns database changes into flows and rows, and packet-ins into replies and rows. Each tick reads the changes, updates the queries, and
-sends at most one transaction to each database and one bundle to the switch. Large numbers of flows are computed and sent over several
+sends at most one transaction to each database and one bundle to ovs-vswitchd. Large numbers of flows are computed and sent over several
 ticks, and packets are answered in each of them.
 """
 
@@ -70,15 +70,16 @@ UNITS_A_TURN = 100
 """How many rows are compiled to flows in one tick."""
 
 LARGE: tuple[Declared, ...] = (TUNNEL_PORTS, UNNUMBERED, *TUNNEL_CHANGES, UNBOUND, UNMARKED, CLAIMED, USERS, PORTS_BY_KEY, ANNOUNCED)
-"""Collections that have an entry for each port or tunnel. They are computed in slices, so that the first tick stays short."""
+"""Query collections with an entry for each port or tunnel. They are computed over several ticks, so that the first tick stays short."""
 CHANGES_A_TURN = 500
 """The number of collection entries, other than flows, that one tick computes. A larger batch of changed rows is spread over several ticks.
 """
 MAX_CATCH_UPS = 3
 """The maximum number of consecutive large batches that ovn-controller reads before it acts on them."""
 MIN_REMOVED = 5000
-"""The caches of parsed addresses are cleared when the removed flows outnumber the current ones by this much. So memory grows with the
-network, not with time."""
+"""The caches of parsed addresses are cleared when the removed flows outnumber the current flows by this much, so that the caches do not
+grow without limit.
+"""
 
 HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
     flow_table_operations, tunnel_operations, evpn_tunnel_operations, mirror_operations, qos_operations, limit_operations,
@@ -87,8 +88,8 @@ HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
 
 
 class Controller:
-    """The state machine of ovn-controller. Call `tick` whenever a store or the switch's channel has input. `wall_ms` returns the time of
-    day for timestamps.
+    """The state machine of ovn-controller. Call `tick` whenever a database or the OpenFlow channel has input. `wall_ms` returns the
+    time of day for timestamps.
     """
 
     def __init__(self, sb_store: Store, ovs_store: Store, switch: Channel, process: Process, wall_ms: Callable[[], int]) -> None:
@@ -104,14 +105,16 @@ class Controller:
         self.paused = False
         self.progress = Progress(self.db, self.switch, wall_ms)
         self._whole = False
-        """Whether the southbound rows have arrived. Only then may unknown flows and ports be removed from the switch."""
+        """Whether the initial southbound rows have arrived. Only then may unknown flows and ports be removed from the bridge."""
         self._claims = Claims(self.db)
         self.ownership = Ownership(self.db)
         self._leaving = False
         self._bridge = ""
         """The name of the integration bridge."""
         self._was_open = False
-        """The bridge had another fail mode, so the switch may have installed a flow with the action NORMAL."""
+        """Whether the bridge had a fail mode other than `secure`, in which case ovs-vswitchd may have installed a flow with the action
+        NORMAL.
+        """
         self._host_schema: DatabaseSchema | None = None
         self._nameless = False
         self._is_computing = False
@@ -147,7 +150,7 @@ class Controller:
             self._is_computing = True
             return
         is_following = not self.paused and self._follow(now)
-        # Answer packets even while paused or out of sync: the switch keeps its flows, and VMs still need services such as DHCP.
+        # Answer packets even while paused or out of sync: the bridge keeps its flows, and VMs still need services such as DHCP.
         self.desk.take_all(self.switch.take_packets(), now, has_rows=self._whole)
         self.desk.count(self.switch.take_counts())
         if is_following:
@@ -199,7 +202,9 @@ class Controller:
 
     @property
     def is_catching_up(self) -> bool:
-        """Whether a large batch of changes is being processed. A query would have to finish all of it at once."""
+        """Whether a large batch of database changes is being processed over several ticks. Running a query now would block until the
+        whole batch is done.
+        """
         return self._catching_up is not None
 
     @property
@@ -217,7 +222,9 @@ class Controller:
         return self._leaving and self.idle and knows_rows and not self._cleanup_operations() and not self._take_down()
 
     def know(self, table: type, name: str, fact: object) -> None:
-        """Store a fact that is in no database, or remove it with None; see `facts`."""
+        """Store a fact, or remove it if `fact` is None. Facts are values that queries read like rows, but that are in no database; see
+        `facts`.
+        """
         before = self.db.get(table, name)
         if before != fact:
             self.db.feed([Fact(table, name, before, fact)])
@@ -273,12 +280,13 @@ class Controller:
         if bridge and bridge.fail_mode != SECURE:
             self._was_open = True
         elif self._was_open and bridge and switch and switch.cur_cfg >= switch.next_cfg:
-            # The switch has applied the new fail mode, so it adds no flows of its own any more.
+            # ovs-vswitchd has applied the fail mode `secure` and adds no more flows of its own. Replace all flows, to remove any that
+            # it added.
             self._was_open = False
             self.switch.resend_all()
 
     def _log_problems(self) -> None:
-        """Log new problems. Without a chassis name, log only that."""
+        """Log newly found configuration problems. If the host has no chassis name, log only the missing name."""
         nameless = self.ovs.store.synced and chassis_name(self.db) is None
         if nameless and not self._nameless:
             log.warning("'system-id' in Open_vSwitch database is missing.")
@@ -342,7 +350,7 @@ class Controller:
         self._vteps.follow()
 
     def _program(self, now: float) -> None:
-        """Send flows to the switch, then report which configuration is in effect."""
+        """Send flows to ovs-vswitchd, then record which `nb_cfg` is in effect."""
         was_busy, wanted = self.switch.is_busy, None
         if not was_busy:
             self._assign_zones()
@@ -352,7 +360,8 @@ class Controller:
             with stopwatches.INSTALLATION:
                 self.switch.flush(now)
             self._take_back_numbers()
-            # Changes that arrived while the switch was busy are computed next.
+            # Tick again at once if there is more to send, or to compute the changes that arrived while the previous update was being
+            # sent.
             self._is_computing = self.switch.is_sending or (was_busy and not self.switch.is_busy)
             if not was_busy:
                 with stopwatches.PORT_PROGRESS:
@@ -363,7 +372,7 @@ class Controller:
                 self.progress.confirm(wanted, now)
 
     def _awaits_ports(self) -> bool:
-        """Whether the switch has yet to add some tunnels or patch ports. Their flows need their OpenFlow port numbers."""
+        """Whether ovs-vswitchd has yet to add some tunnel or patch ports. Flows for these ports need their OpenFlow port numbers."""
         is_adding = not self.ovs.idle and any(self.db.items(missing) for missing in (MISSING_TUNNELS, MISSING_PATCHES))
         return is_adding or bool(self.db.items(UNNUMBERED))
 
@@ -390,20 +399,25 @@ class Controller:
         self.switch.adjust(self.allocators.meters.of[name] for name in adjusted & self.allocators.meters.of.keys())
         self.switch.end(self.zones.grace.flushes(*self.db.take(LET_THROUGH)))
         if not self.zones.grace.zones:
-            # The next hops of a lost gateway leave the replica one round trip after the grace period of its zones begins.
+            # Do not flush the connections of removed next hops during a conntrack zone's grace period: when this host loses a gateway,
+            # its next hops leave the replica one round trip after that period begins.
             self.switch.end(self.db.take(BY_NEXT_HOP).lost)
         return True
 
     def _serve(self, now: float) -> None:
-        """Run the timers of the packet services and send their queued messages, which must follow the flows that they need."""
+        """Run the timers of the packet-in services and send their queued messages. Called after the flow update, because the messages
+        may rely on new flows.
+        """
         if self.switch.connected:
             self.desk.tick(now)
         for message in self.desk.messages():
             self.switch.send(message)
 
     def _may_write_network(self, now: float) -> bool:
-        """Whether a southbound transaction may be sent. False while all changes are held back, because the queries would not see their own
-        writes and would repeat them.
+        """Whether a southbound transaction may be sent.
+
+        False while all southbound changes are held back: the queries would not see the result of a write, and would
+        repeat it.
         """
         return self.sb.ready(now) and self.interest.is_complete
 

@@ -1,4 +1,4 @@
-"""Facts that only ovn-controller knows, such as assigned numbers; queries read them like rows of a database."""
+"""Facts: values that are in no database, such as assigned conntrack zones. Queries read them like database rows."""
 
 from __future__ import annotations
 
@@ -54,19 +54,23 @@ CONDITIONAL = "conditional"
 
 
 class Copied(NamedTuple):
-    """The replica has a datapath's ports and flows, and the sets that the flows name. Keyed by the datapath's uuid."""
+    """Records that the southbound replica has a datapath's ports and flows, and the address sets and port groups that the flows name.
+    Keyed by the datapath's uuid.
+    """
 
     datapath: str
 
 
 class Postponed(NamedTuple):
-    """A VM's port has arrived on this host while its datapath's changes, possibly including its ACLs, are held. Keyed by port uuid."""
+    """Marks a VM's port that must not be bound yet: changes to its datapath, which may include its ACLs, are held back
+    (`held_changes.py`). Keyed by the Port_Binding's uuid.
+    """
 
     datapath: str
 
 
 class CtZone(NamedTuple):
-    """The conntrack zone of a port or router. Keyed by the name of the zone's user."""
+    """The conntrack zone of a port or router. Keyed by the name that `ct-zone-list` prints for it."""
 
     name: str
     number: int
@@ -84,7 +88,9 @@ ALLOCATORS = "allocators"
 
 
 class Ready(NamedTuple):
-    """The switch has the flows of a local interface or a nested port. Keyed by the uuid of the Interface or Port_Binding."""
+    """Records that ovs-vswitchd has confirmed the flows of a local interface or a nested port. Keyed by the uuid of the Interface or
+    Port_Binding.
+    """
 
     since_ms: int
     port: tuple[str, int]
@@ -92,7 +98,7 @@ class Ready(NamedTuple):
 
 
 class SwitchAway(NamedTuple):
-    """The switch has been disconnected for a while, so its last report about tunnels may be outdated."""
+    """Records that ovs-vswitchd has been disconnected for a while, so the BFD status of the tunnels may be outdated."""
 
     since_s: float
 
@@ -126,7 +132,7 @@ CERTIFICATES = "certificates"
 
 
 class Activated(NamedTuple):
-    """The VM of a migrating port has sent packets on this host. Keyed by the Port_Binding's uuid."""
+    """Records that the VM of a migrating port has sent packets on this host. Keyed by the Port_Binding's uuid."""
 
     port: str
 

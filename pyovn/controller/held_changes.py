@@ -1,16 +1,17 @@
-"""Holds back the southbound changes of datapaths that wait for rows, so that each keeps its last complete state.
+"""Holds back the southbound changes of datapaths that wait for rows, so that each datapath keeps its last complete state.
 
-Datapaths share rows: one transaction may replace a flow of one switch by a flow that it shares with a waiting one. So a change is also held
-if it has a subject in common with a held change. Subjects are the uuids of datapaths and groups, the keys of datapaths, and the names of
-ports and sets.
+Datapaths share rows: one transaction may replace a flow of one logical switch by a flow that is shared with a waiting switch. So a
+change is also held if it has a subject in common with a held change. The subjects of a change are the objects that it concerns: the
+uuids of datapaths and groups, the tunnel keys of datapaths, and the names of ports, address sets and port groups.
 
-A packet crosses linked datapaths, and a transaction may move a filter from one to another. So linked datapaths wait together. Provider
-networks link all tenants, so less is held across them: only the changes that came in the same update as a held one. The server never
-splits a transaction, so each takes effect as a whole.
+A packet crosses linked datapaths, and a transaction may move a filter from one to another. So linked datapaths wait together.
+Provider networks link all tenants, so less is held across them: only the changes that came in the same update as a held change. The
+server never splits a transaction, so each transaction takes effect as a whole.
 
-The state of hosts has no subjects and is never held: chassis, gateway groups, BFD, MAC bindings, health checks, and the claims of
-existing ports. There are two exceptions. A deleted gateway group stays as long as a port that has it. And a VM's port that arrives on a
-waiting datapath is postponed, because its ACLs may be among the held changes.
+Rows that describe the state of hosts have no subjects and are never held: chassis, HA chassis groups, BFD, MAC bindings, health
+checks, and the claims of existing ports. There are two exceptions. The deletion of an HA chassis group is held while a change to a
+port that used the group is held. And a VM's port that arrives on a waiting datapath is postponed, because its ACLs may be among the
+held changes.
 """
 
 from __future__ import annotations
@@ -91,11 +92,13 @@ class HeldChanges:
 
     def __init__(self, db: Engine) -> None:
         self.subjects: set[str] = set()
-        """The subjects whose changes are held."""
+        """The uuids, keys and names of the objects whose changes are held. The module's docstring calls them subjects."""
         self._db = db
         self._held: NetChanges = {}
         self._updates: dict[Key, list[str]] = {}
-        """For each held row, the updates that changed it. Each update counts as an additional subject."""
+        """For each held row, the monitor updates that changed it. Rows that one update changed are held together across provider
+        networks.
+        """
         self._numbers = count()
         self._postponed: dict[str, Postponed] = {}
 
@@ -120,7 +123,9 @@ class HeldChanges:
         return list(free.values())
 
     def postpone_ports(self) -> list[Fact]:
-        """Postpone the ports that have arrived on waiting datapaths, until these are released. Returns the changed facts."""
+        """Postpone the binding of VM ports that arrive on a datapath with held changes, until those changes are released. Returns the
+        changes to the `Postponed` facts.
+        """
         ended = [ref for ref, fact in self._postponed.items() if fact.datapath not in self.subjects]
         facts = [Fact(Postponed, ref, self._postponed.pop(ref), None) for ref in ended]
         for ref in self._db.take(PLUGGED).gained:
@@ -131,7 +136,9 @@ class HeldChanges:
         return facts
 
     def _entangled(self, changes: NetChanges) -> dict[Key, None]:
-        """The changes that share a subject with a held change, directly or indirectly. Their subjects are then held too."""
+        """The changes that must be held: those that share a subject with `self.subjects`, directly or through other changes. Adds their
+        subjects to `self.subjects`.
+        """
         subjects = {key: tuple(_subjects(self._db, change)) for key, change in changes.items()}
         by_subject: dict[str, list[Key]] = {}
         joined = _joined_to_providers(self._db)
@@ -169,18 +176,20 @@ def _peers(db: Engine, datapath: str) -> list[str]:
 
 
 def _subjects(db: Engine, change: Change) -> Iterable[str]:
+    """The uuids, keys and names of the objects that a change concerns. A change without any is never held."""
     table, uuid, old, new = change
     if isinstance(old, sb.PortBinding) and isinstance(new, sb.PortBinding) and _settings(old) == _settings(new):
         return ()
     if table is sb.LogicalDPGroup:
         before, after = (set(row.datapaths) if isinstance(row, sb.LogicalDPGroup) else set() for row in (old, new))
-        # After a datapath leaves a group, the index no longer links it to the sets of the group's flows.
+        # If a datapath leaves the group, add the address sets and port groups of the group's flows here: the index no longer links
+        # them to that datapath.
         flows = (db.get(sb.LogicalFlow, ref) for ref in db.find(sb.LogicalFlow, "logical_dp_group", uuid)) if before - after else ()
         return (uuid, *sorted(before ^ after), *(name for flow in flows if flow for name in _names(expanded(db, flow.match))))
     if new is None and isinstance(old, (sb.HAChassisGroup, sb.HAChassis)):
         return (uuid, *old.ha_chassis) if isinstance(old, sb.HAChassisGroup) else (uuid,)
     if table in (sb.ACLID, sb.Meter, sb.MeterBand):
-        # The flows of any datapath may still use a deleted row.
+        # Hold a deletion while any local datapath waits, because its installed flows may still use the row.
         return sorted(local_datapaths(db)) if new is None else ()
     subjects = [subject for row in (old, new) for subject in _subjects_of(db, row)]
     return [*subjects, old.ha_chassis_group] if isinstance(old, sb.PortBinding) and old.ha_chassis_group else subjects

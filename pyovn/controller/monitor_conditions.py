@@ -1,17 +1,18 @@
 """Conditional monitoring of the southbound database: a host copies the rows that it needs (`needs.py`), or all with `ovn-monitor-all`.
 
-A row arrives some round trips before the rows that it refers to. The needs are computed from the newest rows, in a separate engine. The
-other queries get the rows with these invariants:
+A row arrives some round trips before the rows that it refers to. The monitor conditions are computed from the newest rows, in a
+separate query engine. The other queries get the rows with these invariants:
 
-- A datapath is in use only when the copy has its ports and flows, and the sets that these name (the fact `Copied`). So no port is claimed,
-  forwards packets or is reported as installed before its ACLs. Nothing else waits for a new datapath.
-- A datapath in use always has a state that the database once had. If a change makes it need further rows, its changes are held until these
-  have arrived (`held_changes.py`). Linked datapaths and the ports that arrive on them wait too. Other claims, failover, BFD, MAC bindings
-  and health checks continue.
-- Every wait ends after a bounded number of round trips, however fast the database changes. If each answer only leads to further needs, the
-  host temporarily requests all rows of that kind, such as all address sets or all links, so that none can be missing. A new datapath
-  waits only briefly for the new datapaths behind it. The start and `nb_cfg` wait only as long as it can take to get the rows that existed
-  at the time.
+- A datapath is in use only when the replica has its ports and flows, and the address sets and port groups that the flows name (the
+  fact `Copied`). So no port is claimed, forwards packets or is reported as installed before its ACLs. Nothing else waits for a new
+  datapath.
+- A datapath in use always has a state that the database once had. If a change makes it need further rows, its changes are held until
+  these have arrived (`held_changes.py`). Linked datapaths and the ports that arrive on them wait too. Other claims, failover, BFD,
+  MAC bindings and health checks continue.
+- Every wait ends after a bounded number of round trips, however fast the database changes. If each reply from the server only
+  reveals more missing rows, the host temporarily requests all rows of that kind, such as all address sets or all patch ports, so
+  that none can be missing. A new datapath waits only briefly for the new datapaths linked to it. Startup and `nb_cfg` wait only as
+  long as it can take to get the rows that existed at the time.
 
 Without a connection no wait ends, and the datapaths keep their flows.
 """
@@ -34,23 +35,29 @@ from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
 
 NARROW_ANSWERS = 2
-"""If a datapath still waits after this many replies to condition changes, the host requests all rows of the missing kinds. Fetching a
-group's flows and then their sets takes two replies.
+"""If a datapath still lacks rows after this many replies to condition changes, the host widens its conditions, for example to all
+address sets. Fetching a datapath group's flows and then their address sets takes two replies.
 """
 WIDE_S = 300.0
-"""The number of seconds for which a request for all rows of a kind stays in effect."""
+"""The number of seconds for which a widened condition, such as a request for all address sets, stays in effect."""
 NEIGHBOR_ANSWERS = 8
-"""A new datapath that has its own rows waits at most this many server replies for the datapaths behind it."""
+"""A new datapath that has its own rows waits at most this many server replies for the rows of the datapaths linked to it."""
 ANSWERS_A_LINK = 3
-"""The server replies needed to follow one link: for the peer port, its gateway port, and the next datapath's ports."""
+"""The server replies needed to get from one datapath to a linked one: for the peer port, its gateway port, and the next datapath's
+ports.
+"""
 OTHER_ANSWERS = 12 + NEIGHBOR_ANSWERS
-"""The server replies needed apart from links: from the chassis to its ports, and from the last datapath to its sets."""
+"""The server replies needed to load all rows, besides `ANSWERS_A_LINK` for each link: from the chassis to its ports, and from the last
+datapath to its address sets.
+"""
 
 EVERYTHING = tuple((HOST, all_rows(table)) for table in PARTICULAR)
 
 
 class MonitorConditions:
-    """Updates the store's monitor conditions from the needs, and passes on the store's changes."""
+    """Keeps the southbound monitor conditions up to date, and passes on the southbound changes once the rows that they refer to have
+    arrived.
+    """
 
     def __init__(self, store: Store, process: Process) -> None:
         self._store = store
@@ -62,17 +69,17 @@ class MonitorConditions:
         self._wide_until: dict[Clause, float] = {}
         self._has_host_rows = False
         self._is_conditional = False
-        """Whether ovn-controller has the fact `Conditional`."""
+        """Whether the fact `Conditional` has been passed to ovn-controller's queries."""
         self._facts: list[Fact] = []
         self._copied: set[str] = set()
         self._loading: dict[str, int | None] = {}
         """The datapaths that are needed but not in use yet, each with the reply count at which its own rows were complete, or None."""
         self._waiting_since: dict[str, int] = {}
-        """The datapaths that are held, or lack rows of a kind that can be requested as a whole; each with the reply count when its wait
-        began.
+        """The datapaths whose changes are held, or that lack rows for which there is a wider condition (`wider`). The value is the
+        number of server replies when the wait began.
         """
         self._exploring_since: dict[str, int] = {}
-        """The datapaths that lack the peer ports of their links, each with the reply count when its wait began."""
+        """The datapaths that lack the peers of their patch ports, each with the number of server replies when its wait began."""
         self._configurations: deque[tuple[int, int]] = deque()
         """The values of `nb_cfg` for which rows may be missing, each with the reply count when it arrived."""
         self._nb_cfg: int | None = None
@@ -97,7 +104,7 @@ class MonitorConditions:
 
     @property
     def is_loading(self) -> bool:
-        """Whether awaited rows may bring ports or datapaths into use."""
+        """Whether southbound rows are still awaited that may make more ports or datapaths local."""
         return bool(self._loading or self._held.subjects) or any(reason == NOBODY for reason, _ in self._subscription.missing)
 
     @property
@@ -131,8 +138,8 @@ class MonitorConditions:
         return [*released, *facts, *self._held.postpone_ports()]
 
     def _follow_links(self, now: float) -> bool:
-        """Temporarily request all links if a datapath has waited longer than fetching one link takes. Returns whether this mode has
-        changed.
+        """Temporarily monitor all ports that link datapaths, if a datapath has waited more than `ANSWERS_A_LINK` replies for its peer
+        ports. Returns whether this mode was switched on or off.
         """
         answers = self._subscription.answers
         exploring = {reason.datapath for reason, _ in self._subscription.missing if reason.datapath and not reason.is_essential}
@@ -170,7 +177,8 @@ class MonitorConditions:
         answers, missing = self._subscription.answers, self._subscription.missing
         kinds = [(reason.datapath, wide) for reason, clause in missing if reason.is_essential and (wide := wider(clause))]
         waiting = {datapath for datapath, _ in kinds} | (self._held.subjects if kinds else set())
-        # The server sends rows before its reply to the request for them. So that reply cannot cover the further needs of these rows.
+        # Do not count the reply to the outstanding request: the new rows came after that request was sent, so its reply cannot bring
+        # the rows that they refer to.
         since = self._subscription.answers_before_next_request
         self._waiting_since = {datapath: self._waiting_since.get(datapath, since) for datapath in waiting}
         if kinds and (answers >= min(self._waiting_since.values()) + NARROW_ANSWERS or self._is_overdue()):
@@ -179,7 +187,7 @@ class MonitorConditions:
                 self._subscription.note([(NOBODY, clause)], ())
 
     def _release(self, changes: list[Change]) -> list[Change]:
-        """The changes that ovn-controller may see. New datapaths whose rows are among them come into use."""
+        """The southbound changes that flow computation may see now. Also marks new datapaths as `Copied` when their rows are complete."""
         reasons = {reason for reason, _ in self._subscription.missing}
         lacking = {reason.datapath for reason in reasons if reason.is_essential}
         self._has_host_rows = HOST not in reasons
@@ -201,8 +209,9 @@ class MonitorConditions:
             self._facts.append(Fact(Conditional, CONDITIONAL, *((None, fact) if self._is_conditional else (fact, None))))
 
     def _admit(self, incomplete: set[str], unexplored: set[str]) -> None:
-        """Start using the new datapaths whose own rows are complete. Each first waits briefly for its links and for the
-        linked datapaths.
+        """Mark new datapaths as `Copied` once their own rows are complete.
+
+        A datapath first waits up to `NEIGHBOR_ANSWERS` replies for its peer ports and for the rows of linked datapaths.
         """
         answers = self._subscription.answers
         for datapath, since in self._loading.items():

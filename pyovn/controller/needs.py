@@ -26,7 +26,9 @@ from pyovn.schemas.sb_settings import PortOptions
 
 
 class Reason(NamedTuple):
-    """The datapath that needs some rows, and whether its flows would be wrong without them."""
+    """Why a monitor clause is required: the datapath that needs its rows, and whether that datapath's flows would be wrong without
+    them.
+    """
 
     datapath: str
     is_essential: bool
@@ -39,7 +41,7 @@ NOBODY = Reason("", False)
 
 
 class Clause(NamedTuple):
-    """A monitor condition. For a map column, the value is one pair."""
+    """One clause of a monitor condition. For a map column, the value is one key-value pair."""
 
     table: type[Table]
     column: str
@@ -48,6 +50,7 @@ class Clause(NamedTuple):
 
 
 Need = tuple[Reason, Clause]
+"""A monitor clause that the host requires, and the reason for it."""
 
 OF_DATAPATH = (
     sb.MACBinding, sb.StaticMACBinding, sb.MulticastGroup, sb.IGMPGroup, sb.IPMulticast, sb.ECMPNexthop, sb.AdvertisedRoute,
@@ -74,8 +77,8 @@ READ: frozenset[type] = frozenset((
 """The southbound tables that are read to compute `NEEDS`."""
 
 MANY = 32
-"""A datapath with more links or groups than this gets one broad condition instead of a condition for each. An example is a provider network
-with the routers of all tenants.
+"""A datapath with more patch ports or datapath groups than this gets one broad monitor condition instead of a condition for each. An
+example is a provider network with the routers of all tenants.
 """
 
 LINK_TYPES = (*PEERED, "chassisredirect", "remote")
@@ -93,7 +96,9 @@ def all_rows(table: type[Table]) -> Clause:
 
 
 def wider(clause: Clause) -> Clause | None:
-    """A broader clause that covers every row of this clause's kind. None if a datapath needs only a fixed number of such clauses."""
+    """A broader clause that replaces all clauses like this one, such as all address sets instead of one. None if a datapath needs only
+    a fixed number of such clauses.
+    """
     if clause.table in (sb.AddressSet, sb.PortGroup) or clause.column in BALANCER_GROUPS:
         return all_rows(clause.table)
     return OF_ANY_GROUP if clause.column == OF_ANY_GROUP.column else None
@@ -137,7 +142,7 @@ def _of_nested(db: Engine, ref: str) -> Iterator[Need]:
 
 
 def _of_host_gateways(db: Engine, _: str) -> Iterator[Need]:
-    """The gateway ports that this host may serve."""
+    """The monitor clauses for the ports of the HA chassis groups that this host is a member of."""
     for member in db.find(sb.HAChassis, "chassis", ours) if (ours := chassis_ref(db)) else ():
         yield from (_equal(NOBODY, sb.PortBinding, "ha_chassis_group", ref) for ref in db.find(sb.HAChassisGroup, "ha_chassis", member))
 
@@ -148,11 +153,15 @@ def _crowded(db: Engine, datapath: str) -> Iterator[tuple[str, bool]]:
 
 
 CROWDED = index((LOCAL, _crowded))
-"""Under the key "", whether any local datapath has more than `MANY` links. The host then monitors the links of all datapaths."""
+"""Under the key "", whether any local datapath has more than `MANY` ports that link it to others. The host then monitors such ports on
+all datapaths.
+"""
 
 
 class Restless(NamedTuple):
-    """A fact: new links appear faster than their rows can be fetched. The host then monitors all links."""
+    """Records that patch ports are added faster than their peers can be fetched. The host monitors all ports that link datapaths until
+    the time `until`.
+    """
 
     until: float
 
@@ -161,8 +170,8 @@ RESTLESS = "restless"
 
 
 def _of_links(db: Engine, datapath: str) -> Iterator[Need]:
-    """The rows at the other end of a datapath's links. For a peer on a non-local datapath, these include its Datapath_Binding and gateway
-    port.
+    """The monitor clauses for the peers of a datapath's patch and l3gateway ports. For a peer on a non-local datapath, they also cover
+    its Datapath_Binding and its gateway port.
     """
     reason = Reason(datapath, False)
     if CROWDED(db, "") or db.get(Restless, RESTLESS) is not None:
@@ -235,7 +244,7 @@ def _users(db: Engine, mention: Mention) -> Iterator[tuple[Clause, str]]:
 
 
 SET_USERS = index((each((some(sb.LogicalFlow, names_sets), _mentions)), _users))
-"""For the clause of each address set and port group, the datapaths in use here whose flows name it."""
+"""Maps the monitor clause of each address set and port group to the local datapaths whose flows name that set or group."""
 
 
 def _of_set(db: Engine, clause: Clause) -> Iterator[Need]:
@@ -263,4 +272,4 @@ NEEDS = each(
     (SET_USERS, _of_set),
     (sb.AdvertisedRoute, _of_route),
 )
-"""All needs of the host, according to the rows that it has."""
+"""All monitor clauses that the host requires, each with its `Reason`, given the rows that it already has."""

@@ -17,7 +17,9 @@ log = logging.getLogger("binding")
 
 
 def is_shared(row: sb.PortBinding) -> bool:
-    """Whether the port may be, or is, bound to several hosts; for a nested container this depends on its parent port."""
+    """Whether the port may have additional chassis: it requests several, already lists one, or is nested and so follows its parent
+    port.
+    """
     nested = row.parent_port or row.virtual_parent
     return len(requested(row)) > 1 or bool(row.additional_chassis or row.additional_encap or nested)
 
@@ -43,7 +45,8 @@ def _wrong_additional(db: Engine, ref: str) -> Iterator[Companion]:
     if row is None or ours is None:
         return
     here = is_here(db, ref)
-    # A chassis that takes over stays an additional one until it is written as the main one, so that other hosts never lose the port.
+    # A chassis that is becoming the main one stays in `additional_chassis` until the `chassis` column names it, so that other hosts
+    # always know where the port is.
     joins = here and (not is_main(db, ref) or (row.chassis != ours and has_port(row, ours)))
     wanted = Companion(ref, joins, bound_encap(db, ref) if joins else None)
     if (ours in row.additional_chassis, _held_encaps(db, row)) != (joins, (wanted.encap,) if wanted.encap else ()):

@@ -40,7 +40,7 @@ class Claims:
             self._db.feed([Fact(Contested, port, known, None)] if known else [])
 
     def due(self, now: float) -> float:
-        """The next time at which a claim may be repeated or expires."""
+        """The next time at which a port may be claimed again, or at which a recorded claim expires."""
         return min((at + wait_s for at in self._at.values() for wait_s in (PAUSE_S, MEMORY_S) if at + wait_s > now), default=NEVER)
 
     def _report(self, port: str) -> None:

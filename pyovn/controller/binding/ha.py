@@ -35,14 +35,16 @@ def bfd_settings(db: Engine) -> dict[str, str]:
 
 
 def sessions_of(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    """The chassis with which a group requires a BFD session: all other members, and, if this host is a member, those that send packets to
-    the group."""
+    """The chassis with which this host needs a BFD session for an HA chassis group.
+
+    These are the group's other members and, if this host is a member, the chassis that send packets to the group (`ref_chassis`).
+    """
     group, ours = db.get(sb.HAChassisGroup, ref), chassis_ref(db)
     if group is None or ours is None:
         return
     members = [member.chassis for member in (db.get(sb.HAChassis, member) for member in group.ha_chassis) if member and member.chassis]
-    # Count members without a Chassis row, too. Otherwise their BFD sessions would end, and the active gateway would seem cut off when such
-    # a member returns.
+    # Count members whose Chassis row is missing, too. Otherwise the group's BFD sessions would end, and the active gateway would
+    # consider itself isolated when such a member returns.
     if len(group.ha_chassis) < 2 or ours not in (*members, *group.ref_chassis):
         return
     for chassis in dict.fromkeys((*members, *(group.ref_chassis if ours in members else ()))):
@@ -89,6 +91,7 @@ def _is_premature(db: Engine, chassis: str) -> bool:
 
 
 def _has_rows(db: Engine, group: str) -> bool:
+    """Whether the southbound replica has the rows to serve at least one port of the HA chassis group."""
     ports = (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "ha_chassis_group", group))
     return any(port and (port.type not in GATEWAY_TYPES or is_copied(db, port.datapath)) for port in ports)
 
@@ -149,8 +152,10 @@ def members_of(db: Engine, group: str) -> tuple[Member, ...]:
 
 @query
 def leads(db: Engine, group: str) -> bool:
-    """Whether this host is active in the group: no chassis of higher priority is alive. If none of the others is alive, this host is
-    probably cut off and is not active."""
+    """Whether this host is the active chassis of the HA chassis group: no member of higher priority has a BFD session that is up.
+
+    If the group has several members and all of its BFD sessions are down, this host is probably isolated, and is not active.
+    """
     row, ours = db.get(sb.HAChassisGroup, group), chassis_ref(db)
     members = members_of(db, group)
     ranks = [rank for rank, member in enumerate(members) if member.chassis == ours]

@@ -1,4 +1,4 @@
-"""Which logical datapaths are in use on this host: those with a port here, and all that packets can reach from them through routers."""
+"""Computes the local datapaths: those with a port on this host, and all datapaths that packets can reach from them through routers."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ def _needs_no_interface(row: sb.PortBinding) -> bool:
 
 
 SEEDS = index((INTERFACES, _plugged_seed), (some(sb.PortBinding, _needs_no_interface), _seed))
-"""The datapaths with a port on this host, all under one key."""
+"""The datapaths with a port on this host, all under the index key "here"."""
 
 PEERED = ("patch", "l3gateway")
 
@@ -56,12 +56,12 @@ def peer_of(db: Engine, ref: str) -> str | None:
 
 @query
 def leads_on(db: Engine, ref: str) -> bool:
-    """Whether the datapath behind this port is needed on a host where the port's own datapath is in use."""
+    """Whether the datapath of this port's peer must be local when the port's own datapath is local."""
     row, peer = db.get(sb.PortBinding, ref), peer_of(db, ref)
     other = db.get(sb.PortBinding, peer) if peer else None
     if row is None or other is None:
         return False
-    # A gateway router is bound to one chassis: others reach it through a tunnel and need nothing behind it.
+    # A gateway router is bound to one chassis. Other chassis reach it through a tunnel, so they do not need the peer datapath.
     if row.type == "l3gateway":
         return is_seed(db, ref)
     if other.type != "patch":
@@ -132,15 +132,16 @@ SMALL_GROUP = 8
 
 @query
 def _local_set(db: Engine) -> frozenset[str]:
-    """Like `local_datapaths`, but read from the index, so that a change of links that leaves the set unchanged does not revalidate its
-    users.
+    """The same set as `local_datapaths`, but read from the index `LOCAL`.
+
+    If the links between datapaths change and the set stays the same, the queries that depend on this one are not revalidated.
     """
     return frozenset(_LISTED(db, ""))
 
 
 @query
 def local_members(db: Engine, group: str) -> tuple[str, ...]:
-    """The datapaths of a datapath group that are in use here."""
+    """The datapaths of a datapath group that are local to this host."""
     row = db.get(sb.LogicalDPGroup, group)
     members = row.datapaths if row else ()
     return tuple(filter(partial(is_local, db) if len(members) <= SMALL_GROUP else _local_set(db).__contains__, members))

@@ -36,7 +36,9 @@ def requested(row: sb.PortBinding) -> tuple[str, ...]:
 
 @query
 def place_here(db: Engine, ref: str) -> int | None:
-    """The position of this chassis in `requested-chassis`, starting at 0; None if only other chassis are named."""
+    """The position of this chassis in `requested-chassis`, starting at 0. It is 0 without that option, and None if the option names
+    only other chassis.
+    """
     row = db.get(sb.PortBinding, ref)
     names = requested(row) if row else ()
     if row is None or not names:
@@ -79,8 +81,9 @@ def outermost_of(db: Engine, ref: str) -> str | None:
 
 @query
 def is_here(db: Engine, ref: str) -> bool:
-    """Whether the port belongs on this chassis: its interface is here, or it is assigned to this chassis. False until its datapath's rows
-    have arrived, and while the port is `Postponed`.
+    """Whether the port belongs on this chassis: its interface is here, or it is assigned to this chassis.
+
+    False until the rows of the port's datapath have arrived, and while the port has a `Postponed` fact.
     """
     own = db.get(sb.PortBinding, ref)
     outermost = outermost_of(db, ref) if own and is_copied(db, own.datapath) else None
@@ -107,7 +110,7 @@ def is_main(db: Engine, ref: str) -> bool:
 
 @query
 def serves(db: Engine, ref: str) -> bool:
-    """Whether this chassis may serve the port, as the active one or as a backup."""
+    """Whether this chassis is a member of the port's HA chassis group, either active or standby."""
     row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
     group = db.get(sb.HAChassisGroup, row.ha_chassis_group) if row and row.ha_chassis_group else None
     members = (db.get(sb.HAChassis, member) for member in group.ha_chassis) if group else ()
@@ -146,7 +149,7 @@ class Binding(NamedTuple):
     encap: str | None
     up: bool | None
     taken: bool
-    """Another chassis has bound the port, and `requested-chassis` is not set."""
+    """Whether the claim takes the port from another chassis, and `requested-chassis` is not set."""
 
 
 def _unbound(db: Engine, ref: str) -> Iterator[Binding]:
@@ -154,7 +157,7 @@ def _unbound(db: Engine, ref: str) -> Iterator[Binding]:
     if row is None or ours is None:
         return
     if is_main(db, ref):
-        # `up` may still be set by the previous chassis, and then does not show that this host has installed its flows.
+        # The previous chassis may have set `up`. Keep it only if this host has bound the port or has installed the port's flows.
         up = ready(db, ref) or (bool(row.up) and has_port(row, ours))
         wanted = Binding(ref, ours, bound_encap(db, ref), up, row.chassis not in (None, ours) and not requested(row))
         if (row.chassis, row.encap, bool(row.up)) != (wanted.chassis, wanted.encap, up):
@@ -164,13 +167,16 @@ def _unbound(db: Engine, ref: str) -> Iterator[Binding]:
 
 
 def _is_awaited(row: sb.PortBinding) -> bool:
-    """Whether the port's new chassis has bound it as additional chassis, and will replace this one."""
+    """Whether the port's requested chassis has bound it as an additional chassis, and is therefore about to become the main chassis."""
     return row.requested_chassis is not None and row.requested_chassis in row.additional_chassis
 
 
 @query
 def ready(db: Engine, ref: str) -> bool:
-    """Whether the switch has the port's flows. Nested ports also depend on their parent; some types need no flows of their own."""
+    """Whether ovs-vswitchd has confirmed the port's flows.
+
+    A nested port also needs its parent to be ready. Ports other than VIFs do not wait for flows of their own.
+    """
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return False
@@ -191,18 +197,20 @@ UNBOUND = each((some(sb.PortBinding, lambda row: row.type != "patch" or row.chas
 
 
 def binding_operation(binding: Binding, row: sb.PortBinding) -> Operation:
-    """The operation that writes `binding`. Its conditions make it a no-op if the server's row has changed since `row` and the write is
-    obsolete.
+    """The update that writes `binding` to the Port_Binding `row`.
+
+    Its `where` clause makes it a no-op if the row has since changed on the server in a way that makes the write obsolete.
     """
     where = [*by_uuid(binding.port)]
     columns: dict[str, object] = {"chassis": binding.chassis, "encap": binding.encap, "up": binding.up}
     if binding.chassis is None:
         # Release the port only if it is still ours: the new host of a migrating port may claim it before this update arrives.
         where.append(Condition("chassis", "==", row.chassis))
-        # A virtual port stays released until its address is seen again.
+        # Clear the parent, so that a virtual port stays released until a VM uses its virtual IP again.
         columns["virtual_parent"] = None
     elif binding.up:
-        # The installed flows are for this datapath and key. The port may have moved to another switch since.
+        # Set `up` only for the datapath and tunnel key of the installed flows: the port may have moved to another logical switch
+        # since.
         where += [Condition("datapath", "==", row.datapath), Condition("tunnel_key", "==", row.tunnel_key)]
     return Update(sb.PortBinding, where, columns)
 
@@ -231,7 +239,7 @@ def _unmarked(db: Engine, ref: str) -> Iterator[Marked]:
     if ours and ready_row and not installed:
         yield Marked(ref, ready_row.since_ms)
     elif installed and not (ours and (ready_row or _is_bound_here(db, port))):
-        # `ovn-installed` may be left over from a previous run.
+        # Remove `ovn-installed` from an interface whose port is not bound here. A previous run may have left it.
         yield Marked(ref, None)
 
 

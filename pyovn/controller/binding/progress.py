@@ -1,4 +1,6 @@
-"""Reports progress: which interfaces have their flows in the switch (`ovn-installed`), and the latest `nb_cfg` that it has applied."""
+"""Reports progress: which interfaces have their flows installed (`ovn-installed`), and the latest `nb_cfg` that ovs-vswitchd has
+applied.
+"""
 
 from __future__ import annotations
 
@@ -12,12 +14,14 @@ from pyovn.core.machine import NEVER
 from pyovn.query import Engine
 
 PATIENCE_S = 2.0
-"""After this many seconds without a connection, the switch may have been restarted. It equals the BFD detection time of other hosts."""
+"""After this many seconds without a connection, ovs-vswitchd is assumed to have stopped. It equals the BFD detection time of other
+hosts.
+"""
 
 
 @dataclass(slots=True, eq=False)
 class Progress:
-    """Tracks the updates that the switch has yet to confirm. `wall_ms` returns the time for the reported time stamps."""
+    """Tracks the flow updates that ovs-vswitchd has yet to confirm. `wall_ms` returns the time for the reported time stamps."""
 
     db: Engine
     switch: Switch
@@ -25,23 +29,25 @@ class Progress:
     delay_s: float = 0.0
     """Seconds to wait before reporting `nb_cfg`; set by `debug/delay-nb-cfg-report`."""
     applied_cfg: int = -1
-    """The latest `nb_cfg` that the switch has applied."""
+    """The latest `nb_cfg` that ovs-vswitchd has applied."""
     at_ms: int = 0
-    """The time at which the switch applied the configuration. All reports use this one time stamp."""
+    """The time at which ovs-vswitchd applied `applied_cfg`. Both databases get this same time stamp."""
     _gone_since: float = NEVER
-    """The time at which the connection to the switch was lost; NEVER while connected."""
+    """The time at which the connection to ovs-vswitchd was lost; NEVER while connected."""
     _nb_cfg: int = 0
     _update: int = 0
     _since: float = 0.0
     """`_nb_cfg` is the value in progress, `_update` the flow update that completes it, and `_since` the time when that update was queued.
     """
     _claimed: dict[Claim, None] = field(default_factory=dict)
-    """Newly claimed interfaces whose flows are not in any update yet."""
+    """Newly claimed interfaces whose flows have not been queued for ovs-vswitchd yet."""
     _updates: dict[Claim, int] = field(default_factory=dict)
     """Maps each interface whose flows are being sent to the number of the update that contains them."""
 
     def watch(self, now: float) -> None:
-        """Record the switch's connection state and its confirmed interfaces, in time for this tick's transactions."""
+        """Record whether ovs-vswitchd is connected and which interfaces have confirmed flows, so that this tick's transactions can
+        report them.
+        """
         if self.switch.connected:
             self._note_ready()
         self._gone_since = NEVER if self.switch.channel.connected else min(self._gone_since, now)
@@ -51,7 +57,10 @@ class Progress:
             self.db.feed([Fact(SwitchAway, SWITCH, known, away)])
 
     def follow(self, claimed: Iterable[Claim], released: Iterable[Claim], is_current: Callable[[str], bool]) -> None:
-        """Record added and removed interfaces. Their flows are in the latest update only if `is_current` holds for their datapath."""
+        """Start tracking the `claimed` interfaces and stop tracking the `released` ones.
+
+        The latest flow update includes an interface's flows only if `is_current` is true for the interface's datapath.
+        """
         self._claimed |= dict.fromkeys(claimed)
         for claim in [claim for claim in self._claimed if is_current(claim.port[0])]:
             self._updates[claim] = self.switch.mark()
@@ -63,7 +72,9 @@ class Progress:
             self.db.feed([Fact(Ready, claim.interface, ready, None)] if ready else [])
 
     def confirm(self, nb_cfg: int | None, now: float) -> None:
-        """Record the `nb_cfg` that the switch has applied. `nb_cfg` is the desired value, or None while rows are missing."""
+        """Advance `applied_cfg` once ovs-vswitchd has confirmed the flows for `nb_cfg`. `nb_cfg` is None while southbound rows are
+        missing.
+        """
         self._note_ready()
         if nb_cfg is None:
             return
@@ -78,6 +89,6 @@ class Progress:
             self.db.feed([Fact(Ready, claim.interface, None, Ready(self.wall_ms(), claim.port))])
 
     def due(self, now: float) -> float:
-        """The next time at which a delayed `nb_cfg` may be reported or the switch counts as disconnected."""
+        """The next time at which a delayed `nb_cfg` may be reported, or at which ovs-vswitchd has been disconnected for `PATIENCE_S`."""
         report_at = self._since + self.delay_s if self.applied_cfg != self._nb_cfg else NEVER
         return min((at for at in (report_at, self._gone_since + PATIENCE_S) if at > now), default=NEVER)

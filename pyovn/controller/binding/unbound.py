@@ -1,4 +1,7 @@
-"""Ports that no chassis has bound. If such a port has the address of a running VM, their flows collide, and those of the VM must win."""
+"""Resolves flow collisions in favor of bound ports.
+
+If an unbound port has the same address as a running VM, both have flows with the same match. The VM's flows must be installed.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,7 @@ from pyovn.query import Engine, each, some
 from pyovn.schemas import sb
 
 DeadEnd = tuple[int | None, Action]
-"""An action that directs packets to an unbound port, and the key of the datapath where it does; None for all datapaths."""
+"""A datapath key (None for all datapaths) and an action that directs packets to an unbound port in that datapath."""
 
 
 def _is_unbound(row: sb.PortBinding) -> bool:
@@ -35,7 +38,8 @@ def _dead_ends(db: Engine, ref: str) -> Iterator[DeadEnd]:
         return
     yield key, put(OUTPORT, row.tunnel_key)
     for mac in filter(None, (first_mac((addresses,)) for addresses in row.mac)):
-        # The port's MAC address is the source of the switch's ARP and ND replies, and the destination when a router forwards to the port.
+        # The port's MAC address is the source of the logical switch's ARP and ND replies, and the destination when a router forwards
+        # to the port.
         yield key, put("eth_src", mac)
         yield None, put("eth_dst", mac)
 
@@ -44,12 +48,12 @@ DEAD_ENDS = each((some(sb.PortBinding, _is_unbound), _dead_ends))
 
 
 class Collisions:
-    """Keeps the flows of unbound ports last among the flows that collide."""
+    """Among flows with the same table, priority and match, gives the lowest preference to the flows of unbound ports."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
         self._actions: dict[RuleKey, frozenset[Action]] = {}
-        """The actions at each flow key with a collision."""
+        """For each table, priority and match that several flows share, the actions of all those flows."""
 
     def resolve(self, desired: Desired) -> None:
         """Reorder the colliding flows that have changed, or whose ports have been bound or released."""

@@ -19,7 +19,7 @@ from pyovn.query import Engine
 from pyovn.schemas.nb_settings import SwitchConfig
 
 REMOTE_OUTPORT = "reg1"
-"""The result of `get_remote_fdb`."""
+"""The register in which `get_remote_fdb` stores the port key of the VTEP."""
 BROADCASTS = (0x8000, 0x8001, 0x8004)
 """The port keys of the multicast groups `_MC_flood`, `_MC_unknown` and `_MC_flood_l2`."""
 FIRST_CHOICE, LAST_CHOICE = 200, 20
@@ -50,7 +50,7 @@ def vtep_rules(db: Engine, vtep: Vtep) -> Iterator[Rule]:
     leaving = Match.of({"metadata": binding.datapath_key, OUTPORT: binding.key})
     encapsulate = (put(source, ours), put(destination, theirs), put("tun_id", vtep.vni, 0xFFFFFF))
     yield Rule(OFTable.REMOTE_VTEP_OUTPUT, 50, leaving, (*encapsulate, Output(binding.ofport)), cookie)
-    # Clear the input port, so that the switch can send packets back through the tunnel that they came from.
+    # Clear the input port, so that ovs-vswitchd can send packets back through the tunnel that they came from.
     back = leaving.with_fields({FLAGS: (int(LogicalFlag.ALLOW_LOOPBACK), int(LogicalFlag.ALLOW_LOOPBACK))})
     yield Rule(OFTable.REMOTE_VTEP_OUTPUT, 55, back, (*encapsulate, put("in_port", ports.NONE), Output(binding.ofport)), cookie)
     arrived = Match.of({"metadata": binding.datapath_key, INPORT: binding.key})
@@ -88,7 +88,9 @@ def broadcast_rules(db: Engine, vni: int) -> Iterator[Rule]:
 
 
 def mac_rules(db: Engine, address: MacAddress) -> Iterator[Rule]:
-    """The flows for a MAC address that the routing daemon has reported, which is not learned from packets."""
+    """The flows for a remote MAC address that the routing daemon has reported. One of them keeps the address from being learned from
+    packets.
+    """
     binding, mac, cookie = binding_behind(db, address), parse_mac(address.mac), cookie_of(uuid_of(address))
     if binding is None or mac is None:
         return
@@ -99,7 +101,7 @@ def mac_rules(db: Engine, address: MacAddress) -> Iterator[Rule]:
 
 
 def ip_rules(db: Engine, address: IpAddress) -> Iterator[Rule]:
-    """The flows with which the routers attached to the switch resolve a remote IP address to its MAC address."""
+    """The flows that let the routers attached to the logical switch resolve a remote IP address to its MAC address."""
     mac, ip, cookie = parse_mac(address.mac), ip_number(address.ip), cookie_of(uuid_of(address))
     is_last = SwitchConfig.dynamic_routing_arp_prefer_local(config_of(db, address.vni))
     switch = switch_of(db, address.vni)

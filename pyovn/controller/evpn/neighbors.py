@@ -65,7 +65,7 @@ class Table(NamedTuple):
 
 
 class Use(NamedTuple):
-    """Whether the switch with `vni` learns from a kernel table, advertises to it, or both."""
+    """Whether the logical switch with `vni` learns from a kernel neighbor table, advertises to it, or both."""
 
     vni: int
     learns: bool
@@ -85,7 +85,7 @@ def _uses(db: Engine, vni: int) -> Iterator[tuple[tuple[Family, str], Use]]:
 
 
 USES = index((SWITCHES, _uses))
-"""Maps each device's table to its uses."""
+"""Maps each kernel neighbor table, as (family, device), to the logical switches that use it."""
 
 
 @query
@@ -103,7 +103,7 @@ def advertised_port(db: Engine, ref: str) -> str | None:
 
 
 def _macs(db: Engine, vni: int) -> Iterator[tuple[tuple[int, Family], Address]]:
-    """The MAC addresses of the switch's ports that this host advertises."""
+    """The MAC addresses of the logical switch's ports that this host advertises."""
     switch = switch_of(db, vni)
     for ref in db.find(sb.PortBinding, "datapath", switch) if switch else ():
         holder = advertised_port(db, ref)
@@ -113,7 +113,7 @@ def _macs(db: Engine, vni: int) -> Iterator[tuple[tuple[int, Family], Address]]:
 
 
 def _learned_macs(db: Engine, vni: int) -> Iterator[tuple[tuple[int, Family], Address]]:
-    """The MAC addresses that the switch has learned on VMs of this host, or on a localnet port."""
+    """The MAC addresses that the logical switch has learned on VMs of this host, or on a localnet port."""
     switch = switch_of(db, vni)
     key = datapath_key(db, switch) if switch else None
     if switch is None or key is None:
@@ -125,7 +125,7 @@ def _learned_macs(db: Engine, vni: int) -> Iterator[tuple[tuple[int, Family], Ad
 
 @query
 def _is_local_source(db: Engine, switch: str, key: int) -> bool:
-    """Whether the switch's port with this key is a VM on this host, or a localnet port."""
+    """Whether the logical switch's port with this tunnel key is a VM on this host, or a localnet port."""
     ports = (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "tunnel_key", key))
     port = next((port for port in ports if port and port.datapath == switch), None)
     return port is not None and (port.type == "localnet" or (port.type == VIF and not port.parent_port and is_main(db, port.uuid)))

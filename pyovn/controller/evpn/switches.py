@@ -1,4 +1,4 @@
-"""The switches of Ethernet VPNs that are in use on this host, and the host's own tunnel addresses for them."""
+"""The local logical switches that belong to an Ethernet VPN, and this host's tunnel addresses for them."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ def _by_vni(db: Engine, ref: str) -> Iterator[tuple[int, str]]:
 
 
 SWITCHES = index((some(sb.DatapathBinding, _has_vni), _by_vni))
-"""Switches by VNI. If several have the same VNI, only the first one is connected."""
+"""The local logical switches by VNI. If several have the same VNI, only the first one is connected to the Ethernet VPN."""
 
 
 @query

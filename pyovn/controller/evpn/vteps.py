@@ -1,4 +1,4 @@
-"""The remote VTEPs of Ethernet VPNs, read from the kernel's forwarding tables. Logical flows see each VTEP as a port of the switch."""
+"""The remote VTEPs of Ethernet VPNs, read from the kernel's FDB. Logical flows see each VTEP as a port of the logical switch."""
 
 from __future__ import annotations
 
@@ -59,7 +59,7 @@ REACHABLE = each((UDP_PORTS, _reachable))
 
 
 class PortKey(NamedTuple):
-    """The port key of a VTEP. Keyed by the VTEP's `repr`."""
+    """The fact that stores the logical port key of a VTEP, under the VTEP's `repr`."""
 
     number: int
 
@@ -113,7 +113,7 @@ VTEPS = index((REACHABLE, _by_vni))
 
 
 class MacAddress(NamedTuple):
-    """A MAC address in a switch, behind one or several VTEPs."""
+    """A remote MAC address of a logical switch, behind one or several VTEPs."""
 
     vni: int
     mac: str
@@ -132,12 +132,12 @@ MACS = index((Neighbor, _by_mac))
 
 @query
 def binding_behind(db: Engine, address: MacAddress) -> Binding | None:
-    """The binding of the first VTEP that has a MAC address."""
+    """The binding of the first VTEP behind which the MAC address is reachable; None if there is none."""
     return next((binding for vtep in MACS(db, address) if (binding := binding_of(db, vtep))), None)
 
 
 class IpAddress(NamedTuple):
-    """An IP address in a switch, with its MAC address."""
+    """A remote IP address of a logical switch, with its MAC address."""
 
     vni: int
     mac: str

@@ -19,8 +19,8 @@ SECURE = "secure"
 """The required fail mode. In any other mode, the bridge forwards like a learning switch while ovs-vswitchd restarts."""
 
 OLD_WAIT, WAIT = HostIds.ovn_managed_flow_restore_wait, SwitchSettings.flow_restore_wait
-"""Older releases of ovn-controller set `flow-restore-wait` and recorded that in `ovn-managed-flow-restore-wait`. Both are removed, because
-the switch would otherwise never forward.
+"""Older releases of ovn-controller set `flow-restore-wait` and recorded that in `ovn-managed-flow-restore-wait`. Both are removed,
+because ovs-vswitchd would otherwise never forward.
 """
 
 
@@ -68,12 +68,12 @@ def _secured(switch: vswitch.OpenvSwitch, bridge: vswitch.Bridge) -> Iterator[Op
     if bridge.fail_mode != SECURE:
         log.warning("Integration bridge fail-mode changed to 'secure'.")
         yield Update(vswitch.Bridge, by_uuid(bridge.uuid), {"fail_mode": SECURE})
-        # Raise `next_cfg`, so that `cur_cfg` shows when the switch has applied the change.
+        # Raise `next_cfg`, so that `cur_cfg` shows when ovs-vswitchd has applied the change.
         yield Mutate(vswitch.OpenvSwitch, by_uuid(switch.uuid), [Mutation("next_cfg", "+=", 1)])
 
 
 def _datapath(switch: vswitch.OpenvSwitch, bridge: vswitch.Bridge | None) -> Iterator[Operation]:
-    """Create the Datapath row, where the switch reports its capabilities and reads the limits of conntrack zones."""
+    """Create the Datapath row, where ovs-vswitchd reports its capabilities and reads the limits of conntrack zones."""
     if bridge is not None and (bridge.datapath_type or DEFAULT_DATAPATH) not in switch.datapaths:
         yield Insert(vswitch.Datapath, {}, uuid_name="datapath")
         kind = bridge.datapath_type or DEFAULT_DATAPATH

@@ -113,7 +113,11 @@ def own_encapsulations(db: Engine) -> tuple[Encapsulation, ...]:
 
 @query
 def chassis_operations(db: Engine) -> tuple[Operation, ...]:
-    """The operations that create or correct the rows; none while the host has no name or no tunnel endpoint of its own."""
+    """The operations that create or correct this host's Chassis, Encap and Chassis_Private rows.
+
+    Nothing is created while the host has no name or no tunnel endpoint. If other chassis have all its endpoints, its rows are
+    deleted.
+    """
     name, encaps = chassis_name(db), own_encapsulations(db)
     if not name or not encaps:
         return tuple(cleanup_operations(db)) if name and encapsulations(db) else ()
@@ -182,12 +186,12 @@ def _private(db: Engine, name: str, chassis: str) -> Iterator[Operation]:
 
 
 def acknowledge(private: sb.ChassisPrivate, nb_cfg: int, wall_ms: int) -> Operation:
-    """Record that the switch has the flows for `nb_cfg`."""
+    """The update of Chassis_Private that reports that the flows for `nb_cfg` are installed."""
     return Update(sb.ChassisPrivate, by_uuid(private.uuid), {"nb_cfg": nb_cfg, "nb_cfg_timestamp": wall_ms})
 
 
 def cleanup_operations(db: Engine) -> Iterator[Operation]:
-    """The operations that remove this host when it leaves the network."""
+    """The operations that delete this host's Chassis and Chassis_Private rows."""
     ref, private = chassis_ref(db), private_ref(db)
     if ref:
         yield Delete(sb.Chassis, by_uuid(ref))

@@ -1,7 +1,9 @@
-"""Assigns conntrack zones: one for each port bound here, and two for each datapath. They are stored in the bridge to survive restarts.
+"""Assigns conntrack zones: one for each port bound here, and two for each local datapath. These ports and datapaths are the zones'
+users.
 
-A zone is flushed before a new user gets it, and stored only after that. No zone is released while the Chassis row is missing, and
-`grace.py` keeps those whose users may return.
+The assignment is stored in the integration bridge's `external_ids`, to survive restarts. A zone is flushed before a new user gets
+it, and stored only after that. No zone is released while the Chassis row is missing, and `grace.py` keeps the zones of users that
+may return.
 """
 
 from __future__ import annotations
@@ -38,8 +40,8 @@ SHARED = 0
 """The zone in which the host tracks its own connections: assigned only on request, and never flushed."""
 FIRST, LAST = 1, 65535
 ZONED = ("", "external", "l2gateway", "l3gateway")
-"""The port types that have their own conntrack zone on the host where they are bound. In addition, a localnet port has a zone wherever its
-switch is local, and a localport wherever it is plugged in.
+"""The port types that have their own conntrack zone on the host where they are bound. In addition, a localnet port has a zone wherever
+its logical switch is local, and a localport wherever it is plugged in.
 """
 
 
@@ -95,13 +97,15 @@ def zone_range(db: Engine) -> tuple[int, int]:
 
 
 def restore(external_ids: Mapping[str, str]) -> dict[str, int]:
-    """The zone of each user, as stored in the bridge's `external_ids`."""
+    """The conntrack zone of each port and datapath, as stored in the bridge's `external_ids`."""
     found = ((key.removeprefix(PREFIX), value) for key, value in external_ids.items() if key.startswith(PREFIX))
     return {name: number for name, value in found if 0 <= (number := whole_number(value, -1)) <= LAST}
 
 
 def arrange(held: Mapping[str, int], users: Iterable[User], span: tuple[int, int]) -> dict[str, int]:
-    """Assign zones: the requested one, else the current one if no other user has it, else the lowest free one."""
+    """Give each of `users` a conntrack zone: the zone that it requests, else its zone in `held` if that is still free, else the lowest
+    free zone in `span`.
+    """
     asked = dict(users)
     zones = {name: number for name, number in asked.items() if number is not None}
     taken = set(zones.values())
@@ -119,13 +123,15 @@ def arrange(held: Mapping[str, int], users: Iterable[User], span: tuple[int, int
 
 
 def to_empty(before: Mapping[str, int], after: Mapping[str, int]) -> set[int]:
-    """The zones to flush: every zone that has gained or lost a user, unless another user keeps that zone."""
+    """The conntrack zones to flush: each zone that has gained or lost a port or datapath, unless another port or datapath keeps using
+    it.
+    """
     changed = {number for _, number in before.items() ^ after.items()}
     return changed - {number for _, number in before.items() & after.items()} - {SHARED}
 
 
 class CtZones:
-    """Assigns conntrack zones. `of` maps each user's name to its zone; queries read the same data as `CtZone` facts."""
+    """Assigns conntrack zones to ports and datapaths. `of` maps their names to zones; queries read the same data as `CtZone` facts."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
@@ -140,9 +146,9 @@ class CtZones:
         self._uses_shared = self._has_warned = False
 
     def restore(self, external_ids: Mapping[str, str]) -> None:
-        """Restore the zones that the bridge stored."""
+        """Restore the conntrack zones from the integration bridge's `external_ids`."""
         self.of = {self._renamed(name, number): number for name, number in restore(external_ids).items()}
-        # The Chassis row counts as new until ovn-northd has seen it.
+        # Treat the Chassis row as new until ovn-northd has processed it, so that `follow` gives the restored zones a grace period.
         self.restored, self._chassis = True, None if is_uncompiled(self._db) else chassis_ref(self._db)
         self._db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in self.of.items())
 
@@ -183,7 +189,9 @@ class CtZones:
         return {name: number for name, number in self.of.items() if name not in present}
 
     def operations(self, bridge: vswitch.Bridge, stale: Collection[int]) -> list[Operation]:
-        """The operations that store the zones in the bridge, except those that are not flushed yet."""
+        """The operations that store the conntrack zones in the bridge's `external_ids`. Zones in `stale` still await their flush and
+        are left out.
+        """
         held, is_private = bridge.external_ids, self._uses_shared and bridge.datapath_version == "<built-in>"
         if is_private and not self._has_warned:
             log.warning("snat-ct-zone=0 needs the openvswitch kernel module; without it, SNAT can break the host's connections")
@@ -211,7 +219,7 @@ def _limit(options: Mapping[str, str]) -> int | None:
 
 
 def _of_port(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
-    """The port's conntrack limit: its own `ct-zone-limit`, or else that of its switch."""
+    """The port's conntrack limit: its own `ct-zone-limit`, or else that of its logical switch."""
     row = db.get(sb.PortBinding, ref)
     datapath = db.get(sb.DatapathBinding, row.datapath) if row else None
     options = row.options if row and KEY in row.options else datapath.external_ids if datapath else {}
@@ -229,7 +237,7 @@ def _of_datapath(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
 
 
 LIMITS = index((MAY_HAVE_ZONE, _of_port), (sb.DatapathBinding, _of_datapath))
-"""The connection limit of each conntrack zone user, by the user's name."""
+"""The connection limit of each port's and datapath's conntrack zone, keyed by the name that `ct-zone-list` prints."""
 
 
 def _limited(db: Engine, name: str) -> Iterator[tuple[str, tuple[int, int]]]:
@@ -239,7 +247,7 @@ def _limited(db: Engine, name: str) -> Iterator[tuple[str, tuple[int, int]]]:
 
 
 LIMITED = index((CtZone, _limited))
-"""The (zone, limit) pairs, all under one key."""
+"""The (conntrack zone, connection limit) pairs, all under the index key ""."""
 
 
 def _given(db: Engine, name: str) -> Iterator[tuple[int, str]]:
@@ -249,7 +257,7 @@ def _given(db: Engine, name: str) -> Iterator[tuple[int, str]]:
 
 
 GIVEN = index((CtZone, _given))
-"""The user of each conntrack zone."""
+"""Maps each assigned conntrack zone to the name of its port or datapath."""
 
 
 @query
@@ -299,7 +307,7 @@ def _of_acl(db: Engine, ref: str) -> Iterator[CtFlush]:
 
 
 def _of_next_hop(db: Engine, ref: str) -> Iterator[CtFlush]:
-    """Connections whose replies go to a next hop of an ECMP route with symmetric replies."""
+    """The flush request for the connections whose replies go to one next hop of an ECMP route with symmetric replies."""
     row = db.get(sb.ECMPNexthop, ref)
     mac, zone = (parse_mac(row.mac), zone_number(db, f"{datapath_name(db, row.datapath)}_dnat")) if row else (None, None)
     if mac is not None and zone is not None:
@@ -316,4 +324,6 @@ BY_NEXT_HOP = bag((sb.ECMPNexthop, _of_next_hop))
 """
 
 LET_THROUGH = each((sb.LoadBalancer, _of_balancer), (sb.ACLID, _of_acl))
-"""The connections that load balancers and ACLs have allowed. They are flushed when the last row that allows them is gone."""
+"""A flush request for the connections of each load balancer backend and each ACL id. It is sent when the last row that yields it is
+deleted.
+"""

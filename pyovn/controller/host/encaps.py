@@ -28,7 +28,7 @@ TYPE = PortIds.ovn_tunnel_type
 
 
 class Wanted(NamedTuple):
-    """A tunnel that should exist; `id` is its key in the port's external_ids."""
+    """A tunnel that should exist. `id` is the value of `ovn-chassis-id` in the port's external_ids."""
 
     id: str
     chassis: str
@@ -141,7 +141,7 @@ def _held(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 def _full_id(db: Engine, port: vswitch.Port) -> str:
-    """The key of a tunnel port. Releases before 24.03 did not include the local address."""
+    """The tunnel id of a port, in the format of `Wanted.id`. Adds the local address, which releases before 24.03 did not store."""
     key = port.external_ids[KEY]
     if key == EVERYBODY:
         return f"{EVERYBODY} {port.external_ids.get(TYPE, '')}"
@@ -157,7 +157,7 @@ def _full_id(db: Engine, port: vswitch.Port) -> str:
 
 
 HELD = index((vswitch.Port, _held))
-"""Tunnel ports of the integration bridge by key."""
+"""The existing tunnel ports of the integration bridge, by tunnel id."""
 
 
 def _misnamed(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -168,7 +168,7 @@ def _misnamed(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 MISNAMED = each((vswitch.Port, _misnamed))
-"""Tunnel ports whose key has the old format, each with its key in the new format."""
+"""Tunnel ports whose `ovn-chassis-id` has the format from before 24.03, each with its new value."""
 
 
 def _missing(db: Engine, tunnel: Wanted) -> Iterator[Wanted]:

@@ -1,13 +1,14 @@
-"""Spares the connections of ports and datapaths whose absence may be transient, because a flush cannot be undone.
+"""Postpones conntrack flushes for ports and datapaths that may be missing only briefly, because a flush cannot be undone.
 
-A conntrack zone outlives its user in two cases:
+A conntrack zone outlives its user, the port or datapath that it is assigned to, in two cases:
 
-- The user disappears while the host waits for rows, which may bring it back. For example, a restore of the northbound database replaces
-  every datapath. The zone is released when the wait ends, or after `GRACE_S`.
-- The user is missing after the Chassis row was replaced, or after a new connection, whose database may be empty or an old backup.
-  ovn-northd has yet to correct the rows, so the zone is kept for `GRACE_S`. That time does not run while ovn-northd is evidently away.
+- The user disappears while the host waits for southbound rows, which may bring it back. For example, a restore of the northbound
+  database replaces every datapath. The zone is released when the wait ends, or after `GRACE_S`.
+- The user is missing after the Chassis row was replaced, or after a reconnection to the southbound database, which may now be empty
+  or an old backup. ovn-northd has yet to correct the rows, so the zone is kept for `GRACE_S`. That time does not run while
+  `is_uncompiled` shows that ovn-northd has not acted yet.
 
-The connections of load balancers and ACLs that disappear at the same time are spared too. Other flushes do not wait.
+The connections of load balancers and ACLs that disappear at the same time are kept too. Other flushes do not wait.
 """
 
 from __future__ import annotations
@@ -39,20 +40,21 @@ class Grace:
 
     def __init__(self, db: Engine) -> None:
         self.zones: dict[str, int] = {}
-        """The zones without a user, by their last user's name."""
+        """The conntrack zones that are kept although their port or datapath is gone, by the name of that port or datapath."""
         self._db = db
         self._until: dict[str, float] = {}
-        """For each entry of `zones`, the deadline of the wait for rows."""
+        """For each entry of `zones`, the time until which it is kept while southbound rows are awaited."""
         self._suspects: set[str] = set()
-        """The zone users at the last call of `suspect`, whose rows may be missing only temporarily."""
+        """The ports and datapaths that had zones at the last call of `suspect`. If one of them disappears, its zone is kept."""
         self._suspects_until = NEVER
         self._awaited_northd = False
         self._flushes: dict[CtFlush, None] = {}
         self._has_new_zones = False
 
     def suspect(self, users: Iterable[str], now: float) -> None:
-        """Protect the zones of `users` for `GRACE_S`, because their rows may be missing for a while after a new Chassis
-        row or connection.
+        """Keep the conntrack zones of the ports and datapaths in `users` for `GRACE_S`, even if their rows disappear.
+
+        Rows may be missing for a while after the Chassis row is recreated or the southbound database reconnects.
         """
         self._suspects, self._suspects_until = set(users), now + GRACE_S
 
@@ -89,6 +91,6 @@ class Grace:
         return due
 
     def due(self, now: float) -> float:
-        """The next time at which a spared zone may be released."""
+        """The next time at which the grace period of a kept zone ends."""
         times = (self._suspects_until, *self._until.values()) if self.zones else ()
         return min((at for at in times if at > now), default=NEVER)

@@ -136,4 +136,4 @@ def _unnumbered(db: Engine, ref: str) -> Iterator[str]:
 
 
 UNNUMBERED = each((vswitch.Port, _unnumbered))
-"""The interfaces of tunnels and patch ports that the switch has neither added nor refused yet."""
+"""The interfaces of tunnels and patch ports to which ovs-vswitchd has not yet given an `ofport`, not even -1."""

@@ -1,4 +1,4 @@
-"""Mirrors of logical ports (ovn-nb(5), Mirror) as rows of the switch's Mirror table.
+"""Mirrors of logical ports (ovn-nb(5), Mirror) as rows of the Mirror table of Open vSwitch.
 
 Copies are sent to an interface of this host whose `external_ids:mirror-id` is the sink, or through a tunnel. Mirrors to another logical
 port are logical flows instead.
@@ -40,7 +40,7 @@ ATTACHED = index((some(sb.PortBinding, _is_mirrored), _attached))
 
 
 class Wanted(NamedTuple):
-    """A mirror that the switch should have."""
+    """A Mirror row that the integration bridge should have."""
 
     name: str
     sources: tuple[str, ...]
@@ -113,14 +113,14 @@ def _missing(db: Engine, wanted: Wanted) -> Iterator[Wanted]:
 
 
 MISSING = each((WANTED, _missing))
-"""Mirrors that are missing in the switch."""
+"""Mirrors that the integration bridge should have but lacks."""
 
 
 def _surplus(db: Engine, name: str) -> Iterator[Held]:
     """A mirror that is not wanted, a duplicate, or one that must be recreated with or without a tunnel."""
     wanted = BY_NAME(db, name)
-    for place, held in enumerate(HELD(db, name)):
-        if place or not wanted or (wanted[0].output is None) is not (held.tunnel is not None):
+    for position, held in enumerate(HELD(db, name)):
+        if position or not wanted or (wanted[0].output is None) is not (held.tunnel is not None):
             yield held
 
 

@@ -8,7 +8,7 @@ sees a better rank loses. An instance that has not lost after `ELECTION_S` wins,
 - An instance that has not used the row writes nothing but its key until it has won. The others go on working meanwhile.
 - The first write of each instance deletes the keys that it has seen, and live instances write theirs again. So no dead instance wins.
 - The loser writes nothing until the Chassis row has been missing for `VACANCY_S`, its own name changes, or it is restarted.
-- If the holder answers too late, both use the row. Each then notices the other's writes, and a new election ends the conflict.
+- If the instance that uses the row answers too late, both use the row. Each then notices the other's writes, and a new election ends the conflict.
 - Upstream's ovn-controller never answers. A winner whose row is overwritten right after the election therefore gives up.
 """
 
@@ -58,7 +58,9 @@ class Registered(NamedTuple):
     machine: Machine
     private: str | None
     candidates: dict[str, str]
-    """The keys of an election. A value is a rank, which sorts as text, a space, and a description of the machine."""
+    """The election keys in `Chassis_Private.external_ids`. Each value is the candidate's rank, a space, and a description of its
+    machine. The rank that sorts first as text wins.
+    """
 
 
 @query
@@ -86,11 +88,13 @@ class Ownership:
     def __init__(self, db: Engine) -> None:
         self._db = db
         self.rival = ""
-        """The other machine that has, or may have, the name. Unless this is empty, ovn-controller writes only `operations`."""
+        """A description of the other machine that has, or may have, the chassis name. While this is set, ovn-controller claims no ports
+        and leaves the Chassis row alone.
+        """
         self.has_lost = False
         """Whether this host has lost the chassis name to `rival`."""
         self._vacant_at = NEVER
-        """When a loser may take the name, if the Chassis row stays missing."""
+        """The time at which this host, having lost the election, may take the chassis name if the Chassis row stays missing."""
         self._name: str | None = None
         self._own: set[Machine] = set()
         """Every hostname and set of tunnel addresses that this machine has had under its current chassis name."""
@@ -101,7 +105,9 @@ class Ownership:
         self._stale: set[str] = set()
         """The election keys to delete: all that existed when the election began or ended."""
         self._leftover: Machine | None = None
-        """The other machine's description in the Chassis row after a won election, until it is overwritten."""
+        """After this host has won an election, the losing machine that the Chassis row still describes. None once the row is
+        overwritten.
+        """
         self._took_over_at = -NEVER
         self._releases: Counter[str] = Counter()
         self._releases_since = 0.0
@@ -129,7 +135,7 @@ class Ownership:
             self._follow_rows(rows, now, is_connected=is_connected)
 
     def _follow_rows(self, rows: Registered, now: float, *, is_connected: bool) -> None:
-        # `ovn-sbctl chassis-add` leaves the hostname empty.
+        # A row without a hostname, as `ovn-sbctl chassis-add` creates it, belongs to no other machine, so treat it as this host's.
         is_own = not rows.machine.hostname or any(map(rows.machine.resembles, self._own))
         if is_own and self._leftover:
             self._leftover, self._took_over_at = None, now
@@ -201,5 +207,7 @@ class Ownership:
         return [Mutate(sb.ChassisPrivate, by_uuid(rows.private), changes)] if changes else []
 
     def due(self, now: float) -> float:
-        """When the election or the wait for a vacant name ends. Neither ends while ovn-controller is paused."""
+        """The time at which the election ends, or at which a loser may take the unused chassis name. Neither happens while
+        ovn-controller is paused.
+        """
         return min((at for at in (self._ends, self._vacant_at) if at > now), default=NEVER)

@@ -79,7 +79,7 @@ def _unmarked(db: Engine, half: Half) -> Iterator[tuple[str, Half]]:
 
 
 UNMARKED = each((WANTED, _unmarked))
-"""Existing patch ports that ovn-controller has not created. It adopts and marks them."""
+"""Wanted patch ports that exist but lack ovn-controller's key in their external_ids. ovn-controller adopts them by adding the key."""
 
 
 def _is_of(db: Engine, port: vswitch.Port, integration: str) -> bool:

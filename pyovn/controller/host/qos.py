@@ -56,7 +56,7 @@ def _interfaces(db: Engine, port: str) -> list[vswitch.Interface]:
 
 
 def _leaves(row: vswitch.Interface) -> bool:
-    """Whether packets leave the host by this port, rather than go to a VM."""
+    """Whether the interface leads to the physical network, rather than to a VM."""
     is_card = row.type in ("", "system") or InterfaceIds.ovn_egress_iface(row.external_ids)
     return is_card and InterfaceIds.iface_id not in row.external_ids
 
@@ -150,7 +150,7 @@ def qos_operations(db: Engine) -> Iterator[Operation]:
 
 
 def _new(db: Engine) -> Iterator[Operation]:
-    """New QoS rows for ports without one."""
+    """The operations that create a QoS row, with its queues, for each egress port that has none."""
     queues: dict[str, list[Wanted]] = {}
     for edit in sorted(db.items(UNSHAPED), key=repr):
         if edit.wanted is not None:

@@ -90,12 +90,12 @@ def encapsulations(db: Engine) -> tuple[Encapsulation, ...]:
     ips, types = listed(setting(db, HostIds.ovn_encap_ip)), listed(setting(db, HostIds.ovn_encap_type))
     options: dict[str, str] = {EncapOptions.csum: (setting(db, HostIds.ovn_encap_csum) or "true")}
     default = setting(db, HostIds.ovn_encap_ip_default)
-    found = []
+    encaps = []
     for kind in types:
         for ip in ips:
             own: dict[str, str] = {**options, **({EncapOptions.is_default: "true"} if ip == default else {})}
-            found.append(Encapsulation(kind, ip, tuple(sorted(own.items()))))
-    return tuple(encap for encap in found if encap.type in TUNNEL_TYPES)
+            encaps.append(Encapsulation(kind, ip, tuple(sorted(own.items()))))
+    return tuple(encap for encap in encaps if encap.type in TUNNEL_TYPES)
 
 
 @query
@@ -104,8 +104,8 @@ def encap_ips(db: Engine) -> tuple[str, ...]:
     ips = sorted(listed(setting(db, HostIds.ovn_encap_ip)))
     default = setting(db, HostIds.ovn_encap_ip_default)
     if default in ips:
-        place = ips.index(default)
-        ips[0], ips[place] = ips[place], ips[0]
+        position = ips.index(default)
+        ips[0], ips[position] = ips[position], ips[0]
     return tuple(ips)
 
 
@@ -158,7 +158,7 @@ def datapath_row(db: Engine) -> str | None:
 
 @query
 def has_capability(db: Engine, name: str) -> bool:
-    """Whether the integration bridge's datapath has a capability, as reported by the switch."""
+    """Whether the integration bridge's datapath has a capability, as reported by ovs-vswitchd."""
     ref = datapath_row(db)
     row = db.get(vswitch.Datapath, ref) if ref else None
     return row is not None and row.capabilities.get(name) == "true"

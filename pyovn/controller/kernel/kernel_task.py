@@ -28,8 +28,10 @@ class Tables(Protocol[WantedTable]):
 
 
 class KernelTask(Generic[W]):
-    """Synchronizes one kind of kernel table. `make` is called when tables are first needed, and `fact` is the type of the facts for
-    ovn-controller.
+    """Synchronizes one kind of kernel table, routes or neighbors.
+
+    `make` opens the tables when they are first needed. Other programs' entries are passed to ovn-controller as facts of the type
+    `fact`.
     """
 
     def __init__(self, loop: Loop, agent: Controller, wanted: Each[W], fact: type, make: Callable[[], Tables[W]]) -> None:

@@ -1,7 +1,7 @@
-"""The kernel's neighbor and forwarding tables through which OVN exchanges addresses with routing daemons (EVPN): writes the addresses of
-local ports, and reads the others.
+"""Exchanges EVPN addresses with routing daemons through the kernel's neighbor tables and FDBs.
 
-Static entries that are neither permanent nor marked as learned by another program are OVN's.
+It writes the addresses of local ports, and reads the addresses that the daemons have added. An entry belongs to OVN if it is static,
+and neither permanent nor marked as externally learned.
 """
 
 from __future__ import annotations
@@ -90,7 +90,7 @@ class NeighborTables:
         self._watch.close()
 
     def _concerns(self, news: Collection[Reply]) -> bool:
-        """Whether the changes affect these devices, or add or remove a device."""
+        """Whether any netlink notification in `news` concerns the neighbors of a monitored device, or is about a device itself."""
         devices = {_index(table.device) for table in self._tables}
         for kind, body in news:
             if kind not in (_NEW, _DELETE) or (len(body) >= _NEIGHBOR.size and _NEIGHBOR.unpack_from(body)[2] in devices):
@@ -114,7 +114,7 @@ class NeighborTables:
     def _read(self, family: Family, device: int) -> Iterator[Entry]:
         """The entries of a device, without those that have a VLAN, which are duplicates."""
         question = _NEIGHBOR.pack(_FAMILIES[family], 0, 0, 0, 0, 0) + attribute(_DEVICE, _NUMBER.pack(device))
-        # The device may have been deleted meanwhile.
+        # Ignore errors, because the device may have been deleted meanwhile.
         with suppress(OSError):
             for _, body in self._netlink.request(_GET, question, DUMP):
                 kind, _, index, state, flags, _ = _NEIGHBOR.unpack_from(body)

@@ -1,4 +1,4 @@
-"""The kernel's routing tables through which OVN exchanges routes with routing daemons: writes OVN's routes, and reads the others."""
+"""Exchanges routes with routing daemons through the kernel's routing tables: writes OVN's routes, and reads the daemons' routes."""
 
 from __future__ import annotations
 
@@ -47,7 +47,8 @@ class RouteTables:
             new = tables.get(number)
             if new is None:
                 self._write(Table(number, "", ()), self._read(number))
-            # Keep VRF devices that another program will manage from now on.
+            # Delete the old VRF device, unless the table is still wanted without one: then another program manages the device from now
+            # on.
             if table.vrf and (new is None or (new.vrf and new.vrf != table.vrf)):
                 self._change_vrf(links.RTM_DELLINK, table)
         foreign = {}
@@ -82,7 +83,7 @@ class RouteTables:
         routes: list[Route | KernelRoute] = []
         for version, family in _FAMILIES.items():
             question = _ROUTE.pack(family, 0, 0, 0, 0, 0, 0, 0, 0) + attribute(_TABLE, _NUMBER.pack(number))
-            # The kernel reports an error for a table that never had a route.
+            # The kernel reports ENOENT for a table that never had a route. Treat that table as empty.
             with suppress(FileNotFoundError):
                 for reply in self._netlink.request(_GET_ROUTE, question, DUMP):
                     routes += _routes(reply.body, dict(attributes(reply.body[_ROUTE.size :])), version)

@@ -1,4 +1,8 @@
-"""Address sets on this host. Flows are compiled without the members of large ones (`logical/placeholders.py`), which are filled in here."""
+"""Address sets on this host.
+
+A logical flow is compiled with a placeholder address for each large set (`logical/placeholders.py`). This module then makes one
+OpenFlow flow for each member of the set.
+"""
 
 from __future__ import annotations
 
@@ -48,7 +52,7 @@ def stand_ins(db: Engine, match: str) -> list[StandIn]:
 
 
 class RulePattern(NamedTuple):
-    """An OpenFlow flow that is needed for each member of an address set."""
+    """An OpenFlow flow with a placeholder address, to be repeated for each member of an address set. `gap` locates the placeholder."""
 
     rule: Rule
     gap: Gap
@@ -73,9 +77,9 @@ def set_members(db: Engine, name: str) -> tuple[tuple[str, str], ...]:
 
 
 def member_rule(pattern: RulePattern, text: str) -> tuple[Rule, ...]:
-    """The flow of a pattern for one member."""
+    """The OpenFlow flow of `pattern` with the address `text` in place of the placeholder; empty if the address does not fit."""
     (rule, gap), member = pattern, parse_member(text)
-    # While a set changes its address family, old members may have the wrong width for the new flows.
+    # Skip a member of the wrong width: while a set changes its address family, its old members may meet the new flows.
     if member is None or member.format.value != gap.symbol.bits:
         return ()
     return (Rule(rule.table, rule.priority, fill(rule.match, gap, member), rule.actions, rule.cookie),)

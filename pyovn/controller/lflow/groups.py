@@ -52,7 +52,7 @@ def meter_mod(db: Engine, allocators: Allocators, number: int) -> MeterMod:
 
 
 class MeterSettings(NamedTuple):
-    """The part of a Meter row that the switch needs: rates and burst sizes."""
+    """The settings of a Meter row that an OpenFlow meter needs: the unit, and each band's rate and burst size."""
 
     name: str
     unit: str
@@ -67,7 +67,7 @@ def _settings_of(db: Engine, ref: str) -> Iterator[MeterSettings]:
 
 
 METERS = each((sb.Meter, _settings_of))
-"""The settings of all southbound meters. A change is sent to the switch if a flow uses the meter."""
+"""The settings of all southbound meters. A change is sent to ovs-vswitchd if a flow uses the meter."""
 
 STRING = "__string: "
 

@@ -64,8 +64,9 @@ _PIPELINES = {"ingress": Pipeline.INGRESS, "egress": Pipeline.EGRESS}
 _METADATA = FIELDS["metadata"]
 _WHOLE = FIELDS[INPORT].full
 _PARTICULAR = re.compile(r'["@^]|sample\(|_in_czone')
-"""Matches text that makes a flow differ between datapaths: names of ports and port groups, template variables, samples, and the common
-zone."""
+"""Matches the parts of a logical flow that compile differently on each datapath: names of ports and port groups, template variables,
+samples, and actions that use the router's common conntrack zone.
+"""
 
 
 class LocalDatapath(NamedTuple):
@@ -125,11 +126,11 @@ def _present(_: Engine, kind: Kind) -> Iterator[tuple[Kind, bool]]:
 
 
 PRESENT = index((MEMBERS, _present))
-"""Whether any datapath of a group is local. Another local datapath does not invalidate the queries that read this index."""
+"""Whether a datapath group has any local member. Unlike `MEMBERS`, this does not change when a second member becomes local."""
 
 
 def kinds(group: str | None) -> tuple[Kind, ...]:
-    """The two `Kind` keys of a group, for its routers and its switches. Usually only one has members."""
+    """The two keys of a datapath group in `MEMBERS`, for its routers and its switches. Usually only one has members."""
     return ((group, False), (group, True)) if group else ()
 
 
@@ -192,7 +193,11 @@ def _group_id(numbers: Allocators, spec: GroupSpec) -> int:
 
 
 def _compile_match(db: Engine, match: str, needs: Expression | None, datapath: str, lookups: Lookups) -> tuple[Compiled, list[Gap]]:
-    """The OpenFlow matches of a match and its actions' prerequisites, with gaps for the large address sets that allow them."""
+    """Compile `match` together with `needs`, the prerequisites of the flow's actions.
+
+    Large address sets are replaced by placeholders where the expression allows it. Returns the OpenFlow matches and a `Gap` for each
+    placeholder.
+    """
     placeholders, names = stand_ins(db, match), SET_NAMES.findall(match)
     while True:
         expression = parse_match(match, replace(scope_of(db, match, datapath, placeholders), symbols=lookups.scope.symbols))
@@ -225,8 +230,9 @@ def _statements(db: Engine, row: sb.LogicalFlow) -> Statements:
 
 
 def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]) -> tuple[Sequence[Rule], Sequence[Gap]]:
-    """Compile a logical flow, adding the match terms `besides`. Returns the OpenFlow flows and their address set gaps;
-    raises LogicalError.
+    """Compile a logical flow, adding the match terms `besides`. Raises `LogicalError` if it does not parse.
+
+    Returns the OpenFlow flows, and a `Gap` for each placeholder of a large address set in them.
     """
     match = expanded(db, row.match)
     if "in_out_port" in row.tags and not concerns(db, row.tags["in_out_port"]):
@@ -282,8 +288,10 @@ def item_rules(db: Engine, item: Item) -> Iterable[Rule]:
 
 
 def _shared_rules(db: Engine, ref: str) -> Iterator[tuple[Kind, Rule]]:
-    """The OpenFlow flows that a group's datapaths share. They are not cached after their last use, because their group and meter numbers
-    may be reassigned."""
+    """The OpenFlow flows that are common to a datapath group's members, without a match on the datapath.
+
+    They are not cached after their last use, because the ids of their OpenFlow groups and meters may be reassigned.
+    """
     row = db.get(sb.LogicalFlow, ref)
     for kind in kinds(row.logical_dp_group) if row else ():
         if row and PRESENT(db, kind):
@@ -331,7 +339,7 @@ OWN = some(sb.LogicalFlow, _is_own)
 """The logical flows that belong to one datapath rather than to a datapath group."""
 
 _OWN = {Pipeline.INGRESS: FIELDS[INPORT].slot, Pipeline.EGRESS: FIELDS[OUTPORT].slot}
-"""For each pipeline, the slot that holds the port being processed: the inport for ingress, the outport for egress."""
+"""For each pipeline, the index of the register that holds the port being processed: `inport` for ingress, `outport` for egress."""
 
 
 def _passes_here(db: Engine, where: LocalDatapath, pipeline: Pipeline, match: Match, names: Mapping[int | None, str]) -> bool:

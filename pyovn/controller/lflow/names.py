@@ -19,7 +19,7 @@ PORT_GROUP_NAMES = re.compile(r"@([\w.:-]+)")
 
 @query
 def is_switch(db: Engine, datapath: str) -> bool:
-    """Whether the datapath is a switch."""
+    """Whether the datapath is a logical switch."""
     row = db.get(sb.DatapathBinding, datapath)
     return row is not None and (row.type == "logical-switch" or DatapathIds.logical_switch in row.external_ids)
 
@@ -74,8 +74,10 @@ ELSEWHERE = ("", "l2gateway", "l3gateway", "external", "mirror")
 
 @query
 def concerns(db: Engine, name: str) -> bool:
-    """Whether packets of the port pass through this host. That is false for a port bound elsewhere, except on the standby hosts of an
-    external port, which must drop its requests to routers.
+    """Whether this host needs flows for the logical port, because the port's packets may pass through it.
+
+    False for a port that is bound elsewhere. The exception is an external port on its standby hosts, which must drop the port's
+    requests to routers.
     """
     ref = port_ref(db, name)
     port = db.get(sb.PortBinding, ref) if ref else None
@@ -84,7 +86,7 @@ def concerns(db: Engine, name: str) -> bool:
 
 @query
 def port_group(db: Engine, name: str) -> tuple[str, ...] | None:
-    """The ports of a group that concern this host, or None if the group does not exist."""
+    """The ports of a port group for which this host needs flows (see `concerns`), or None if the group does not exist."""
     ref = next(iter(db.find(sb.PortGroup, "name", name)), None)
     row = db.get(sb.PortGroup, ref) if ref else None
     return tuple(name for name in row.ports if concerns(db, name)) if row else None
@@ -102,7 +104,7 @@ def scope_of(db: Engine, match: str, datapath: str, given: Iterable[StandIn] = (
     if not sets and not groups:
         return NO_SCOPE
     key = datapath_key(db, datapath) if groups else None
-    made_up = {each.name: each.texts for each in given}
+    made_up = {placeholder.name: placeholder.texts for placeholder in given}
     addresses = {name: made_up.get(name) or address_set(db, name) for name in sets}
     ports = {name: _group_at(db, key, name) for name in groups}
     return Scope(
@@ -119,7 +121,7 @@ def _populated(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
 
 
 POPULATED = index((sb.PortGroup, _populated))
-"""For each port group, the keys of the datapaths where it has relevant ports."""
+"""For each port group, the keys of the datapaths on which it has a port for which this host needs flows."""
 
 
 def _needed_groups(match: str) -> list[str]:
@@ -135,6 +137,6 @@ def has_empty_port_group(db: Engine, match: str, datapath: str) -> bool:
 
 
 def populated_datapaths(db: Engine, match: str) -> set[int] | None:
-    """The keys of the datapaths to which a match can apply on this host; None for any."""
+    """The keys of the datapaths on which all port groups that `match` requires have ports; None if no port group restricts the match."""
     found = [set(POPULATED(db, name)) for name in _needed_groups(match) if port_group(db, name) is None]
     return set.intersection(*found) if found else None

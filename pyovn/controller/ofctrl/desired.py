@@ -30,9 +30,9 @@ class Desired:
     changed: dict[RuleKey, Content | None] | None = field(default_factory=dict)
     """The old content of each changed key. None while changes need not be tracked, because all flows will be sent again."""
     shared: dict[RuleKey, dict[Rule, int]] = field(default_factory=dict)
-    """The keys that have, or had, several flows with different actions that cannot be combined."""
+    """The flows of each key (table, priority, match) that has, or had, several flows with different actions that cannot be combined."""
     reshared: dict[RuleKey, None] = field(default_factory=dict)
-    """The keys of `shared` that have gained a flow or lost their last one. The reader clears this."""
+    """The keys of `shared` that have gained a flow or lost their last one. `Collisions.resolve` clears this."""
 
 
 def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> None:
@@ -73,7 +73,7 @@ def _unshare(desired: Desired, place: RuleKey) -> None:
 
 
 def put_last(desired: Desired, places: Iterable[RuleKey], is_worse: Callable[[Rule], bool]) -> None:
-    """At these keys, move the colliding flows for which `is_worse` holds behind the others."""
+    """At each flow key in `places`, give the lowest preference to the colliding flows for which `is_worse` is true."""
     for place in places:
         held = desired.shared[place]
         for rule in list(filter(is_worse, held)) if len(held) > 1 else ():

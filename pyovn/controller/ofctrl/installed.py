@@ -1,7 +1,7 @@
-"""The OpenFlow session with the switch. It sends the differences between installed and desired flows in atomic bundles.
+"""The OpenFlow session with ovs-vswitchd. It sends the differences between installed and desired flows in atomic bundles.
 
-A new session begins with one bundle that adds the missing flows and deletes the obsolete ones (`survey.py`). So a restart of ovn-controller
-or the switch loses no packets. A large bundle is sent over several event loop iterations.
+A new session begins with one bundle that adds the missing flows and deletes the obsolete ones (`survey.py`). So a restart of
+ovn-controller or ovs-vswitchd loses no packets. A large bundle is sent over several event loop iterations.
 """
 
 from __future__ import annotations
@@ -99,7 +99,7 @@ class Switch:
         self.counts: list[FlowStats] = []
         self.phase = Phase.DOWN
         self.confirmed = 0
-        """The number of the last update that the switch has confirmed."""
+        """The number of the last flow update that ovs-vswitchd has confirmed."""
         self.stale: dict[int, int | None] = {}
         """Maps each conntrack zone to flush to the number of the update that flushes it, or to None if that update has not been sent."""
         self.ended: dict[CtFlush, None] = {}
@@ -113,9 +113,11 @@ class Switch:
         self._sent = 0
         self._barriers: dict[int, int] = {}
         self._unconfirmed: dict[int, Bundled] = {}
-        """The bundles that the switch may still refuse, by the number of their update."""
+        """The bundles that ovs-vswitchd has not confirmed yet, by the number of their update."""
         self._refused: dict[RuleKey, Content | None] = {}
-        """The contents that the switch has refused, by key. Other content for the same key may be accepted."""
+        """The actions and cookie of each flow that ovs-vswitchd has refused, by flow key. The same key with other actions is tried
+        again.
+        """
         self._groups: dict[int, int] = {}
         """The number of flows that use each installed group."""
         self._meters: dict[int, int] = {}
@@ -123,7 +125,7 @@ class Switch:
         """The groups and the meters that have lost their last flow during this update. A later flow of the same update may use them again.
         """
         self._limiting: set[int] = set()
-        """The meters that are installed in the switch."""
+        """The ids of the meters that are installed in the bridge."""
         self._bundle = 0
         self._sending: Iterator[None] | None = None
         """The remaining steps of the update that is being sent."""
@@ -131,7 +133,7 @@ class Switch:
         """Whether the update that is being sent contains all flows."""
         self._repeats = False
         self._has_flows = False
-        """Whether the switch had flows at the start of the session that have not been compared yet."""
+        """Whether the bridge had flows at the start of the session, and they have not been compared with the desired flows yet."""
         self._survey: Survey | None = None
         self._skipped = 0
         self._retry_at = NEVER
@@ -181,7 +183,7 @@ class Switch:
                 self._put_meter(number)
 
     def _put_meter(self, number: int) -> None:
-        """Add or modify a meter in the switch, or delete it if the southbound database no longer defines it."""
+        """Add or modify a meter in the bridge, or delete it if the southbound database no longer defines it."""
         wanted, is_there = self._meter(number), number in self._limiting
         if wanted.bands:
             self._send_message(replace(wanted, command=MeterCommand.MODIFY) if is_there else wanted)
@@ -200,12 +202,14 @@ class Switch:
             return []
         hidden = [rule.actions for held in self.desired.shared.values() for rule in held]
         hidden += [content.actions for content in self._refused.values() if content]
-        named = {thing for actions in hidden for thing in _numbers(actions)}
-        found, self.unnamed = [thing for thing in self.unnamed if thing not in named], []
-        return found
+        named = {group_or_meter for actions in hidden for group_or_meter in _numbers(actions)}
+        unused, self.unnamed = [group_or_meter for group_or_meter in self.unnamed if group_or_meter not in named], []
+        return unused
 
     def mark(self) -> int:
-        """The number of the update that contains all flows wanted now; it is done when `confirmed` reaches it."""
+        """The number of the flow update that will include all flows wanted now. They are installed once `confirmed` reaches this
+        number.
+        """
         return self._sent + (self.phase is not Phase.SYNCED or self.is_sending)
 
     def resend_all(self) -> None:
@@ -214,7 +218,7 @@ class Switch:
             self.phase = Phase.READY
 
     def repeat(self) -> None:
-        """Send all flows and groups with the next update, and delete nothing: flows that the switch has learned, and counters, stay."""
+        """Send all flows and groups again with the next update, without clearing the bridge, so that learned flows and counters stay."""
         self._repeats = True
 
     def _accepted(self) -> Iterator[tuple[RuleKey, Content]]:
@@ -253,7 +257,7 @@ class Switch:
         return self._retry_at
 
     def listen(self, now: float) -> None:
-        """Process messages from the switch."""
+        """Process OpenFlow messages from ovs-vswitchd."""
         if not self.channel.connected:
             self.phase, self._epoch, self._sending = Phase.DOWN, 0, None
         elif self.channel.epoch != self._epoch:
@@ -294,7 +298,7 @@ class Switch:
         self._barriers, self._unconfirmed, self._refused = {}, {}, {}
         self._retry_at, self._retry_s = NEVER, RETRY_S
         packet_log.info("connected to the switch")
-        # Without these settings, no packet-ins arrive, or they lack userdata.
+        # Set `miss_send_len` and the packet-in format. Otherwise no packet-ins arrive, or they lack userdata.
         self._send_message(SetConfig(miss_send_len=0xFFFF))
         self._send_message(SetPacketInFormat(PacketInFormat.NXT_PACKET_IN2))
         self._send_message(AggregateRequest())
@@ -325,7 +329,7 @@ class Switch:
             self._refuse(xid, message, now)
 
     def _refuse(self, xid: int, error: Error, now: float) -> None:
-        """Leave out a flow that the switch has refused, and send the others again."""
+        """Handle an OpenFlow error: leave out the flow that ovs-vswitchd has refused, and send the others again."""
         log.warning("the switch refused a message: type %d code %d", error.type, error.code)
         failed = {number: bundled for number, bundled in self._unconfirmed.items() if xid in bundled}
         if not failed:
@@ -333,32 +337,34 @@ class Switch:
         # Later bundles may fail only because this one did, so forget them: their errors must not mark their flows as refused.
         is_first, self.phase, self._unconfirmed, self._barriers = self.phase is Phase.SYNCED, Phase.READY, failed, {}
         if difference := next(iter(failed.values()))[xid]:
-            place, _, content = difference
-            log.warning("skipping a flow that the switch refused: table=%d,priority=%d,%s", place.table, place.priority, place.match)
-            self._refused[place] = content
+            key, _, content = difference
+            log.warning("skipping a flow that the switch refused: table=%d,priority=%d,%s", key.table, key.priority, key.match)
+            self._refused[key] = content
         elif is_first:
             self._retry_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
 
     def _update(self) -> Iterator[None]:
         changed = _consumed(take_changed(self.desired))
-        changes = ((place, self._taken(place, before), self._taken(place, content_of(self.desired, place))) for place, before in changed)
+        changes = ((key, self._taken(key, before), self._taken(key, content_of(self.desired, key))) for key, before in changed)
         if not self._repeats:
             return self._commit([], changes, lambda change: change[1] != change[2])
         REPLACED.count += 1
         self._repeats = False
-        groups: list[FlowMod | GroupMod] = [replace(self._group(each), command=GroupCommand.ADD_OR_MODIFY) for each in self._groups]
-        again = ((place, content, content) for place, content in self._accepted())
+        groups: list[FlowMod | GroupMod] = [replace(self._group(number), command=GroupCommand.ADD_OR_MODIFY) for number in self._groups]
+        again = ((key, content, content) for key, content in self._accepted())
         return self._commit(groups, chain(changes, again), lambda change: change[1] != change[2] or change[2] is not None)
 
     def _replace(self, survey: Survey | None) -> Iterator[None]:
-        """Make the switch's flows, groups and meters equal the desired ones in one bundle. Send only the differences if a survey has
-        succeeded."""
+        """Make the bridge's flows, groups and meters equal the desired ones in one bundle.
+
+        With a `survey` of the installed flows, send only the differences. Otherwise clear the bridge and send everything.
+        """
         REPLACED.count += 1
         take_changed(self.desired)
         self._groups, self._meters, self._limiting, self._unconfirmed = {}, {}, set(), {}
         self.stale = dict.fromkeys(self.stale)
         self.phase, self._retry_at, self._is_first, self._repeats = Phase.SYNCED, NEVER, True, False
-        wanted = ((place, None, content) for place, content in self._accepted())
+        wanted = ((key, None, content) for key, content in self._accepted())
         if survey is None:
             log.debug("clearing all flows")
             self._send_message(MeterMod(MeterCommand.DELETE, ALL_METERS))
@@ -372,8 +378,9 @@ class Switch:
             len(survey.surplus),
         )
         self._survey, self._limiting = None, set(survey.meters)
-        # Deletions come first: the switch may report a wanted match in another form.
-        changes: Iterable[Difference] = chain(((place, None, None) for place in survey.surplus), wanted)
+        # Delete before adding: ovs-vswitchd may report a wanted match in another form, and deleting that form would remove the new
+        # flow.
+        changes: Iterable[Difference] = chain(((key, None, None) for key in survey.surplus), wanted)
         return self._commit([], changes, lambda change: change[2] is None or change[0] in survey.missing, survey)
 
     def _commit(
@@ -415,11 +422,11 @@ class Switch:
             self._open(bundled)
         add, delete = FlowCommand.ADD, FlowCommand.DELETE_STRICT
         for change in needed:
-            place, _, content = change
+            key, _, content = change
             if content is None:
-                flow = FlowMod(place.match, (), delete, place.table, place.priority)
+                flow = FlowMod(key.match, (), delete, key.table, key.priority)
             else:
-                flow = FlowMod(place.match, content.actions, add, place.table, place.priority, content.cookie)
+                flow = FlowMod(key.match, content.actions, add, key.table, key.priority, content.cookie)
             bundled[self._send_message(BundleAdd(self._bundle, flow))] = None if content is None else change
 
     def _open(self, bundled: Bundled) -> None:
@@ -447,7 +454,9 @@ class Switch:
         self._barriers[self._send_message(BarrierRequest())] = self._sent
 
     def _taken(self, place: RuleKey, content: Content | None) -> Content | None:
-        """The content that the switch has for a key after `content` was sent. None if it was refused."""
+        """The actions and cookie that are installed for a flow key after `content` was sent: `content`, or None if ovs-vswitchd refused
+        it.
+        """
         return None if self._refused and place in self._refused and self._refused[place] == content else content
 
     def _count(self, changes: list[Difference]) -> tuple[list[int], list[int]]:
@@ -477,14 +486,16 @@ class Switch:
 
 def _consumed(changed: dict[RuleKey, Content | None]) -> Iterator[tuple[RuleKey, Content | None]]:
     """Iterate over the items while removing them, because freeing all at the end would take long."""
-    places = list(reversed(changed))
-    while places:
-        place = places.pop()
-        yield place, changed.pop(place)
+    keys = list(reversed(changed))
+    while keys:
+        key = keys.pop()
+        yield key, changed.pop(key)
 
 
 def _unlearned(changes: list[Difference]) -> list[FlowMod]:
-    """The flow mods that delete the flows learned by modified `learn` actions. The switch does this itself only if the flow is deleted."""
+    """The flow mods that delete the flows learned by modified `learn` actions. ovs-vswitchd does this itself only when the flow with
+    the `learn` action is deleted.
+    """
     outdated = {
         (action.table, action.cookie)
         for _, before, after in changes
@@ -507,8 +518,8 @@ def _uses(flows: list[Actions]) -> Counter[tuple[int, int]]:
     uses: Counter[tuple[int, int]] = Counter()
     for identity, count in Counter(map(id, flows)).items():
         if not _NAMING.isdisjoint(map(type, by_identity[identity])):
-            for thing in _numbers(by_identity[identity]):
-                uses[thing] += count
+            for group_or_meter in _numbers(by_identity[identity]):
+                uses[group_or_meter] += count
     return uses
 
 

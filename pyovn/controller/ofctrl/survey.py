@@ -1,4 +1,4 @@
-"""Compares the switch's flows at the start of a session with the desired flows, so that only differences are sent after a restart."""
+"""Compares the bridge's flows at the start of a session with the desired flows, so that only differences are sent after a restart."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ class Survey:
     def __init__(self, desired: Desired, send_request: Callable[[Message], int]) -> None:
         self._desired = desired
         self.missing = set(desired.rules)
-        """The keys for which the switch lacks the desired flow."""
+        """The keys (table, priority, match) of the desired flows that the bridge lacks."""
         self.surplus: list[RuleKey] = []
         self.groups: dict[int, GroupDesc] = {}
         self.meters: set[int] = set()
@@ -49,14 +49,14 @@ class Survey:
             self.asked.remove(xid)
 
     def _compare(self, flow: FlowStats) -> None:
-        place = RuleKey(flow.table, flow.priority, flow.match)
-        wanted = content_of(self._desired, place)
+        key = RuleKey(flow.table, flow.priority, flow.match)
+        wanted = content_of(self._desired, key)
         if wanted is None:
-            self.surplus.append(place)
+            self.surplus.append(key)
         elif wanted == Content(flow.actions, flow.cookie) and not (flow.idle_timeout or flow.hard_timeout):
-            self.missing.discard(place)
+            self.missing.discard(key)
 
     def has_group(self, wanted: GroupMod) -> bool:
-        """Whether the switch already has this group with exactly the wanted settings."""
+        """Whether the bridge already has this OpenFlow group with exactly the wanted settings."""
         selection = wanted.selection_method, wanted.selection_param, wanted.selection_fields
         return self.groups.get(wanted.group_id) == GroupDesc(wanted.group_id, wanted.type, wanted.buckets, *selection)

@@ -45,7 +45,7 @@ def strategies(row: sb.PortBinding) -> tuple[str, ...]:
 
 @query
 def is_silent(db: Engine, ref: str) -> bool:
-    """Whether a port on an additional chassis is not active yet."""
+    """Whether this host is an additional chassis of the port, and the migrating VM has not yet sent an activation packet here."""
     row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
     chassis = db.get(sb.Chassis, ours) if ours else None
     if row is None or chassis is None or row.type != VIF or not is_here(db, ref) or is_main(db, ref):

@@ -1,5 +1,8 @@
-"""Distributed routers on physical networks: every host would send from the same router MAC address, so each can use its own
-(`ovn-chassis-mac-mappings`). The receiving host restores the router's."""
+"""Per-chassis MAC addresses for distributed routers on physical networks (`ovn-chassis-mac-mappings`).
+
+Without them, every host would send from the same router MAC address. The sending host replaces the source address with its own, and
+the receiving host restores the router's address.
+"""
 
 from __future__ import annotations
 
@@ -36,8 +39,8 @@ DESTINATIONS = {4: (0x0800, "ip_dst"), 6: (0x86DD, "ipv6_dst")}
 
 
 class RouterPort(NamedTuple):
-    """A router port that is attached to a switch with a physical network. `is_gateway` is true if this host is the port's
-    active gateway.
+    """A router port that is attached to a logical switch with a localnet port. `is_gateway` is true if this host is the port's active
+    gateway.
     """
 
     ref: str
@@ -66,7 +69,9 @@ def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
 
 
 ROUTER_PORTS = index((some(sb.PortBinding, is_peered), _router_port))
-"""The router ports on this host, keyed by the switch that they are attached to. Only switches with a physical network are listed."""
+"""The router ports on this host, keyed by the logical switch that they are attached to. Only switches with a localnet port here are
+listed.
+"""
 
 
 def parse_mappings(text: str) -> Iterator[tuple[str, int]]:
@@ -96,8 +101,11 @@ def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
 
 
 def _senders(routers: Sequence[RouterPort]) -> Iterator[tuple[int, dict[str, Asked], RouterPort]]:
-    """Yield (priority, match, router). A frame does not identify its router, so choose the first one on the destination's subnet, or
-    else the first of all. Only a frame that a router redirects to its own gateway has the router's MAC address, as its destination."""
+    """Choose the router port whose MAC address is restored in a frame from another chassis. Yields (priority, match, router port).
+
+    A frame does not identify its router, so choose the first router port on the destination's subnet, or else the first of all. The
+    exception is a frame that a router redirects to its own gateway: its destination is the router's MAC address.
+    """
     yield 180, {}, routers[0]
     for router in routers:
         if router.is_bridged and len(routers) > 1:

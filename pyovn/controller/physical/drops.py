@@ -24,7 +24,7 @@ def _collector(db: Engine, ref: str) -> Iterator[tuple[tuple[str, int], str]]:
 
 
 COLLECTORS = index((vswitch.FlowSampleCollectorSet, _collector))
-"""The collector sets of the switch, by bridge and number."""
+"""The Flow_Sample_Collector_Set rows of this host, by bridge and id."""
 
 
 @query

@@ -64,13 +64,15 @@ def balanced_datapaths(db: Engine, ref: str) -> tuple[str, ...]:
     if row is None:
         return ()
     groups = (row.datapath_group, row.ls_datapath_group, row.lr_datapath_group)
-    found: list[str] = [datapath for datapath in row.datapaths if is_local(db, datapath)]
-    found += [member.datapath for group in groups for kind in kinds(group) for member in MEMBERS(db, kind)]
-    return tuple(dict.fromkeys(found))
+    datapaths: list[str] = [datapath for datapath in row.datapaths if is_local(db, datapath)]
+    datapaths += [member.datapath for group in groups for kind in kinds(group) for member in MEMBERS(db, kind)]
+    return tuple(dict.fromkeys(datapaths))
 
 
 def is_balanced_here(db: Engine, row: sb.LoadBalancer) -> bool:
-    """Whether the load balancer applies on any local datapath. Another such datapath does not invalidate the calling queries."""
+    """Whether the load balancer applies on any local datapath. Unlike `balanced_datapaths`, this does not change when a second one
+    becomes local.
+    """
     groups = (row.datapath_group, row.ls_datapath_group, row.lr_datapath_group)
     return any(PRESENT(db, kind) for group in groups for kind in kinds(group)) or any(is_local(db, each) for each in row.datapaths)
 

@@ -23,7 +23,7 @@ REMOTE = "remote"
 
 
 class Member(NamedTuple):
-    """The actions that a port adds to its multicast groups."""
+    """The actions with which a multicast group delivers a packet to one member port."""
 
     here: Actions = ()
     """The actions that deliver a copy to the port's interface, if it is plugged in here."""
@@ -43,7 +43,8 @@ def member_of(db: Engine, ref: str) -> Member:
         return Member()
     to: Actions = (put(OUTPORT, row.tunnel_key), resubmit(OFTable.CHECK_LOOPBACK))
     if row.type == PATCH:
-        # On a transit switch, the sender does not know the members behind another availability zone's ports.
+        # On a transit switch, deliver the copy on the receiving host: the sender in another availability zone does not know this
+        # zone's members.
         return Member(here=zoned(db, ref, to)) if is_shared(db, row.datapath) else Member(patch=to)
     if row.type == REMOTE:
         return Member(local=sent_to(db, row))
@@ -75,8 +76,10 @@ def is_shared(db: Engine, datapath: str) -> bool:
 
 
 def sent_to(db: Engine, row: sb.PortBinding) -> Actions:
-    """The actions that tunnel a copy to the gateway of a port in another availability zone. The output port is the port's own key, because
-    each zone has its own multicast groups.
+    """The actions that tunnel a copy to the gateway of a port in another availability zone.
+
+    The output port is the port's own key rather than the multicast group's, because each availability zone has its own multicast
+    groups.
     """
     way, datapath = tunnel_to(db, row.chassis, None) if row.chassis else None, db.get(sb.DatapathBinding, row.datapath)
     if way is None or datapath is None:
@@ -85,7 +88,7 @@ def sent_to(db: Engine, row: sb.PortBinding) -> Actions:
 
 
 def multicast_rules(db: Engine, ref: str) -> Iterator[Rule]:
-    """The flows of one group, on a host where its datapath is in use."""
+    """The flows of one multicast group; none if its datapath is not local."""
     group = db.get(sb.MulticastGroup, ref)
     key = datapath_key(db, group.datapath) if group and is_local(db, group.datapath) else None
     if group is None or key is None:

@@ -1,4 +1,4 @@
-"""Ports bound to several hosts, on a switch with a physical network.
+"""Ports bound to several hosts, on a logical switch with a localnet port.
 
 Packets of such a port are sent through tunnels instead of the physical network, whose switches would otherwise see its address move back
 and forth. Tunnels have a smaller MTU, so the senders of packets that are too long get an ICMP error.

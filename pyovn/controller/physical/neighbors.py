@@ -29,7 +29,7 @@ class RouterLink(NamedTuple):
     """A switch port that is connected to a router."""
 
     port: int
-    """The key of the switch port."""
+    """The tunnel key of the logical switch port."""
     router: PortKeys
     """The router's port."""
     learns_requests: bool
@@ -38,7 +38,7 @@ class RouterLink(NamedTuple):
 
 @query
 def routers_of(db: Engine, switch: str) -> tuple[RouterLink, ...]:
-    """The connections of a switch to routers."""
+    """The connections of a logical switch to routers."""
     return tuple(link for ref in LINKS(db, switch) if (link := _router_link(db, ref)))
 
 
@@ -118,6 +118,7 @@ def fdb_rules(db: Engine, ref: str) -> Iterator[Rule]:
     yield Rule(OFTable.LOOKUP_FDB, 100, seen, hit, cookie)
     ports = [db.get(sb.PortBinding, port) for name in PORTS_BY_KEY(db, (datapath, row.port_key)) if (port := port_ref(db, name))]
     if LEARNING(db, datapath) and any(port and port.type == VIF for port in ports):
-        # A VM's frame that returns from the physical network does not move its address to the localnet port.
+        # Report a hit for a VM's frame that returns from the physical network, so that its address is not learned on the localnet
+        # port.
         back: dict[str, Asked] = {"metadata": key, "eth_src": mac, FLAGS: (int(LogicalFlag.LOCALNET), int(LogicalFlag.LOCALNET))}
         yield Rule(OFTable.LOOKUP_FDB, 100, Match.of(back), hit, cookie)

@@ -56,7 +56,7 @@ def _cleared() -> tuple[str, ...]:
 
 
 def linked_to(db: Engine, row: sb.PortBinding) -> str | None:
-    """The port at the other side of a network function; each must name the other."""
+    """The other port of the same network function; None unless both ports name each other in `nf-linked-port`."""
     other = port_ref(db, SwitchPortOptions.nf_linked_port(row.options))
     found = db.get(sb.PortBinding, other) if other else None
     is_mutual = found is not None and found.type == row.type and found.options.get(SwitchPortOptions.nf_linked_port) == row.logical_port
@@ -69,7 +69,8 @@ def _returned(db: Engine, spot: PortKeys, zone: int) -> Iterator[Rule]:
     ask = (put(FLAGS, AGAIN, AGAIN), put(PORT_ZONE, zone, 0xFFFF), Ct(zone=bits(PORT_ZONE, 0, 16), table=OFTable.LOCAL_OUTPUT))
     yield Rule(OFTable.LOCAL_OUTPUT, 110, spot.match(INPORT, **first, eth_type=ETH_IPV4), ask, spot.cookie)
     for ofport in _TUNNELS(db, ""):
-        # A network function that replies by itself uses the port that received the request: the ingress pipeline has found the tunnel.
+        # If the network function replies by itself, on the port that received the request, the other port's zone has no such
+        # connection. Use the tunnel that the ingress pipeline has put in a register.
         itself: dict[str, Asked] = {"ct_state": (INVALID, INVALID), TUNNEL_PORT: (ofport << 16, 0xFFFF0000)}
         yield Rule(OFTable.LOCAL_OUTPUT, 110, spot.match(INPORT, **second, **itself), _back(spot, ofport), spot.cookie)
         known: Asked = (ofport << TUNNEL_OF_CONNECTION, 0xFFFF << TUNNEL_OF_CONNECTION)

@@ -53,7 +53,7 @@ def is_function(row: sb.PortBinding) -> bool:
 
 
 class PortKeys(NamedTuple):
-    """The keys of a port and its datapath, and the cookie of its flows."""
+    """The tunnel keys of a logical port and its datapath, and the cookie of the port's flows."""
 
     datapath: int
     port: int
@@ -66,7 +66,7 @@ class PortKeys(NamedTuple):
 
 @query
 def any_port_keys(db: Engine, ref: str) -> PortKeys | None:
-    """The keys of a port, whether its datapath is in use here or not."""
+    """The tunnel keys of a port and its datapath, whether the datapath is local or not."""
     row = db.get(sb.PortBinding, ref)
     key = datapath_key(db, row.datapath) if row else None
     return PortKeys(key, row.tunnel_key, cookie_of(ref)) if row and key is not None else None
@@ -74,7 +74,7 @@ def any_port_keys(db: Engine, ref: str) -> PortKeys | None:
 
 @query
 def port_keys(db: Engine, ref: str) -> PortKeys | None:
-    """The keys of a port; None if its datapath is not in use here."""
+    """The tunnel keys of a port and its datapath; None if the datapath is not local."""
     row = db.get(sb.PortBinding, ref)
     return any_port_keys(db, ref) if row and is_local(db, row.datapath) else None
 
@@ -108,7 +108,7 @@ def _datapath_zones(db: Engine, datapath: str) -> Actions:
 
 
 def is_localnet(row: sb.PortBinding) -> bool:
-    """Whether the port connects its switch to a physical network."""
+    """Whether the port connects its logical switch to a physical network."""
     return row.type == LOCALNET
 
 
@@ -185,7 +185,8 @@ def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
     if row.type == VTEP:
         yield from _from_gateway(db, row, keys)
     if row.type == VIF and not row.parent_port:
-        # A port that has left can still have a zone (`grace.py`), but no packet may use it.
+        # Load the port's own conntrack zone only while the port is here. A port that has left can still have a zone (`grace.py`), but
+        # no packet may use it.
         loads = zones(db, ref) if plug or is_here(db, ref) else _datapath_zones(db, row.datapath)
         yield Rule(OFTable.CT_ZONE_LOOKUP, 100, keys.match(INPORT), (*loads, resubmit(OFTable.INGRESS)), keys.cookie)
 
@@ -193,7 +194,8 @@ def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
 def _here(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
     """The flows of every port on this host, however it is connected."""
     yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), (*zones(db, ref), resubmit(OFTable.CHECK_LOOPBACK)), spot.cookie)
-    # Packets return to their input port only if the pipeline allows it; the input port is then cleared, or the switch would drop them.
+    # Drop packets that return to their input port, unless the pipeline allows loopback. In that case the flows below clear `in_port`,
+    # because ovs-vswitchd would otherwise skip the output.
     not_allowed: Asked = (0, int(LogicalFlag.ALLOW_LOOPBACK))
     echo = spot.match(INPORT, **{OUTPORT: (spot.port, 0xFFFFFFFF), FLAGS: not_allowed})
     yield Rule(OFTable.CHECK_LOOPBACK, 100, echo, drop(db, OFTable.CHECK_LOOPBACK), spot.cookie)
@@ -205,7 +207,7 @@ def _here(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
 
 
 def _hides_inport(db: Engine, ref: str) -> Iterator[int]:
-    """The logical flags, any of which allows a packet to leave by its input interface. The flag 0 matches every packet."""
+    """The logical flags with which a packet may leave by the interface that it came from. The value 0 means that every packet may."""
     row = db.get(sb.PortBinding, ref)
     if row and parent_name(row):
         yield 0
@@ -301,14 +303,17 @@ def _remote(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
         by_wire = (put(OUTPORT, through.tunnel_key), resubmit(OFTable.LOCAL_OUTPUT))
         yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), by_wire, spot.cookie)
         return
-    # The reply to a packet from behind a gateway may return through the same tunnel.
+    # For a port behind a VTEP gateway, clear `in_port`, because a reply may have to leave through the tunnel that the request came
+    # from.
     yield from _tunnelled(db, spot, away, before=(put("in_port", ports.NONE),) if row.type == VTEP else (), returns=is_function(row))
 
 
 def _tunnelled(
     db: Engine, spot: PortKeys, places: tuple[RemoteBinding, ...], *, before: Actions = (), returns: bool = False
 ) -> Iterator[Rule]:
-    """The flows that tunnel a packet to each of these hosts, then deliver it locally. With `returns`, it may leave by its input port."""
+    """The flows that tunnel a packet to each chassis in `places`, then deliver it locally. With `returns`, the packet may leave through
+    the tunnel that it came from.
+    """
     for number, sent in copies(db, places, spot.datapath, spot.port):
         match = spot.match(OUTPORT, **{PORT_ZONE: (number << 16, 0xFFFF0000)})
         actions: Actions = (*before, *sent, resubmit(OFTable.REMOTE_VTEP_OUTPUT))
@@ -383,14 +388,14 @@ def _bridged(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
 
 @query
 def is_single(db: Engine, ref: str) -> bool:
-    """Whether the gateway's group has a single chassis."""
+    """Whether the port's HA chassis group has a single member."""
     row = db.get(sb.PortBinding, ref)
     group = db.get(sb.HAChassisGroup, row.ha_chassis_group) if row and row.ha_chassis_group else None
     return group is not None and len(group.ha_chassis) == 1
 
 
 def other_gateways(db: Engine, ref: str) -> Iterator[str]:
-    """The other chassis that can serve a port, in order of preference."""
+    """The other members of the port's HA chassis group, in order of preference."""
     row, ours = db.get(sb.PortBinding, ref), chassis_ref(db)
     for member in members_of(db, row.ha_chassis_group) if row and row.ha_chassis_group else ():
         if member.chassis != ours:

@@ -30,12 +30,12 @@ def bindings_of(db: Engine, ref: str) -> tuple[RemoteBinding, ...]:
     if row is None:
         return ()
     encaps = [encap for encap in (db.get(sb.Encap, ref) for ref in row.additional_encap) if encap]
-    found = [RemoteBinding(row.chassis, row.encap)] if row.chassis else []
+    bindings = [RemoteBinding(row.chassis, row.encap)] if row.chassis else []
     for other in row.additional_chassis:
         chassis = db.get(sb.Chassis, other)
         if chassis is not None and other != row.chassis:
-            found.append(RemoteBinding(other, next((encap.uuid for encap in encaps if encap.chassis_name == chassis.name), None)))
-    return tuple(found)
+            bindings.append(RemoteBinding(other, next((encap.uuid for encap in encaps if encap.chassis_name == chassis.name), None)))
+    return tuple(bindings)
 
 
 def remote_bindings(db: Engine, ref: str) -> tuple[RemoteBinding, ...]:
@@ -53,7 +53,9 @@ def encap_number(db: Engine, ref: str) -> int:
 
 
 def copies(db: Engine, places: tuple[RemoteBinding, ...], datapath: int, port: int) -> Iterator[tuple[int, Actions]]:
-    """For each tunnel address of this host, by number, the actions that send a packet to all these chassis."""
+    """For each tunnel address of this host, its index in `encap_ips` and the actions that send a packet from it to all chassis in
+    `places`.
+    """
     for number, ip in enumerate(encap_ips(db)):
         ways = [way for place in places if (way := tunnel_to(db, place.chassis, place.encap, ip))]
         if ways:
