@@ -1,4 +1,6 @@
-"""`pyovn problems` and `pyovn preview`: the read-only additions of `ovn-nbctl`, for machines whose `ovn-nbctl` is upstream's."""
+"""`pyovn problems` and `pyovn preview`. They run `ovn-nbctl problems` and `ovn-nbctl --preview`, which only pyovn has, so that these
+work on machines where `ovn-nbctl` is upstream's.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +68,7 @@ def problems(words: Sequence[str], env: Mapping[str, str], out: Writer, err: Wri
     except OptionError as error:
         err.write(f"pyovn problems: {error}\n")
         return 1
-    # Without --dry-run, every command creates a missing NB_Global row.
+    # Pass --dry-run so that nothing is written: otherwise any ovn-nbctl command creates a missing NB_Global row.
     return run_ctl(_named("pyovn problems"), ["--dry-run", *options, "problems"], {**env, **variables})
 
 

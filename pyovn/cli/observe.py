@@ -39,7 +39,9 @@ and the same number for new connections. An extra line counts the packets that w
 OPTIONS = (*map(Option, ("dropped", "new", "json")), Option("from", "required"), Option("to", "required"), Option("help", short="h"))
 INTERVAL_S = 0.5
 SAME_CONNECTION_S = 30.0
-"""Within this time, repeated SYNs, unanswered datagrams and further pings do not count as a new connection."""
+"""Packets with the same ports, addresses and protocol within this many seconds are reported as one new connection. This hides repeated
+SYNs, unanswered datagrams and further pings.
+"""
 WRONG = 2
 """The exit status for an invalid command line."""
 
@@ -48,7 +50,7 @@ class ObserveHost(NamedTuple):
     """The services that the command needs from its host."""
 
     ask: Callable[[str, Sequence[str]], str]
-    """A daemon's reply to a management command; raises `CommandError`."""
+    """Sends a unixctl command to the named daemon and returns its reply; raises `CommandError`."""
     name: str
     """The name by which ovs-vswitchd distinguishes this observer from others."""
     now: Callable[[], float]
@@ -92,7 +94,7 @@ class Observation:
         around.out.flush()
 
     def _read(self) -> Batch | None:
-        """Fetch new samples. Returns None while ovs-vswitchd is unreachable, or raises if it has never answered."""
+        """Fetch new samples from ovs-vswitchd. If it is unreachable, return None, or raise `CommandError` if it has never answered."""
         try:
             reply = self._around.ask("ovs-vswitchd", ["observe/read", self._around.name])
         except CommandError as error:
@@ -120,6 +122,7 @@ class Observation:
                 yield packet, described
 
     def _is_known(self, packet: Sampled) -> bool:
+        """Whether a sample belongs to a connection that was already reported. Also records when the connection was last seen."""
         if packet.fate != "new":
             return False
         key = packet.in_port, packet.out_port, packet.src, packet.dst, packet.protocol, packet.src_port, packet.dst_port, packet.icmp_id
@@ -139,7 +142,7 @@ class Observation:
 
 
 def _is_traffic(words: Sequence[str]) -> bool:
-    """Whether the arguments are a TRAFFIC description. `any` could be one, but in the position of SRC or DST it means any endpoint."""
+    """Whether the arguments are a TRAFFIC description. A leading `any` is taken as SRC or DST, although it is also valid TRAFFIC."""
     if words[0] == ANY:
         return False
     try:

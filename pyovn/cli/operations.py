@@ -1,7 +1,7 @@
-"""OVSDB operations as JSON values (RFC 7047, section 5.2), for commands.
+"""OVSDB operations as JSON values (RFC 7047, section 5.2), for command-line tools.
 
-Daemons use the typed operations of `pyovn.ovsdb.operation`. Commands use these, because they work with any schema, and must start without
-importing the table classes.
+Daemons use the typed operations of `pyovn.ovsdb.operation`. The tools use JSON instead, because they must work with any schema and
+start without importing the table classes.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     Json = dict[str, Any]
     Where = Iterable[Any]
-    """Conditions, each as `[column, function, value]`. No conditions select all rows."""
+    """Conditions, each as `[column, function, value]`. An empty list selects all rows."""
 
 
 def select(table: str, where: Where = (), columns: Iterable[str] | None = None) -> Json:

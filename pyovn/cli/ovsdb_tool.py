@@ -314,10 +314,10 @@ def check_cluster(invocation: Invocation, operands: Sequence[str]) -> int:
     joined = []
     for path in operands:
         data = _clustered(invocation, path)
-        found = ClusterLog(data, path)
-        if found.entries:
+        cluster_log = ClusterLog(data, path)
+        if cluster_log.entries:
             database_in(invocation.world, standalone_file(invocation.world, data, path), path)
-            joined.append(found)
+            joined.append(cluster_log)
         else:
             _print(invocation, f"{path} has not joined the cluster, omitting")
     if not joined:

@@ -1,4 +1,6 @@
-"""Adds site-packages to the import path. The launchers leave it out, because finding packages takes longer than a short command."""
+"""Adds site-packages to the import path on demand. The launchers start Python without it, because scanning it takes longer than a short
+command.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +8,7 @@ import sys
 
 
 def reach_packages() -> None:
-    """Make other packages importable."""
+    """Make third-party packages importable, if Python was started with -S."""
     if sys.flags.no_site:
         import site
 

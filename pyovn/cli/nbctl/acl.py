@@ -32,6 +32,7 @@ def direction_of(text: str) -> str:
 
 
 def priority_of(text: str) -> int:
+    """Parse a priority from 0 to 32767."""
     number = leading_integer(text)
     if number is None or not 0 <= number <= 32767:
         raise CommandError(f"{text}: priority must in range 0...32767")
@@ -58,7 +59,7 @@ def entity_of(nb: Rows, name: str, kind: str | None) -> Row:
 
 
 def order(acl: Row) -> tuple[int, int, str]:
-    """Sort key for listing rules: direction, descending priority, match."""
+    """Sort key for listing QoS rules: direction, descending priority, match."""
     return DIRECTIONS.index(acl["direction"]), -acl["priority"], acl["match"]
 
 
@@ -180,7 +181,7 @@ def samples(nb: Rows, given: tuple[tuple[str, str | None], ...]) -> dict[str, st
 
 
 def known(nb: Rows, owner: Row, columns: dict[str, Any]) -> bool:
-    """Whether an ACL with this direction, priority, match and tier exists."""
+    """Whether the logical switch or port group `owner` already has an ACL with this direction, priority, match and tier."""
     held = nb.rows("ACL", owner["acls"], "direction", "priority", "match", "tier")
     wanted = (columns["direction"], columns["priority"], columns["match"], columns.get("tier", 0))
     return any((acl["direction"], acl["priority"], acl["match"], acl["tier"]) == wanted for acl in held)

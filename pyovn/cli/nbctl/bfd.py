@@ -32,7 +32,7 @@ def drop_unused(nb: Rows, routes: list[Row]) -> None:
 
 
 def session_of(nb: Rows, router: Row, nexthop: str, port: str, given: str | bool) -> Row:
-    """The session of --bfd=UUID, or the one for the next hop, created if it is missing."""
+    """The BFD row named by --bfd=UUID. For a bare --bfd, the row for the next hop, which is created if it is missing."""
     if isinstance(given, str):
         if not is_uuid(given):
             raise CommandError("no entry found in the BFD table")

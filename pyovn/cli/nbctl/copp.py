@@ -21,7 +21,7 @@ PROTOCOLS = (
 
 
 def find_copp(nb: Rows, name: str) -> Row | None:
-    """The policy with this name or uuid, or None."""
+    """The control plane protection policy (Copp row) with this name or uuid, or None."""
     return by_name_or_uuid(nb, "Copp", name)
 
 
@@ -32,7 +32,7 @@ def check_protocol(protocol: str) -> None:
 
 
 def copp_of(nb: Rows, name: str) -> Row:
-    """The policy with this name or uuid; raises `CommandError` if there is none."""
+    """The Copp row with this name or uuid; raises `CommandError` if there is none."""
     found = find_copp(nb, name)
     if found is None:
         raise CommandError(f"{name}: copp {word_for(name)} not found")

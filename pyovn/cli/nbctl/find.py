@@ -13,7 +13,9 @@ if TYPE_CHECKING:
 
 
 def by_name_or_uuid(nb: Rows, table: str, name: str, several: str = "") -> Row | None:
-    """The row with this uuid or name, or None; with `several` (the rows' noun), an ambiguous name is an error."""
+    """The row with this uuid or name, or None. If `several` is given, an ambiguous name is an error whose message uses it as the plural
+    noun.
+    """
     if is_uuid(name):
         row = nb.row(table, name.lower())
         if row is not None:

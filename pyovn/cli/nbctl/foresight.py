@@ -1,7 +1,7 @@
-"""`--preview` and `--check`: reads the whole database, and tries the transaction on a copy of it (`cli/why/preview.py`).
+"""`ovn-nbctl --preview` and `--check`: reads the whole database, and tries the transaction on a copy (`cli/why/preview.py`).
 
-The local `ovn-northd` has already processed nearly the same rows, so it is asked first. If it does not answer, the logical flows are
-computed in this process.
+The local `ovn-northd` is asked to do this first, because it has already computed the flows of nearly the same rows. If it does not
+answer, the logical flows are computed in this process.
 """
 
 from __future__ import annotations
@@ -22,14 +22,14 @@ if TYPE_CHECKING:
     from pyovn.cli.ctl.rows import Rows
 
 STATUS = ("_version", "up", "status", "is_connected")
-"""Columns that daemons write constantly and that no expectation depends on. --check does not guard them, nor any column of NB_Global except
-`options`.
+"""Columns that daemons write constantly and that no --check expectation depends on. A concurrent change to them does not make --check
+start again. The same holds for all columns of NB_Global except `options`.
 """
 
 
 def foresee(db: Rows, options: Options, expected: str) -> Foresight:
     """The changes that the commands run on `db` would make, and whether they may be committed."""
-    # The `wait` guards refer to the server's rows, so they do not apply to the copy.
+    # Drop the `wait` guards: they refer to the server's rows, and do not apply to the copy.
     operations = [operation for operation in db.operations() if operation["op"] != "wait"]
     tables = select(db.client, "OVN_Northbound", [(table, []) for table in db.schema.tables]) if operations or options.json else {}
     trial = {
@@ -41,6 +41,9 @@ def foresee(db: Rows, options: Options, expected: str) -> Foresight:
 
 
 def _by_compiler(db: Rows, trial: dict[str, Any]) -> tuple[str, str] | None:
+    """Have the local ovn-northd try the transaction. Returns the report and the reason to refuse the commit, or None if it does not
+    answer.
+    """
     if db.ask_compiler is None or not trial["tables"]:
         return None
     reply = db.ask_compiler(text_of([pyovn.__version__, db.env.get("OVN_SB_DB", ""), trial]))
@@ -53,6 +56,7 @@ def _by_compiler(db: Rows, trial: dict[str, Any]) -> tuple[str, str] | None:
 
 
 def _here(db: Rows, trial: dict[str, Any]) -> tuple[str, str]:
+    """Try the transaction in this process. Returns the report and the reason to refuse the commit."""
     reach_packages()
     from pyovn.cli.nbctl.problems import southbound_rows
     from pyovn.cli.why.preview import Trial, on_own_copies
@@ -61,7 +65,7 @@ def _here(db: Rows, trial: dict[str, Any]) -> tuple[str, str]:
 
 
 def _unchanged(tables: dict[str, list[Any]]) -> list[Any]:
-    """Operations that fail unless the configuration is still that of these rows."""
+    """The `wait` operations that fail if the database no longer has exactly these rows, ignoring the `STATUS` columns."""
     guards = []
     for table, rows in tables.items():
         columns = ["options"] if table == "NB_Global" else [column for column in (rows[0] if rows else ["_uuid"]) if column not in STATUS]

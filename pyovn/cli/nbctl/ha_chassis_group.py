@@ -15,7 +15,7 @@ family = Family("HA chassis group commands")
 
 
 def group_of(nb: Rows, name: str) -> Row:
-    """The group with this name or uuid."""
+    """The HA chassis group with this name or uuid."""
     found = by_name_or_uuid(nb, "HA_Chassis_Group", name)
     if found is None:
         raise CommandError(f"{name}: ha_chassis_group {'UUID' if len(name) == 36 else 'name'} not found")
@@ -23,7 +23,7 @@ def group_of(nb: Rows, name: str) -> Row:
 
 
 def member(nb: Rows, group: Row, chassis: str) -> Row | None:
-    """The row of a chassis in a group, or None."""
+    """The HA_Chassis row of a chassis in the group, or None."""
     rows = nb.rows("HA_Chassis", group["ha_chassis"], "chassis_name")
     return next((row for row in rows if row["chassis_name"] == chassis), None)
 

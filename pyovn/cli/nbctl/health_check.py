@@ -54,7 +54,7 @@ def lsp_hc_add(nb: Rows, port: str, protocol: str, src_ip: str, *rest: str) -> N
 
 
 def destination_port(protocol: str, words: list[str]) -> int | None:
-    """Take the destination port off the front of the arguments; ICMP has none."""
+    """Remove the TCP or UDP destination port from the front of `words` and return it; None for ICMP."""
     if protocol == "icmp":
         return None
     if not words:
@@ -66,7 +66,7 @@ def destination_port(protocol: str, words: list[str]) -> int | None:
 
 
 def check_address(nb: Rows, row: Row, port: str, wanted: tuple[str, str, int | None, str]) -> None:
-    """Raise if the port does not have the address, or has this check already."""
+    """Raise if the logical port does not have the monitored address, or already has this health check."""
     address = wanted[-1]
     if address not in {ip for element in row["addresses"] for ip in static_addresses(element)}:
         raise CommandError(f"Address {address} not configured on port {port}.")

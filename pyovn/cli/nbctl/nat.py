@@ -153,7 +153,7 @@ def gateway_of(nb: Rows, router: Row, name: str, given: str | None, external: st
 
 
 def settle(nb: Rows, router: Row, columns: dict[str, Any], *, may_exist: bool) -> bool:
-    """Whether the rule exists already, in which case --may-exist updates it. Raises if it conflicts with an existing rule."""
+    """Whether the NAT rule exists already, in which case --may-exist updates it. Raises if it conflicts with an existing NAT rule."""
     own, other = ("logical_ip", "external_ip") if columns["type"] == "snat" else ("external_ip", "logical_ip")
     for nat in nb.rows("NAT", router["nat"], *COLUMNS):
         ips = {name: normal_prefix(nat[name]) or nat[name] for name in (own, other)}
@@ -175,14 +175,14 @@ def settle(nb: Rows, router: Row, columns: dict[str, Any], *, may_exist: bool) -
 
 
 def differs_in_state(nat: Row, columns: dict[str, Any]) -> bool:
-    """Whether one rule is stateless and the other stateful."""
+    """Whether one of two NAT rules is stateless and the other stateful."""
     if "dnat_and_snat" not in (nat["type"], columns["type"]):
         return False
     return bool((nat["options"].get("stateless") == "true") != (columns["options"].get("stateless") == "true"))
 
 
 def bring_up_to_date(nat: Row, columns: dict[str, Any], may_exist: bool) -> bool:
-    """Update the columns that --may-exist may change."""
+    """Update an existing NAT rule from `columns`; raises `CommandError` without --may-exist."""
     if not may_exist:
         raise CommandError(f"{columns['external_ip']}, {columns['logical_ip']}: a NAT with this external_ip and logical_ip already exists")
     nat["external_mac"], nat["logical_port"] = columns.get("external_mac"), columns.get("logical_port")

@@ -24,7 +24,7 @@ def function_of(nb: Rows, name: str) -> Row:
 
 
 def group_of(nb: Rows, name: str) -> Row:
-    """The group with this name or uuid."""
+    """The network function group with this name or uuid."""
     found = by_name_or_uuid(nb, "Network_Function_Group", name)
     if found is None:
         raise CommandError(f"{name}: network function group {'UUID' if is_uuid(name) else 'name'} not found")
@@ -66,7 +66,7 @@ def nfg_del(nb: Rows, group: str, *, if_exists: bool = False) -> None:
 @family.with_usage("[NETWORK-FUNCTION-GROUP]")
 def nfg_list(nb: Rows, group: str = "") -> str:
     """Print all groups of network functions with their uuids."""
-    # A group's name is accepted but ignored, as in OVN.
+    # A group's name is accepted but ignored, as upstream does.
     return listed(nb.all("Network_Function_Group", "name"))
 
 

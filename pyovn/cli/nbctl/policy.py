@@ -89,7 +89,7 @@ def lr_policy_add(
 
 
 def port_of(nb: Rows, action: str, hops: list[str], name: str) -> str:
-    """The output port of a reroute policy with one next hop."""
+    """The uuid of the router port given with --output-port, which is allowed only for a reroute policy with one next hop."""
     if action != "reroute":
         raise CommandError("Specifying output-port is only allowed for reroute policies.")
     if len(hops) > 1:

@@ -39,7 +39,7 @@ def problems(nb: Rows) -> str:
     rows = selected(nb.client, northbound, whole_tables(nb.client, northbound))
     copy = scratch(northbound, rows)
     root = next(iter(copy.rows(northbound.NBGlobal).values()), None)
-    # ovn-northd in this process has no chassis rows, and would remove the problems that hosts have reported.
+    # Read the problems that hosts have reported before ovn-northd runs on the copy. It has no Chassis rows, and would remove them.
     reported, left_out = (root.external_ids.get(key, "") if root else "" for key in ("ovn-problems", "ovn-left-out"))
     southbound_changes = southbound_rows(nb, root.options.get("mac_prefix") if root else None, HOSTS)
     other_problems = shown([*rows, *southbound_changes])
@@ -51,8 +51,9 @@ def problems(nb: Rows) -> str:
 
 
 def _of_this_host(nb: Rows) -> str:
-    """The reason why this machine's `ovn-controller` cannot register. If its tunnel endpoint is taken, it has no southbound row in which to
-    report that."""
+    """A line with the reason why this machine's `ovn-controller` cannot register its chassis; empty if there is none. The daemon is
+    asked directly, because with a duplicate tunnel endpoint it has no southbound row in which to report the fault.
+    """
     from pyovn.core.management import CHASSIS_FAILED, CHASSIS_STATUS, CHASSIS_UNREGISTERED
     from pyovn.core.printable import printable
 
@@ -68,7 +69,7 @@ def problem_text(problem: Problem) -> str:
 
 
 def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -> list[Change]:
-    """The rows of some tables of the southbound database; nothing if it cannot be reached, or belongs to another northbound one."""
+    """The rows of these southbound tables. Empty if the southbound database is unreachable, or belongs to another northbound database."""
     from pyovn.cli.copies import selected, whole_tables
     from pyovn.schemas import sb
 
@@ -84,7 +85,7 @@ def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str]) -
         return []
     finally:
         client.close()
-    # ovn-northd writes the same generated `mac_prefix` to both databases, so it shows whether they belong together.
+    # Check that the two databases belong together: ovn-northd writes the same generated `mac_prefix` to both.
     if any(isinstance(row.new, sb.SBGlobal) and row.new.options.get("mac_prefix") != mac_prefix for row in by_table):
         return []
     return [row for row in by_table if row.table.__table__ in tables]

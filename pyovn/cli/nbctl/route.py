@@ -39,7 +39,9 @@ def policy_of(text: str | None) -> str | None:
 
 
 def nexthop_of(nb: Rows, text: str, port: str) -> tuple[str, str]:
-    """The next hop and the output port; a port alone is allowed as next hop."""
+    """Parse the NEXTHOP and PORT arguments into (next hop, output port). NEXTHOP may be a router port's name, and then the next hop is
+    empty.
+    """
     if text == DISCARD:
         return text, port
     address = normal_address(text)
@@ -117,7 +119,7 @@ def settle(existing: list[Row], columns: dict[str, Any], policy: str, *, several
         if not may_exist:
             raise CommandError("duplicate nexthop for the same ECMP route")
         return True
-    # A learned route belongs to ovn-ic; the router's own one takes precedence over it.
+    # Ignore routes that ovn-ic has learned: they do not conflict, because a configured route takes precedence.
     existing = [route for route in existing if LEARNED not in route["external_ids"]]
     if not existing:
         return False

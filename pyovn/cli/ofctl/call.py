@@ -36,10 +36,12 @@ if TYPE_CHECKING:
 
 
 class OfctlWorld(Value, frozen=True):
-    """The I/O functions that a command uses."""
+    """The I/O functions through which an `ovs-ofctl` command reaches switches, files and the terminal."""
 
     dial: Callable[[str, str], ByteStream]
-    """Connects to a remote, or to the socket of a bridge with this suffix (`mgmt`, `snoop`). Raises `CommandError`."""
+    """Connects to a remote. Given a bridge name instead, connects to the bridge's socket with the suffix in the second argument (`mgmt`
+    or `snoop`). Raises `CommandError`.
+    """
     read: Callable[[str], bytes]
     """The content of a file; `-` is the standard input. Raises `CommandError`."""
     is_file: Callable[[str], bool]
@@ -119,7 +121,9 @@ class OfctlCall:
         return self.clients[-1]
 
     def connect_for_flows(self, usable: int, *, dumping: bool = False) -> tuple[OpenFlowClient, int]:
-        """Open a session and agree on a flow format: the simplest, or for dumps one that shows all fields."""
+        """Open a session and negotiate a flow format: the simplest usable one or, if `dumping`, one that shows all fields. Returns the
+        client and the format.
+        """
         client = self.connect(usable)
         allowed = self.options.formats_for(usable & formats_of([client.version]))
         if client.version != OF10:
@@ -158,8 +162,8 @@ class OfctlCall:
 
 
 def dump_one(call: OfctlCall, request: Message, is_wanted: Callable[[Any], bool] | None) -> None:
-    """Print the entries of a reply that pass `is_wanted` (all if it is None). Most OpenFlow versions cannot request a single port
-    or group.
+    """Send a request, and print the reply's entries that pass `is_wanted` (all if it is None). Filtering happens here because most
+    OpenFlow versions cannot request a single port or group.
     """
     for data in call.connect().replies(request):
         if is_wanted and data[1] != ERROR_TYPE:

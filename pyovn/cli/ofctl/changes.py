@@ -1,4 +1,4 @@
-"""Reads files of changes, and sends changes one by one or as a bundle."""
+"""Reads files of flow, group and other OpenFlow modifications, and sends the modifications one by one or as a bundle."""
 
 from __future__ import annotations
 
@@ -59,7 +59,9 @@ def first_word(line: str, meanings: Mapping[str, Kind], otherwise: Kind) -> tupl
 
 
 def in_format(message: Message, chosen: int) -> Message:
-    """A message as it is sent in a flow format. The formats differ in the defaults for a flow command's table and cookie."""
+    """Adapt a flow mod to the flow format `chosen`; the formats differ in the defaults for the table and the cookie. Other messages are
+    returned unchanged.
+    """
     if not isinstance(message, FlowMod):
         return message
     means_all = chosen & (PLAIN10_TABLES | NXM10_TABLES) or (chosen & OXM and message.command >= FlowCommand.DELETE)

@@ -35,7 +35,7 @@ if TYPE_CHECKING:
 ERROR_TYPE, ECHO_REQUEST_TYPE = 1, 2
 _CHUNK = 1 << 18
 _BATCH = 1 << 15
-"""The client waits for the switch after this many bytes, so that neither end blocks on unread error messages."""
+"""After sending this many bytes, the client waits for a barrier reply, so that neither end blocks on unread error messages."""
 
 
 class Refusal(Exception):
@@ -176,7 +176,7 @@ class OpenFlowClient:
         if len(self._bytes) < max(size, HEAD.size):
             return b""
         if size < HEAD.size:
-            raise Unreachable(self.remote, f"received a message of {size} bytes")
+            raise Unreachable(self.remote, f"bad message length: {size} bytes is shorter than an OpenFlow header")
         data = bytes(self._bytes[:size])
         del self._bytes[:size]
         if self._tap:

@@ -23,17 +23,19 @@ if TYPE_CHECKING:
     from pyovn.openflow.ports import Names
 
     FlowSet = dict[tuple[int, int, str], tuple[str, FlowMod]]
-    """Flows by table, descending priority and match, each with its other compared attributes as text."""
+    """Flows keyed by (table, negated priority, match). Each value is the text of the cookie, timeouts, importance and actions, and the
+    flow itself.
+    """
 
 
 def _flow_set(flows: Iterable[FlowMod], version: int | None) -> FlowSet:
     """Index flows for comparison. With a version, they are normalized as a switch would report them in that OpenFlow version."""
-    found = {}
-    for flow in (replace(each, table=0) if each.table == ALL_TABLES else each for each in flows):
+    by_key = {}
+    for flow in (replace(given, table=0) if given.table == ALL_TABLES else given for given in flows):
         seen = decode(encode(flow, version, 0))[2] if version else flow
         assert isinstance(seen, FlowMod)
-        found[flow.table, -flow.priority, format_match(seen.match)] = (_details(seen, None), flow)
-    return found
+        by_key[flow.table, -flow.priority, format_match(seen.match)] = (_details(seen, None), flow)
+    return by_key
 
 
 def _details(flow: FlowMod, names: Names) -> str:
@@ -49,12 +51,12 @@ def _on_switch(client: OpenFlowClient, chosen: int) -> list[FlowMod]:
 
 
 def _without_equals(wanted: list[FlowMod], here: list[FlowMod]) -> tuple[list[FlowMod], list[FlowMod]]:
-    """Drop the flows that are equal as values from both lists, which is much faster than comparing their texts. If several wanted flows
-    have the same table, priority and match, the last one counts.
+    """Remove the flows that are in both lists. Comparing `FlowMod` values is much faster than comparing their texts. Of several flows
+    with the same table, priority and match, only the last is kept.
     """
-    places = [{(each.table % ALL_TABLES, each.priority, each.match): each for each in flows} for flows in (wanted, here)]
-    equal = {place for place, flow in places[0].items() if place in places[1] and _compared(flow) == _compared(places[1][place])}
-    left, right = ([flow for place, flow in flows.items() if place not in equal] for flows in places)
+    indexes = [{(each.table % ALL_TABLES, each.priority, each.match): each for each in flows} for flows in (wanted, here)]
+    equal = {key for key, flow in indexes[0].items() if key in indexes[1] and _compared(flow) == _compared(indexes[1][key])}
+    left, right = ([flow for key, flow in flows.items() if key not in equal] for flows in indexes)
     return left, right
 
 

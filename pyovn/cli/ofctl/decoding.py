@@ -39,7 +39,7 @@ def format_time(seconds: float) -> str:
 
 
 def take_messages(stream: bytearray) -> Iterator[bytes]:
-    """Remove the complete messages from the start of a stream."""
+    """Remove and yield the complete OpenFlow messages at the start of a byte stream."""
     while len(stream) >= max(size := int.from_bytes(stream[2:4]), HEAD.size):
         require(size >= HEAD.size, f"{size}-byte message is too short for OpenFlow")
         yield bytes(stream[:size])

@@ -29,7 +29,8 @@ def _request(call: OfctlCall, kind: type[FlowSelection]) -> tuple[OpenFlowClient
 
         flow, usable = flow_of(call, call.words[1], FlowCommand.DELETE)
         request = kind(flow.match, flow.table, flow.out_port, flow.out_group, flow.cookie, flow.cookie_mask)
-    # Unlike a flow mod, a statistics request can name a table in every flow format.
+    # Also allow the OpenFlow 1.0 formats without the table id extension: unlike a flow mod, a statistics request can always name a
+    # table.
     client, chosen = call.connect_for_flows(usable | usable >> 1 & (PLAIN10 | NXM10), dumping=True)
     return client, replace(request, is_plain=bool(chosen & PLAIN))
 

@@ -82,7 +82,7 @@ def parse_oxm(call: OfctlCall) -> None:
 
 
 def _valid_bytes(data: bytes, version: int) -> int:
-    """The size of the actions before the first invalid one."""
+    """The byte offset of the first invalid action."""
     at = 0
     try:
         while action := data[at : at + max(int.from_bytes(data[at + 2 : at + 4]), 1)]:

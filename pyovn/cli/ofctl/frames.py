@@ -45,6 +45,7 @@ def compose_packet(call: OfctlCall) -> None:
 
 
 def _spoiled(frame: bytes) -> bytes:
+    """The frame with a wrong IPv4 header checksum, for --bad-csum."""
     flow = empty_flow()
     layers = dissect(frame, flow, 2)
     require(flow[slot.ETH_TYPE] == ETH_IPV4, "--bad-csum is for the header of IPv4")
@@ -90,7 +91,9 @@ def ofp_parse_pcap(call: OfctlCall) -> None:
 
 
 def _continued(streams: dict[str, tuple[int, bytearray]], ends: str, segment: bytes) -> bytearray:
-    """Append a TCP segment's new data to the unread bytes of its direction, and return them. A segment that leaves a gap is ignored."""
+    """Reassemble TCP: append a segment's new data to the unread bytes of its direction (`ends`), and return those bytes. A segment that
+    leaves a gap is ignored.
+    """
     is_first = bool(segment[13] & _SYN)
     number, payload = int.from_bytes(segment[4:8]) + is_first, segment[(segment[12] >> 4) * 4 :]
     expected, stream = (number, bytearray()) if is_first or ends not in streams else streams[ends]

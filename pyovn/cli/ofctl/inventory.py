@@ -1,4 +1,6 @@
-"""Finds the flows of a file that a switch would refuse for a missing group, meter or tunnel option, before any is sent."""
+"""Checks a file's flows before any is sent, to find those that the switch would refuse because it lacks a group, meter or tunnel
+option.
+"""
 
 from __future__ import annotations
 
@@ -21,8 +23,9 @@ if TYPE_CHECKING:
 
 
 class SwitchInventory:
-    """The groups, meters and tunnel options of a switch, by number. Only those that flows use are requested; None if the switch does not
-    report them."""
+    """The groups, meters and tunnel options of an OpenFlow switch, by number. Each kind is requested when a flow first uses it. If the
+    switch refuses the request, that kind is not checked.
+    """
 
     def __init__(self, call: OfctlCall) -> None:
         self._call = call

@@ -33,7 +33,9 @@ _PACKET_IN_FORMATS = {
 
 
 class SwitchWatcher:
-    """Prints the messages of a session. Unless `passive`, it answers echo requests. With `resumes`, it resumes paused packets."""
+    """Prints the messages of an OpenFlow session, for `monitor` and `snoop`. Unless `passive`, it answers echo requests. With
+    `resumes`, it resumes packets that the `controller(pause)` action has paused.
+    """
 
     def __init__(self, call: OfctlCall, client: OpenFlowClient, *, passive: bool = False, resumes: bool = False) -> None:
         self.client, self._call, self._passive, self._resumes = client, call, passive, resumes
@@ -72,7 +74,7 @@ class SwitchWatcher:
         self.client.send(data)
 
     def offer(self, commands: management.Commands) -> None:
-        """Register the management commands that send messages."""
+        """Register the unixctl commands `ofctl/send`, `ofctl/packet-out` and `ofctl/barrier`."""
         commands.register("ofctl/send", _guarded(self._send_hex), usage="OFMSG...", min_args=1, max_args=management.MANY)
         commands.register(
             "ofctl/packet-out", _guarded(self._packet_out), usage='"in_port=PORT packet=HEX actions=..."', min_args=1, max_args=1

@@ -65,7 +65,7 @@ class OfctlOptions:
         return next((name for name, _ in reversed(self.given) if name in names), "")
 
     def among(self, group: Sequence[Option]) -> list[tuple[str, str]]:
-        """The (name, value) pairs of the given options that belong to `usages`, such as `TLS_OPTIONS`."""
+        """The (name, value) pairs of the given options that belong to `group`, such as `CLIENT_TLS`."""
         names = {option.name for option in group}
         return [(name, value) for name, value in self.given if name in names]
 
@@ -93,8 +93,8 @@ class OfctlOptions:
         return wanted & formats_of(versions)
 
     def formats_for(self, usable: int) -> int:
-        """The flow formats in `usable` that the options allow. Without -O and -F, another OpenFlow version is used if the default has
-        none.
+        """The flow formats in `usable` that the options allow. If there are none and neither -O nor -F was given, fall back to another
+        OpenFlow version.
         """
         for formats in (self.formats, *(formats_of([version]) for version in _FALLBACKS if not self.is_pinned)):
             if usable & formats:

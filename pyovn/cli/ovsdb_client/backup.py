@@ -23,7 +23,7 @@ from pyovn.ovsdb.storage.record import snapshot_pieces
 
 
 def backup(job: Job) -> None:
-    """Print the schema and one record with all rows, as in a file (ovsdb(5)); ephemeral columns are left out."""
+    """Print the schema and one record with all rows, in the standalone file format (ovsdb(5)). Ephemeral columns are left out."""
     state = job.state_of(job.database)
     if state.get("model") == "standalone" and not state["connected"]:
         raise CommandError(f"{job.remote}: {job.database} is a backup that has not been copied from its active server yet")
@@ -38,7 +38,9 @@ def backup(job: Job) -> None:
 
 
 def restore(job: Job) -> None:
-    """Replace all rows by those of the standalone file on the standard input. Rows get new uuids, and references follow them."""
+    """Replace all rows with the rows of the standalone database file on standard input. Rows get new uuids, and references are updated
+    to match.
+    """
     try:
         database = _in_schema_of_server(job, _read(job.console.read("-"), force="force" in job.options))
     except OvsdbError as error:

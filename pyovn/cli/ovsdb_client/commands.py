@@ -131,14 +131,14 @@ def _needs_conversion(job: Job) -> None:
 
 def _convert(job: Job) -> None:
     schema = _schema_file(job)
-    # Clients that do not support notifications about databases are disconnected when one changes.
+    # Declare this session change-aware, or the server would disconnect it when the database is converted.
     job.client.call("set_db_change_aware", [True])
     job.client.call("convert", [schema["name"], schema])
 
 
 def _schema_file(job: Job) -> dict[str, Any]:
-    """Read the schema file, or use the built-in schema of that name if the file is missing. For a clustered database, which has no
-    ephemeral columns, they become persistent.
+    """Read the schema file, or use the built-in schema of that name if the file is missing. For a clustered database, ephemeral columns
+    are made persistent, because a cluster does not support them.
     """
     from pyovn.ovsdb.data.schema_json import schema_from_json
     from pyovn.ovsdb.errors import OvsdbError

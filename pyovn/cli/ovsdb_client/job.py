@@ -74,7 +74,9 @@ class Job:
     console: ClientConsole
 
     def request_db_change_notifications(self) -> None:
-        """Ask to be notified when databases are removed, instead of being disconnected (--no-db-change-aware)."""
+        """Ask the server to notify this session when a database is removed or converted, instead of disconnecting it. Does nothing with
+        --no-db-change-aware.
+        """
         if "no-db-change-aware" not in self.options:
             self.client.call("set_db_change_aware", [True])
 

@@ -68,8 +68,8 @@ def _watch(job: Job, method: str, words: list[str], where: list[Any] | None, mor
 
 
 def _stay(job: Job, types: dict[str, dict[str, Column]], *, apart: bool) -> None:
-    """Print updates as they arrive, and hold them while `ovsdb-client/block` is in force. With `apart`, an empty line precedes
-    the first.
+    """Print updates as they arrive, and queue them while `ovsdb-client/block` is in effect. With `apart`, an empty line precedes the
+    first update.
     """
     held: list[tuple[str, Any]] = []
     lines = ["\n" if apart else ""]
@@ -135,7 +135,7 @@ def _show(job: Job, types: dict[str, dict[str, Column]], updates: Any, arrival: 
 
 
 def _lines(columns: dict[str, Column], uuid: str, update: dict[str, Any], arrival: str) -> list[list[Cell]]:
-    """The lines for one row's update; in the old format a change takes two lines."""
+    """The table lines for one row's update. A modification in the original `monitor` format takes two lines, "old" and "new"."""
     if "old" in update and "new" in update:
         return [_line(columns, uuid, "old", update["old"]), _line(columns, "", "new", update["new"])]
     if "old" in update or "new" in update:

@@ -19,7 +19,7 @@ PIPELINES = ("ingress", "egress")
 
 
 class Placed:
-    """A logical flow in one of its datapaths."""
+    """A pair of a logical flow and one of its datapaths, with the sort key for lflow-list."""
 
     __slots__ = ("datapath", "flow", "order")
 
@@ -61,12 +61,12 @@ def placed(sb: Rows, datapath: Row | None) -> list[Placed]:
         return sorted((Placed(datapath, flow) for flow in flows_of(sb, datapath)), key=lambda one: one.order)
     datapaths = {row.uuid: row for row in sb.all("Datapath_Binding", "external_ids")}
     groups = {row.uuid: row["datapaths"] for row in sb.all("Logical_DP_Group", "datapaths")}
-    found = []
+    pairs = []
     for flow in sb.all("Logical_Flow", *COLUMNS):
-        homes = [flow["logical_datapath"]] if flow["logical_datapath"] else []
-        homes += groups.get(flow["logical_dp_group"], [])
-        found += [Placed(datapaths[uuid], flow) for uuid in homes if uuid in datapaths]
-    return sorted(found, key=lambda one: one.order)
+        datapath_uuids = [flow["logical_datapath"]] if flow["logical_datapath"] else []
+        datapath_uuids += groups.get(flow["logical_dp_group"], [])
+        pairs += [Placed(datapaths[uuid], flow) for uuid in datapath_uuids if uuid in datapaths]
+    return sorted(pairs, key=lambda one: one.order)
 
 
 def chosen(sb: Rows, arguments: tuple[str, ...]) -> tuple[Row | None, list[str]]:
@@ -85,17 +85,17 @@ def flow_line(flow: Row, with_uuid: bool) -> str:
 
 
 def listing(sb: Rows, datapath: Row | None, wanted: list[str], rules: Rules, with_uuid: bool) -> str:
-    """The flows below a heading for each pipeline, each with its OpenFlow flows."""
+    """Format the logical flows under a heading for each datapath and pipeline. With --ovs, each is followed by its OpenFlow flows."""
     lines: list[str] = []
     heading = ""
-    for one in placed(sb, datapath):
-        if wanted and not one.flow.uuid.lstrip("0").startswith(tuple(wanted)):
+    for pair in placed(sb, datapath):
+        if wanted and not pair.flow.uuid.lstrip("0").startswith(tuple(wanted)):
             continue
-        here = f"Datapath: {datapath_name(one.datapath)}  Pipeline: {one.flow['pipeline']}\n"
-        if here != heading:
-            heading = here
+        current_heading = f"Datapath: {datapath_name(pair.datapath)}  Pipeline: {pair.flow['pipeline']}\n"
+        if current_heading != heading:
+            heading = current_heading
             lines.append(heading)
-        lines.append(flow_line(one.flow, with_uuid) + rules.of(one.flow))
+        lines.append(flow_line(pair.flow, with_uuid) + rules.of(pair.flow))
     return "".join(lines)
 
 
@@ -126,12 +126,12 @@ def dump_flows(
 @family.command
 def count_flows(sb: Rows, datapath: str = "") -> str:
     """Print the number of logical flows in each table of DATAPATH."""
-    found = find_record(sb, sb.schema.tables["Datapath_Binding"], datapath) if datapath else None
-    flows = [] if datapath and found is None else placed(sb, found)
+    binding = find_record(sb, sb.schema.tables["Datapath_Binding"], datapath) if datapath else None
+    flows = [] if datapath and binding is None else placed(sb, binding)
     counts: dict[tuple[str, str], dict[str, int]] = {}
-    for one in flows:
-        stage = f"  table={one.flow['table_id']:<2}({one.flow['external_ids'].get('stage-name', ''):<19})"
-        stages = counts.setdefault((datapath_name(one.datapath), one.flow["pipeline"]), {})
+    for pair in flows:
+        stage = f"  table={pair.flow['table_id']:<2}({pair.flow['external_ids'].get('stage-name', ''):<19})"
+        stages = counts.setdefault((datapath_name(pair.datapath), pair.flow["pipeline"]), {})
         stages[stage] = stages.get(stage, 0) + 1
     lines = []
     for (name, pipeline), stages in counts.items():

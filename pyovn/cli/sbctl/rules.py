@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 
 
 class Rules:
-    """Formats the OpenFlow flows of southbound rows. Without a switch, the output is empty."""
+    """Formats the OpenFlow flows of southbound rows. Without a connection to the OpenFlow switch, the output is empty."""
 
     def __init__(self, sb: Rows, switch: Switch | None = None, *, stats: bool = False) -> None:
         self.sb = sb
@@ -34,7 +34,7 @@ class Rules:
 
 
 def rules_of(sb: Rows, ovs: str | bool, stats: bool) -> Rules:
-    """The printer for --ovs and --stats; warns if the switch cannot be reached."""
+    """The `Rules` formatter for --ovs and --stats. Logs a warning if the OpenFlow switch cannot be reached."""
     if ovs is False or sb.open_switch is None:
         return Rules(sb)
     remote = ovs if isinstance(ovs, str) else f"unix:{sb.env.get('OVS_RUNDIR') or '/var/run/openvswitch'}/br-int.mgmt"
