@@ -75,7 +75,7 @@ class _Scope:
 
 
 def compile_program(main: Callable[[Any], int], on_failure: int) -> Image:
-    """Compile a function that takes a `Context`. The program returns `on_failure` for an IndexError."""
+    """Compile a function that takes a `Context`. The compiled program returns `on_failure` where CPython would raise IndexError."""
     return link(_translate(main, on_failure))
 
 
@@ -214,7 +214,9 @@ class _Translator:
         self.emit("label", label=end)
 
     def bind(self, name: str, value: Any) -> None:
-        """Bind a name. A name with a single assignment becomes an alias of its value; the value is copied if either can change later."""
+        """Bind a Python name to a value. A name with a single assignment becomes an alias of the value. The value is copied if the name
+        or the value can change later.
+        """
         scope, again = self.scope, self.scope.assignments[name] > 1
         if again or _var_of(value) in self.changing:
             value = self.assign(scope.names.get(name), value)
@@ -226,7 +228,7 @@ class _Translator:
         """Copy a number or a reference into `target`, or into a new variable if `target` is None."""
         target = target or (Ref(value.kind, Var()) if isinstance(value, Ref) else Var())
         if getattr(target, "kind", int) is not getattr(value, "kind", int):
-            raise self.error("a variable or result must keep its type")
+            raise self.error("a variable or return value must have the same type in all its assignments")
         self.emit("move", self.operand(value), out=_var_of(target))
         return target
 
@@ -278,7 +280,7 @@ class _Translator:
             case ast.Name(name):
                 names = self.scope.names if name in self.scope.assignments else self.scope.source.__globals__
                 if name not in names and name not in _BUILTINS:
-                    raise self.error(f"{name} is not known in the kernel")
+                    raise self.error(f"the name {name} is not defined in an eBPF program")
                 return names[name] if name in names else _BUILTINS[name]
             case ast.Attribute() | ast.Subscript():
                 return self.load(self.locate(node))
@@ -323,7 +325,7 @@ class _Translator:
 
     def number(self, value: Any) -> Operand:
         if not isinstance(value, Var | int):
-            raise self.error("a number is needed here")
+            raise self.error("this expression must be a number")
         return value
 
     def operand(self, value: Any) -> Operand:
@@ -338,7 +340,7 @@ class _Translator:
 
     def memory(self, value: Any, kind: type | None = None) -> Ref:
         if not isinstance(value, Ref) or kind not in (None, value.kind):
-            raise self.error(f"a {kind.__name__ if kind else 'Struct or field'} is needed here")
+            raise self.error(f"this expression must be a {kind.__name__ if kind else 'Struct or field'}")
         return value
 
     def locate(self, node: ast.expr) -> Any:
@@ -383,7 +385,7 @@ class _Translator:
         return Ref(kind, FRAME, -self.stack)
 
     def on_stack(self, value: Any) -> Any:
-        """Put a value on the stack, because Linux 6.1 rejects a separate function's argument as a map's key or value."""
+        """Copy a Struct to the stack, because Linux 6.1 rejects an argument of a `@separate` function as a map's key or value."""
         if not isinstance(value, Ref) or value.base is FRAME:
             return value
         self.store(copy := self.reserve(value.kind), value)

@@ -1,12 +1,12 @@
 """The language of eBPF programs. A function that uses neither maps nor helpers gives the same result under CPython.
 
 - Numbers have 64 bits and a sign. `wrap` marks where they may overflow. `//` and `%` are for numbers that are not negative.
-- A `Struct` is passed by reference, and copied when it is assigned to a field. Calling its class makes one on the stack; in a loop it is
-  the same memory each time.
+- A `Struct` is passed by reference, and copied when it is assigned to a field. Calling its class creates a Struct on the stack, in
+  the same memory in each iteration.
 - Any other object is a constant, with its attributes: maps, modules, enumerations.
 - There are assignments, `if`, `for … in range(constant)`, `break`, `continue`, `return`, calls, `min` and `max`.
-- A call is expanded in place, unless the function is `@separate`.
-- Where CPython raises IndexError, the enclosing separate function returns 0, and a program returns the result that it was compiled with.
+- A call is inlined, unless the function is `@separate`.
+- Where CPython raises IndexError, a `@separate` function returns 0, and a program returns the `on_failure` of `compile_program`.
 """
 
 from __future__ import annotations
@@ -145,7 +145,7 @@ def monotonic_ns() -> int:
 
 @helper(160)
 def coarse_ns() -> int:
-    """CLOCK_MONOTONIC as of the last tick, which is faster to read."""
+    """CLOCK_MONOTONIC as of the last timer tick, in nanoseconds. Faster to read than `monotonic_ns`."""
     raise NotImplementedError
 
 
@@ -186,7 +186,7 @@ class Atomic(Struct):
         return self.value if KEEPS_ORDER else self.fetch_add(0)
 
     def release(self) -> None:
-        """Change the number from 1 to 0. The processor that changes it next sees all earlier stores."""
+        """Change the number from 1 to 0 with release semantics: the processor that changes it next sees all earlier stores."""
         if KEEPS_ORDER:
             self.value = 0
         else:
@@ -212,7 +212,7 @@ class Map(Generic[Value]):
 
 
 class Array(Map[Value]):
-    """An array that the loader can map into its own memory."""
+    """An array map. The user space process that loads the program can access it through mmap."""
 
     def __getitem__(self, index: int) -> Value:
         raise NotImplementedError
@@ -223,7 +223,7 @@ class PerCpu(Array[Value]):
 
 
 class Hash(Map[Value], Generic[Key, Value]):
-    """A hash table that the loader fills. The kernel reuses a removed value's memory at once, even while a program reads it."""
+    """A hash map, filled from user space. The kernel reuses a removed value's memory at once, even while an eBPF program reads it."""
 
     def __init__(self, name: str, key: type[Key], value: type[Value], length: int) -> None:
         super().__init__(name, value, length)

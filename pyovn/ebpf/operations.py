@@ -38,7 +38,7 @@ class Op:
     out: Var | None
     ins: tuple[Operand, ...]
     code: int
-    """The opcode, size, limit or helper; for a map or value, the position in `Function.maps`."""
+    """The opcode, size, limit or helper number, depending on `kind`. For the kinds "map" and "value", the index in `Function.maps`."""
     offset: int
     label: Label | None
     place: str
@@ -108,9 +108,9 @@ def allocate(function: Function) -> dict[Var, int]:
     """
     uses = dict.fromkeys(function.parameters, 1)
     for op in function.ops:
-        for variable in (op.out, *op.ins):
-            if isinstance(variable, Var):
-                uses[variable] = uses.get(variable, 0) + 4**op.loops
+        for candidate in (op.out, *op.ins):
+            if isinstance(candidate, Var):
+                uses[candidate] = uses.get(candidate, 0) + 4**op.loops
     bits = {var: 1 << position for position, var in enumerate(uses)}
     conflicts = defaultdict(int, dict.fromkeys(function.parameters, (1 << len(function.parameters)) - 1))
     related: dict[Var, list[Var]] = defaultdict(list)
@@ -130,7 +130,7 @@ def allocate(function: Function) -> dict[Var, int]:
         groups = (_CALLEE_SAVED,) if bits[var] & outlive_calls else (_CALLER_SAVED, _CALLEE_SAVED)
         choices = chain((home for group in groups for home in (*preferred, *group) if home in group), stack)
         home = homes[var] = next(
-            variable for variable in choices if not (residents[variable] & conflicts[var] or home_conflicts[variable] & bits[var])
+            candidate for candidate in choices if not (residents[candidate] & conflicts[var] or home_conflicts[candidate] & bits[var])
         )
         residents[home] |= bits[var]
         home_conflicts[home] |= conflicts[var]

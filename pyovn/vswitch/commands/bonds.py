@@ -84,12 +84,12 @@ def set_active(switch: Switch, words: list[str], now: float) -> str:
 
 
 def enable(switch: Switch, words: list[str], now: float) -> str:
-    """`bond/enable-member PORT MEMBER`: force a member on until its link state changes."""
+    """`bond/enable-member PORT MEMBER`: enable a member until its link state changes."""
     return _override(switch, words, True)
 
 
 def disable(switch: Switch, words: list[str], now: float) -> str:
-    """`bond/disable-member PORT MEMBER`: force a member off until its link state changes."""
+    """`bond/disable-member PORT MEMBER`: disable a member until its link state changes."""
     return _override(switch, words, False)
 
 

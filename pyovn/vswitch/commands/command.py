@@ -1,4 +1,4 @@
-"""The types and helpers that declare a management command of the switch."""
+"""The types and helpers that declare an ovs-appctl command of ovs-vswitchd."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class Command(NamedTuple):
 
 
 def bridge_of(switch: Switch, name: str, error: str = "no such bridge") -> Bridge:
-    """The bridge called `name`; raises with `error` if it does not exist."""
+    """The bridge called `name`. Raises `CommandRefused` with the message `error` if it does not exist."""
     bridge = switch.ofproto.bridges.get(name)
     if bridge is None:
         raise CommandRefused(error)

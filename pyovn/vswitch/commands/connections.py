@@ -30,7 +30,7 @@ def _without_datapath(switch: Switch, words: Sequence[str]) -> list[str]:
 
 
 def dump_connections(switch: Switch, words: list[str], now: float) -> Iterator[str]:
-    """`dpctl/dump-conntrack [-m] [-s] [DATAPATH] [zone=N]`."""
+    """`dpctl/dump-conntrack [-m] [-s] [DATAPATH] [zone=N]`: print the tracked connections."""
     zone = _zone(_without_datapath(switch, words))
     more, counted = "-m" in words or "--more" in words, "-s" in words or "--statistics" in words
     return ("".join(f"{_connection(each, more=more, counted=counted)}\n" for each in some) for some in _slices(switch, zone, now))
@@ -89,7 +89,7 @@ def flush_connections(switch: Switch, words: list[str], now: float) -> Iterator[
 
 
 def show_statistics(switch: Switch, words: list[str], now: float) -> Iterator[str]:
-    """`dpctl/ct-stats-show [-m] [DATAPATH] [zone=N]`."""
+    """`dpctl/ct-stats-show [-m] [DATAPATH] [zone=N]`: print the number of connections of each protocol."""
     zone = _zone(_without_datapath(switch, words))
     counts, phases = Counter[str](), Counter[str]()
     for some in _slices(switch, zone, now):
@@ -108,7 +108,9 @@ def show_statistics(switch: Switch, words: list[str], now: float) -> Iterator[st
 
 
 def python_conntrack(switch: Switch) -> Conntrack:
-    """The conntrack settings of the Python and eBPF datapaths. Raises `CommandRefused` on the kernel module, which lacks them."""
+    """The Python connection tracker, which holds the conntrack settings of the Python and eBPF datapaths. Raises `CommandRefused` if
+    the datapath is the openvswitch kernel module, which lacks these settings.
+    """
     if not switch.ofproto.datapath.follows_tracker:
         raise CommandRefused("the openvswitch module does not have this setting (Operation not supported)")
     return switch.userspace.conntrack

@@ -1,4 +1,4 @@
-"""All management commands of the switch."""
+"""All ovs-appctl commands of ovs-vswitchd."""
 
 from __future__ import annotations
 

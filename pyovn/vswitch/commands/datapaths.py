@@ -28,7 +28,7 @@ def datapaths(switch: Switch) -> list[str]:
 
 
 def asked_datapath(switch: Switch, words: Sequence[str]) -> str:
-    """The datapath that the arguments name, or the only one."""
+    """The datapath named by the arguments. Without arguments, the only datapath; raises `CommandRefused` unless there is exactly one."""
     known = datapaths(switch)
     if not words:
         if len(known) != 1:
@@ -72,7 +72,7 @@ def _dp_port_number(switch: Switch, port: BridgePort) -> str:
 
 
 def _options(switch: Switch, bridge: Bridge, port: BridgePort) -> dict[str, str]:
-    """The options of a patch port or tunnel, without the standard UDP port."""
+    """The options to print for a patch port or tunnel port. A standard UDP port and the default packet type are left out."""
     options = {} if port.kind.is_device else {**switch.applied.bridges[bridge.name].ports[port.name].wanted.row.options}
     if port.tunnel is not None:
         if (port.kind, port.tunnel.port) in ((Kind.GENEVE, GENEVE_PORT), (Kind.VXLAN, VXLAN_PORT)):

@@ -37,7 +37,9 @@ def _yes(value: bool | int) -> str:
 
 
 def set_feature(switch: Switch, words: list[str], now: float) -> str:
-    """`dpif/set-dp-features BRIDGE [FEATURE [VALUE]]`: only `tnl_push_pop` of dummy devices can be changed."""
+    """`dpif/set-dp-features BRIDGE [FEATURE [VALUE]]`: print or set features. Only `tnl_push_pop` can be changed, and only with dummy
+    devices.
+    """
     rest = [word for word in words if word != "--force"]
     bridge_of(switch, rest[0])
     names = rest[1:2] or list(FEATURES)

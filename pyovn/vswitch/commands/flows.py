@@ -46,7 +46,7 @@ def dump_rules(switch: Switch, words: list[str], now: float) -> Iterator[str]:
 
 
 def _in_slices(ofproto: Ofproto, lines: Iterator[str], now: float) -> Iterator[str]:
-    """Update the counters, and then generate the lines in batches."""
+    """Update the flow statistics, and then generate the lines in batches."""
     yield from ("" for _ in refresh_in_slices(ofproto, now))
     while some := list(islice(lines, LINES_PER_TURN)):
         yield "".join(some)
@@ -80,7 +80,9 @@ _OFFLOADED_TYPES = {"tc", "dpdk", "offloaded", "partially-offloaded"}
 
 
 def _filtered(ofproto: Ofproto, megaflows: Iterable[Megaflow], text: str) -> list[Megaflow]:
-    """The megaflows whose first packet satisfies an OpenFlow match. The match uses the datapath's port numbers."""
+    """The megaflows that match a filter in OpenFlow syntax, judged by the packet that created each megaflow. The filter uses the
+    datapath's port numbers.
+    """
     try:
         match = parse_match(re.sub(r"\((.*?)\)", r"=\1", text), {number: name for name, number in ofproto.dp_ports.numbers.items()})
     except ValueError as error:
@@ -138,7 +140,7 @@ def purge(switch: Switch, words: list[str], now: float) -> Iterator[str]:
         asked_datapath(switch, words)
     FLUSHED.count += 1
     invalidate_all(switch.ofproto.changes, removes=True)
-    # Paused packets can still resume, because they find their recirculation points by id.
+    # Packets paused for a controller can still resume after this, because they look up their recirculation points in `by_id`.
     switch.ofproto.recirc_points.clear()
     while revalidator.remove_obsolete(switch.ofproto):
         yield ""

@@ -20,11 +20,13 @@ from pyovn.vswitch.switch import Switch
 
 
 def read(switch: Switch, words: list[str], now: float) -> str:
-    """`observe/read NAME`: the events since the last call with this name, as JSON. The first call starts the sampling."""
+    """`observe/read NAME`: print, as JSON, the packet events since the last call by the observer NAME. The first call starts the
+    sampling.
+    """
     ofproto, observers, connections = switch.ofproto, switch.ofproto.observers, switch.ofproto.datapath.connections
     is_first = words[0] not in observers.by_name
     if is_first and len(observers.by_name) >= MAX_OBSERVERS:
-        raise CommandRefused(f"{MAX_OBSERVERS} others are observing this switch")
+        raise CommandRefused(f"too many observers: ovs-vswitchd already has its maximum of {MAX_OBSERVERS}")
     default, limits = connections.limits(())
     has_limits = bool(default) or any(each.limit for each in limits)
     if not observers.by_name or has_limits != observers.has_zone_limits:

@@ -1,4 +1,4 @@
-"""Open vSwitch's management commands for features that this switch lacks. Each fails with an explanation."""
+"""The ovs-appctl commands of Open vSwitch for features that this implementation lacks. Each fails with an explanation."""
 
 from __future__ import annotations
 
@@ -18,8 +18,8 @@ SENTENCES = {
     "datapaths and their ports follow the database: use ovs-vsctl": "dpctl/add-dp dpctl/del-dp dpctl/add-if dpctl/del-if dpctl/set-if",
     "megaflows are made from the flow tables only: use ovs-ofctl": "dpctl/add-flow dpctl/mod-flow dpctl/add-flows dpctl/mod-flows",
     "conntrack expectations cannot be listed: with the kernel module, use conntrack -L expect": "dpctl/dump-conntrack-exp",
-    "flows always have identifiers": "upcall/enable-ufid upcall/disable-ufid",
-    "set other_config:flow-limit in Open_vSwitch": "upcall/set-flow-limit",
+    "megaflows always have UFIDs, and this cannot be changed": "upcall/enable-ufid upcall/disable-ufid",
+    "the flow limit is a database setting: set other_config:flow-limit in Open_vSwitch": "upcall/set-flow-limit",
     "the switch has no routing rules of its own: see ip-rule(8)": "ovs/route/rule/add ovs/route/rule/del ovs/route/rule/show",
     "the datapath has no cache of masks": "dpctl/cache-get-size dpctl/cache-set-size",
     "connections are not kept in buckets: see dpctl/ct-stats-show": "dpctl/ct-bkts",

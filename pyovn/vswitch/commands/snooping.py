@@ -1,4 +1,4 @@
-"""The commands `mdb/…`. Bridges do not snoop multicast themselves, so the tables are empty."""
+"""The commands `mdb/…`. Bridges do not implement multicast snooping, so there are no groups to show or flush."""
 
 from __future__ import annotations
 

@@ -69,7 +69,7 @@ def trace(switch: Switch, arguments: list[str], now: float, actions: str | None 
         return f"Flow: {flow_text(flow)}\n\n{SLOW_PATH}\n  - Consists of BFD packets.\n"
     text = explain(ofproto, state, flow, request.ct_states, names=request.names)
     if request.frame or request.generate:
-        # A real packet is used for learning and sent to controllers, but not forwarded.
+        # With a packet given, apply the side effects (learning, sending to controllers), but do not forward the packet.
         megaflow, _ = translate(ofproto, RecircPoint(state, 0), flow)
         learn(ofproto, megaflow, now)
         execute_with_help(ofproto, packet, megaflow.actions, now, lambda packet, actions: False)

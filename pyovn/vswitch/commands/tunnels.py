@@ -1,6 +1,6 @@
-"""The commands `ovs/route/…` and `tnl/…`, which manage the switch's own routes and neighbors for tunnels.
+"""The commands `ovs/route/…` and `tnl/…`, which manage the routes and neighbors that ovs-vswitchd itself keeps for tunnels.
 
-The route and neighbor commands fail if tunnels use the kernel's tables.
+The route and neighbor commands fail if tunnels use the kernel's routing and neighbor tables.
 """
 
 from __future__ import annotations
@@ -36,7 +36,7 @@ def _address(text: str, problem: str = "bad IP address") -> Address:
 
 
 def _marks(words: list[str]) -> tuple[int, Address | None, list[str]]:
-    """The mark and source address in the arguments, and the remaining arguments."""
+    """Split the arguments into the values of `pkt_mark=` and `src=`, and the remaining arguments."""
     mark, source, rest = 0, None, []
     for word in words:
         name, _, value = word.partition("=")
@@ -130,7 +130,7 @@ def flush_neighbors(switch: Switch, words: list[str], now: float) -> str:
 
 
 def age_neighbors(switch: Switch, words: list[str], now: float) -> str:
-    """`tnl/neigh/aging [SECONDS]`: the lifetime of neighbor entries."""
+    """`tnl/neigh/aging [SECONDS]`: print or set the lifetime of ARP and ND cache entries."""
     underlay = _underlay(switch)
     if not words:
         return str(int(underlay.aging_s))
@@ -143,7 +143,7 @@ def age_neighbors(switch: Switch, words: list[str], now: float) -> str:
 
 
 def show_ports(switch: Switch, words: list[str], now: float) -> str:
-    """`tnl/ports/show [-v]`: the local tunnel endpoints."""
+    """`tnl/ports/show [-v]`: print the datapath's tunnel ports, each with the number of OpenFlow ports that share it."""
     users = Counter(datapath_name(port) for port in every_tunnel(switch.ofproto))
     return "Listening ports:\n" + "".join(
         f"{name} ({switch.ofproto.dp_ports.numbers[name]}) ref_cnt={users[name]}\n" for name in sorted(users)
@@ -163,7 +163,7 @@ def list_tunnels(switch: Switch, words: list[str], now: float) -> str:
 
 
 def source_range(switch: Switch, words: list[str], now: float) -> str:
-    """`tnl/egress_port_range [MIN MAX]`: the UDP source ports of tunnels."""
+    """`tnl/egress_port_range [MIN MAX]`: print or set the range of UDP source ports of tunnel packets."""
     underlay = switch.ofproto.underlay
     if not words:
         sources = (underlay and underlay.sources) or range(FIRST_SOURCE, FIRST_SOURCE + SOURCES)

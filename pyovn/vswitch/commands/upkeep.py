@@ -31,7 +31,7 @@ def show_upcalls(switch: Switch, words: list[str], now: float) -> str:
 
 
 def show_memory(switch: Switch, words: list[str], now: float) -> str:
-    """`memory/show`: the numbers of sessions, ports and flows."""
+    """`memory/show`: print the numbers of OpenFlow sessions, ports and flows."""
     bridges = switch.ofproto.bridges.values()
     rules = sum(table.count for bridge in bridges for table in bridge.tables.values())
     return f"ofconns:{len(switch.agent.sessions)} ports:{sum(len(bridge.ports) for bridge in bridges)} rules:{rules}"
@@ -45,7 +45,7 @@ def set_wildcards(enabled: bool, switch: Switch, words: list[str], now: float) -
 
 
 def reconnect(switch: Switch, words: list[str], now: float) -> str:
-    """`bridge/reconnect [BRIDGE]`: closes all OpenFlow sessions, and reopens those with the configured controllers."""
+    """`bridge/reconnect [BRIDGE]`: close all OpenFlow sessions, and reconnect to the configured controllers."""
     names = [bridge_of(switch, words[0], "Unknown bridge").name] if words else list(switch.applied.bridges)
     for name in names:
         reconnect_controllers(switch.applied, switch.applied.bridges[name])

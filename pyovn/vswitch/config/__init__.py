@@ -1,4 +1,4 @@
-"""Applies the Open_vSwitch database to the switch, and writes the resulting state back.
+"""Applies the Open_vSwitch database to ovs-vswitchd, and writes the resulting state back.
 
 `wanted.py` parses rows, `bridges.py` and `interfaces.py` apply them, `applied.py` holds the state, and `report.py` updates the database.
 Only changed rows are read, and a large change is spread over several event loop iterations. Opening a device is requested through

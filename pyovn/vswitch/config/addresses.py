@@ -14,7 +14,9 @@ log = logging.getLogger("bridge")
 
 
 def follow(applied: AppliedConfig) -> None:
-    """Update the addresses of changed bridges. A bridge waits until all its devices are open, so a restart never changes its address."""
+    """Update the MAC addresses and datapath ids of changed bridges. A bridge is skipped until all its devices are open, so that it
+    chooses the same address after a restart.
+    """
     for state in applied.bridges.values():
         if state.has_new_macs and applied.steps is None and not state.opening:
             state.has_new_macs, mac = False, bridge_mac(state)
@@ -26,7 +28,9 @@ def follow(applied: AppliedConfig) -> None:
 
 
 def bridge_mac(state: BridgeState) -> int:
-    """`other_config:hwaddr`, else the lowest address of a network card, else one derived from the bridge's uuid."""
+    """The MAC address of a bridge: `other_config:hwaddr`, else the lowest vendor-assigned address of its ports, else an address derived
+    from the bridge's uuid.
+    """
     return state.wanted.hwaddr or _lowest_mac(state, None)
 
 
@@ -43,7 +47,7 @@ def _owner_of(state: BridgeState, interface: str) -> Iterator[str]:
 
 
 def _port_mac(state: BridgeState, entry: PortState, tag: int | None) -> int:
-    """The address of a row of `Port`: its column `mac`, else that of its first existing interface in alphabetical order."""
+    """The MAC address of a `Port` row: its column `mac`, else the address of its first existing interface in alphabetical order."""
     owner = entry.wanted.owner
     if configured := mac_number(owner.mac or ""):
         return configured
@@ -59,7 +63,7 @@ def default_mac(uuid: str) -> int:
 
 
 def _set_mac(entry: PortState, mac: int) -> Iterator[SetDevice]:
-    """Request a MAC address change, at most once per change.
+    """Request a device's MAC address, unless the same change was already requested.
 
     Reverting an external change may fail, because the device can be in another namespace.
     """

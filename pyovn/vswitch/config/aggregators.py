@@ -19,7 +19,9 @@ log = logging.getLogger("lacp")
 
 
 def configure(applied: AppliedConfig, state: BridgeState, now: float) -> None:
-    """Give each row of `Port` with LACP an aggregator of the interfaces that exist."""
+    """Create or update the LACP aggregator of each `Port` row that has LACP enabled. The members are the interfaces whose devices
+    exist.
+    """
     members: dict[str, list[PortState]] = {}
     for entry in state.with_lacp.values():
         members.setdefault(entry.wanted.owner.name, []).append(entry)

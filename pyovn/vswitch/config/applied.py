@@ -1,4 +1,6 @@
-"""The state of bridges and interfaces, with indexes that keep the cost of a change independent of the number of ports."""
+"""The runtime state of the configured bridges and interfaces, with indexes that keep the cost of a change independent of the number of
+ports.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +40,7 @@ class PortState:
     mac_change: tuple[int, int] = (0, 0)
     """The device's MAC address at the last check, and the address that was requested then."""
     number: int = 0
-    """The OpenFlow port number that the interface had last. It is reused if the device comes back."""
+    """The interface's most recent OpenFlow port number. It is reused if the device comes back."""
     found: Examined = field(default_factory=Examined)
     counted: tuple[tuple[int, ...], Mapping[str, int]] | None = None
     """A snapshot of the port's and the device's counters, for `Interface.statistics`."""
@@ -64,14 +66,14 @@ class TreeMember:
 
 @dataclass(slots=True, eq=False)
 class BridgeState:
-    """A bridge with its interfaces by name."""
+    """The runtime state of a bridge, with its interfaces keyed by name."""
 
     bridge: Bridge
     wanted: WantedBridge
     ports: dict[str, PortState] = field(default_factory=dict)
     numbers: PortNumbers = field(default_factory=PortNumbers)
     controllers: dict[str, int] = field(default_factory=dict)
-    """The inactivity probe interval in milliseconds by target."""
+    """The inactivity probe interval in milliseconds, keyed by controller target."""
     logged: set[str] = field(default_factory=set)
     """The configuration warnings that have already been logged, so that each appears once."""
     is_offered: bool = False
@@ -98,7 +100,7 @@ class BridgeState:
     candidates: dict[str, PortState] = field(default_factory=dict)
     """The interfaces whose MAC address the bridge may adopt."""
     addressed: dict[str, PortState] = field(default_factory=dict)
-    """The internal ports whose MAC address the switch sets."""
+    """The internal ports whose MAC address ovs-vswitchd sets."""
     has_new_macs: bool = False
     mtus: dict[str, int] = field(default_factory=dict)
     followers: dict[str, BridgePort] = field(default_factory=dict)
@@ -108,7 +110,7 @@ class BridgeState:
 
 @dataclass(slots=True, eq=False)
 class AppliedConfig:
-    """The switch's runtime state for the database configuration, and the progress of a reconfiguration."""
+    """The runtime state that results from the database configuration, and the progress of a reconfiguration."""
 
     ofproto: Ofproto
     agent: Agent
@@ -124,7 +126,7 @@ class AppliedConfig:
     outdated_ports: set[str] = field(default_factory=set)
     """The `Port` rows that the next reconfiguration must read again."""
     steps: Iterator[int] | None = None
-    """The remaining steps of the current reconfiguration. Each yields its cost."""
+    """The remaining steps of the current reconfiguration. Each step yields its cost, which counts against `bridges.MAX_COST`."""
     cfg: int | None = None
     """The latest `next_cfg` that has been applied."""
     unreported: dict[str, None] = field(default_factory=dict)
@@ -147,7 +149,9 @@ class AppliedConfig:
         return not (self.is_outdated or self.steps or self.is_opening)
 
     def entries(self, interface: str) -> list[tuple[BridgeState, PortState]]:
-        """Each bridge that has an interface with this name, with the interface's state. Several results indicate a misconfiguration."""
+        """The bridges that have an interface with this name, each with the interface's state. Several results indicate a
+        misconfiguration.
+        """
         return [(state, state.ports[interface]) for state in self.bridges.values() if interface in state.ports]
 
 

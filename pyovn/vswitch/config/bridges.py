@@ -60,7 +60,7 @@ def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
 
 
 def take_changes(applied: AppliedConfig, store: Store) -> None:
-    """Mark the ports whose configuration has changed in the database."""
+    """Mark the ports whose database rows have changed, so that the next reconfiguration reads them again."""
     for table, uuid, old, new in store.take_changes():
         if isinstance(row := new or old, db.Interface):
             applied.unreported[row.name] = None
@@ -94,7 +94,7 @@ def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBri
         yield from _close_all(applied, state, list(state.ports))
         _remove_bridge(applied, state)
     ports: dict[str, dict[str, WantedPort]] = {name: {} for name in wanted}
-    # Remove everything first, because a port may move from one bridge to another.
+    # Remove the old ports of all bridges before adding any, because a port may move from one bridge to another.
     for name, bridge in wanted.items():
         if name not in applied.bridges:
             _add_bridge(applied, bridge, applied.now)
@@ -111,7 +111,7 @@ def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBri
 
 
 def _await_obsolete(ofproto: Ofproto) -> Iterator[int]:
-    """Pause the reconfiguration until no megaflow refers to a deleted port, so that its number can be reused."""
+    """Pause the reconfiguration until no megaflow refers to a deleted port, so that the port's number can be reused."""
     while remove_obsolete(ofproto):
         yield MAX_COST
 
@@ -156,7 +156,7 @@ def _cost(port: WantedPort) -> int:
 def _read_ports(
     applied: AppliedConfig, store: Store, row: db.Bridge, outdated: set[str], wanted_ports: dict[str, WantedPort]
 ) -> Iterator[int]:
-    """Read a bridge's new and changed ports into `wanted_ports`, and close those that were removed or that changed their type."""
+    """Read a bridge's new and changed ports into `wanted_ports`. Close the ports that were removed or whose type has changed."""
     state, members, before = applied.bridges[row.name], set[str](row.ports), list[str]()
     for uuid in sorted(members.symmetric_difference(state.names) | members & outdated):
         before += state.names.pop(uuid, ())
@@ -171,7 +171,7 @@ def _read_ports(
         if name in state.ports and not _is_same(state.ports[name].wanted, wanted_ports.get(name))
     ]
     if any(name not in wanted_ports and state.ports[name].wanted.row.uuid in store.rows(db.Interface) for name in gone):
-        # Another `Port` row of the bridge may list the removed interface, so read all of them again.
+        # Another `Port` row of the bridge may list the removed interface, so read all of the bridge's `Port` rows again.
         applied.outdated_ports, applied.is_outdated = applied.outdated_ports | members, True
     yield from _close_all(applied, state, gone)
 
@@ -203,7 +203,7 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
             update(applied, state, port, applied.now)
         yield 1 if entry is None else PORT_COST
     renumber(applied, state, fresh)
-    # Open the bridge's own device before other devices, because the host may need it to reach the controllers.
+    # Open the bridge's internal device before other devices, because the host may need it to reach the controllers.
     missing = sorted(state.missing.values(), key=lambda entry: (entry.wanted.kind.is_device, entry.wanted.name != state.bridge.name))
     # Open all members of a bond in one iteration, so that the bond chooses its active member from all of them.
     for _, members in groupby(missing, key=lambda entry: entry.wanted.owner.uuid):
@@ -237,8 +237,11 @@ def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: Wanted
 
 
 def _flush(ofproto: Ofproto, bridge: Bridge, now: float) -> None:
-    """Empty the tables. That happens when a bridge gets its first primary controller or loses its last, and when the fail mode of a bridge
-    without one changes (ovs-vswitchd.conf.db(5), Bridge controller and fail_mode)."""
+    """Delete all flows, groups and meters of a bridge.
+
+    This happens when a bridge gets its first primary controller or loses its last, and when the fail mode of a bridge without a
+    primary controller changes (ovs-vswitchd.conf.db(5), Bridge controller and fail_mode).
+    """
     FLUSHED.count += 1
     change_flows(ofproto, bridge, FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), now)
     transaction = Transaction(ofproto, bridge, now)

@@ -10,7 +10,7 @@ from pyovn.vswitch.model.changes import invalidate_all
 
 
 def configure(applied: AppliedConfig, store: Store) -> None:
-    """Apply the limits and policies that have changed; limits set by management commands in other zones stay."""
+    """Apply the conntrack limits and timeout policies that have changed. Limits set with ovs-appctl in other zones are kept."""
     rows, zones, policy_rows = store.rows(DatapathRow), store.rows(CTZone), store.rows(CTTimeoutPolicy)
     datapaths = [rows[uuid] for top in store.rows(OpenvSwitch).values() for uuid in top.datapaths.values() if uuid in rows]
     wanted = {number: zones[uuid] for row in datapaths for number, uuid in row.ct_zones.items() if uuid in zones}

@@ -22,7 +22,7 @@ PROBES = 3
 
 @dataclass(slots=True, eq=False)
 class Silence:
-    """The time since which each bridge has had no controller connection."""
+    """For each bridge without a controller connection, the time when it lost the connection."""
 
     since: dict[str, float] = field(default_factory=dict)
     at: float = NEVER
@@ -30,7 +30,7 @@ class Silence:
 
 
 def tick(silence: Silence, applied: AppliedConfig, now: float) -> None:
-    """Change bridges to standalone forwarding and back."""
+    """Start standalone forwarding on bridges whose controllers have timed out, and stop it when a controller connects."""
     silence.at = NEVER
     for name in [name for name in silence.since if name not in applied.bridges]:
         del silence.since[name]

@@ -40,7 +40,7 @@ def configure_bonds(applied: AppliedConfig, state: BridgeState) -> None:
 
 
 def open_missing(applied: AppliedConfig, state: BridgeState, entry: PortState, now: float) -> None:
-    """Open a new interface, or one that has failed before."""
+    """Open an interface that is new or that failed to open before."""
     before, entry.error = entry.error, ""
     _open(applied, state, entry, now)
     note(applied, state, entry)
@@ -67,7 +67,7 @@ def _open(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
 
 
 def _made_up_mac(uuid: str) -> int:
-    """A local unicast address for a tunnel or patch port."""
+    """A locally administered unicast MAC address for a tunnel or patch port, derived from its uuid."""
     return int(uuid.replace("-", "")[:12], 16) & ~(1 << 40) | 2 << 40
 
 
@@ -107,7 +107,7 @@ def opened(applied: AppliedConfig, interface: str, device: DeviceOpened, now: fl
 
 
 def failed(applied: AppliedConfig, interface: str, reason: str) -> None:
-    """A device could not be opened or disappeared: remove its port until the device is back."""
+    """Handle a device that failed to open or has disappeared: remove its OpenFlow port until the device is back."""
     for state, entry in applied.entries(interface):
         if entry.opening or entry.port is not None:
             entry.opening, entry.refused = False, True
@@ -116,7 +116,7 @@ def failed(applied: AppliedConfig, interface: str, reason: str) -> None:
 
 
 def was_set(applied: AppliedConfig, interface: str, error: str) -> None:
-    """Record the result of changing a device's settings. The port stays even if there is an error."""
+    """Record the result of changing a device's MAC address or MTU. The port stays in its bridge even if there is an error."""
     for _, entry in applied.entries(interface):
         if entry.port is not None:
             entry.error, applied.unreported[interface] = error, None
@@ -200,7 +200,7 @@ def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
 
 
 def _add(applied: AppliedConfig, state: BridgeState, entry: PortState, port: BridgePort) -> bool:
-    """Add a port to its bridge and the datapath; if that fails, it is tried again when devices change."""
+    """Add a port to its bridge and the datapath, and return success. A failed port is tried again when the host's devices change."""
     try:
         add_port(applied.ofproto, state.bridge, port)
     except DatapathError as error:
@@ -224,14 +224,17 @@ def _configure_monitor(applied: AppliedConfig, bridge: Bridge, port: BridgePort,
 
     liveness.configure(applied.ofproto.liveness, port, wanted.row.bfd, turned, now)
     if port.monitor is not None and PortIds.ovn_chassis_id in wanted.owner.external_ids:
-        # Other hosts send their traffic to an OVN gateway as soon as BFD is up, and a bridge without flows would drop it.
+        # Hold BFD down while the bridge has no flows: other hosts send traffic to an OVN gateway as soon as BFD is up, and the bridge
+        # would drop it.
         port.monitor.is_held = lambda: not has_rules(bridge)
     invalidate(applied.ofproto.changes, received_by(port))
     invalidate(applied.ofproto.changes, port_of(bridge, port.number))
 
 
 def _serve(applied: AppliedConfig, bridge: Bridge, port: BridgePort, old: Service | None, wanted: Service, *, now: float) -> None:
-    """Set a port's queues, marks and policing; the device may still have queues from a previous process."""
+    """Apply a port's QoS queues, marks and ingress policing. A new system device is always configured, because it may still have queues
+    from a previous ovs-vswitchd.
+    """
     if port.kind.is_device and (wanted.qos != old.qos if old else wanted.qos or port.kind is Kind.SYSTEM):
         applied.ofproto.effects.append(ShapeDevice(port.name, wanted.qos))
     if wanted != (old or Service()):
@@ -289,7 +292,7 @@ def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: 
 
 
 def move_ports(applied: AppliedConfig, datapath: Datapath) -> None:
-    """Replace the datapath; ports keep their numbers."""
+    """Move all ports to another datapath. The ports keep their OpenFlow numbers."""
     every = [(state, entry, entry.port) for state in applied.bridges.values() for entry in state.ports.values() if entry.port is not None]
     for state, _, port in every:
         remove_port(applied.ofproto, state.bridge, port)
@@ -320,7 +323,9 @@ def renumber(applied: AppliedConfig, state: BridgeState, fresh: Container[int | 
 
 
 def close(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
-    """Close an interface that was removed. Even if its device is gone, the provider may still hold a port number or a veth pair for it."""
+    """Close an interface that was removed from the database. Request the close even if its device is gone, because the device provider
+    may still hold a port number or a veth pair for it.
+    """
     wanted = entry.wanted
     del state.ports[wanted.name]
     is_in_other_bridge = any(other.port is not None or other.opening for _, other in applied.entries(wanted.name))

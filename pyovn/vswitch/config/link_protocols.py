@@ -1,4 +1,4 @@
-"""Runs the protocols that decide which links carry traffic: LACP and the spanning trees. A bridge without them has no timer here."""
+"""Runs the protocols that decide which links carry traffic: LACP, STP and RSTP. A bridge without these protocols needs no timer."""
 
 from __future__ import annotations
 
@@ -17,7 +17,9 @@ def due(applied: AppliedConfig) -> float:
 
 
 def tick(applied: AppliedConfig, now: float) -> None:
-    """Apply port changes, handle received frames, and run timers. Megaflows are updated before a neighbor learns of a new port state."""
+    """Apply port changes, handle received LACP frames and BPDUs, and run timers. Megaflows are updated before a neighboring switch
+    learns of a new port state.
+    """
     if now < due(applied):
         return
     ofproto, applied.links_at = applied.ofproto, NEVER

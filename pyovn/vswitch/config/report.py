@@ -39,7 +39,7 @@ _REPORTED = {*_OF_DEVICE, "ofport", "error", "statistics", "status", "bfd_status
 CONFIGURATION: dict[type[Table], attrgetter[Any]] = {
     table: attrgetter(*(column for column in table.__columns__ if column not in _REPORTED)) for table in (db.Interface, db.Port)
 }
-"""For each table, a getter for the columns that the switch does not write itself."""
+"""For `Interface` and `Port`, a getter for the configuration columns, which are those that ovs-vswitchd does not write itself."""
 
 _COUNTERS = ("rx_bytes", "rx_dropped", "rx_packets", "tx_bytes", "tx_dropped", "tx_packets", "rx_errors")
 _counters_of = attrgetter(*_COUNTERS)
@@ -95,7 +95,8 @@ def _differences(store: Store, table: type[Table], uuid: str, wanted: Mapping[st
 
 def _of_bridge(applied: AppliedConfig, state: BridgeState) -> dict[str, Any]:
     chosen = {"datapath_id": f"{state.bridge.datapath_id:016x}"} if state.bridge.datapath_id else {}
-    # The provider is chosen before the first device opens. Like Open vSwitch, the switch does not know the module's version.
+    # Wait with the version until devices are open, because the datapath provider is chosen when the first one opens. As in Open
+    # vSwitch, the version of the kernel module is unknown.
     if not applied.is_opening:
         chosen["datapath_version"] = "<built-in>" if applied.ofproto.datapath.follows_tracker else "<unknown>"
     return {**chosen, **tree_status.of_bridge(state)}
@@ -133,7 +134,7 @@ def _of_mirrors(store: Store, state: BridgeState) -> Iterator[Operation]:
 
 
 def _error(state: BridgeState, entry: PortState, fault: str | None) -> str | None:
-    """The text for `Interface.error`. The bridge's own interface also lists the unsupported settings of the bridge."""
+    """The text for `Interface.error`. The interface that is named after the bridge also lists the bridge's unsupported settings."""
     of_bridge = state.wanted.refusals if entry.wanted.name == state.bridge.name else ()
     return "; ".join(filter(None, (fault, *entry.wanted.refusals, *of_bridge))) or None
 

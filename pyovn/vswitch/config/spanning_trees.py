@@ -70,7 +70,9 @@ def _configure_tree(state: BridgeState, entries: Mapping[str, PortState], now: f
 
 
 def _numbers(state: BridgeState, entries: Mapping[str, PortState], kept: Mapping[str, TreeMember]) -> dict[str, int]:
-    """Each port's number in the tree: the configured number, else the current one, else its OpenFlow number, else the lowest free."""
+    """Each port's number in the spanning tree: the configured number, else its current number, else its OpenFlow number, else the
+    lowest free number.
+    """
     protocol = state.wanted.spanning_tree
     setting = PortConfig.rstp_port_num if protocol == "RSTP" else PortConfig.stp_port_num
     preferences = [(name, setting(entry.wanted.owner.other_config)) for name, entry in entries.items()]

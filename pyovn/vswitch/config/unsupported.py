@@ -1,4 +1,4 @@
-"""Features of Open vSwitch that OVN does not use and this switch lacks.
+"""Features of Open vSwitch that OVN does not use and this implementation lacks.
 
 Each is reported in the log and in `Interface.error`, which `ovs-vsctl show` prints. The rest of the configuration is applied.
 """
@@ -23,7 +23,7 @@ def refused_on_bridge(store: Store, bridge: db.Bridge) -> list[str]:
         (bridge.sflow, "sFlow", "no samples are sent"),
         (bridge.ipfix, "IPFIX", "only the action sample, with a Flow_Sample_Collector_Set, sends samples"),
         (any(row.local_group_id is not None for row in collectors), "psample", "local_group_id has no effect"),
-        (any(IPFIXConfig.virtual_obs_id(row.other_config) for row in exporters), IPFIXConfig.virtual_obs_id, "IPFIX records go without it"),
+        (any(IPFIXConfig.virtual_obs_id(row.other_config) for row in exporters), IPFIXConfig.virtual_obs_id, "IPFIX records omit it"),
         (targets, f"the IPFIX target {''.join(targets[:1])!r}", "it must be IP:PORT"),
         (any(SwitchSettings.dpdk_init(config) in ("true", "try") for config in configs), "DPDK", "dpdk-init has no effect"),
         (any(map(SwitchSettings.hw_offload, configs)), "hardware offload", "hw-offload has no effect"),
@@ -40,7 +40,7 @@ def refused_on_interface(port: db.Port, interface: db.Interface) -> list[str]:
     return _sentences(
         (needs_lacp and not has_lacp(port), "balance-tcp without LACP", "the bond works as active-backup"),
         (interface.cfm_mpid is not None, "CFM", "use BFD to monitor the link"),
-        (interface.lldp.get("enable") == "true", "LLDP", "no announcements are sent"),
+        (interface.lldp.get("enable") == "true", "LLDP", "no LLDP frames are sent"),
         (interface.type.startswith("dpdk"), "DPDK", "use a network device of the kernel"),
         (interface.type == "vxlan" and interface.options.get(InterfaceOptions.exts), "options:exts", "the tunnel is plain VXLAN"),
         (

@@ -40,11 +40,11 @@ DATAPATH_TYPES = ("netdev", "system")
 
 class WantedPort(NamedTuple):
     row: Interface
-    """The `Interface` row. The status columns that the switch writes may be outdated in this copy."""
+    """The `Interface` row. The status columns, which ovs-vswitchd writes, may be outdated in this copy."""
     owner: Port
     kind: Kind
     mac: int = 0
-    """`Interface.mac`, which applies only to internal ports other than the bridge's own."""
+    """`Interface.mac`, which applies only to internal ports that are not named after the bridge."""
     peer: str = ""
     tunnel: TunnelConfig | None = None
     vlan: VlanConfig = VlanConfig()
@@ -93,7 +93,9 @@ class WantedBridge(NamedTuple):
 
     @property
     def is_controlled(self) -> bool:
-        """Whether the bridge has a primary controller. A controller that connects to the bridge is a service controller by default."""
+        """Whether the bridge has a primary controller. A passive target (`ptcp:` and the like) is a service controller unless its
+        `type` says otherwise.
+        """
         return any(each.row.type == "primary" if each.row.type else not each.target.startswith("p") for each in self.controllers)
 
 
@@ -164,17 +166,17 @@ def _mirror(store: Store, row: db.Mirror) -> Mirror | None:
         return frozenset(interfaces[ref].name for port in found for ref in port.interfaces if ref in interfaces)
 
     try:
-        asks = parse_match(row.filter or "", {each.ofport: each.name for each in interfaces.values() if each.ofport})
+        match = parse_match(row.filter or "", {each.ofport: each.name for each in interfaces.values() if each.ofport})
     except ValueError as problem:
         log.warning("filter is invalid: %s", problem)
         return None
-    if asks.get(FIELDS["in_port"])[1]:
+    if match.get(FIELDS["in_port"])[1]:
         log.warning("filter is invalid due to in_port field.")
         return None
     sources, targets = (None, None) if row.select_all else (names(row.select_src_port), names(row.select_dst_port))
     longest = row.snaplen if row.snaplen and row.snaplen < 0xFFFF else 0
     output = min(names([row.output_port] if row.output_port else []), default="")
-    return Mirror(row.uuid, sources, targets, frozenset(row.select_vlan), asks, output, row.output_vlan or 0, longest)
+    return Mirror(row.uuid, sources, targets, frozenset(row.select_vlan), match, output, row.output_vlan or 0, longest)
 
 
 def _controller(row: Controller) -> WantedController:

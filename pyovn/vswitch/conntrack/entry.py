@@ -1,6 +1,7 @@
-"""The lifecycle of tracked connections: creation, state changes, eviction, and expiry after the idle timeout of the current stage.
+"""The lifecycle of tracked connections: creation, state changes, eviction, and expiry.
 
-The stages and the eviction policy are shared with the eBPF datapath: see `pyovn.vswitch.datapath.ebpf.program.connections`.
+A connection's *stage* is its protocol state, such as TCP SYN_SENT, and selects its idle timeout. The stages and the eviction policy
+are shared with the eBPF datapath: see `pyovn.vswitch.datapath.ebpf.program.connections`.
 """
 
 from __future__ import annotations
@@ -51,10 +52,12 @@ SWEEP_S, SWEPT_AT_ONCE = 5.0, 5000
 MAX_CONNECTIONS = 3_000_000
 
 SHORT_SEARCH, SHORT_SEARCH_S = 128, 1.0
-"""After NAT has exhausted a range, it tries only this many tuples per packet for this many seconds, which bounds the cost of a flood."""
+"""After NAT has exhausted a range, it tries only `SHORT_SEARCH` tuples per packet for `SHORT_SEARCH_S` seconds. This bounds the cost of
+a flood.
+"""
 
 VICTIM_TRIES = 64
-"""The maximum number of a zone's connections that an eviction skips."""
+"""The maximum number of a zone's connections that are examined to find one to evict."""
 
 FULL, ZONE_FULL, NAT_EXHAUSTED = counter("conntrack_full"), counter("conntrack_zone_full"), counter("conntrack_nat_exhausted")
 EVICTED = counter("conntrack_evicted")
@@ -74,7 +77,7 @@ def new_conversation() -> Conversation:
 
 
 def copy_conversation(source: Any) -> Conversation:
-    """A copy for this table. The source may be in a slot of the eBPF datapath, where `sides` is a ctypes array and not a list."""
+    """Copy the TCP state of a connection. `source` may be in the eBPF datapath's map, where `sides` is a ctypes array and not a list."""
     return _Conversation([_Side(*_read_side(side)) for side in source.sides], *_read_conversation(source))
 
 
@@ -100,14 +103,15 @@ class CtEntry:
         self.mark = self.label = 0
         self.tcp: Conversation | None = None
         self.version = 0
-        """Incremented whenever cached results for the connection become invalid: on its first reply, a new mark or label, and its removal.
+        """A counter that invalidates cached results for the connection. Incremented on the first reply, a new mark or label, and
+        removal.
         """
         self.twin: CtEntry | None = None
-        """The same TCP connection in another zone, as long as both entries have seen the same segments.
+        """The entry of the same TCP connection in another zone, as long as both entries have seen the same segments.
 
-        Twins share one `tcp` state, which halves the tracking work. They are separated by the first segment that passes only one of them
-        or that misses the packet cache. If the first zone rejects a cached segment, both entries record it, although it never reaches
-        the second zone.
+        Twins share one `tcp` state, which halves the tracking work. They are separated as soon as a segment passes through only one
+        of them or misses the packet cache. If the first zone rejects a cached segment, both entries record the segment, although it
+        never reaches the second zone.
         """
         _, _, protocol, src, dst, sport, dport = original
         self.translated = reply[3:] != (dst, src, dport, sport) if protocol in WITH_PORTS else reversed_key(reply) != original
@@ -121,13 +125,13 @@ class Conntrack:
     """Each connection under two keys: its original tuple and its reply tuple."""
     zones: dict[int, set[CtEntry]] = field(default_factory=dict)
     clients: dict[tuple[int, int], int] = field(default_factory=dict)
-    """The numbers of connections by zone and source address."""
+    """The number of connections of each client, keyed by zone and source address."""
     unassured: dict[int, OrderedDict[CtEntry, None]] = field(default_factory=dict)
     """For each zone, the connections that are not assured and so may be evicted, oldest first."""
     by_source: dict[tuple[int, ...], dict[CtEntry, None]] = field(default_factory=dict)
     """The connections for which SNAT chose an address or port, keyed by `nat.source_of`."""
     advanced: dict[tuple[CtEntry, bool], int] = field(default_factory=dict)
-    """The outcomes that `advance_all` has already computed for the current segment, keyed by connection and direction."""
+    """The TCP tracking outcomes that `advance_all` has already computed for the current segment, keyed by connection and direction."""
     limits: dict[int, int] = field(default_factory=dict)
     """The maximum number of connections by zone; 0 for no limit."""
     default_limit: int = 0
@@ -169,9 +173,9 @@ def has_share(tracker: Conntrack, key: Key) -> bool:
 
 
 def begin(tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, now: float, is_admitted: bool) -> CtEntry:
-    """Create a connection for a packet that may begin one. Raises `CommitError` if the table is full or no tuple is free.
+    """Create a connection from its first packet. Raises `CommitError` if the table or the zone is full, or if no tuple is free.
 
-    `is_admitted` says that the packet is within the quota of this zone or of an earlier one.
+    `is_admitted` says that the packet passed the fair-share check (`has_share`) in this zone or in a zone that it traversed before.
     """
     limit = tracker.limits.get(key.zone, tracker.default_limit)
     if limit and len(tracker.zones.get(key.zone, ())) >= limit:
@@ -190,7 +194,7 @@ def begin(tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, n
 
 
 def new_entry(tracker: Conntrack, key: Key, answer: Key, segment: Segment, now: float) -> CtEntry:
-    """A connection after its first packet, which is not in the table yet."""
+    """Build the entry of a connection from its first packet, without adding it to the table."""
     if key.protocol == TCP:
         stage, limit, _, _ = _parts_of(tcp.begin(conversation := new_conversation(), segment))
     else:
@@ -215,7 +219,7 @@ def new_twin(first: CtEntry, key: Key, answer: Key) -> CtEntry:
 
 
 def join(first: CtEntry, second: CtEntry) -> None:
-    """Make twins of two TCP connections, if they have the same state."""
+    """Let two entries of a TCP connection share their TCP state (see `CtEntry.twin`), if their states are equal."""
     if first.tcp is None or first is second or first.twin or second.twin or first.assured != second.assured:
         return
     if (first.state, first.expires, first.replied, first.tcp) == (second.state, second.expires, second.replied, second.tcp):
@@ -229,7 +233,9 @@ def _separate(connection: CtEntry, twin: CtEntry) -> None:
 
 
 def _evict(tracker: Conntrack, key: Key, now: float) -> bool:
-    """Evict one connection to make room for `key`, from the largest zone if it is much larger than the key's zone. Returns success."""
+    """Evict one connection to make room for `key`, and return success. The largest zone is tried first if it is much larger than the
+    zone of `key`.
+    """
     largest = max(tracker.unassured, key=lambda each: len(tracker.zones[each]), default=key.zone)
     is_larger = len(tracker.zones.get(largest, ())) >= LARGER * len(tracker.zones.get(key.zone, ()))
     victim = (_victim(tracker, largest, key, now) if is_larger else None) or _victim(tracker, key.zone, key, now)
@@ -277,7 +283,7 @@ def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> 
 
 
 def add(tracker: Conntrack, connection: CtEntry, now: float, *, has_chosen_address: bool = False) -> None:
-    """Add a connection whose keys are free."""
+    """Add a connection to the table. Neither of its tuples may be in use."""
     key = connection.original
     zone = key.zone
     tracker.by_key[key] = tracker.by_key[connection.reply] = connection
@@ -306,7 +312,9 @@ def find(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
 
 
 def advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Segment, now: float) -> int:
-    """Update a connection for a packet; returns an outcome as in `tcp`."""
+    """Update a connection's state and timeout for a packet. Returns the new stage combined with outcome flags of `tcp`, such as
+    `RENEWS`.
+    """
     if connection.tcp is None:
         advance_datagram(tracker, connection, is_reply, now)
         return connection.state | RENEWS
@@ -376,14 +384,14 @@ def _parts_of(outcome: int) -> tuple[int, int, bool, bool]:
 
 
 def advance_all(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
-    """Advance all connections (at least one) that a cached TCP segment passes, and return whether all accepted it.
+    """Apply a TCP segment from the packet cache to each connection in `passes` (at least one), and return whether all accepted it.
 
-    If not, the segment must go through the megaflows. `Conntrack.advanced` then keeps the outcomes so far, so that no connection sees
-    the segment twice; the caller clears it afterwards.
+    If not, the segment must go through the megaflows. `Conntrack.advanced` then keeps the outcomes so far, so that no connection
+    sees the segment twice; the caller clears it afterwards.
     """
     first, is_reply, _ = passes[0]
     twin = first.twin
-    # Most segments have one connection, or one with its twin.
+    # Shortcut for the common case: one connection, or a connection and its twin, needs only one state update.
     if twin is None:
         is_one = len(passes) == 1
     else:
@@ -403,7 +411,7 @@ def advance_all(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], seg
 
 
 def write_marks(connection: CtEntry, how: Ct) -> None:
-    """Set the connection's mark and label as a commit asks."""
+    """Apply the mark and label of a `ct(commit)` action to the connection."""
     mark, label = connection.mark, connection.label
     if how.mark is not None:
         value, mask = how.mark

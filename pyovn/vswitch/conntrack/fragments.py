@@ -18,10 +18,10 @@ from pyovn.packet.fragmentation import reassemble
 from pyovn.packet.packet import Packet
 
 LIFE_S = 30.0
-"""Maximum seconds until all fragments have arrived (RFC 8200, 4.5, allows twice that)."""
+"""The time in seconds within which all fragments of a datagram must arrive (RFC 8200, 4.5, allows twice that)."""
 
 MAX_WAITING = 1000
-"""If more fragments wait, the oldest datagram of the zone with most fragments is dropped."""
+"""The maximum number of waiting fragments. Beyond it, the oldest datagram of the zone with the most fragments is dropped."""
 
 MAX_DATAGRAM_BYTES = 0xFFFF
 """Maximum length of an IP packet."""
@@ -33,7 +33,7 @@ Datagram: TypeAlias = tuple[int, ...]
 
 
 class Part(NamedTuple):
-    """A fragment, and its range in the datagram."""
+    """A fragment, and its byte range in the datagram's payload."""
 
     start: int
     end: int
@@ -75,7 +75,9 @@ class Fragments:
     min_size: dict[int, int] = field(default_factory=lambda: {4: 0, 6: 0})
     """The minimum size of a fragment that is not the last, by IP version."""
     enabled: dict[int, bool] = field(default_factory=lambda: {4: True, 6: True})
-    """Whether fragments are collected, by IP version. Otherwise each one is tracked alone, and those without ports are invalid."""
+    """Whether fragments are reassembled, by IP version. If not, each fragment is tracked separately, and fragments without ports are
+    invalid.
+    """
     seen: Counter[tuple[int, str]] = field(default_factory=Counter)
     """Counters by IP version and kind (see `KINDS`)."""
 
@@ -86,7 +88,9 @@ def version_of(packet: Packet) -> int:
 
 
 def gather(fragments: Fragments, packet: Packet, zone: int, now: float) -> Whole | None:
-    """Add a fragment, which must not be changed while it waits; returns its datagram if that is complete."""
+    """Add a fragment, and return the reassembled datagram if it is now complete. The caller must not change the fragment while it
+    waits.
+    """
     datagram = _datagram_of(packet, zone)
     packets = [part.packet for part in _add(fragments, datagram, _part_of(packet), now)]
     if not packets or (frame := reassemble(packets)) is None:

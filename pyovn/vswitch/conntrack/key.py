@@ -79,8 +79,9 @@ class Inner(NamedTuple):
 
 
 def quoted(flow: PacketFields, frame: bytes, layers: Layers, zone: int) -> Inner | None:
-    """The packet quoted by an ICMP error; None if the frame is not one or quotes too little (RFC 1122, 3.2.2: 8 bytes of transport
-    header)."""
+    """The packet quoted by an ICMP error. None if the frame is not an ICMP error, or quotes less than 8 bytes of the transport header
+    (RFC 1122, 3.2.2).
+    """
     protocol = flow[slot.NW_PROTO]
     if layers.l4 < 0 or protocol not in _ERRORS or flow[slot.TP_SRC] not in _ERRORS[protocol]:
         return None
@@ -110,6 +111,6 @@ def _make_whole(quote: bytearray, eth_type: int) -> bytes | None:
         header, protocol = 40, quote[6]
     quote += bytes(max(0, total - len(quote), header + 20 - len(quote)))
     if protocol == TCP and quote[header + 12] >> 4 < 5:
-        # The data offset is missing or irrelevant: only the ports are needed.
+        # Set a valid TCP data offset, so that the parser accepts a truncated header. Only the ports are needed.
         quote[header + 12] = 0x50
     return bytes(quote)

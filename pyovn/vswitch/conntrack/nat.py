@@ -36,7 +36,7 @@ def candidates(key: Key, want: Nat) -> Iterator[Key]:
 
 
 def source_of(key: Key) -> tuple[int, ...]:
-    """The part of a key that SNAT maps."""
+    """The part of a key that identifies an SNAT mapping: zone, family, protocol, source address and source port."""
     return key.zone, key.family, key.protocol, key.src, key.sport
 
 
@@ -129,7 +129,7 @@ def rewrite_quote(frame: bytes, layers: Layers, inner: Inner, new: Key) -> bytes
     elif new.protocol in (ICMP, ICMPV6) and new.sport != inner.key.sport:
         _set_identifier(out, inner.l4, new.sport)
     checksum_at = inner.l4 + _CHECKSUMS.get(new.protocol, len(out))
-    # A quoted packet may be truncated before its checksum, and UDP may have none.
+    # Adjust the quoted packet's checksum only if it has one: the quote may end before the checksum, and UDP may have none.
     if checksum_at + 2 <= layers.end and (new.protocol != UDP or any(out[checksum_at : checksum_at + 2])):
         _adjust(out, checksum_at, before[0], int.from_bytes(out[at : at + 2 * size], "big"))
         if new.protocol != ICMPV6:

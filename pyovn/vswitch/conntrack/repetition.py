@@ -1,7 +1,8 @@
 """Records the conntrack lookups of a packet, so that they can be repeated for another connection between the same two hosts.
 
-While NAT changes only addresses, each zone looks up a tuple with the packet's own ports. If that finds an equivalent entry, or again none,
-the result is the same for any ports. The two ports must differ, or a tuple could be the reverse of another.
+As long as NAT changes only addresses, the lookup in each zone uses the packet's own L4 ports. A packet with other ports therefore
+gets the same result, if each of its lookups finds an equivalent entry, or likewise no entry. The source and destination ports must
+differ, or one tuple could be the reverse of another.
 """
 
 from __future__ import annotations
@@ -27,7 +28,7 @@ class Found(NamedTuple):
 
     hosts: Hosts
     opposite: Hosts | None
-    """The hosts of the reply direction, if the connection is translated."""
+    """The tuple of the opposite direction, without its ports. None if the connection has no NAT."""
     is_reply: bool
     replied: bool
     mark: int
@@ -44,7 +45,9 @@ class Made(NamedTuple):
 
 
 class Repetition(NamedTuple):
-    """The `Visits` of a packet with the ports removed, so that they apply to any connection between the same hosts."""
+    """The conntrack lookups and commits of a packet (`Visits`) without L4 ports, so that they apply to any connection between the same
+    hosts.
+    """
 
     found: tuple[Found, ...]
     absent: tuple[Hosts, ...]
@@ -59,9 +62,9 @@ def has_one_choice(want: Nat | None) -> bool:
 
 
 def repetition_of(visits: Visits) -> Repetition | None:
-    """Generalize the reusable visits of a TCP or UDP packet to any ports; None if that is impossible.
+    """Generalize the conntrack lookups and commits of a TCP or UDP packet to any ports. Returns None if that is impossible.
 
-    The NAT of each new connection must satisfy `has_one_choice`.
+    `visits` must be reusable (not `is_unique`), and the NAT of each new connection must satisfy `has_one_choice`.
     """
     lookups = []
     for connection, is_reply, version in visits.found:
@@ -87,7 +90,7 @@ def find_alike(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], now:
     Returns None if the result might differ from the recorded one. The caller must still check that the packet is valid for these
     connections, and that it may create the new ones.
     """
-    # A plain tuple is equal to the `Key` with the same fields.
+    # Look up plain tuples, without building a `Key`: a tuple is equal to the `Key` with the same fields.
     by_key: dict[Any, CtEntry] = tracker.by_key
     passes = []
     for hosts, opposite, is_reply, replied, mark, label in how.found:

@@ -29,13 +29,15 @@ BAD_CHECKSUM = counter("conntrack_bad_checksum", "conntrack_l4csum_err")
 """Counts packets with a bad L4 checksum or a wrong UDP length."""
 
 Visit: TypeAlias = tuple[CtEntry, bool, int]
-"""A connection that a packet passed, whether the packet was a reply, and the connection's `version` at that time."""
+"""A connection that a packet matched, whether the packet was a reply, and the connection's `version` at that time."""
 
 
 @dataclass(slots=True, eq=False)
 class Visits:
-    """The state that a packet's conntrack results depended on. While it is unchanged, packets with the same headers get the same
-    results."""
+    """The conntrack lookups of one packet: the connections that were found and the keys that were absent.
+
+    As long as these are unchanged, packets with the same headers get the same conntrack results.
+    """
 
     found: list[Visit] = field(default_factory=list)
     absent: list[Key] = field(default_factory=list)
@@ -44,14 +46,18 @@ class Visits:
     is_unique: bool = False
     """Whether the results also depended on state that is not recorded here, so that they cannot be reused."""
     has_share: bool = False
-    """Whether the packet was within its quota in some zone. VMs share their routers' zones, so it then skips the quota of later zones."""
+    """Whether the packet passed the fair-share check (`entry.has_share`) in some zone. Later zones then skip the check, because a
+    router's zone is shared by all its VMs.
+    """
     segment: Segment | None = None
-    """The packet's TCP segment, once a pass has validated it."""
+    """The packet's TCP segment, once a `ct` action has validated it."""
 
 
 def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visits | None = None) -> None:
-    """Track a packet: set its ct fields, translate its addresses, and commit its connection if asked. `CommitError` if the packet must be
-    dropped."""
+    """Execute a `ct` action: set the packet's ct fields, translate its addresses, and commit its connection if asked.
+
+    Raises `CommitError` if the packet must be dropped.
+    """
     flow, visits = packet.flow, visits or Visits()
     earlier = flow[slot.CT_STATE] if flow[slot.CT_ZONE] == how.zone and not flow[slot.CT_STATE] & INVALID else 0
     if earlier & (SNAT | DNAT):
@@ -94,7 +100,7 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
 def _validated(packet: Packet, protocol: int, *, is_known: bool) -> Segment | None:
     """Validate a packet whose transport header is complete, and return its TCP segment (`NO_SEGMENT` for other protocols).
 
-    Returns None if the packet is invalid. `is_known` skips the checksum, which an earlier pass has verified.
+    Returns None if the packet is invalid. `is_known` skips the checksum, because an earlier `ct` action has verified it.
     """
     frame, layers = packet.as_written
     if protocol == TCP and not 20 <= frame[layers.l4 + 12] >> 4 << 2 <= layers.end - layers.l4:
@@ -111,7 +117,9 @@ def _validated(packet: Packet, protocol: int, *, is_known: bool) -> Segment | No
 
 
 def _find_again(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
-    """Like `find`, but also return a connection that this packet's RST has just closed, because later passes still need it."""
+    """Like `find`, but also return a connection that this packet's RST has just closed, because the packet's later `ct` actions still
+    need it.
+    """
     connection = tracker.by_key.get(key)
     return connection if connection is not None and connection.state == stages.Stage.TCP_CLOSE else find(tracker, key, now)
 
@@ -156,13 +164,13 @@ def _set_ct_state(packet: Packet, key: Key, connection: CtEntry, how: Ct, state:
 
 
 def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visits) -> bool:
-    """Track a packet that this zone has translated before, which therefore matches neither direction's key. False if it has to be tracked
-    as it is.
+    """Track a packet that NAT in this zone has already translated, so that it matches neither key of its connection.
 
-    A connection is translated once, when it is committed; later requests have no effect.
+    Returns False if the packet must instead be tracked by its current headers. A connection gets its translation when it is
+    committed; later NAT requests have no effect.
     """
     flow = packet.flow
-    # A packet that this zone has translated has the inverted tuple of the other direction.
+    # Look up the reversed tuple: after NAT, a packet's tuple is the reverse of the other direction's key.
     key = key_of(flow, packet.frame, packet.layers, how.zone)
     inner = quoted(flow, packet.frame, packet.layers, how.zone) if key is None else None
     wanted = reversed_key(key) if key is not None else inner.key if inner is not None else None
@@ -186,7 +194,7 @@ def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, v
 
 def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, now: float) -> None:
     """Track an ICMP error as part of the connection of the packet that it contains, if there is one."""
-    # The quoted packet was already translated when it left the switch, so its tuple is the reverse of the other direction's key.
+    # Look up the reversed tuple: the quoted packet left this host after NAT, so its tuple is the reverse of the other direction's key.
     connection = find(tracker, reversed_key(inner.key), now)
     target = packet.flow[slot.NW_DST if inner.key.family == 4 else slot.IPV6_DST]
     # An ICMP error must be sent to the sender of the packet that it contains. Others are forged.
@@ -200,7 +208,7 @@ def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, n
         flow = packet.flow
         source_at, target_at = (slot.NW_SRC, slot.NW_DST) if inner.key.family == 4 else (slot.IPV6_SRC, slot.IPV6_DST)
         if _nat_bits(connection, reply=reply) & SNAT:
-            # The sender knows only the translated address, so the error must come from there.
+            # The quoted packet's sender knows only the address before DNAT, so the error must appear to come from that address.
             flow[source_at] = original.dst
         flow[target_at] = original.src
         frame = packet.frame

@@ -27,7 +27,7 @@ _COUNTED = tuple(int(flags & (SYN | FIN) != 0) for flags in range(256))
 _TIMESTAMPS, _read_first_options = (TIMESTAMPS,), Struct(f">{HEADER}xI").unpack_from
 _SIZES = tuple(offset >> 4 << 2 for offset in range(256))
 _match_usual_syn = re.compile(rb"\x02\x04..\x04\x02\x08\x0a.{8}\x01\x03\x03.", re.DOTALL).fullmatch
-"""The options of Linux's SYN: segment size, selective acknowledgments, timestamps and the window scale."""
+"""Matches the usual TCP options of a SYN from Linux: MSS, SACK permitted, timestamps and window scale."""
 _read_header: Callable[[bytes, int], tuple[int, int, int, int, int]] = Struct(">4xIIBBH").unpack_from
 
 
@@ -69,7 +69,7 @@ def is_intact(frame: bytes, addresses: slice, l4: int, end: int, protocol: int) 
         if not checksum:
             return True
     pseudo_header = 0 if protocol == ICMP else int.from_bytes(frame[addresses]) + protocol + end - l4
-    # A sender that leaves the checksum to a network card writes the sum of the pseudo-header in its place.
+    # Also accept the sum of the pseudo-header alone, which a sender with checksum offload writes into the checksum field.
     return (pseudo_header != 0 and not (pseudo_header - checksum) % 0xFFFF) or not (pseudo_header + ones_sum(frame[l4:end])) % 0xFFFF
 
 

@@ -15,7 +15,7 @@ from pyovn.vswitch.model.port import BridgePort
 
 
 class SetFields(NamedTuple):
-    """Write header fields or `pkt_mark`. Each item is (slot, mask of the bits to keep, new value of the other bits).
+    """Write header fields or `pkt_mark`. Each item is (index in `PacketFields`, mask of the bits to keep, new value of the other bits).
 
     Writing VLAN_TCI adds, changes or removes an 802.1Q tag.
     """
@@ -45,8 +45,10 @@ class Output(NamedTuple):
 
 
 class TunnelOutput(NamedTuple):
-    """Send the frame through a tunnel; addresses are numbers, `local` 0 leaves the source to routing. The outer header's other fields
-    follow from `port.tunnel` (see `encap.outer_of`)."""
+    """Send the frame through a tunnel. Addresses are integers; if `local` is 0, routing chooses the source address.
+
+    The other fields of the outer header come from `port.tunnel` (see `encap.outer_of`).
+    """
 
     port: BridgePort
     remote: int
@@ -94,7 +96,7 @@ class Ct(NamedTuple):
     last: bool = False
     """Whether this is the last action, so that the packet itself can recirculate without being copied."""
     helper: str = ""
-    """The helper that expects related connections: ftp or tftp."""
+    """The conntrack helper (ALG) that recognizes related connections: "ftp", "tftp" or none."""
 
 
 class CtClear(NamedTuple):
@@ -110,7 +112,7 @@ class CheckPktLen(NamedTuple):
 
 
 class Shape(Enum):
-    """The headers that can be pushed or popped."""
+    """The push and pop operations of `Reshape`."""
 
     PUSH_VLAN = "push_vlan"
     POP_VLAN = "pop_vlan"
@@ -132,7 +134,9 @@ class Reshape(NamedTuple):
 
 
 class Choice(NamedTuple):
-    """A choice among buckets of equal weight by a hash of whole slots, with the same result as `xlate.selection`."""
+    """The choice of a select group's bucket, among buckets of equal weight, by a hash of the packet fields in `slots`. The result is
+    the same as in `xlate.selection`.
+    """
 
     seed: int
     slots: tuple[int, ...]
@@ -166,7 +170,7 @@ class Controller(NamedTuple):
 
     bridge: Bridge
     state: FrozenState
-    """The pipeline's fields, for the packet-in."""
+    """The metadata fields and registers to report in the packet-in."""
     controller_id: int
     reason: int
     max_len: int
@@ -180,7 +184,7 @@ class Controller(NamedTuple):
 
 
 class SlowPath(NamedTuple):
-    """Pass the packet to a protocol that the switch runs on the port, through an upcall identified by `userdata`."""
+    """Pass the packet to the port's BFD, LACP or STP state machine in ovs-vswitchd, through an upcall identified by `userdata`."""
 
     port: BridgePort
     protocol: str
@@ -221,11 +225,11 @@ class Observed(NamedTuple):
     trail: tuple[tuple[int, int, int], ...]
     """The table, cookie and metadata of the last OpenFlow flows that the packets matched."""
     zones: tuple[int, ...]
-    """The conntrack zones that might refuse the packets' connections."""
+    """The conntrack zones whose connection limits might make the commit of these packets fail."""
 
 
 class Sample(NamedTuple):
-    """Pass packets to the daemon with the given probability, through an upcall identified by `userdata`."""
+    """Pass a random sample of the packets to ovs-vswitchd, through an upcall identified by `userdata`."""
 
     probability: float
     cookie: FlowSample | Observed
@@ -263,7 +267,7 @@ def flattened(actions: Iterable[DpAction]) -> Iterator[DpAction]:
 
 
 def continuations(actions: Iterable[DpAction]) -> Iterator[RecircPoint]:
-    """The points at which the packets of these actions enter the tables again."""
+    """The recirculation points at which these actions send packets through the OpenFlow tables again."""
     for action in flattened(actions):
         match action:
             case Ct(then=RecircPoint() as point) | Recirc(point) | Controller(resume=RecircPoint() as point):

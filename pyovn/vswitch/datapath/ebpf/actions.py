@@ -43,7 +43,7 @@ class Step(NamedTuple):
     other: Steps | int
     arguments: bytes
     subject: _Subject | None
-    """The object that the daemon needs if it has to send the packet itself, or the meter of a meter action."""
+    """The original output action, in case ovs-vswitchd has to send the packet itself, or the meter of a meter action."""
 
 
 Steps: TypeAlias = tuple[Step, ...]
@@ -57,8 +57,9 @@ def _before(
 
 
 def encode(actions: Sequence[DpAction], eth_type: int, ports: Mapping[str, int]) -> Steps:
-    """Encode actions for packets of one Ethernet type. `ports` has the datapath port numbers. Raises `UnsupportedError` for an action that
-    the eBPF program lacks.
+    """Encode actions for packets of one Ethernet type. `ports` maps names to datapath port numbers.
+
+    Raises `UnsupportedError` for an action that the eBPF program lacks.
     """
     rest: Steps = ()
     for action in reversed(actions):
@@ -137,7 +138,7 @@ def _choice(wanted: dp.Choice, eth_type: int) -> Steps:
 
 
 def address(number: int) -> Address:
-    """Convert an IPv4 or IPv6 address from a number to the program's `Address`."""
+    """Convert an IPv4 or IPv6 address from an integer to the eBPF program's `Address`."""
     return Address.from_buffer_copy(number.to_bytes(16))
 
 
@@ -155,7 +156,9 @@ def _ct(action: dp.Ct) -> conntrack.Ct:
 
 
 def path_key(action: dp.TunnelOutput) -> Tuple | None:
-    """The key in `PATHS`; None if only the daemon can send such datagrams."""
+    """The tunnel's key in the route map `PATHS`. None if the eBPF program cannot encapsulate for this tunnel, so that ovs-vswitchd
+    must.
+    """
     config = action.port.tunnel
     if config is None or not config.port or len(header_of(action)) > len(bytes(Header())):
         return None
@@ -169,7 +172,7 @@ def _encap(action: dp.TunnelOutput) -> Encap:
     header = header_of(action)
     padded = Header.from_buffer_copy(header.ljust(len(bytes(Header())), b"\0"))
     has_checksum = config.has_checksum(action.family)
-    # The program cannot compute a UDP checksum. Over IPv6 a zero checksum must be configured explicitly (RFC 8926, 3.3), so the daemon
-    # sends such datagrams.
+    # The eBPF program cannot compute a UDP checksum. Over IPv6, a zero checksum must be configured explicitly (RFC 8926, 3.3), so
+    # ovs-vswitchd sends the IPv6 datagrams that need a checksum.
     flags = config.may_fragment, config.tos is None, has_checksum, config.ipsec or (has_checksum and action.family == 6)
     return Encap(ends, padded, len(header) - 8, config.tos or 0, config.ttl or 0, *flags)

@@ -1,5 +1,6 @@
-"""The daemon's access to the eBPF datapath's connections. It reads the shared table, and runs the `upkeep` program to find, add and delete
-them.
+"""Access from ovs-vswitchd to the connection table of the eBPF datapath. The table is an array map with one connection in each slot.
+
+This module reads the table through shared memory, and runs the eBPF program `upkeep` to find, add and delete connections.
 """
 
 from __future__ import annotations
@@ -32,7 +33,7 @@ from pyovn.vswitch.datapath.python.provider import describe
 SLOT_SIZE = sizeof(connections.Connection)
 _EXISTS_AT = offsetof(connections.Connection, "exists")
 _RUNS_AT_ONCE, _DECODED_AT_ONCE = 8, 100
-"""The maximum work between two pauses: runs of the `upkeep` program, and connections decoded into Python objects."""
+"""The maximum work before yielding to the event loop: runs of the eBPF program `upkeep`, and connections decoded into Python objects."""
 
 
 class KernelConnections:
@@ -47,7 +48,7 @@ class KernelConnections:
         self._policies[0] = _policy({})
 
     def adopt(self, slots: bytes) -> None:
-        """Fill a new table, before any packet uses it, with the slots copied from another table."""
+        """Fill a new connection table with the entries copied from an old table. No packet may have used the new table yet."""
         self._slots.memory[: len(slots)] = slots
         for first in range(0, len(slots) // SLOT_SIZE, SLOTS_AT_ONCE):
             self._run(Request(first, len(slots) // SLOT_SIZE - 1, ADOPT))
@@ -59,9 +60,9 @@ class KernelConnections:
         return map(len, self._walk(_request(FIND, CtFlush(), now), range(self._slots.length)))
 
     def _find(self, wanted: CtFlush, now: float) -> Iterator[tuple[int, CtEntry] | None]:
-        """Yield each matching connection with its slot number, and None where the caller may pause.
+        """Yield each matching connection with its index in the table, and None where the caller may pause.
 
-        Each slot is checked again, because it may have changed since the program found it.
+        Each entry is checked again, because it may have changed since the `upkeep` program found it.
         """
         for slots in self._walk(_request(FIND, wanted, now), self._slots_for(wanted.zone)):
             for position, slot in enumerate(slots, 1):
@@ -94,13 +95,17 @@ class KernelConnections:
                 self._run(ending)
 
     def sweep(self, share: float) -> Iterator[object]:
-        """Delete the expired connections in the next `share` of the table, so that the zone counts stay accurate. The caller may pause."""
+        """Delete the expired connections in the next fraction `share` of the table, so that the zone counts stay accurate. Yields where
+        the caller may pause.
+        """
         first, length = self._hand, self._slots.length
         self._hand = min(first + 1 + int(share * length), length) % length
         return self._walk(Request(task=END, until=time.monotonic_ns()), range(first, self._hand or length))
 
     def _walk(self, request: Request, slots: range) -> Iterator[list[int]]:
-        """Run a request over a range of slots, and yield the numbers of the found or deleted slots in batches."""
+        """Run the `upkeep` program over a range of the connection table, and yield the indexes of the found or deleted entries in
+        batches.
+        """
         found: list[int] = []
         request.last = slots.stop - 1
         for runs, request.first in enumerate(slots[::SLOTS_AT_ONCE], 1):
@@ -113,7 +118,7 @@ class KernelConnections:
 
     def _run(self, request: Request) -> list[int]:
         if self._kernel.upkeep < 0:
-            raise DatapathError("the datapath has been replaced meanwhile")
+            raise DatapathError("the eBPF datapath was replaced while its connections were being read or deleted")
         self._request[0] = request
         bpf.test_run(self._kernel.upkeep, bytes(64))
         return self._found.slots[: self._found.count]
@@ -173,7 +178,9 @@ def _request(task: int, wanted: CtFlush, since: float = 0.0) -> Request:
 
 
 def _is_exact(wanted: CtFlush) -> bool:
-    """Whether the request has no condition that depends on the connection being ICMP, whose fields are stored as ports."""
+    """Whether the `upkeep` program alone can evaluate the flush filter. It cannot if ICMP matters, because ICMP fields are stored as
+    ports.
+    """
     both = wanted.original, wanted.reply
     if any(field is not None for ends in both for field in (ends.icmp_id, ends.icmp_type, ends.icmp_code)):
         return False
@@ -182,7 +189,7 @@ def _is_exact(wanted: CtFlush) -> bool:
 
 
 def unpack(slots: bytes, now: float) -> Iterator[CtEntry]:
-    """The live connections in a copy of a table, for the Python datapath."""
+    """Decode the unexpired connections in a copy of the eBPF connection table, for the Python datapath."""
     for entry in filter(None, (_entry(slots, slot, now) for slot in compress(count(), slots[_EXISTS_AT::SLOT_SIZE]))):
         entry.tcp = entry.tcp and copy_conversation(entry.tcp)
         yield entry
@@ -201,7 +208,7 @@ def _entry(slots: bytes | mmap, slot: int, now: float) -> CtEntry | None:
 
 
 def pack(entries: Iterable[CtEntry]) -> bytes:
-    """Encode connections as consecutive slots of the kernel's table."""
+    """Encode connections as consecutive entries of the eBPF connection table."""
     return b"".join(bytes(_slot(each)) for each in entries)
 
 

@@ -1,10 +1,11 @@
 """The datapath interface on top of the eBPF program: installs megaflows as kernel flows, and converts upcalls to packets.
 
-Each port has a limited list of masks for each recirculation id, and senders can provoke many masks: one for each combination of prefix
-lengths. So the last `RESERVED_MASKS` entries are reserved. A megaflow whose mask does not fit is *narrowed*: the kernel gets a flow that
-matches whole fields instead of prefixes or, in the last entry, all bits. Such a flow matches only packets that the megaflow matches, so
-it is always correct. But one megaflow can need many narrowed flows, which `flow-limit` does not count, so the oldest are deleted once
-there are more than `MAX_NARROWED`.
+Each port has a limited list of masks for each recirculation id, and senders can provoke many masks: one for each combination of
+prefix lengths. So the last `RESERVED_MASKS` entries of the list are reserved for *narrowed* flows. If a megaflow's mask does not
+fit, the kernel gets a narrowed flow, which matches whole fields instead of prefixes or, in the last entry, all bits.
+
+A narrowed flow matches only packets of its megaflow, so it is always correct. But one megaflow can need many narrowed flows, and
+`flow-limit` does not count them, so the oldest are deleted once there are more than `MAX_NARROWED`.
 """
 
 from __future__ import annotations
@@ -66,7 +67,7 @@ class _Installed:
     packets: int = 0
     octets: int = 0
     used: float = 0.0
-    """With `packets` and `octets`, the usage that has not been reported to the switch yet."""
+    """The time of the last hit. With `packets` and `octets`, it is the usage that has not been reported to the revalidator yet."""
 
 
 class EbpfDatapath:
@@ -84,19 +85,22 @@ class EbpfDatapath:
         self._flows, self._actions = FlowTable(kernel.maps, settings.secret), ActionTable(kernel.maps)
         self._installed: dict[Megaflow, _Installed] = {}
         self._narrowed: OrderedDict[KernelFlow, tuple[_Installed, tuple[int, int]]] = OrderedDict()
-        """The narrowed flows, oldest first, each with its key in `_Installed.flows`."""
+        """The flows that were installed with a more specific mask than their megaflow's, oldest first, each with its key in
+        `_Installed.flows`.
+        """
         self.inherited = list(self._flows.inherit())
-        """The flows of a previous process."""
+        """The kernel flows that a previous ovs-vswitchd has left."""
         for flow in self.inherited:
             self._actions.inherit(self._flows.array[flow.number].first_action)
         kernel.inherited_ports = self._flows.inherited_ports | self._actions.inherited_ports
-        # If the previous process never had OpenFlow flows, only the flows that it had inherited itself are worth keeping.
+        # Keep matching the previous process's generation of flows. If that process never got its OpenFlow flows, keep the generation
+        # that it had inherited instead.
         settings.inherited_generation = (settings.inherited_generation or settings.generation) if self.inherited else 0
         settings.generation = settings.generation % 0xFFFF + 1
         self._generation = settings.generation << keys.GENERATION.shift
 
     def inherited_flows(self) -> Iterator[InheritedFlow]:
-        """The inherited flows that packets can still match."""
+        """The kernel flows of a previous ovs-vswitchd that packets can still match."""
         for flow in self.inherited:
             key, first_action = self._flows.read(flow)
             if keys.GENERATION.of(key) == self._kernel.settings.inherited_generation:
@@ -112,7 +116,7 @@ class EbpfDatapath:
         return DpPacket(b"", flow, self._kernel.names.get(keys.IN_PORT.of(key), ""), 0, 0, tunnel, _Handle(key, 0))
 
     def delete_inherited(self) -> Iterator[None]:
-        """Deactivate the inherited flows at once. The returned iterator frees their slots in steps."""
+        """Deactivate the flows of a previous ovs-vswitchd at once. The returned iterator frees their table entries in steps."""
         self._kernel.settings.inherited_generation = 0
         return self._free_inherited()
 
@@ -265,7 +269,7 @@ class EbpfDatapath:
         return True
 
     def take(self, upcall: Upcall, now: float) -> Iterator[DpPacket]:
-        """Convert an upcall to packets for the switch. There are none if the upcall only asks the daemon to execute an action."""
+        """Convert an upcall to packets for the slow path. Yields nothing if the upcall only asks ovs-vswitchd to execute an action."""
         key, step, port = upcall.key, self._actions.steps.get(upcall.action), self._kernel.names.get(upcall.port)
         is_stale = upcall.action and (step is None or time.monotonic_ns() - upcall.sent_ns > REST_S * 1e9)
         if is_stale or not upcall.frame or port is None or key & keys.GENERATION.bits != self._generation:
@@ -278,7 +282,7 @@ class EbpfDatapath:
         if upcall.reason is Reason.UPCALL_FRAGMENT:
             self._kernel.execute(upcall.frame, key, upcall.action, upcall.mru)
             return
-        # The controller's meter has admitted one packet, not one for each segment.
+        # Deliver only one segment of a GSO packet if the controller's meter counts packets, because the meter has admitted only one.
         limit = 1 if isinstance(subject, MeterState) and subject.flags & MeterFlag.PKTPS else None
         frames = [upcall.frame] if upcall.offload is None else whole_frames(upcall.frame, upcall.offload, limit)
         if upcall.reason is Reason.UPCALL_TUNNEL and isinstance(subject, TunnelOutput):
@@ -293,7 +297,7 @@ class EbpfDatapath:
                 self._send_back(packet, upcall)
 
     def _parse(self, frame: bytes, key: int) -> Packet:
-        """Parse the frame of an upcall, and apply the changes of SCTP ports, which the eBPF program cannot make."""
+        """Parse the frame of an upcall, and rewrite its SCTP ports from the key, because the eBPF program cannot."""
         packet = Packet(frame, vlan_limit=2 if _TAG.of(key) else self._kernel.settings.vlan_limit)
         flow = packet.flow
         if flow[slot.NW_PROTO] == SCTP and packet.layers.l4 >= 0:

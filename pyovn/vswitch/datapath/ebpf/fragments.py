@@ -1,4 +1,4 @@
-"""The daemon's access to the eBPF program's fragment reassembly."""
+"""Access from ovs-vswitchd to the eBPF program's fragment reassembly."""
 
 from __future__ import annotations
 
@@ -13,15 +13,16 @@ _HEADER_AT, _PAYLOAD_AT = offsetof(Contents, "header"), offsetof(Contents, "payl
 
 
 class KernelFragments:
-    """The kernel's reassembly slots, which hold the fragments of incomplete datagrams."""
+    """The eBPF program's reassembly buffers, each of which holds the fragments of one datagram."""
 
     def __init__(self, maps: Maps) -> None:
         self._datagrams, self._contents, self._fates = maps.array(DATAGRAMS), maps.array(CONTENTS), maps.array(FATES)
 
     def whole(self, frame: bytes, number: int, rest: int, sent_ns: int) -> bytes | None:
-        """Complete an upcall's frame with the payload in a reassembly slot, and release the slot. None if the slot may have been reused.
+        """Complete an upcall's frame with the last `rest` bytes of reassembly buffer `number`, and release the buffer.
 
-        If the slot holds the whole payload, only the frame's Ethernet header is used.
+        Returns None if the buffer may have been reused. If the buffer holds the whole payload, only the frame's Ethernet header is
+        used.
         """
         datagram, memory, at = self._datagrams[number], self._contents.memory, number * self._contents.stride
         if rest == datagram.size:

@@ -1,5 +1,7 @@
-"""The eBPF programs and maps, their devices, and the uplink. They stay in the kernel when the daemon exits, and the next daemon takes them
-over if it uses the same map layout.
+"""The eBPF programs and maps, the devices that they are attached to, and the upcall TAP device (`uplink` in the code).
+
+All of these stay in the kernel when ovs-vswitchd exits, and the next ovs-vswitchd takes them over if it uses the same map layout. A
+frame on the upcall TAP device has an extra VLAN tag with the index of its *ticket*, a map entry that holds the frame's metadata.
 """
 
 from __future__ import annotations
@@ -57,18 +59,18 @@ RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
 """The version of the running kernel."""
 _TAG, _TAG_TYPE = Struct(">HH"), 0x88A8
 _TICKET = Struct(f"=qqIIqII{keys.SIZE}s")
-"""A `Ticket` up to the end of its key."""
+"""The layout of `upcall.Ticket`, the metadata of an upcall, up to the end of its flow key."""
 _KEPT_TICKETS = 512
-"""A ticket stays reserved until this many later tickets have been read, because the kernel may split a long frame into several upcalls with
-the same ticket.
+"""The number of most recently read upcall tickets that stay reserved, because the kernel may split a long frame into several upcalls
+with the same ticket.
 """
 _LOST_AFTER_NS = 10_000_000_000
 _READ_AT_ONCE = 512
-"""The maximum number of upcalls read in one batch. The uplink is a FIFO, so it is drained into the scheduler's fair queues."""
+"""The maximum number of upcalls read in one batch. The upcall TAP device is a FIFO, so it is drained into the scheduler's fair queues."""
 
 
 class Upcall(NamedTuple):
-    """A frame that the eBPF program has sent to the daemon, with the metadata from its ticket."""
+    """A frame that the eBPF program has sent to ovs-vswitchd, with its metadata."""
 
     frame: bytes
     """The frame; empty if part of a reassembled datagram was lost."""
@@ -81,7 +83,7 @@ class Upcall(NamedTuple):
     destination: int
     sent_ns: int
     cost: int
-    """The amount charged to the upcall budgets. If several frames share a ticket, the first carries the whole cost."""
+    """The amount charged against the limits on pending upcalls. If the kernel split a frame, its first part carries the whole cost."""
 
 
 class Kernel:
@@ -92,7 +94,8 @@ class Kernel:
         if platform.machine() not in ("x86_64", "aarch64"):
             raise NetdevError(f"the memory ordering of {platform.machine()} is not supported")
         if "PREEMPT_RT" in platform.version() and RELEASE >= [6, 12]:
-            # The per-CPU memory for the current packet would be shared between packets (CONFIG_PREEMPT_RT_NEEDS_BH_LOCK).
+            # Refuse such kernels, because two packets could use the program's per-CPU memory at once
+            # (CONFIG_PREEMPT_RT_NEEDS_BH_LOCK).
             raise NetdevError("a real-time kernel may interrupt one packet for another")
         with ExitStack() as opened:
             self.uplink = open_tap(UPLINK_NAME)
@@ -113,7 +116,9 @@ class Kernel:
         first_bytes = self.ports.memory[offsetof(Port, "name") :: self.ports.stride]
         stored = ((bytes(self.ports[number].name).rstrip(b"\0"), number) for number in compress(count(), first_bytes))
         self.numbers = {os.fsdecode(name): number for name, number in stored}
-        """Port numbers by name, including those of a previous process. 0 is for the switch's own packets."""
+        """Datapath port numbers by name, including those of a previous process. Port 0 is for packets that ovs-vswitchd itself
+        originates.
+        """
         self.names = {0: "", **{number: name for name, number in self.numbers.items()}}
         self._last_number = max(self.names)
         self.inherited_ports: set[int] = set()
@@ -158,14 +163,14 @@ class Kernel:
         self.uplink.persist(True)
 
     def renew_uplink(self) -> None:
-        """Recreate the uplink after it has been deleted."""
+        """Recreate the upcall TAP device after it has been deleted."""
         self.devices.remove(Device(self.settings.uplink))
         self.uplink.close()
         self.uplink = open_tap(UPLINK_NAME)
         self._use_uplink()
 
     def attach(self, ifindex: int, role: Role) -> None:
-        """Attach the program to a device's ingress."""
+        """Attach the eBPF program to a device's ingress."""
         self.devices.put(Device(ifindex), role)
         ingress_programs.attach(self.program, ifindex)
 
@@ -179,7 +184,7 @@ class Kernel:
                     self.devices.remove(device)
 
     def detach(self, ifindex: int) -> None:
-        """Detach the program, so that the host receives the device's packets again."""
+        """Detach the eBPF program from a device, so that the host receives the device's packets again."""
         ingress_programs.detach(ifindex)
         self.devices.remove(Device(ifindex))
 
@@ -188,7 +193,7 @@ class Kernel:
         if name not in self.numbers:
             free = ((self._last_number + step) % MAX_PORTS for step in range(1, MAX_PORTS + 1))
             if (number := next((each for each in free if each not in self.names and each not in self.inherited_ports), None)) is None:
-                raise NetdevError(f"the datapath has {MAX_PORTS - 1} ports")
+                raise NetdevError(f"the datapath already has its maximum of {MAX_PORTS - 1} ports")
             self.numbers[name], self.names[number], self._last_number = number, name, number
         port = self.ports[self.numbers[name]]
         port.name[:], port.mtu, port.ifindex = list(os.fsencode(name).ljust(len(port.name), b"\0")), mtu, ifindex
@@ -202,10 +207,10 @@ class Kernel:
         port.ifindex, port.name[:] = 0, [0] * len(port.name)
 
     def read(self) -> Iterator[Upcall]:
-        """Read a batch of upcalls. Raises `NetdevError` if the uplink was deleted."""
+        """Read a batch of upcalls. Raises `NetdevError` if the upcall TAP device was deleted."""
         for data in self.uplink.read_raw(_READ_AT_ONCE):
             tag_type, number = _TAG.unpack_from(data, HEADER_SIZE + 12)
-            # Ignore frames without a ticket, which the host's network stack sends on any TAP device.
+            # Ignore frames without the tag of an upcall; the host's network stack sends such frames on any TAP device.
             if tag_type != _TAG_TYPE or number >= self._upcalls.length:
                 continue
             ticket = _TICKET.unpack_from(self._upcalls.memory, number * self._upcalls.stride)
@@ -221,7 +226,7 @@ class Kernel:
             yield Upcall(frame, unfinished, Reason(reason), action, mru, key, keys.IN_PORT.of(key), destination, sent_ns, cost)
 
     def refund(self, reason: int, port: int, destination: int, cost: int) -> None:
-        """Refund an upcall's cost to its budgets. A negative cost charges them."""
+        """Subtract an upcall's cost from the pending upcalls of its input port and destination. A negative cost adds to them."""
         for backlog in (self._urgent if reason == Reason.UPCALL_PROTOCOL else self.ports[port].backlog, self._destinations[destination]):
             backlog.served = min(backlog.served + cost, backlog.sent.value)
 
@@ -236,7 +241,9 @@ class Kernel:
         return True
 
     def reclaim_tickets(self, age_ns: int = _LOST_AFTER_NS) -> list[int]:
-        """Free the tickets whose frames have not arrived within `age_ns`, and return their input ports. A late frame is ignored."""
+        """Free the tickets (metadata entries) of upcalls whose frames have not arrived within `age_ns`, and return their input ports. A
+        late frame is ignored.
+        """
         until, ports = time.monotonic_ns() - age_ns, []
         for number, sent_ns in enumerate(self._upcalls.words[:: self._upcalls.stride // 8]):
             if 0 < sent_ns <= until and number not in self._is_read:
@@ -249,15 +256,17 @@ class Kernel:
     def execute(
         self, frame: bytes, key: int, action: int, mru: int = 0, *, is_single: bool = False, offload: Offload | None = None
     ) -> bool:
-        """Inject a frame with the metadata of a key, starting at an action or, without one, at the flow lookup. Returns False if the kernel
-        refuses it."""
+        """Inject a frame into the eBPF program, with the metadata in `key`. Returns False if the kernel refuses the frame.
+
+        Processing starts at the action with index `action` or, if that is 0, at the flow lookup.
+        """
         number = next(self._sent) % self._executions.length
         self._executions[number] = _TICKET.pack(0, is_single, 0, 0, 0, action, mru, key.to_bytes(keys.SIZE))
         tagged = frame[:12] + _TAG.pack(_TAG_TYPE, number) + frame[12:]
         return self.uplink.write(tagged, offload and offload._replace(start=offload.start + _TAG.size))
 
     def close(self, *, is_final: bool) -> None:
-        """Close the descriptors. Unless `is_final`, the kernel keeps forwarding by its flows."""
+        """Close the file descriptors. Unless `is_final`, the eBPF program stays attached and keeps forwarding with its installed flows."""
         if is_final:
             for device, _ in list(self.devices.items()):
                 self.detach(device.ifindex)

@@ -1,4 +1,6 @@
-"""Maps the slots of `pyovn.packet.slot` to the fields of the kernel's flow key. Here a key or a mask is one big-endian number."""
+"""Maps the packet fields of `pyovn.packet.slot` to the fields of the eBPF program's flow key. Here a key or a mask is one big-endian
+number.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +81,7 @@ MAX_OPTION_BYTES = _OPTIONS.ones.bit_length() // 8
 
 
 def fields_for(eth_type: int) -> dict[int, Field]:
-    """The key field of each slot, for an Ethernet type. IPv4 and IPv6 addresses occupy the same fields."""
+    """The flow key's fields by their index in `PacketFields`, for an Ethernet type. IPv4 and IPv6 addresses occupy the same key fields."""
     return _IPV6_FIELDS if eth_type == ETH_IPV6 else _IPV4_FIELDS
 
 
@@ -89,9 +91,10 @@ def words_of(key: int) -> tuple[int, ...]:
 
 
 def mask_of(terms: Iterable[tuple[int, int]], key: int) -> int:
-    """The kernel's mask for a megaflow's masks of slots.
+    """Convert a megaflow's mask, given as (index in `PacketFields`, bits), to a mask of the flow key.
 
-    Slots that the key lacks are the same for all packets of one port and recirculation id, and the tunnel determines the port.
+    A field that the flow key lacks needs no match, because it is constant for one port and recirculation id. The tunnel fields are
+    matched as a whole, because they determine the OpenFlow port.
     """
     fields, mask = fields_for(ETH_TYPE.of(key)), _ALWAYS
     has_tunnel = not RECIRC_ID.of(key)
@@ -109,7 +112,7 @@ def whole_fields(mask: int, key: int) -> int:
 
 
 def read_metadata(key: int, flow: PacketFields) -> TunnelKey | None:
-    """Copy the key's metadata into a packet's flow; returns its tunnel."""
+    """Copy the key's metadata into a packet's fields. Returns the tunnel metadata, or None if the packet did not arrive by a tunnel."""
     fields = fields_for(flow[slot.ETH_TYPE])
     for at in _METADATA:
         if at in fields:
@@ -130,7 +133,7 @@ def metadata_of(flow: PacketFields) -> int:
 
 
 def tunnel_part(tunnel: TunnelKey) -> int | None:
-    """The part of a key for a tunnel; None if its options are too long."""
+    """The flow key bits for tunnel metadata. None if the Geneve options are too long for the key."""
     options = encode_geneve(0, tunnel.options, b"")[8:]
     if len(options) > MAX_OPTION_BYTES:
         return None

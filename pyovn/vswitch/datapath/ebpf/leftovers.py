@@ -1,7 +1,8 @@
-"""The state that an eBPF datapath has left in the kernel, whether from a previous process, an earlier release, or this process before it
-changed providers.
+"""The state that an eBPF datapath has left in the kernel, whether from a previous process, an earlier release, or this process before
+it changed providers.
 
-The maps are found through the program attached to the uplink. Connections and their limits are taken over from any map layout.
+The maps are found through the eBPF program that is attached to the upcall TAP device (`uplink` in the code). Connections and their
+limits are taken over from any map layout.
 """
 
 from __future__ import annotations
@@ -27,12 +28,12 @@ from pyovn.vswitch.datapath.module.vports import delete_device
 from pyovn.vswitch.host.devices import open_tap
 
 UPLINKS = UPLINK_NAME, "ovs-ebpf"
-"""The uplink's names: the current one, and that of layout 1."""
+"""The names of the upcall TAP device: the current name, and the name in map layout 1."""
 _TUNNEL_DEVICE = re.compile(r"(genev|vxlan)_sys_\d+")
 
 
 class Leftovers:
-    """The eBPF datapath state left in this network namespace. Empty while another switch has the uplink open."""
+    """The eBPF datapath state left in this network namespace. Empty while another ovs-vswitchd has the upcall TAP device open."""
 
     def __init__(self, now: float) -> None:
         self._uplinks = [name for name in UPLINKS if _is_abandoned(name)]
@@ -65,11 +66,11 @@ class Leftovers:
 
     @property
     def are_there(self) -> bool:
-        """Whether an abandoned uplink exists, so that `remove` has work to do."""
+        """Whether an upcall TAP device exists that no process has open, so that `remove` has work to do."""
         return bool(self._uplinks)
 
     def take_connections(self, *, is_wanted: bool = True) -> bytes:
-        """A copy of the connection table's slots. Only the first call returns them."""
+        """A copy of the entries of the old connection table. Later calls return no entries."""
         slots = b"".join(starmap(self._slots_of, self._tables.items())) if is_wanted else b""
         while self._tables:
             os.close(self._tables.popitem()[1].descriptor)
@@ -82,7 +83,9 @@ class Leftovers:
             return old_slots.converted(memory[:]) if table.value_size == old_slots.OLD_SIZE else memory[:]
 
     def remove_tunnel_devices(self, but: int = -1) -> None:
-        """Delete the tunnel devices that run one of the switch's programs, except the program with descriptor `but`."""
+        """Delete the kernel tunnel devices that have a pyovn eBPF program attached, unless it is the program with file descriptor
+        `but`.
+        """
         for ifindex, name in socket.if_nameindex() if self._uplinks else ():
             if _TUNNEL_DEVICE.fullmatch(name) and ingress_programs.detach(ifindex, but):
                 delete_device(name)

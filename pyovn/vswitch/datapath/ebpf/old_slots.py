@@ -1,6 +1,6 @@
-"""Converts the table of connections of the layouts up to 6 (pyovn 26.3.4), whose slots had 128 bytes and no TCP windows.
+"""Converts the connection table of map layouts up to 6 (pyovn 26.3.4), whose entries had 128 bytes and no TCP windows.
 
-A table can have millions of slots, so each field is converted for all of them at once.
+A table can have millions of entries, so each field is converted for all entries at once.
 """
 
 from __future__ import annotations
@@ -22,7 +22,7 @@ _NEW_STAGES = bytes(Stage.TCP_ESTABLISHED if stage == Stage.TCP_UNACK else stage
 
 
 def converted(old: bytes) -> bytes:
-    """Convert a table of old slots to the current layout."""
+    """Convert an old connection table to the current layout."""
     count = len(old) // OLD_SIZE
     empty = Connection()
     tcp.take_over(empty.tcp)

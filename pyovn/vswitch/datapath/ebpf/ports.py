@@ -1,8 +1,8 @@
 """The devices of the eBPF datapath's ports.
 
 The openvswitch module receives a frame after tc filters and the host's VLAN devices, whereas the eBPF program runs before them. To
-behave the same, the program ignores frames with the tag of a host VLAN device. If other tools have filters on a port, the program lets
-frames pass, and nftables forwards them to the uplink's egress, where the program runs again.
+behave like the module, the program ignores frames with the tag of a host VLAN device. If other tools have filters on a port, the
+program lets frames pass, and nftables forwards them to the egress of the upcall TAP device, where the program runs again.
 """
 
 from __future__ import annotations
@@ -31,7 +31,7 @@ CHECKED_AT_ONCE = 10
 
 
 class Ports:
-    """Opens port devices and attaches the program to them. Methods named as in `Provider` implement that interface."""
+    """Opens port devices and attaches the eBPF program to them. Methods named as in `Provider` implement that interface."""
 
     def __init__(self, kernel: Kernel, context: ProviderContext) -> None:
         self._kernel, self._intake, self._lose = kernel, context.intake, context.lose
@@ -45,7 +45,7 @@ class Ports:
         self._loop.watch_read(self._watch.fileno(), self._links_changed)
 
     def open_device(self, name: str, kind: str) -> str:
-        """Open a port's device. The daemon itself reads and writes TAP devices."""
+        """Open a port's device. A port's TAP device is read and written by ovs-vswitchd; other devices get the eBPF program."""
         io, link = self._devices.add(name, kind, send_only=True)
         try:
             number = self._kernel.add_port(name, BY_DAEMON if isinstance(io, Tap) else link.ifindex, link.mtu)
@@ -75,13 +75,13 @@ class Ports:
             kernel.devices.remove(Device(link.ifindex, tag))
 
     def _follow(self, name: str) -> None:
-        # The device may be gone by now, and its index reused.
+        # Attach only while the packet socket is still bound: the device may be gone by now, and its ifindex reused.
         if isinstance(io := self._devices.open[name].io, PacketPort) and io.is_bound:
             with suppress(OSError):
                 self._attach(name)
 
     def _detach(self, name: str, ifindex: int, tags: frozenset[int]) -> None:
-        """Detach the program from a port's device, unless the device is lost and its index now belongs to another port."""
+        """Detach the eBPF program from a port's device, unless the device is gone and its ifindex now belongs to another port."""
         kernel = self._kernel
         number, role = kernel.add_port(name), kernel.devices.get(Device(ifindex))
         if role is not None and role.kind in (PORT, FILTERED_PORT) and role.port == number:
@@ -90,7 +90,7 @@ class Ports:
                 kernel.devices.remove(Device(ifindex, tag))
 
     def _links_changed(self) -> None:
-        """Detach the program from devices that have moved to another namespace, where they may get the index of a port."""
+        """Detach the eBPF program from devices that have moved to another namespace, where they may get the same ifindex as a port."""
         news = self._watch.news()
         gone = [link for reply in news or () if reply.kind == links.RTM_DELLINK and not (link := links.parse(reply.body)).family]
         if news is None or any(link.ifindex in self._attached and links.IFLA_NEW_IFINDEX in link.attributes for link in gone):
@@ -100,7 +100,9 @@ class Ports:
             self._attached -= unused - {link.ifindex for io, link in devices if isinstance(io, PacketPort) and io.is_bound}
 
     def check_some(self) -> None:
-        """Check some ports for other tools' programs. The kernel sends no notification when tcx attaches or detaches one."""
+        """Check the next few ports for eBPF programs of other tools. This polls, because the kernel sends no notification for tcx
+        attachments.
+        """
         for name in list(islice(self._users, CHECKED_AT_ONCE)):
             if self._users[name][1] == ingress_programs.has_others(self._devices.open[name].first.ifindex):
                 self._users[name] = self._users.pop(name)
@@ -108,7 +110,7 @@ class Ports:
                 self._follow(name)
 
     def follow_uplink(self) -> None:
-        """Update the nftables rules after the uplink was recreated."""
+        """Update the nftables rules after the upcall TAP device was recreated."""
         for name in [name for name, (_, has_filters) in self._users.items() if has_filters]:
             self._follow(name)
 
@@ -134,14 +136,14 @@ class Ports:
             self._kernel.remove_port(name)
 
     def link(self, name: str) -> LinkState | None:
-        """The state of a port's device. It is read after each change, so the program's copy of the MTU is updated here."""
+        """The link state of a port's device. This is called after each link change, so it also updates the MTU in the eBPF port map."""
         link = self._devices.link(name)
         if link is not None:
             self._kernel.ports[self._kernel.numbers[name]].mtu = link.mtu
         return link
 
     def release_stale_ports(self, tunnels: set[str]) -> None:
-        """Release the ports that only a previous process had. `tunnels` are the datapath's other ports."""
+        """Release the ports that a previous process had and this process does not. `tunnels` names the tunnel ports to keep."""
         kernel = self._kernel
         wanted = {(self._devices.open[name].first.ifindex, tag) for name, (tags, _) in self._users.items() for tag in (0, *tags)}
         ingress_programs.detach_elsewhere(kernel.program)

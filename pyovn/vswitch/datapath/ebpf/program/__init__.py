@@ -2,8 +2,8 @@
 
 One program is attached to the ingress of every port. It parses a frame into a *key*, finds the key's megaflow, and executes its actions,
 which may recirculate the packet. Actions change only the key; the frame is rewritten on output. A packet that has no megaflow, or needs
-an action that the program lacks, goes to the daemon through a TAP device, and returns the same way. The daemon writes flows and actions
-in shared memory. Only eBPF programs write connections.
+an action that the program lacks, goes to ovs-vswitchd ("the daemon") and back through the upcall TAP device. The daemon writes flows and
+actions in shared memory. Only eBPF programs write connections.
 
 - `programs`: the entry point and the main loop
 - `key`, `headers`, `skb`: the flow key, protocol headers, and the kernel's packet buffer

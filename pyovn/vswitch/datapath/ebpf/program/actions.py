@@ -96,7 +96,7 @@ ACTIONS = Array("actions", Action, MAX_ACTIONS)
 
 
 def step(skb: Skb, packet: Packet) -> int:
-    """Carry out the current copy's next action."""
+    """Execute the next action of the packet's current copy. Returns an outcome as defined in `counters`."""
     index = packet.current.action
     if not index:
         return STOP
@@ -161,7 +161,7 @@ def _rare_step(skb: Skb, packet: Packet, action: Action, index: int) -> int:
 
 
 def recirculate(skb: Skb, packet: Packet) -> int:
-    """Look up the packet's flow and continue with its actions. On a miss, send the packet to the daemon."""
+    """Look up the packet's flow and continue with its actions. On a miss, send the packet to ovs-vswitchd."""
     if look_up(packet):
         return GO_ON
     if packet.current.key.generation != SETTINGS[0].generation:
@@ -231,7 +231,8 @@ def _reassemble(skb: Skb, packet: Packet, zone: int, index: int) -> int:
     outcome = fragments.gather(skb, packet, zone)
     if outcome != GO_ON:
         return outcome
-    # Continue in the kernel only if no pending copy needs the unchanged frame, and the transport header lies well within the head.
+    # Continue in the kernel only if no pending copy needs the unchanged frame, and the transport header lies well within the first
+    # `fragments.HEAD` bytes.
     if not packet.forks and fragments.become_head(skb, packet) and parse_again(skb, packet) and 0 < packet.layers.l4 <= fragments.HEAD // 2:
         return AGAIN
     packet.layers.rest = fragments.size_of(packet)
@@ -245,7 +246,7 @@ def _reassemble(skb: Skb, packet: Packet, zone: int, index: int) -> int:
 def _output_fragment(skb: Skb, packet: Packet, action: Action, index: int) -> int:
     """Output a reassembled packet, one fragment per call.
 
-    The daemon fragments the packet instead if it has no reassembly slot, or if its SCTP checksum must be recomputed.
+    ovs-vswitchd fragments the packet instead if the packet has no reassembly buffer, or if its SCTP checksum must be recomputed.
     """
     if not packet.cut_at:
         if packet.datagram == NOWHERE or lacks_sctp_ports(packet):
@@ -303,7 +304,7 @@ def _send(skb: Skb, packet: Packet, ifindex: int) -> int:
 
 @separate
 def _tunnel(skb: Skb, packet: Packet, how: Encap, device: int) -> int:
-    """Output to a tunnel. Returns AGAIN if the daemon must send the frame, or report to its sender that it is too long."""
+    """Output to a tunnel. Returns AGAIN if ovs-vswitchd must send the frame, or must tell the sender that the frame is too long."""
     length = _longest(skb, packet) + encap.overhead(how) - sizeof(Ethernet)
     if device and how.ends.family and (length <= _MIN_MTU or how.may_fragment):
         return _by_device(skb, packet, how, device)
@@ -321,7 +322,9 @@ def _by_device(skb: Skb, packet: Packet, how: Encap, device: int) -> int:
 
 
 def _encapsulate(skb: Skb, packet: Packet, how: Encap, path: Path) -> bool:
-    """Encapsulate and send a frame. The kernel resolves the next hop only for the original frame, not for a clone."""
+    """Encapsulate and send a frame; returns success. Only the last action can do this, because the kernel resolves the next hop only
+    for the original frame, not for a clone.
+    """
     key = packet.current.key
     if how.needs_host or not path.ifindex or not _is_last(packet):
         return False

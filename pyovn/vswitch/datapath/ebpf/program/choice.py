@@ -1,4 +1,4 @@
-"""Chooses the bucket of a select group from packet fields, exactly as the daemon does (`xlate.hashing.fields_hash`, `model.rendezvous`).
+"""Chooses the bucket of a select group from packet fields, exactly as ovs-vswitchd does (`xlate.hashing.fields_hash`, `model.rendezvous`).
 
 Hosts with different datapaths and releases must send a connection to the same backend, so the computation is bit-exact: a CRC-32 of the
 text `(SEED, [VALUE, …])`, then for each bucket six bytes of the BLAKE2b (RFC 7693) of the text `CRC BUCKET`. The bucket with the highest
@@ -59,7 +59,7 @@ class _Block(Struct):
 
 
 class Scratch(Struct):
-    """The per-CPU memory for one choice."""
+    """The per-CPU working memory for choosing a bucket."""
 
     crc: i64
     best: i64
@@ -145,7 +145,7 @@ def _add_to_crc(scratch: Scratch, byte: int) -> None:
 
 @separate
 def draw(scratch: Scratch, key: Key, buckets: Buckets, count: int) -> None:
-    """Compute the rendezvous hash of some buckets. `dp_hash` becomes one more than the id of the best bucket so far."""
+    """Compute the rendezvous hash of the first `count` buckets. `dp_hash` becomes the id of the best bucket so far, plus one."""
     for position in range(BUCKETS_A_STEP):
         if position >= count:
             break

@@ -1,19 +1,21 @@
-"""The table of connections: slots of an array, and an index from the tuple of each direction to the slot.
+"""The connection table: an array with one connection in each *slot*, and a hash index from the tuple of each direction to the slot.
 
-Locking. The index has no lock. Each slot has one, which a processor holds while it reads or changes the connection for a packet. No
-processor holds two locks. A processor that changes a slot's `state` to BUSY, under that lock, *owns* the slot. Only the owner adds or
-removes the slot's tuples and fills it, and the exchange by which it gives up the slot publishes all its writes. A processor that meets a
-busy slot, or waits too long for a lock, retries its action. A processor that meets an expired connection, or needs its slot or tuple, ends
-it. The index is read without a lock, so a slot may have another connection by the time it is locked; its tuple is therefore compared again
-under the lock.
+Locking. The index has no lock. Each slot has a lock, which a processor holds while it reads or changes the connection for a packet.
+No processor holds two locks. A processor *owns* a slot after changing the slot's `state` to BUSY under the lock. Only the owner
+fills the slot and adds or removes its tuples in the index. The atomic exchange that gives up the slot publishes all the owner's
+writes. A processor retries its action if it meets a busy slot or waits too long for a lock. An expired connection is deleted by any
+processor that meets it or needs its slot or tuple. Because the index is read without a lock, a slot may hold another connection by
+the time it is locked; its tuple is therefore compared again under the lock.
 
-Fairness. A *client* is a source address in a zone. Its *load* counts the zone's connections, and its own `CLIENT_WEIGHT` times more. It
-takes free slots only while its load is within its *share* (`has_share`). So some slots always stay free for other zones, and for the zone's
-other clients. Beyond its share, a client's new connection replaces one that is not assured, in the same zone or in one that is `LARGER`. It
-ends a second one if it is still beyond its share, so a flood shrinks when others grow. An assured connection is never evicted.
+Fairness. A *client* is a source address in a zone. Its *load* is the zone's connection count plus `CLIENT_WEIGHT` times its own
+count. A client takes free slots only while its load is within its fair *share* (`has_share`), so some slots always stay free for
+other zones and for the zone's other clients. Beyond its share, a client's new connection evicts a connection that is not assured, in
+the same zone or in a zone that is `LARGER` times as large. If the client is still beyond its share, a second connection is evicted,
+so a flood shrinks when other clients grow. An assured connection is never evicted.
 
-VMs share the zones of their routers. So a connection that has a share in one zone takes a free slot in the next ones too. If it is beyond
-its share in such a zone, it is *spared* there for `SPARED_S`. Otherwise another VM's flood would evict it during its handshake.
+VMs share the zones of their routers. So a connection that is within its share in one zone takes a free slot in the following zones
+too. If it is beyond its share in such a zone, it is *spared* from eviction there for `SPARED_S`. Otherwise another VM's flood would
+evict it during its handshake.
 """
 
 from __future__ import annotations
@@ -36,7 +38,10 @@ NOWHERE = -1
 """The result of a failed search for a slot or a *place*. A place is `2 * slot + direction`, and identifies one tuple."""
 MAX_STAGES, MAX_POLICIES = 32, 1024
 SHARE, CLIENT_WEIGHT = 16, 4
-"""A client may take free slots while its load is below `SHARE` times their number. Its own connections count `CLIENT_WEIGHT` times extra.
+"""The parameters of the fair share of a source address.
+
+It may take free slots while its zone's connection count, plus `CLIENT_WEIGHT` times its own count, is below `SHARE` times the number
+of free slots.
 """
 LARGER = 2
 """A zone evicts from another zone only if the other holds `LARGER` times as many slots.
@@ -70,7 +75,7 @@ class Connection(Struct):
     """Whether `SOURCE_INDEX` may have an entry for this slot."""
     is_spared: u8
     client: u16
-    """The index of the client's counter in `CLIENTS`; 0 for a connection of release 26.3.5, which did not count clients."""
+    """The index of the source address's counter in `CLIENTS`; 0 for a connection of release 26.3.5, which had no such counters."""
     tcp: Conversation
 
 
@@ -100,7 +105,7 @@ class _Victim(Struct):
 
     slot: i64
     expired: i64
-    """An expired slot that this client may not take, but that can be freed."""
+    """An expired slot that the new connection may not take, but that can be freed."""
     for_zone: i64
     for_load: i64
     state: i64
@@ -125,12 +130,14 @@ def source_buckets_for(slots: int) -> int:
 CONNECTIONS = Array("ct_slots", Connection, 1 << 18)
 CONNECTION_INDEX = Array("ct_index", Bucket, buckets_for(CONNECTIONS.length))
 SOURCE_INDEX = Array("ct_sources", Bucket, source_buckets_for(CONNECTIONS.length))
-"""Maps a source address and port to some of its connections for which SNAT chose a translation. A full bucket ignores new entries."""
+"""Maps a source address and port to some of its SNAT connections, so that new connections can reuse the translation. A full bucket
+ignores new entries.
+"""
 USED = Array("ct_used", Atomic, 1)
-"""The sum of the zones' counts."""
+"""The number of connections in all zones."""
 ZONES = Array("ct_zones", Zone, 1 << 16)
 CLIENTS = Array("ct_clients", Atomic, 1 << 16)
-"""The connection count of each client, indexed by `client_of`. Clients with the same hash share a counter."""
+"""The connection count of each source address in each zone, indexed by `client_of`. Addresses with the same hash share a counter."""
 POLICIES = Array("ct_policy", Policy, MAX_POLICIES)
 _HAND = PerCpu("ct_hand", Hand, 1)
 
@@ -147,7 +154,7 @@ def _bucket(digest: int) -> Bucket:
 
 @separate
 def find(ends: Tuple, but_slot: int) -> int:
-    """The place (`2 * slot + direction`) of a tuple in any slot other than `but_slot`, or NOWHERE."""
+    """Look up a tuple in the index, ignoring slot `but_slot`. Returns `2 * slot + direction`, or NOWHERE."""
     digest = digest_of(ends, SETTINGS[0].secret)
     entries = _bucket(digest).entries
     wanted = entry_of(digest, 0)
@@ -165,7 +172,7 @@ def _is_at(ends: Tuple, place: int) -> bool:
 
 @separate
 def _replace_entry(ends: Tuple, place: int, is_wanted: int) -> bool:
-    """Add or remove the entry of a tuple; False if there is no room, or no such entry."""
+    """Add or remove the index entry of a tuple. Returns False if there is no room, or no such entry."""
     digest = digest_of(ends, SETTINGS[0].secret)
     entries = _bucket(digest).entries
     entry = entry_of(digest, place)
@@ -213,7 +220,9 @@ def _source_bucket(digest: int) -> Bucket:
 
 @separate
 def find_source(original: Tuple, now: int) -> int:
-    """The slot of a listed connection with the same source, or NOWHERE. Its contents may change at any time."""
+    """The slot of a connection in `SOURCE_INDEX` with the same source address and port, or NOWHERE. The slot's contents may change at
+    any time.
+    """
     digest = _source_digest(original)
     entries = _source_bucket(digest).entries
     wanted = entry_of(digest, 0)
@@ -278,7 +287,7 @@ def _wait_for(held: Atomic) -> bool:
 
 
 def client_of(original: Tuple) -> int:
-    """The number of a connection's counter in `CLIENTS`, which is not 0."""
+    """The index in `CLIENTS` of the counter for a tuple's zone and source address. It is never 0."""
     at = view(original, _TupleWords).at
     return 1 + scaled(mix(mix(mix(SETTINGS[0].secret, at[0]), at[1]), original.zone), CLIENTS.length - 1)
 
@@ -296,7 +305,7 @@ def _load_of(zone: int, client: int) -> int:
 
 
 def has_share(zone: int, client: int) -> bool:
-    """Whether a client may take a free slot."""
+    """Whether a source address is within its fair share of the connection table, so that it may take a free slot."""
     return _load_of(zone, client) < SHARE * (SETTINGS[0].usable_slots - USED[0].value)
 
 
@@ -315,10 +324,10 @@ def take_slot(now: int) -> int:
 
 @separate
 def evict(zone: int, client: int, now: int) -> int:
-    """Take ownership of the slot of an expired or unassured connection, for a new connection of this client.
+    """Take ownership of the slot of an expired or unassured connection, for a new connection from the source `client` in `zone`.
 
-    Returns NOWHERE if a bounded search finds none. An expired connection that the client may not evict is only deleted; otherwise a
-    flood would collect the slots of all other clients.
+    Returns NOWHERE if a bounded search finds none. If an expired connection belongs to a source that `client` may not evict from,
+    its slot is freed but not taken; otherwise a flood would collect the slots of all other sources.
     """
     victim = _Victim(NOWHERE, NOWHERE, zone, _load_of(zone, client))
     for _ in range(_VICTIM_TRIES):

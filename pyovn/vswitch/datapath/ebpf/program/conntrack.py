@@ -21,7 +21,7 @@ from pyovn.vswitch.datapath.ebpf.program.validation import VALID
 NEW, ESTABLISHED, RELATED, IS_REPLY, INVALID, TRACKED = (1 << bit for bit in range(6))
 """Bits of `ct_state`."""
 _END = -1
-"""A special outcome: delete the connection, then retry the action."""
+"""An internal outcome of tracking: delete the connection, then retry the action."""
 _SEARCHES = 8
 
 
@@ -46,7 +46,7 @@ def track(packet: Packet, ct: Ct) -> int:
         return _set_invalid(tracked, ct)
     earlier = tracked.state if tracked.original.zone == ct.zone and not tracked.state & INVALID else 0
     place = NOWHERE
-    # A packet that this zone has translated looks like an inverted packet of the other direction.
+    # Look up the inverted tuple first: after NAT in this zone, a packet's tuple is the inverse of the other direction's tuple.
     if earlier & (SNAT | DNAT) and _set_wanted(packet, ct.zone, True):
         place = connections.find(packet.wanted, NOWHERE)
     if place == NOWHERE:
@@ -106,8 +106,8 @@ def _set_wanted(packet: Packet, zone: int, is_inverted: int) -> bool:
 
 @separate
 def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int, earlier: int) -> int:
-    """Track a packet of an existing connection, whose lock the caller holds. `earlier` is the `ct_state` from a pass in the same zone, or
-    0.
+    """Track a packet of an existing connection, whose lock the caller holds. `earlier` is the `ct_state` from an earlier `ct` action in
+    the same zone, or 0.
     """
     if not connection.exists or connection.tuples[direction] != packet.wanted:
         return AGAIN
@@ -119,7 +119,7 @@ def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int,
         return AGAIN
     is_error = packet.current.quote.family
     state = connection.state.value
-    # Keep a connection that this packet's RST has just closed, because later passes still need it.
+    # Keep a connection that this packet's RST has just closed, because the packet's later `ct` actions still need it.
     if state <= packet.now and not (earlier and state & STAGE == stages.Stage.TCP_CLOSE):
         return _END
     if ct.force and direction and not is_error:
@@ -137,7 +137,7 @@ def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int,
 
 
 def _has_ct_state(tracked: Tracked, original: Tuple, direction: int) -> bool:
-    """Whether the key's fields are those of this connection and direction."""
+    """Whether the ct fields of the flow key describe this connection and direction."""
     recorded = tracked.original
     if direction != (tracked.state & IS_REPLY != 0) or recorded.src != original.src or recorded.dst != original.dst:
         return False
@@ -146,7 +146,9 @@ def _has_ct_state(tracked: Tracked, original: Tuple, direction: int) -> bool:
 
 @separate
 def _advance(packet: Packet, connection: Connection, direction: int, zone: int) -> int:
-    """Update a connection for a packet; returns an outcome as in `tcp`."""
+    """Update a connection's state and timeout for a packet. Returns the new stage combined with outcome flags of `tcp`, such as
+    `RENEWS`.
+    """
     state = connection.state.value
     if packet.wanted.protocol == TCP:
         status = connection.is_replied * tcp.REPLIED | connection.is_assured * tcp.ASSURED | SETTINGS[0].checks_sequence * tcp.STRICT
@@ -200,8 +202,11 @@ def _track_new(packet: Packet, ct: Ct) -> int:
 
 @separate
 def _find_room(packet: Packet, zone: int, client: int) -> int:
-    """Allocate a connection slot, evicting if necessary. VMs share their routers' zones, so a packet within its quota in one zone skips the
-    quota of later zones."""
+    """Allocate a slot of the connection table, evicting if necessary.
+
+    A packet that is within its fair share in one zone skips that check in later zones, because a router's zone is shared by all its
+    VMs.
+    """
     packet.has_share |= connections.has_share(zone, client)
     for _ in range(_SEARCHES):
         slot = connections.take_slot(packet.now) if packet.has_share else NOWHERE
@@ -209,7 +214,7 @@ def _find_room(packet: Packet, zone: int, client: int) -> int:
             slot = _evict(packet, zone, client)
         if slot != NOWHERE:
             return slot
-        # Check the quota again, because the search may have removed an expired connection.
+        # Check the fair share again, because the search may have removed an expired connection.
         packet.has_share |= connections.has_share(zone, client)
         if not packet.has_share:
             break
@@ -257,7 +262,8 @@ def _fill(packet: Packet, ct: Ct, slot: int, stage: int) -> None:
     if packet.wanted.protocol == TCP:
         clear(connection.tcp)
         outcome = tcp.begin(connection.tcp, packet.segment)
-    # Record the mapping only if there was a choice. With one address and an unchanged port, the next connection chooses the same.
+    # Record the SNAT mapping only if NAT had a choice. With one address and an unchanged port, the next connection gets the same
+    # mapping anyway.
     if keeps_mappings(ct.nat) and (ct.nat.addresses > 1 or has_new_source_port(connection)):
         connections.list_source(slot)
     connections.add_to_count(connection, 1)
@@ -267,7 +273,7 @@ def _fill(packet: Packet, ct: Ct, slot: int, stage: int) -> None:
 
 @separate
 def _set_ct_state(packet: Packet, ct: Ct, connection: Connection, direction: int, state: int) -> None:
-    """Set the key's fields for a packet that has a connection. As in Linux, only a commit translates a new packet."""
+    """Set the flow key's ct fields from the packet's connection, and apply its NAT. As in Linux, only a commit translates a new packet."""
     tracked = packet.current.key.ct
     tracked.state = TRACKED | state | direction * IS_REPLY
     _exchange_marks(tracked, ct, connection)

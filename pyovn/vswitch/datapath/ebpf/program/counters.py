@@ -15,18 +15,18 @@ class Reason(IntEnum):
     UPCALL_PROTOCOL = auto()
     """A packet for BFD, LACP or a spanning tree protocol."""
     UPCALL_FRAGMENT = auto()
-    """A datagram is complete, but the program cannot turn its last fragment into the reassembled packet, so the daemon does."""
+    """A datagram is complete, but the eBPF program cannot turn its last fragment into the reassembled packet, so ovs-vswitchd does."""
     UPCALL_REFRAGMENT = auto()
-    """A reassembled packet that came from the daemon must be fragmented again."""
+    """A reassembled packet that came from ovs-vswitchd must be fragmented again."""
     UPCALL_SCTP_CHECKSUM = auto()
     UPCALL_TUNNEL = auto()
-    """The daemon's sockets must send the datagram."""
+    """The eBPF program cannot encapsulate the packet, so ovs-vswitchd sends it through a tunnel socket."""
     UPCALL_TAP = auto()
     LOST_OVER_BUDGET = auto()
     LOST_QUEUE_FULL = auto()
     DROP_RUNT = auto()
     DROP_INHERITED_MISS = auto()
-    """A flow of the previous daemon recirculated the packet, and no inherited flow matched afterwards."""
+    """A flow of the previous ovs-vswitchd recirculated the packet, and none of that process's flows matched afterwards."""
     DROP_NO_PORT = auto()
     DROP_TOO_LONG = auto()
     DROP_TUNNEL_OPTIONS = auto()
@@ -43,7 +43,7 @@ class Reason(IntEnum):
     """A malformed or duplicate fragment, or any fragment of a datagram with an overlap."""
     DROP_FRAGMENT_NO_ROOM = auto()
     DROP_FRAGMENT_EXPIRED = auto()
-    """A fragment whose datagram was not completed in time. It is counted when its slot is reused."""
+    """A fragment whose datagram was not completed in time. It is counted when its reassembly buffer is reused."""
     CONNTRACK_EVICTED = auto()
     CONNTRACK_BAD_CHECKSUM = auto()
 

@@ -92,8 +92,10 @@ def outer_ttl(packet: Packet, encap: Encap) -> int:
 
 @separate
 def encapsulate(skb: Skb, packet: Packet, encap: Encap, src: Address, source_port: int) -> bool:
-    """Add tunnel headers to a frame that agrees with its key, or replace the tunnel headers that it arrived with. Returns False and leaves
-    the frame unchanged if the kernel refuses, as it does for double encapsulation.
+    """Add tunnel headers to a frame, or replace the tunnel headers that it arrived with. The frame must already be rewritten from its
+    flow key.
+
+    Returns False and leaves the frame unchanged if the kernel refuses, as it does for double encapsulation.
     """
     size = overhead(encap)
     is_ipv4 = encap.ends.family == 4
