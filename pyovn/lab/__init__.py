@@ -8,8 +8,8 @@ The daemons are those of real hosts (`pyovn.daemons`), and the commands are thos
 - `guest/`: the network stack of a VM.
 - `shell/`: the hosts' shell interpreter, with the commands of `ovn_tools/`, `net_tools/`, `text_tools/` and `system_tools/`.
 
-A site (`site.py`) is a set of hosts that run command lines. `cloud.py` builds switches, routers and VMs with command lines only. So
-topology files, the prompt and tutorial pages (`page/`) also work on real daemons in namespaces (`real/`). Begin with `network.py`, then
+A `LabSite` (`site.py`) is a set of hosts that run command lines. `cloud.py` builds switches, routers and VMs with command lines only, so
+topology files, the `pyovn lab` prompt and tutorials (`page/`) also work on real daemons in namespaces (`real/`). Read `network.py`, then
 `node.py`.
 """
 

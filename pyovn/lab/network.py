@@ -26,7 +26,7 @@ TUTORIALS = Path(__file__).with_name("tutorials")
 
 
 class Network(Cloud):
-    """Nodes connected by an underlay, in one virtual time."""
+    """A simulated network: nodes connected by an underlay, which share one simulated clock."""
 
     def __init__(self, *, seed: int = 0) -> None:
         super().__init__()
@@ -43,8 +43,9 @@ class Network(Cloud):
         return self.world.now
 
     def node(self, name: str, address: str, *, central: bool = False, shared: bool = False, uplink: str = UPLINK) -> Node:
-        """Add a node. One node of each availability zone is central, and one central node has the interconnection databases. `uplink` is
-        the device that has the address."""
+        """Add a node. With `central`, it runs the OVN databases and ovn-northd of its availability zone. With `shared`, a central node
+        also serves the interconnection databases. `uplink` names the underlay device, which gets `address`.
+        """
         node = self.nodes[name] = Node(name, address, self.underlay, uplink=uplink)
         if central:
             node.central = Central(node, shared=shared)
@@ -80,11 +81,11 @@ class Network(Cloud):
             return self.host(host).shell.run(line)
 
     def read_file(self, host: str, path: str) -> bytes:
-        """A file of a host; FileError if there is none."""
+        """The contents of a file on a host. Raises `FileError` if the file does not exist."""
         return self.host(host).shell.files.read_bytes(path)
 
     def wait(self, seconds: float) -> None:
-        """Advance simulated time. It does not advance between calls to the network."""
+        """Advance simulated time. Between calls to the network, simulated time stands still."""
         with self.lock:
             self.world.run(seconds)
 
@@ -120,11 +121,11 @@ class Network(Cloud):
         raise Mistake(f"{name} has no device any more")
 
     def cable(self, name: str, *settings: str) -> Link:
-        """The cable of a node or VM, after changes such as `loss=5%` or `down`."""
+        """The cable of a node or VM. `settings` such as `loss=5%` or `down` are applied to it first."""
         return change(self.device(name).link, settings)
 
     def capture(self, name: str, match: str = "1") -> CapturedFrames:
-        """Start to record the frames on the cable of a node or VM that satisfy an OVN match."""
+        """Start capturing on the device of a node or VM. Only frames that satisfy the OVN match are recorded."""
         return CapturedFrames(self.device(name), match)
 
     def rows(self, table: type[T]) -> list[T]:
@@ -135,7 +136,7 @@ class Network(Cloud):
             return [row for data in found for row in data.rows.values() if isinstance(row, table)]
 
     def share_databases(self, host: str) -> None:
-        """Let a node serve the databases of the central one, too."""
+        """Make the central node's databases available on `host` as if they were local."""
         self.nodes[host].central = self.nodes[self.hosts()[0]].central
 
     def guest(self, node: str, name: str, mac: str, address: str, *, port: str) -> Guest:

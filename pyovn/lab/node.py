@@ -37,7 +37,9 @@ from pyovn.vswitch.switch import Switch
 
 IPV4 = 4
 SYSTEM_ID = 5
-"""The index of the system id among the uuids derived from the host's name. Tutorials show tunnel ports named after that id."""
+"""Which of the UUIDs derived from the host's name is the system id. It must not change, because tutorials show tunnel ports that are
+named after the system id.
+"""
 REFUSED, MISSING, NO_ROUTE = "Connection refused", "No such file or directory", "No route to host"
 
 
@@ -88,7 +90,7 @@ class Node(Machine):
 
     @property
     def taps(self) -> list[Callable[[str, bytes], None]]:
-        """Functions that see every frame the switch sends to a device."""
+        """Callbacks for every frame that ovs-vswitchd sends to a device."""
         return self.vswitchd.taps
 
     @property
@@ -97,16 +99,16 @@ class Node(Machine):
         return self.agent.sb.store
 
     def agent_bell(self) -> None:
-        """Wake ovn-controller after a change from outside."""
+        """Wake ovn-controller after its state was changed directly, from outside the simulation."""
         self.ovn_controller.ring()
 
     def switch_bell(self) -> None:
-        """Wake the switch after a change from outside."""
+        """Wake ovs-vswitchd after its state was changed directly, from outside the simulation."""
         self.vswitchd.ring()
 
     @property
     def daemons(self) -> dict[str, LabDaemon[Any]]:
-        """The daemons besides the database servers by name, running or not, in the order in which they start."""
+        """All daemons except the database servers, by name and in start order, whether running or not."""
         northd = {"ovn-northd": self.central.ovn_northd} if self.central else {}
         return {**northd, "ovs-vswitchd": self.vswitchd, "ovn-controller": self.ovn_controller, **self.other_daemons}
 
@@ -153,12 +155,12 @@ class Node(Machine):
         return BridgeSession(process, self.vswitchd)
 
     def announce_listener(self) -> None:
-        """Let the daemons of all hosts try their connections again, because a server has begun to listen."""
+        """Make the daemons of all hosts retry their database connections at once, because a server has begun to listen."""
         for _, node in self.underlay.hosts:
             node.connect_southbound()
 
     def connect_southbound(self) -> None:
-        """Let ovn-controller, and the other daemons, retry their connections now."""
+        """Make ovn-controller and this host's other daemons retry their database connections at once."""
         for daemon in self.daemons.values():
             if daemon.running:
                 daemon.process.retry()
@@ -196,18 +198,18 @@ class Node(Machine):
             raise RemoteError(NO_ROUTE) from None
 
     def reach(self, remotes: str, database: str = "") -> Databases:
-        """Like `server`, but the server must have the database, if one is named; `Unreachable` if there is none."""
+        """Like `server`, but raises `Unreachable` if no server is found, or if the server does not serve `database`."""
         found = self.server(remotes)
         if found is None or (database and database not in found.server.databases):
             raise Unreachable(remotes.partition(",")[0], MISSING if remotes.startswith("unix:") else REFUSED)
         return found
 
     def connect(self, target: Target) -> LabClient:
-        """Open a session for a command line."""
+        """Open a database session for a command-line tool."""
         return self.reach(target.remotes).connect(target.remotes)
 
     def receive_datagram(self, remote: int, local: int, port: int, payload: bytes) -> None:
-        """Receive a datagram for this node's switch."""
+        """Pass a tunnel datagram from the underlay to this node's ovs-vswitchd."""
         self.devices.see_tunneled(port, payload, outwards=False)
         self.vswitchd.receive(None, Datagram(remote, local, IPV4, port, payload))
 
@@ -225,5 +227,5 @@ class Node(Machine):
         return [port for each in self.servers for port in each.listeners if isinstance(port, int)]
 
     def inject(self, device: str, frame: bytes) -> None:
-        """Send a frame to the switch as if it came from behind a device."""
+        """Pass a frame to ovs-vswitchd as if the interface `device` had received it."""
         self.vswitchd.receive(device, frame)

@@ -135,7 +135,7 @@ class Guest(ReleasedGuest):
         return Dhcp(lambda: self.run_dhcp(self.start_dhcp()).address, self.stack.leases.v4)
 
     def dhcp6(self) -> Interface | None:
-        """Ask for an IPv6 address by DHCPv6."""
+        """Obtain an IPv6 address by DHCPv6. Returns None if no server grants an address."""
         return self.run_dhcp(self.start_dhcp6()).address
 
     def start_dhcp(self, now: float | None = None) -> Dhcp4Client:

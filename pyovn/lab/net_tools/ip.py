@@ -18,7 +18,7 @@ Exec = Callable[[list[str], str, str], Outcome]
 """Runs a command in a namespace, with its standard input."""
 
 OBJECTS = ("address", "route", "neighbor", "neighbour", "link", "netns", "tuntap")
-"""The objects of ip(8). They and their commands may be abbreviated; the first match wins."""
+"""The objects of ip(8). Objects and their commands may be abbreviated; the first match wins."""
 MISSING = ("rule", "tunnel", "xfrm", "vrf", "maddr", "mroute", "monitor", "nexthop")
 CHANGES = ("add", "append", "change", "del", "delete", "flush", "replace")
 COMMANDS = {
@@ -35,13 +35,13 @@ FLAGS = {
 
 @dataclass(slots=True)
 class Namespaces:
-    """A host's network namespaces; each of its devices is in one."""
+    """A host's network namespaces, and its `ip` command."""
 
     devices: Devices
     run: Exec
     names: set[str] = field(default_factory=set)
     loopbacks: dict[str, list[str]] = field(default_factory=lambda: {"": []})
-    """The namespaces whose `lo` is up, with the addresses that were added to it."""
+    """For each namespace whose `lo` is up, the addresses that were added to `lo`."""
 
     def program(self, words: list[str], namespace: str, stdin: str) -> Outcome:
         """Run `ip WORDS…` in a namespace."""

@@ -17,7 +17,9 @@ FOR_EVER = 0xFFFFFFFF
 
 
 def address(view: View, command: str, words: list[str], loopbacks: dict[str, list[str]]) -> str:
-    """Run `ip address COMMAND WORDS…`; `loopbacks` has the addresses of each `lo` that is up, besides the usual ones."""
+    """Run `ip address COMMAND WORDS…`. For each namespace whose `lo` is up, `loopbacks` has the addresses of `lo` other than 127.0.0.1
+    and ::1.
+    """
     if command in (*SHOW, "flush"):
         alone, values = settings(words, ("dev", "scope"), flags=("up",) if command in SHOW else ())
         name, scope = values.get("dev") or "".join(alone), values.get("scope", "")

@@ -11,7 +11,9 @@ from pyovn.lab.shell.arguments import unsupported
 
 
 def link(view: View, command: str, words: list[str], loopbacks: dict[str, list[str]], known: set[str]) -> str:
-    """Run `ip link COMMAND WORDS…`; `loopbacks` are the namespaces whose `lo` is up, `known` all namespaces."""
+    """Run `ip link COMMAND WORDS…`. The keys of `loopbacks` are the namespaces whose `lo` is up, and `known` has the names of all
+    namespaces.
+    """
     if command == "add":
         add_link(view, words, known)
         return ""
@@ -81,7 +83,7 @@ def _text(record: Record, *, stats: bool) -> Iterator[str]:
 
 
 def title(record: Record, mode: str = "") -> str:
-    """A device's first line."""
+    """The first line of a device in the output of `ip link` and `ip address`."""
     return (
         f"{record['ifindex']}: {_name(record)}: <{','.join(record['flags'])}> mtu {record['mtu']} qdisc {record['qdisc']} "
         f"state {record['operstate']}{mode} group default qlen {record['txqlen']}"

@@ -14,13 +14,15 @@ MIN_MTU, MAX_MTU, MAX_VLAN = 68, 65535, 4094
 VALUES = ("address", "addr", "mtu", "netns", "name", "master", "type", "dev", "link", "id", "arp", "multicast", "allmulticast", "promisc")
 FLAGS = ("up", "down", "nomaster")
 ALWAYS_ON = ("arp", "multicast")
-"""Flags that cannot be turned off. Captures and bridges also get every frame, regardless of `promisc` and `allmulticast`."""
+"""Device flags that the lab cannot turn off. `promisc` and `allmulticast` are accepted but have no effect, because captures and bridges
+always get every frame.
+"""
 KINDS = ("veth", "vlan", "bridge", "dummy")
 EXISTS = "RTNETLINK answers: File exists"
 
 
 def link_settings(words: list[str]) -> tuple[str, dict[str, str]]:
-    """The device that a command line names, and its settings."""
+    """Parse the arguments of `ip link` into the device name and the settings."""
     alone, values = settings(words, VALUES, flags=FLAGS)
     for flag in (flag for flag in ALWAYS_ON if values.get(flag, "on") != "on"):
         raise unsupported(f"{flag} {values[flag]}")
@@ -28,7 +30,7 @@ def link_settings(words: list[str]) -> tuple[str, dict[str, str]]:
 
 
 def add_link(view: View, words: list[str], known: set[str]) -> None:
-    """Add a device or a pair; `known` are all namespaces."""
+    """Run `ip link add`: create a device or a veth pair. `known` has the names of all namespaces."""
     at = words.index("peer") if "peer" in words else len(words)
     values = link_settings(words[:at])[1]
     kind = values.get("type", "")
@@ -98,7 +100,7 @@ def set_link(view: View, guest: Guest, values: dict[str, str], known: set[str]) 
 
 
 def _namespace(name: str, known: set[str]) -> str:
-    """A namespace by its name; that of process 1 is the host's own."""
+    """Validate the value of `netns`. The value 1 (the process id of init) selects the root namespace, which is returned as ""."""
     if name not in (*known, "1"):
         raise IpError(f'Error: argument "{name}" is wrong: Invalid "netns" value', 255)
     return name if name in known else ""

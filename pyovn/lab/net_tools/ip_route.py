@@ -13,7 +13,7 @@ from pyovn.lab.net_tools.ip_view import INCOMPLETE, SHOW, IpError, Record, View,
 from pyovn.lab.shell.arguments import unsupported
 
 ROUTER_METRIC = 1024
-"""The metric of IPv6 routes that have none."""
+"""The metric that is shown for an IPv6 route that was added without a metric."""
 VALUES = {
     **dict.fromkeys((*SHOW, "flush"), ("dev", "table")), "get": (), "del": ("via", "dev", "metric", "table"),
     **dict.fromkeys(("add", "append", "change", "replace"), ("via", "dev", "metric", "proto", "src", "scope", "table")),
@@ -108,7 +108,7 @@ def _delete(view: View, network: Network, via: Address | None, values: dict[str,
 def _show(view: View, wanted: str, name: str) -> str:
     version = view.family or 4
     routes = [(guest, each) for guest in view.guests(name) for each in guest.stack.routing.routes(version) if guest.up]
-    # IPv6 lists default routes last.
+    # Sort the default route last for IPv6, as `ip -6 route` does.
     routes.sort(key=lambda pair: (version == 6 and pair[1].network == EVERYWHERE[6], int(pair[1].network.network_address), pair[1].metric))
     if wanted:
         network = _network(wanted, version)

@@ -12,7 +12,7 @@ from pyovn.lab.guest.guest import Guest
 from pyovn.lab.shell.arguments import ToolError, unsupported
 
 Record = Mapping[str, Any]
-"""An object as `-j` prints it; the text output is generated from it, too."""
+"""A device, address, route or neighbor as `ip -j` prints it. The text output is generated from the same record."""
 FAMILIES = {4: "inet", 6: "inet6"}
 INCOMPLETE = 'Command line is not complete. Try option "help"'
 SHOW = ("show", "list", "lst")

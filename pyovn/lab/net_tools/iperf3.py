@@ -12,7 +12,7 @@ from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse
 
 PORT = 5201
 MAX_BYTES = 1_000_000
-"""Packets cost real time, so a test ends after this many bytes unless `-n` asks for more."""
+"""A test ends after this many bytes unless `-n` asks for more, because simulating each packet costs real CPU time."""
 UDP_RATE = 1e6
 DATAGRAM = 1448
 PATIENCE_S = 10.0
@@ -75,7 +75,7 @@ def _greeting(connection: TcpSocket, port: int) -> list[str]:
 
 
 def _tcp(call: Call, options: ToolArguments, target: Target) -> list[str]:
-    """A test over TCP, from the client to the server, or with `-R` the other way round."""
+    """Run a TCP test and return the report lines. Data flows from the client to the server, or with `-R` from the server to the client."""
     connection, reverse = _connect(call, options, target), "R" in options
     amount = _amount(options)
     connection.send(f"send {amount}\n".encode() if reverse else bytes(amount), call.world.now)

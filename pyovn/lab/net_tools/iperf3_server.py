@@ -1,5 +1,8 @@
-"""The iperf3 server, which counts received bytes and reports them to the client. The lab uses its own protocol: on a connection, `send N`
-requests N bytes, and `count PORT` requests the counters of the datagrams from a port. Any other data is counted."""
+"""The iperf3 server, which counts received bytes and reports them to the client.
+
+The lab uses its own protocol on the TCP connection: `send N` requests N bytes, and `count PORT` requests the counters of the UDP
+datagrams that came from PORT. Any other data is test traffic, and is counted.
+"""
 
 from __future__ import annotations
 
@@ -113,7 +116,7 @@ def line(begin: float, end: float, size: int) -> str:
 
 
 def _scaled(value: float, step: int) -> str:
-    """A number with three digits and its unit."""
+    """Format a number with three significant digits and a unit prefix such as K or M."""
     unit = 0
     while value >= step and unit < len(UNITS) - 1:
         value, unit = value / step, unit + 1

@@ -15,7 +15,7 @@ from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse, unsupport
 from pyovn.lab.shell.jobs import Job
 
 PATIENCE_S = 10.0
-"""How long to wait for a peer that neither answers nor closes, without `-w`."""
+"""The seconds that nc waits for a peer that neither answers nor closes, unless `-w` or `-q` is given."""
 WHY = {State.REFUSED: "Connection refused", State.LOST: "Connection timed out", State.SYN_SENT: "Connection timed out"}
 HINT = "nc: listens in the background; `fg` stops it and shows its output\n"
 
@@ -70,7 +70,7 @@ def _connect(call: Call, options: ToolArguments, target: Target, port: int) -> O
 
 
 def _datagram(call: Call, options: ToolArguments, target: Target, port: int) -> Outcome:
-    """Send a datagram; without an ICMP error the port counts as open."""
+    """Send a UDP datagram. The port is reported as open unless an ICMP error comes back."""
     guest, address = target
     socket = _bind_udp(guest, *_source(call, options, target))
     guest.send_udp(socket, (address, port), call.stdin.encode() or b"X")
@@ -85,7 +85,9 @@ def _datagram(call: Call, options: ToolArguments, target: Target, port: int) -> 
 
 
 def _listen(call: Call, options: ToolArguments) -> Outcome:
-    """Serve a port in the background. The first client gets the input, and the clients' data is printed."""
+    """Listen on a port as a background job. nc's standard input is sent to the client, and the received data is printed when the job
+    ends.
+    """
     *names, number = [*options.operands, options.given["p"]] if "p" in options else options.operands or [""]
     if names[1:] or "-" in number:
         raise unsupported("listening on several addresses or ports")

@@ -13,7 +13,7 @@ from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse, unsupport
 from pyovn.lab.shell.jobs import Job
 
 USUAL_COUNT = 4
-"""The default count. The real ping would run until it is interrupted."""
+"""The number of requests without `-c`. The real ping would run until it is interrupted."""
 MAX_COUNT, MAX_SIZE = 65535, 65507
 HEADERS = 28
 FLAGS, VALUED = "46bfnq", "cIiMstwW"
@@ -68,7 +68,7 @@ def _ends(call: Call, options: ToolArguments) -> tuple[Guest, Address, Address |
         raise ToolError("connect: Network is unreachable", 2)
     if device is not None:
         return device, destination, None
-    # Replies come back to the device that has the address.
+    # Ping from the device that owns the source address, because the replies arrive there.
     source = call.own(name, destination.version)
     return next((each for each in (guest, *call.devices) if each.stack.routing.is_own(source)), guest), destination, source
 

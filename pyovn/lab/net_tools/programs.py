@@ -1,4 +1,4 @@
-"""The programs that send and receive packets, in guests and on hosts; `ip` is part of each host."""
+"""The table of network tools for hosts and VMs. `ip` is not here, because `Machine` adds it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""sysctl(8). Forwarding is the only IPv4 or IPv6 setting that can be changed. Other settings are stored but have no effect."""
+"""sysctl(8). Of the IPv4 and IPv6 settings, only forwarding can be changed. Settings outside `net.ipv4` and `net.ipv6` are stored but
+have no effect.
+"""
 
 from __future__ import annotations
 

@@ -59,7 +59,7 @@ def tcpdump(call: Call) -> Outcome:
 
 
 def _write_along(call: Call, path: str, capture: Capture) -> None:
-    """Write every frame to a file as soon as it is captured. The capture ends when the host's files are full."""
+    """Write every frame to a file as soon as it is captured. The capture ends when the host's file system is full."""
     files, header = call.names.files, pcap.build(())
 
     def write(seen: Seen) -> None:
@@ -88,7 +88,7 @@ def _taps(call: Call, name: str) -> list[list[Tap]]:
 
 
 def _finish(options: ToolArguments, capture: Capture) -> Outcome:
-    """End a capture: its frames as text, unless they are in a file."""
+    """Stop a capture, and return tcpdump's output: the frames as text (except with `-w`) and the packet counts."""
     capture.stop()
     count = f"{len(capture)} packet{'s' * (len(capture) != 1)}"
     end = f"\n{count} captured\n{count} received by filter\n0 packets dropped by kernel\n"

@@ -90,11 +90,15 @@ class Parser:
 
     words: list[str]
     before: tuple[str, str, str] = ("", "", "host")
-    """The protocol, direction and type qualifiers of the last address; the next address inherits them unless it has its own."""
+    """The protocol, direction and type qualifiers of the previous address. An address without qualifiers inherits them, as in `host a
+    or b`.
+    """
     depth: int = field(default=0)
 
     def expression(self) -> Test:
-        """Tests joined by `and` and `or`, which in pcap filters have equal precedence and apply from left to right."""
+        """Parse conditions joined by `and` and `or`. In pcap filters these operators have equal precedence and apply from left to
+        right.
+        """
         first, rest = self._one(), []
         while (is_or := self._take("or", "||")) or self._take("and", "&&"):
             rest.append((is_or, self._one()))
@@ -199,7 +203,7 @@ class Parser:
         return lambda seen: expected(seen) and test(seen)
 
     def _value(self) -> int:
-        """A number, a name for one, or several in parentheses joined by `|`."""
+        """Parse a number, a symbolic name such as `tcp-syn`, or several of these in parentheses joined by `|`."""
         if not self._take("("):
             return self._number(self._next())
         value = self._number(self._next())

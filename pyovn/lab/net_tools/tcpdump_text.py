@@ -23,7 +23,7 @@ ETHER_TYPES = {
 }  # fmt: skip
 """For each EtherType, its name in the link-level header, and the prefix printed when that header is omitted."""
 NAMED = (ethernet.TYPE_IPV4, ethernet.TYPE_IPV6, ethernet.TYPE_ARP, LLDP)
-"""Frames of all other types are always shown with their MAC addresses."""
+"""The EtherTypes that are printed without MAC addresses unless `-e` is given."""
 PROTOCOLS = {ICMP: "ICMP", 2: "IGMP", tcp.PROTOCOL: "TCP", udp.PROTOCOL: "UDP", 47: "GRE", 50: "ESP", 51: "AH", ICMP6: "ICMPv6", 89: "OSPF",
              112: "VRRP", 132: "SCTP", 44: "Fragment", 0: "Options"}  # fmt: skip
 FLAGS = "FSRP.UEW"
@@ -44,7 +44,7 @@ class Printer:
     def __init__(self, *, link: bool = False, verbose: bool = False) -> None:
         self.link, self.verbose = link, verbose
         self._begun: dict[tuple[object, ...], Numbers] = {}
-        """The initial sequence numbers of each connection: of its lower endpoint, then of the other one."""
+        """The two initial sequence numbers of each connection. The first belongs to the endpoint with the lower (address, port)."""
 
     def frame(self, data: bytes) -> str:
         """tcpdump's text for a frame, without the time stamp."""

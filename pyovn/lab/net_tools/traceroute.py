@@ -41,7 +41,7 @@ def traceroute(call: Call) -> Outcome:
 
 
 def _echo(guest: Guest, destination: Address, ttl: int, port: int, *, size: int, timeout: float) -> Hop:
-    """The hop that answers an echo request with this TTL."""
+    """Send an echo request with this TTL, and return the hop that answers."""
     for answer in guest.ping(str(destination), timeout=timeout, size=size, ttl=ttl).answers:
         expired = "exceeded" in (answer.error or "")
         return Hop(address(answer.source), answer.rtt, "!H" if answer.error and not expired else "", reached=not expired)

@@ -46,7 +46,7 @@ def appctl(run: NodeRun) -> int:
 
 
 def dpctl(run: NodeRun) -> int:
-    """`ovs-dpctl COMMAND` is `ovs-appctl dpctl/COMMAND`."""
+    """Run `ovs-dpctl COMMAND` as `ovs-appctl dpctl/COMMAND`."""
     options = [word for word in run.words if word.startswith("-")]
     operands = [word for word in run.words if word not in options]
     return appctl(replace(run, words=[f"dpctl/{operands[0]}", *options, *operands[1:]] if operands else options))
@@ -62,7 +62,7 @@ def _daemon(node: Node, target: str) -> LabDaemon[Any]:
 
 
 def _call(daemon: LabDaemon[Any], name: str, arguments: list[str]) -> str:
-    """Run a command and return its output. The daemons finish their pending work before and after it."""
+    """Run a management command and return its output. The daemons finish their pending work before and after the command."""
     world = daemon.host.world
     world.run(0)
     reply = daemon.process.commands.call(name, arguments)

@@ -27,11 +27,13 @@ from pyovn.schemas import nb, sb
 FIXED = "the databases of simulated daemons keep their schemas"
 HINT = "ovsdb-client: goes on in the background; `fg` ends it and shows the changes\n"
 SOCKETS = {socket: name for name, (_, socket, _) in PLACES.items() if socket != "db.sock"}
-"""The database at each socket of a central node."""
+"""For each socket file of a central node, the name of the database that it serves."""
 
 
 class _OneDatabase(LabClient):
-    """A simulated central node has one server for all databases. At the socket or port of one, the others are not listed."""
+    """A client whose `list_dbs` shows only the database `only`. A simulated central node has one server for all databases, but a real
+    one has a server for each socket or port.
+    """
 
     only: str | None = None
 

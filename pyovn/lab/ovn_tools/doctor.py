@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 class NodeSystem:
-    """The doctor's `System` interface on a simulated host, which has no certificates and cannot send ARP probes."""
+    """The `System` interface of `pyovn doctor` on a simulated host. Such a host has no certificates and cannot send ARP probes."""
 
     def __init__(self, node: Node) -> None:
         self._node = node

@@ -1,4 +1,4 @@
-"""`ovs-ofctl`, and the OpenFlow sessions of command lines with the bridges of a node."""
+"""`ovs-ofctl`, and the OpenFlow sessions that command-line tools open to the bridges of a node."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ class BridgeSocket:
 
 
 def open_switch(node: Node, remote: str, tls: Mapping[str, str]) -> OpenFlowClient:
-    """Open the OpenFlow session that a tool's `--ovs` option asks for."""
+    """Open the OpenFlow session for the `--ovs` option of a tool such as ovn-trace."""
     try:
         return OpenFlowClient(BridgeSocket(node, remote), remote)
     except CommandError:

@@ -43,7 +43,9 @@ PYOVN: dict[str, Main] = {
 
 
 def ovn_tools(node: Node) -> dict[str, Program]:
-    """The programs by name. Every port of a simulated switch has a device, so `ovs-tcpdump` needs no mirror."""
+    """The OVN and Open vSwitch programs by name. `ovs-tcpdump` is plain tcpdump, because every port of a simulated bridge has a device
+    and needs no mirror.
+    """
     return {"ovs-tcpdump": node.shell.programs["tcpdump"], **{name: as_program(node, name, main) for name, main in MAINS.items()}}
 
 

@@ -16,7 +16,7 @@ from pyovn.lab.shell.arguments import ToolError
 
 @dataclass(frozen=True, slots=True)
 class NodeRun:
-    """A program's name, arguments and streams."""
+    """One run of a program on a node: its name, arguments and standard streams."""
 
     node: Node
     name: str
@@ -37,14 +37,14 @@ class NodeRun:
             raise CommandError(f"{name}: open: {error}") from None
 
     def call(self, *words: str) -> str:
-        """The output of another program, which must succeed."""
+        """Run another program on the node and return its output. Raises `CommandError` if it fails."""
         outcome = self.node.shell.call(list(words))
         if outcome.status:
             raise CommandError(outcome.err.strip())
         return outcome.out
 
     def take(self, status: int = 0, absent: str = "") -> Outcome:
-        """The output since the last call."""
+        """Remove the output written since the last call, and return it as an `Outcome`."""
         outcome = Outcome(self.out.getvalue(), self.err.getvalue(), status, absent)
         for stream in (self.out, self.err):
             stream.seek(0)
@@ -62,7 +62,7 @@ def as_program(node: Node, name: str, main: Main) -> Program:
 
 
 def outcome_of(main: Main, run: NodeRun) -> Outcome:
-    """Run a program; an error is one line that begins with its name."""
+    """Run a program and return its `Outcome`. An error becomes one line on stderr that begins with the program's name."""
     try:
         return run.take(main(run))
     except Unreachable as error:

@@ -24,7 +24,7 @@ DATABASES = ("ovsdb", "nb_ovsdb", "sb_ovsdb", "ovnnb", "ovnsb", "ic_ovsdb", "ic_
 ACTIONS = ("start", "stop", "restart", "status")
 PORTS = {"nb": 6641, "sb": 6642, "ic-nb": 6645, "ic-sb": 6646}
 REMOTES = {"ovn-northd-nb-db": "ovnnb-db", "ovn-northd-sb-db": "ovnsb-db", "ovn-ic-nb-db": "ic-nb-db", "ovn-ic-sb-db": "ic-sb-db"}
-"""The options of `ovn-ctl` that name a database, each with the daemons' option."""
+"""The options of `ovn-ctl` that name a database remote, each mapped to the corresponding option of ovn-northd or ovn-ic."""
 SOUTHBOUND = "unix:/var/run/ovn/ovnsb_db.sock"
 JOINING_S = 2.0
 LEAVING_S = 10.0
@@ -35,11 +35,13 @@ NEEDLESS = re.compile(
     r"(?:no-)?(?:detach|chdir|monitor|mlockall|self-confinement)|overwrite-pidfile|verbose|enable|timeout|(?:ov[ns]-)?user|"
     r"[\w-]*(?:pidfile|log|log-?file|logdir|priority|ssl-[\w-]+)|private-key|certificate|(?:bootstrap-)?ca-cert|db-(?:ic-)?[ns]b-addr"
 )
-"""Options about processes, logs, users and certificates, which simulated daemons do not have. Servers listen on every address."""
+"""Options that are accepted without effect, because simulated daemons have no processes, logs, users or certificates, and their servers
+listen on every address.
+"""
 
 
 def daemon(run: NodeRun) -> int:
-    """Start a daemon in the background from its own command line. `ovsdb-server` means the server of the host's database."""
+    """Start a daemon in the background from its own command line. `ovsdb-server` starts the server of the host's Open_vSwitch database."""
     _check_options(run)
     if run.name == "ovsdb-server":
         run.node.databases.start()
@@ -102,7 +104,7 @@ def _options(run: NodeRun) -> dict[str, str]:
 
 
 def _check_options(run: NodeRun) -> None:
-    """Refuse the options that a simulated daemon would ignore."""
+    """Refuse every option that the lab does not implement, so that none is silently ignored."""
     for name, value in _options(run).items():
         if not (OBEYED.fullmatch(name) or NEEDLESS.fullmatch(name) or (name == "remote" and value.startswith(("punix:", "db:")))):
             raise unsupported(f"--{name}={value}")
@@ -144,14 +146,14 @@ def _start(run: NodeRun, name: str) -> None:
 
 
 def _central(node: Node) -> Central:
-    """Make a node a central node, because its databases are being started."""
+    """Start the node's OVN databases, and make it a central node if it is not one yet."""
     node.central = node.central or Central(node)
     node.central.databases.start()
     return node.central
 
 
 def _replace(node: Node, name: str, options: dict[str, str]) -> None:
-    """Add a daemon that only some hosts run, in place of one that has run before."""
+    """Create ovn-northd, ovn-ic or ovn-controller-vtep with new options. An earlier instance on the node is stopped and replaced."""
     if name == "ovn-controller-vtep":
         node.databases.add(vtep)
     if name in node.other_daemons:

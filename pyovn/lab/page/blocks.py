@@ -23,12 +23,14 @@ OTHER_LANGUAGES = frozenset(
 
 @dataclass(frozen=True, slots=True)
 class Block:
-    """Lines without their common indentation, and the text since the last block, the nearest line first."""
+    """A code block: its numbered lines without their common indentation, and in `above` the text since the previous block, nearest line
+    first.
+    """
 
     lines: tuple[tuple[int, str], ...]
     above: tuple[str, ...]
     section: int
-    """The number of headings before the block; text in one section does not apply to the next."""
+    """The number of headings before the block. A host that the text names in one section does not carry over to the next section."""
     language: str = ""
 
 
@@ -57,7 +59,7 @@ class _Reader:
         self.blocks: list[Block] = []
 
     def step(self) -> None:
-        """Read a fenced block, an indented one, commands between the text, or a line of text."""
+        """Read the next element of the page: a fenced block, an indented block, unmarked commands amid the text, or one line of text."""
         line = self.lines[self.at][1]
         fence = _FENCE.fullmatch(line)
         if fence and not self._is_underline(line):
@@ -98,7 +100,9 @@ class _Reader:
         self._add(lines, (fence["language"] or fence["other"] or "").lower())
 
     def _begins_indented(self, line: str) -> bool:
-        """Whether an indented line after an empty line begins a block: its first line that is not a comment must certainly be a command."""
+        """Whether an indented line after an empty line begins a code block. It does if the block's first line that is not a comment is
+        certainly a command.
+        """
         if self.at and self.lines[self.at - 1][1].strip() and not self.lines[self.at - 1][1].rstrip().endswith("::"):
             return False
         for _, following in takewhile(lambda each: not each[1] or _indentation(each[1]) >= _indentation(line), self.lines[self.at :]):
@@ -110,7 +114,7 @@ class _Reader:
         return False
 
     def _begins_plain(self, line: str) -> bool:
-        """Whether a line of text is a command: with a prompt, or alone in a page that marks no blocks."""
+        """Whether a line outside any code block is a command. It needs a prompt, unless the page has no fenced blocks."""
         if named_prompt(line, self.known):
             return True
         bare = bare_prompt(line)
@@ -136,7 +140,7 @@ class _Reader:
 
     def _add(self, lines: Lines, language: str) -> None:
         if all(text.strip().isdecimal() for _, text in lines):
-            return  # The line numbers beside a block.
+            return  # Skip a block of only numbers: it is the line number column of a code listing.
         tabs = [(number, text.expandtabs(8).rstrip()) for number, text in lines]
         indent = min((len(text) - len(text.lstrip()) for _, text in tabs if text), default=0)
         self.blocks.append(Block(tuple((number, text[indent:]) for number, text in tabs), tuple(self.above[::-1]), self.section, language))

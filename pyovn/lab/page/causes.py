@@ -28,7 +28,9 @@ class Causes:
         self.uuids: dict[str, str] = {}
         """Maps the uuids on the page to the uuids of the same rows in the lab."""
         self.joined: dict[str, int] = {}
-        """Hosts that have joined the overlay, each with the line that joins it, or 0 if the page assumes that it has joined."""
+        """The hosts that have joined the overlay, each with the line number of the command that joined it, or 0 if the lab joined it on
+        the page's behalf.
+        """
 
     def of_difference(self, step: Step, difference: Difference, printed: str) -> str:
         """A guess why a step's output differs from the page; empty if there is none."""
@@ -58,13 +60,13 @@ class Causes:
             yield "the hosts have other addresses here"
 
     def _set_by(self, words: set[str]) -> Iterator[str]:
-        """Explanations that name an earlier command of the page which contains these words."""
+        """Yield an explanation for each earlier command of the page that contains all of `words`."""
         for earlier in self.done:
             if words <= set(_WORD.findall(earlier.command)):
                 yield f"line {earlier.line} of the page sets {', '.join(sorted(words))}"
 
     def _also_joined(self, added: tuple[str, ...]) -> Iterator[str]:
-        """Hosts that appear in the lab's output but not in the page's, although the page joins them to the overlay."""
+        """Yield an explanation if the extra lines of the lab's output name hosts that have joined the overlay."""
         names = {name for line in added for name in self.cast.named(line)}
         addresses = {address for line in added for address in ADDRESS.findall(line)}
         names |= {name for name, address in self.cast.hosts.items() if address in addresses}
@@ -92,7 +94,9 @@ class Causes:
         return ""
 
     def of_silence(self, step: Step) -> str:
-        """A guess why packets got no reply: no earlier command assigned their address. Otherwise empty."""
+        """A guess why packets got no reply: that no earlier command assigned an address in the command. Empty if all its addresses were
+        assigned.
+        """
         given = {address for each in self.done if each.command != step.command for address in ADDRESS.findall(each.command)}
         given |= {address for each in self.done if "dhclient" in each.command for address in ADDRESS.findall(" ".join(each.expected))}
         for address in ADDRESS.findall(step.command):

@@ -40,7 +40,7 @@ _BANNER = re.compile(r"^(?:Internet Systems|Copyright|All rights|For info, pleas
 
 @dataclass(frozen=True, slots=True)
 class Difference:
-    """The lines only on the page, and those only in the lab's output."""
+    """The lines that are only on the page (`missing`), and the lines that are only in the lab's output (`added`)."""
 
     missing: tuple[str, ...] = ()
     added: tuple[str, ...] = ()
@@ -59,8 +59,9 @@ SAME = Difference()
 
 
 def matches(expected: tuple[str, ...], printed: str) -> bool:
-    """Whether the output matches a page written for the lab. `…` matches any text, and a uuid any other uuid. The order of lines is
-    ignored."""
+    """Whether the output matches the expected lines of a page written for the lab. `…` matches any text, and a UUID matches any other
+    UUID. If there is no `…`, the order of lines is ignored.
+    """
     lines = [f"{line.rstrip()}\n" for line in printed.rstrip("\n").splitlines()]
     pattern = "".join(_line_pattern(line) for line in expected)
     if re.fullmatch(pattern, "".join(lines)):
@@ -105,19 +106,20 @@ def compare(expected: tuple[str, ...], printed: str) -> Difference:
 
 
 def compare_interrupted(expected: tuple[str, ...], printed: str) -> Difference:
-    """The differences for a ping without a count. Only the kinds of replies and the loss rate are compared, and the page may end
-    anywhere."""
+    """Compare the output of a ping that has no count, which the page's author interrupted. Only the kinds of replies and the loss rate
+    are compared, and the page's output may end anywhere.
+    """
     old, new = (tuple(dict.fromkeys(steady(_COUNTED.sub("", line)) for line in lines)) for lines in (expected, printed.splitlines()))
     return compare(old if any("packet loss" in line for line in old) else (*old, "…"), "\n".join(new))
 
 
 def is_shortened(expected: tuple[str, ...]) -> bool:
-    """Whether the page leaves lines out."""
+    """Whether the expected output has a marker for omitted lines, such as `...`."""
     return any(_ELLIPSIS.fullmatch(line) for line in expected)
 
 
 def steady(line: str) -> str:
-    """The line without the values that vary between runs."""
+    """The line with placeholders instead of the values that vary between runs, such as UUIDs, times and counters."""
     for pattern, name in _CHANGING:
         line = pattern.sub(name, line)
     return line.strip()

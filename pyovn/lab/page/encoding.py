@@ -19,7 +19,9 @@ FORMATS = {
 }  # fmt: skip
 LEGACY = ("cp1252", "utf-8", "gb18030", "cp932", "euc_jp", "big5", "cp949", "cp1251", "koi8_r")
 FREQUENT = (*"的在是上机機网網节節点個个のをにはでしますー이는을에다", "на", "ст", "но", "ен", "ов", "ра")
-"""Frequent characters: the encoding that yields the most of them is chosen."""
+"""Characters that are frequent in Chinese, Japanese, Korean and Russian. The legacy encoding that decodes to the most of them is
+chosen.
+"""
 GUESSED_FROM = 100_000
 _INVISIBLE = re.compile(r"\x00|\x1b\[[0-9;?]*[A-Za-z]|\x1b\][^\x07\x1b\n]*\x07")
 """NUL bytes, and the escape sequences for colors and window titles that terminal logs contain."""
@@ -31,7 +33,7 @@ class PageError(ValueError):
 
 
 def decode(data: bytes) -> str:
-    """The text of a file; PageError if it has none."""
+    """Decode the bytes of a file into text. Raises `PageError` if the file is too large or is not text."""
     if len(data) > MAX_BYTES:
         raise PageError(f"larger than {MAX_BYTES // 1_000_000} MB; save only the part with the commands")
     for begin, what in FORMATS.items():

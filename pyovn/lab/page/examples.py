@@ -18,14 +18,15 @@ _ALWAYS = frozenset({"br-int"})
 
 
 def split_examples(steps: list[Step]) -> list[list[Step]]:
-    """The independent examples of a page. A section starts a new one if it creates a switch or router again, and later sections need
-    nothing from earlier ones."""
+    """Split the steps into independent examples. A section starts a new example if it creates a logical switch or router again, and if
+    it and the later sections use nothing that only earlier sections create.
+    """
     begin = next((place for place in _repetitions(steps) if not _needs(steps[place:], steps[:place])), 0)
     return [steps[:begin], *split_examples(steps[begin:])] if begin else [steps]
 
 
 def _repetitions(steps: list[Step]) -> Iterator[int]:
-    """The index of the first step of each section that creates a switch or router of an earlier section again."""
+    """For each section that creates a logical switch or router of an earlier section again, the index of its first step."""
     section_of: dict[str, int] = {}
     for step in steps:
         for name in _ENDS.findall(step.command):
@@ -35,7 +36,7 @@ def _repetitions(steps: list[Step]) -> Iterator[int]:
 
 
 def _needs(after: list[Step], before: list[Step]) -> bool:
-    """Whether some commands use objects that only earlier commands create."""
+    """Whether the steps in `after` use an object that only the steps in `before` create."""
     words = {word for step in after for word in re.findall(r"[\w.-]+", step.command)}
     return bool((_made_by(before) - _made_by(after) - _ALWAYS) & words)
 

@@ -66,11 +66,11 @@ class Inventory:
     hosts: dict[str, str] = field(default_factory=dict)
     central: str = ""
     remotes: tuple[str, ...] = ()
-    """The addresses at which the page reaches the databases."""
+    """The addresses that the page uses in `ovn-remote`."""
     uplink: str = UPLINK
     """The name of the network card that has a host's underlay address."""
     cards: tuple[str, ...] = ()
-    """The network cards that the page adds to bridges, other than the uplink."""
+    """The network cards that the page adds to bridges, other than `uplink`."""
     taps: tuple[str, ...] = ()
     """The TAP devices that the page adds to bridges without creating them."""
     machines: frozenset[str] = frozenset()
@@ -79,7 +79,7 @@ class Inventory:
     """The chassis name of each host, where it differs from the host name."""
     prefixes: tuple[IPv4Network, ...] = ()
     full_names: dict[str, str] = field(default_factory=dict)
-    """The names of hosts with their domains, where the page shows both."""
+    """The fully qualified name of each host, if the page shows both its short and its full name."""
     has_zones: bool = False
     """Whether the page uses OVN interconnection, where each availability zone has its own databases."""
 
@@ -89,7 +89,7 @@ class Inventory:
         return next((prefix for prefix in self.prefixes if own in prefix), IPv4Network((address, 24), strict=False))
 
     def named(self, text: str) -> list[str]:
-        """The first run of host names in a text, such as `node1, node2 and node3`."""
+        """The first group of adjacent host names in a text, such as `node1, node2 and node3`."""
         mentioned: list[str] = []
         end = 0
         names = "|".join(re.escape(name) for name in sorted(self.hosts, key=len, reverse=True))
@@ -146,7 +146,7 @@ def _prefixes(text: str) -> Iterator[IPv4Network]:
 
 
 def _hosts(text: str, steps: list[Step], commands: str) -> Iterator[tuple[str, str]]:
-    """Host names with addresses, the most reliable sources first."""
+    """Yield the page's host names, each with its address or "". The most reliable sources come first."""
     prompts = dict.fromkeys(step.host for step in steps if step.host)
     prose = [line for step in steps for line in step.above]
     yield from ((name, _encap_of(name, steps)) for name in prompts)
@@ -165,7 +165,7 @@ def _hosts(text: str, steps: list[Step], commands: str) -> Iterator[tuple[str, s
 
 
 def _is_host_name(name: str) -> bool:
-    """Whether the word before an address is a host name: it contains a number or a role."""
+    """Whether the word before an address is a host name: it contains a digit, or is a role such as `master`."""
     return re.search(r"\d", name) is not None or re.fullmatch(r"(?i)master|controller|central|client|outside", name) is not None
 
 
@@ -175,7 +175,7 @@ def _encap_of(name: str, steps: Iterable[Step]) -> str:
 
 
 def _encap_after(name: str, steps: Iterable[Step]) -> str:
-    """The `ovn-encap-ip` set by a command whose nearest text above names this host."""
+    """The `ovn-encap-ip` of the first command for which the line of text directly above names this host."""
     found = (match[1] for step in steps if any(name in line for line in step.above[:1]) and (match := _ENCAP.search(step.command)))
     return next(found, "")
 
@@ -187,14 +187,18 @@ _ADDRESSED = re.compile(
 
 
 def _unnamed(step: Step) -> Iterator[str]:
-    """The addresses by which the text above a command such as `ping` names the host that runs it."""
+    """For a client command such as `ping` without a prompt, the addresses with which the text above it identifies the host, as in `on
+    10.0.0.1`.
+    """
     if not step.host and re.match(r"(?:sudo )?(?:ping|curl|ip route|traceroute|wget|nc)\b", step.command):
         for line in step.above[:2]:
             yield from (address for match in _ADDRESSED.findall(line) for address in match if address)
 
 
 def _machines(cast: Inventory, steps: list[Step]) -> Iterator[str]:
-    """Hosts outside the overlay: those known only by their address, or named like a client and without OVN commands."""
+    """The hosts outside the overlay. These are hosts that are known only by their address, and hosts that have a name like `client` and
+    run no OVN or OVS command.
+    """
     busy = {step.host for step in steps if re.search(r"\bov[ns]-", step.command)}
     for name in cast.hosts:
         if ADDRESS.fullmatch(name) or (_OUTSIDE.search(name) and name not in busy):

@@ -17,7 +17,7 @@ class LeftOut(NamedTuple):
     blocks: tuple[int, ...] = ()
     """The number of the first line of each block that has no command to run."""
     commands: tuple[Step, ...] = ()
-    """Lines that look like commands, in such blocks or between them."""
+    """Lines that look like commands but are not run, inside or outside code blocks."""
 
 
 def left_out(lines: Lines, blocks: list[Block], steps: list[Step], known: Set[str]) -> LeftOut:
@@ -35,7 +35,7 @@ def left_out(lines: Lines, blocks: list[Block], steps: list[Step], known: Set[st
 
 
 def _command(line: str, known: Set[str], *, is_code: bool) -> str:
-    """The command of a line, if it has one for certain. Outside code, `#` begins a heading."""
+    """The command on a line, or "" unless the line certainly has one. Outside code, `#` begins a heading, not a prompt."""
     text = line.lstrip(" \t>*-").rstrip()
     prompted = named_prompt(text, known) or bare_prompt(text)
     if prompted is None:

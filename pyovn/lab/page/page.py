@@ -1,4 +1,4 @@
-"""A page as read from a file: its commands, and the network that they are for."""
+"""A tutorial page as read from a file: its commands, and the network on which they run."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ OWN = "console"
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """A page's commands. One written for the lab has them in `console` blocks, each with a host of its topology."""
+    """A parsed page. A page written for the lab has its commands in `console` blocks, and each prompt names a host of its topology."""
 
     text: str
     steps: list[Step]
@@ -50,7 +50,9 @@ def known_programs() -> Set[str]:
 
 
 def read_page(data: bytes) -> Page:
-    """Read a page; PageError if the file is not a page."""
+    """Parse the bytes of a page. Raises `PageError` if the file is not text, or if a prompt names a host that the page's topology
+    lacks.
+    """
     lines = page_lines(decode(data))
     text, known = "\n".join(line for _, line in lines), known_programs() | defined_functions(line for _, line in lines)
     blocks, own = find_blocks(lines, known), described(text)
@@ -69,7 +71,9 @@ def read_page(data: bytes) -> Page:
 
 
 def _is_for_the_lab(text: str, console: list[Step], steps: list[Step]) -> bool:
-    """Whether the `console` blocks have prompts and addresses of the default topology, and no other block is about OVN."""
+    """Whether a page without a topology was written for the lab: its `console` blocks use only the prompts and addresses of the default
+    topology, and no other block has an OVN or OVS command.
+    """
     lines = {step.line for step in console}
     if not console or any(re.match("(?:sudo )?ov[ns]-", step.command) for step in steps if step.line not in lines):
         return False
@@ -82,14 +86,16 @@ Play = Callable[[Step], Iterator[Played]]
 
 
 class PageSites:
-    """Gives each example its network. Pages for the lab without a topology share one, so that they can build on each other."""
+    """Builds the network for each example. All lab pages without their own topology share one network, so that a page can build on the
+    pages before it.
+    """
 
     def __init__(self, new_site: Callable[[], LabSite]) -> None:
         self._new_site = new_site
         self._shared: LabSite | None = None
 
     def prepare(self, page: Page, steps: list[Step]) -> tuple[LabSite, Play]:
-        """Build the network for one of the page's examples."""
+        """Build the network for one of the page's examples. Returns it with the function that runs a step on it."""
         site = self._shared if page.topology == DEFAULT and self._shared else self._new_site()
         if page.topology is None:
             cast = find_cast(page.text, page.steps)

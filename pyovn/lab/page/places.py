@@ -20,13 +20,15 @@ LABEL = 80
 
 
 class Places:
-    """Assigns commands to hosts, using prompts, the text above the commands, and the namespaces and databases that they need."""
+    """Assigns each command to hosts. It uses the prompt, the text above the command, and the namespace or databases that the command
+    needs.
+    """
 
     def __init__(self, cast: Inventory, site: LabSite, steps: list[Step]) -> None:
         self.cast = cast
         self.site = site
         self._shown = {found[1] or found[2]: step.host for step in steps if step.host and (found := _NAMESPACE.search(step.command))}
-        """The host at whose prompt the page uses each namespace."""
+        """For each network namespace, the host whose prompt the page shows for commands in that namespace."""
         self._last: tuple[int, list[str]] = (-1, [])
 
     def of(self, step: Step) -> list[str]:
@@ -51,7 +53,7 @@ class Places:
         return list(filter(self._exists, [self._shown.get(found[1], "")])) if found else []
 
     def _hosts_above(self, step: Step) -> list[str]:
-        """The hosts that the nearest text names, if any does."""
+        """The hosts that the nearest text above the step names. Empty if no text above it names a host."""
         for text in step.above:
             if named_hosts := self._hosts_in_text(text):
                 return named_hosts
@@ -65,7 +67,9 @@ class Places:
         return []
 
     def _hosts_in_text(self, text: str) -> list[str]:
-        """The hosts after `on` or `from` in the last sentence that has any: `… connects to node1. On node2, run:`."""
+        """The hosts that follow `on` or `from` in the last sentence that names hosts this way. For `… connects to node1. On node2,
+        run:`, this is node2.
+        """
         for sentence in reversed(text.split(". ")):
             for rest in (sentence[found.end() :] for found in _ON.finditer(sentence)):
                 named = self.cast.named(rest)
@@ -76,7 +80,9 @@ class Places:
         return []
 
     def _able(self, command: str, hosts: list[str]) -> list[str]:
-        """Narrow `hosts` to those that have the namespace, databases or switch that the command needs, or else choose one that has."""
+        """Narrow `hosts` to those that have the namespace, the databases or the Open vSwitch that the command needs. If none of them
+        does, choose another host that does.
+        """
         nodes = self.site.addresses
         if match := _NAMESPACE.search(command):
             name = match[1] or match[2]

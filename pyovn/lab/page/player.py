@@ -38,7 +38,7 @@ class Verdict(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Played:
-    """A command on one host with its outcome."""
+    """The result of running one command of a page on one host."""
 
     step: Step
     host: str
@@ -46,7 +46,7 @@ class Played:
     verdict: Verdict
     difference: Difference = SAME
     why: str = ""
-    """The established facts: the error, the feature that the lab lacks, or a verified reason for a difference."""
+    """The certain explanation of the verdict: the error message, the feature that the lab lacks, or a verified reason for a difference."""
     joined: tuple[str, ...] = ()
     """Hosts that the lab joined to the overlay before this command, because the page assumes that they have joined."""
     guess: str = ""
@@ -59,7 +59,9 @@ class Played:
 
 
 class Player:
-    """Runs a page. Setup that the page assumes, such as joining hosts to the overlay, is done when it is first needed."""
+    """Runs the commands of a page that was not written for the lab. Setup that the page assumes, such as joining hosts to the overlay,
+    is done when it is first needed.
+    """
 
     def __init__(self, cast: Inventory, site: LabSite, steps: list[Step]) -> None:
         self.cast = cast
@@ -101,7 +103,7 @@ class Player:
             raise
         except Failed as error:
             outcome = Outcome(err=f"the host could not be prepared: {error}", status=1)
-        except Exception as error:  # A bug in the lab fails only this command.
+        except Exception as error:  # Catch everything, so that a bug in the lab fails only this command.
             outcome = Outcome(err=f"the lab failed: {type(error).__name__}: {error} ({place_of(error)})\n", status=1)
         self._learn(step.expected, outcome.out)
         joined, self._joined_now = tuple(self._joined_now), []
@@ -110,7 +112,9 @@ class Player:
     # Setup that the page assumes
 
     def _prepare(self, step: Step, host: str) -> None:
-        """Join the hosts to the overlay that the command, or its output on the page, treats as chassis."""
+        """Do the setup that the step assumes. A host is joined to the overlay if the command or its expected output treats it as a
+        chassis.
+        """
         if host in self.site.addresses:
             self._provide_databases(step.command, host)
         if not self._waiting:
@@ -124,7 +128,7 @@ class Player:
         self._join([name for name in self._waiting if name in chassis | shown | uses])
 
     def _provide_databases(self, command: str, host: str) -> None:
-        """Give a host access to the databases that a command needs. With availability zones, start its own."""
+        """Give a host access to the databases that a command needs. If the page has availability zones, start the host's own databases."""
         if not self.cast.has_zones:
             if DATABASES.search(command) or re.search("northd|ovn-central", command):
                 self.site.share_databases(host)
@@ -168,7 +172,7 @@ class Player:
         return re.sub(UUID, lambda match: self.causes.uuids.get(match[0], match[0]), PLACEHOLDER.sub(value, command))
 
     def _learn(self, expected: tuple[str, ...], printed: str) -> None:
-        """Map the page's uuids to the lab's, using output lines that match unambiguously."""
+        """Map the page's UUIDs to the lab's, using the output lines that match exactly one line of the lab's output."""
         here = Counter(steady(line) for line in printed.splitlines())
         lines = {steady(line): line for line in printed.splitlines() if here[steady(line)] == 1}
         for line in expected:
@@ -204,7 +208,7 @@ def _has_succeeded(step: Step, outcome: Outcome) -> bool:
 
 
 def _shows_failure(step: Step, outcome: Outcome) -> bool:
-    """Whether the page, whose expected lines were all printed, explicitly shows the command failing."""
+    """Whether the page explicitly shows the command failing. The caller has checked that all expected lines were printed."""
     shown = "\n".join(step.expected)
     if outcome.answered is False:
         return _UNANSWERED.search(shown) is not None or "icmp_seq" in shown or "local error" in shown

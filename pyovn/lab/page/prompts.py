@@ -11,7 +11,7 @@ from pyovn.lab.system_tools.absent import REASONS
 OWN = re.compile(r"(?:ovn|ovs)(?:db)?-[a-z-]+")
 """The names of OVN's and Open vSwitch's programs."""
 _SURE = re.compile(r"\s*(?:ip\s|ping\s+[-\d]|\w+=\"?(?:\$\(|`)|export \w+=|(?:cat|echo)\s.*(?:<<|>\s*/)|(?:for|while)\s.*;\s*do\b)")
-"""Beginnings of lines that are certainly commands, although their first word alone is ambiguous."""
+"""Matches lines that are certainly commands, although their first word alone would be ambiguous."""
 _FUNCTION = re.compile(r"(?:function\s+[\w-]+\s*(?:\(\))?|[\w-]+\s*\(\))\s*\{?\s*$|[\w-]+\s*\(\)\s*\{")
 ELSEWHERE = frozenset(name for names in REASONS.values() for name in names.split())
 
@@ -48,7 +48,7 @@ class Prompted(NamedTuple):
 def named_prompt(line: str, known: Set[str], hosts: Set[str] = frozenset()) -> Prompted | None:
     """Parse a prompt that names its host, such as `[root@node1 ~]# `, `node1:~$ ` or `node1# `.
 
-    The last form is ambiguous, so it needs one of `hosts` or a known command.
+    The last form is ambiguous, so it is accepted only if the host is in `hosts` or no unknown command follows.
     """
     for pattern in (_BRACKETS, _LOGIN, _PATH):
         if match := pattern.fullmatch(line):
@@ -92,7 +92,7 @@ def is_command(line: str, known: Set[str]) -> bool:
 
 
 def _is_prose(line: str, word: str) -> bool:
-    """Whether a line only begins like a command: `ping is a program …`."""
+    """Whether a line is a sentence that merely begins with a command name, such as `ping is a program …`."""
     return "'" not in line and '"' not in line and "#" not in line and _PROSE.search(line.partition(word)[2]) is not None
 
 

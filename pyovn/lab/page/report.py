@@ -1,4 +1,4 @@
-"""The report on a played page, as text and as JSON."""
+"""The report on a page that was run, as text and as JSON."""
 
 from __future__ import annotations
 
@@ -38,7 +38,9 @@ class Report:
 
     @property
     def pings(self) -> dict[str, int]:
-        """How many of the page's commands ping, how many of these have sent packets, and how many got replies on every host."""
+        """The number of the page's ping commands (`shown`), of those that sent packets (`run`), and of those that got replies on every
+        host (`answered`).
+        """
         run = {each.step.line for each in self.played if each.outcome.answered is not None}
         shown = {step.line for step in (*self.page.steps, *self.page.left_out.commands) if step.pings}
         unanswered = {each.step.line for each in self.played if each.outcome.answered is False}
@@ -69,7 +71,7 @@ class Report:
             yield f"  stopped: {self.stopped}. The rest of the page was not run."
 
     def _reasons(self, verdict: Verdict) -> Iterator[str]:
-        """The lines of the page with this verdict, by reason."""
+        """Yield a report line for each reason for this verdict, with the page's line numbers that it applies to."""
         reasons: dict[str, list[int]] = {}
         for each in self.played:
             if each.verdict is verdict:
@@ -108,7 +110,7 @@ def _lines(numbers: Iterable[int]) -> str:
 
 
 def _reason(played: Played) -> str:
-    """The established facts, followed by the guesses."""
+    """The certain explanation of a verdict, followed by the guess."""
     return "; ".join(filter(None, (played.why, played.guess and f"a guess: {played.guess}")))
 
 

@@ -14,7 +14,9 @@ LAN = "outside"
 
 
 def build_setting(cast: Inventory, site: LabSite) -> None:
-    """Build a page's hosts. The databases run on the host whose address the page connects to, even if it runs their commands elsewhere."""
+    """Build a page's hosts. The databases run on the host whose address the page uses in `ovn-remote`, even if the page runs
+    `ovn-nbctl` on another host.
+    """
     free = _free_addresses(cast)
     nodes = {cast.central: cast.hosts[cast.central] or _remote(cast) or next(free)}
     nodes |= {name: address or next(free) for name, address in cast.hosts.items() if name not in (*cast.machines, cast.central)}
@@ -40,12 +42,12 @@ def _around(address: str) -> IPv4Network:
 
 
 def _remote(cast: Inventory) -> str:
-    """An address at which the page reaches the databases, if no host has it."""
+    """The first `ovn-remote` address of the page that belongs to none of its hosts, or ""."""
     return next((address for address in cast.remotes if address not in cast.hosts.values()), "")
 
 
 def _free_addresses(cast: Inventory) -> Iterator[str]:
-    """Addresses for hosts that have none on the page, next to the addresses of the other hosts."""
+    """Unused addresses for the hosts that have no address on the page, from the /24 of the first known address."""
     known = [IPv4Address(address) for address in (*cast.remotes, *cast.hosts.values()) if address]
     network = IPv4Network((known[0], 24), strict=False) if known else USUAL
     return (str(address) for address in list(network.hosts())[100:] + list(network.hosts())[:100] if address not in known)

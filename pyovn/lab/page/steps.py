@@ -1,4 +1,4 @@
-"""The commands of a page's blocks, with the output that the page prints for each."""
+"""Parses a page's code blocks into steps: commands, each with the output that the page shows for it."""
 
 from __future__ import annotations
 
@@ -25,7 +25,7 @@ _DASH = re.compile(r"(?<=\s)[–—](?=\w)")
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """A command as typed, with the lines that the page prints after it."""
+    """A command as typed, with the output lines that the page shows after it."""
 
     command: str
     expected: tuple[str, ...] = ()
@@ -62,7 +62,9 @@ def plain(command: str) -> str:
 
 
 class _Reader:
-    """Reads a block. Its prompts decide whether a line that begins with `#` is a command or a comment."""
+    """Parses one code block into steps. The kind of prompt in the block decides whether a line that begins with `#` is a command or a
+    comment.
+    """
 
     def __init__(self, block: Block, known: Set[str], hosts: Set[str]) -> None:
         self.block = block
@@ -98,7 +100,7 @@ class _Reader:
         return [replace(step, expected=_trim(tuple(output))) for step, output in self.found]
 
     def _command(self, text: str) -> tuple[str, str | None]:
-        """The host and the command of a line; None if it is output."""
+        """The host and the command of a line. The command is None if the line is output."""
         if prompted := named_prompt(text, self.known, self.hosts):
             return prompted
         bare = bare_prompt(text)
