@@ -119,7 +119,7 @@ def make_request(line: Options, words: Options) -> Request:
 
 
 def select_through(client: Client, database: str = DATABASE) -> Select:
-    """Read rows by `select` operations: the server finds them, so only the needed rows are sent."""
+    """A function that reads rows with `select` operations, so that the server sends only the rows that the trace needs."""
     from pyovn.ovsdb.data.plain import plain
 
     def select(table: str, where: Sequence[list[Any]], columns: Sequence[str]) -> list[Row]:
@@ -195,7 +195,9 @@ def answer(
 
 
 def rules_through(switch: Switch) -> Callable[[str], list[str]]:
-    """Finds the OpenFlow flows of a row, for --ovs: their cookie is the first 32 bits of its uuid."""
+    """A function that returns the OpenFlow flows of a southbound row, for --ovs. The flows' cookie is the first 32 bits of the row's
+    uuid.
+    """
     from pyovn.openflow.messages.flow_stats import format_flow_stats
 
     def rules(uuid: str) -> list[str]:

@@ -30,7 +30,7 @@ MIN_NAME = 4
 MAX_SUMMARY = 110
 LISTED = 20
 NAMED = ("Logical_Switch", "Logical_Router", "Load_Balancer")
-"""The tables whose rows commands find by name, but in which names need not be unique."""
+"""The tables whose rows are looked up by name, although the schema does not require unique names."""
 OPTIONS = (
     Option("dry-run", short="n", help="show the changes without committing them"),
     Option("all", help=f"list all transactions, not only the latest {LISTED}"),
@@ -44,7 +44,9 @@ TRANSACTION is an id from the list, ID.. for that transaction and all later ones
 
 
 def carry_out(options: Options, copy: Database, contents: Contents, connect: Connect, default_remote: str) -> list[str]:
-    """Run the command on a database with the records of its file; returns the lines to print."""
+    """Run `pyovn undo`; returns the lines to print. `copy` is the database loaded from the file, and `contents` holds the file's
+    records.
+    """
     commits = configuring(past_commits(copy, contents))
     if not options.operands:
         return _listing(commits if "all" in options else commits[-LISTED:], as_json="json" in options)
@@ -136,7 +138,9 @@ def plan(copy: Database, commits: Sequence[PastCommit], chosen: Sequence[PastCom
 
 
 def _identifiers(row: Table | None) -> set[str]:
-    """The names and addresses that should be unique in a table, though the schema does not enforce it; for a port, unique on its switch."""
+    """A row's name or addresses that should be unique although the schema does not enforce it. A name should be unique in its table,
+    and a port's address on its logical switch.
+    """
     if row is None or row.__table__ not in (*NAMED, "Logical_Switch_Port"):
         return set()
     if row.__table__ in NAMED:
@@ -178,6 +182,6 @@ def send(client: Client, database: str, operations: Sequence[Operation]) -> None
     """Commit the transaction; `CommandError` if the server refuses it."""
     for result in client.call("transact", [database, *operations_to_json(operations)]):
         if result and result.get("error") == "timed out":
-            raise CommandError("the server's rows are not those of the file: it serves another file, or they have just changed")
+            raise CommandError("the server's rows differ from the file's: the server uses another file, or the rows have just changed")
         if result and "error" in result:
             raise CommandError(printable(f"the server refuses: {result.get('details') or result['error']}"))

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 @dataclass(frozen=True, slots=True)
 class File:
-    """A database file that must exist, and have this schema, before its server starts."""
+    """A database file that must exist with this schema before its ovsdb-server starts."""
 
     path: str
     schema: str
@@ -36,4 +36,6 @@ class Daemon:
     init: tuple[str, ...] = ()
     """A command to run as soon as the daemon accepts connections."""
     peers: tuple[tuple[str, str], ...] = ()
-    """The databases that the daemon needs, each with the management command that answers "connected" while it is connected."""
+    """The databases that the daemon needs, as (name, unixctl command). The command prints "connected" while the daemon is connected to
+    that database.
+    """

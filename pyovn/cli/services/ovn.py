@@ -12,7 +12,9 @@ SCHEMAS = {
     "ic-nb": ("OVN_IC_Northbound", "IC_NB_Global", "ovn-ic-nbctl"), "ic-sb": ("OVN_IC_Southbound", "IC_SB_Global", "ovn-ic-sbctl"),
     "sb-relay": ("OVN_Southbound", "SB_Global", "ovn-sbctl"),
 }  # fmt: skip
-"""For each server: its database, the table with the remotes, and the program that can initialize it."""
+"""For each ovsdb-server, by its option prefix: the database name, the table whose `connections` column lists the remotes, and the ctl
+program that initializes the database.
+"""
 
 FROM_DATABASE = {
     "private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert", "ssl-protocols": "ssl_protocols",
@@ -48,7 +50,7 @@ def server(name: str, settings: Settings) -> Daemon:
         command.append(f"--remote=db:{database},{table},connections")
     columns = {option: f"db:{database},SSL,{column}" for option, column in FROM_DATABASE.items()}
     if is_cluster:
-        # Older releases of upstream's ovsdb-server, which runs clustered databases, do not have this option.
+        # Omit --ssl-ciphersuites: clustered databases are served by upstream's ovsdb-server, and its older releases lack that option.
         del columns["ssl-ciphersuites"]
     command += settings.tls(f"ovn-{name}-db", columns)
     command += [f"--remote=ptcp:{get['port']}:{get['addr']}"] if get["create-insecure-remote"] == "yes" else []
@@ -82,7 +84,9 @@ def _cluster(get: dict[str, str], database: str) -> Iterator[str]:
 
 
 def _program(name: str, settings: Settings, folders: Folders, *arguments: str, prefix: str = "") -> Daemon:
-    """An OVN daemon other than a database server; its options begin with its name or `prefix`."""
+    """An OVN daemon other than a database server. It is configured by the ovn-ctl options that begin with `prefix`, by default with its
+    name.
+    """
     prefix = prefix or name
     log = settings.options.get(f"{name}-logfile") or f"{folders.logs}/{name}.log"
     pidfile = f"{folders.run}/{name}.pid"

@@ -19,7 +19,7 @@ def _daemon(name: str, settings: Settings, folders: Folders, *arguments: str) ->
 
 
 def server(settings: Settings, folders: Folders) -> Daemon:
-    """The server of the host's database."""
+    """The ovsdb-server of the host's Open_vSwitch database."""
     sources = ("private-key=db:Open_vSwitch,SSL,private_key", "certificate=db:Open_vSwitch,SSL,certificate")
     remotes = (f"--remote=punix:{settings['db-sock']}", "--remote=db:Open_vSwitch,Open_vSwitch,manager_options")
     extra = [name if name.startswith("/") else f"{folders.databases}/{name}" for name in settings["extra-dbs"].split()]

@@ -54,7 +54,7 @@ class Settings:
         return {"no": [], "yes": ["--rotate"]}.get(self["rotate"], [f"--rotate={self['rotate']}"])
 
     def tls(self, prefix: str, otherwise: Mapping[str, str] | None = None) -> Iterator[str]:
-        """The daemon's options for TLS, from the options that begin with `prefix`."""
+        """The daemon's TLS options, from the `--PREFIX-ssl-*` options. `otherwise` supplies values for those that are not given."""
         names = ("private-key", "certificate", "ca-cert", "bootstrap-ca-cert", *(f"ssl-{ending}" for ending in TLS[4:]))
         for ending, name in zip(TLS, names, strict=True):
             value = self.options.get(f"{prefix}-ssl-{ending}") or (otherwise or {}).get(name)

@@ -1,7 +1,7 @@
-"""The systemd units of a host and a central node, with the names and the order of Debian's.
+"""The systemd units of a host and a central node, with the same names and start order as Debian's packages.
 
-Each daemon has a unit, which restarts it after any failure and when its watchdog expires. Further units group them: those are the ones to
-enable, start and reload, and each has a file of options.
+Each daemon has its own unit, which restarts it after a failure or a watchdog timeout. Group units, such as `ovn-central`, combine
+the daemons' units. Users enable, start and reload the group units, and each group has an options file in /etc/default.
 """
 
 from __future__ import annotations
@@ -11,7 +11,9 @@ from shlex import quote, split
 from typing import NamedTuple
 
 WATCHDOG_S = 180
-"""Must exceed the longest iteration of a daemon's event loop, which is ovn-northd's first run on a very large network."""
+"""The systemd watchdog timeout. It must exceed the longest iteration of a daemon's event loop, which is ovn-northd's first run on a
+very large network.
+"""
 
 HEAD = """\
 # Written by ovn-ctl install-units, which may write it again. Options are in {options}.
@@ -61,12 +63,12 @@ DefaultDependencies=no
 After=local-fs.target network-pre.target systemd-journald.socket
 Before=network.target networking.service shutdown.target
 Conflicts=shutdown.target"""
-"""The switch starts before the network and stops after it, because a bridge may have the host's address."""
+"""Open vSwitch starts before networking and stops after it, because the host's address may be on a bridge."""
 
 BEFORE_CONTAINERS = """\
 After=network.target
 Before=podman-restart.service"""
-"""At boot, podman tries only once to start each container, and the CNI plugin needs OVN's daemons for that."""
+"""OVN starts before podman's containers, because the CNI plugin needs OVN's daemons and podman tries only once at boot."""
 
 
 class Group(NamedTuple):
@@ -87,7 +89,7 @@ class Member(NamedTuple):
     group: str
     daemon: str
     needs: str = ""
-    """The units that this one wants and starts after. If one of them fails, this daemon keeps running and reconnects."""
+    """The units for this unit's `Wants=` and `After=`. If one of them fails, this daemon keeps running and reconnects."""
 
 
 GROUPS = {
@@ -139,7 +141,7 @@ def options_file(unit: str) -> str:
 def with_options(text: str, unit: str, options: Sequence[str]) -> str:
     """The text of a unit's options file, with its earlier options replaced by `options`."""
     variable = GROUPS[unit].variable
-    # systemd removes quotes twice: when it reads the file, and when it splits the variable into words.
+    # Quote twice, because systemd removes quotes both when it reads the file and when it splits the variable into words.
     value = _quoted(" ".join(word if quote(word) == word else _quoted(word) for word in options))
     kept = (line for line in text.replace("\\\n", "").splitlines() if not line.lstrip().startswith(f"{variable}="))
     return "\n".join((*kept, f"{variable}={value}", ""))

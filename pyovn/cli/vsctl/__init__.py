@@ -56,7 +56,7 @@ KEYS: dict[str, tuple[Key, ...]] = {
 
 
 SET_UP_FAILED = 65
-"""The exit status if the switch could not open an interface (EX_DATAERR)."""
+"""The exit status if ovs-vswitchd could not open an interface (EX_DATAERR)."""
 
 
 def default_remote(env: Mapping[str, str]) -> str:
@@ -65,7 +65,7 @@ def default_remote(env: Mapping[str, str]) -> str:
 
 
 def report_interfaces(client: Client, db: Rows, err: Writer, env: Mapping[str, str]) -> int:
-    """Report new interfaces that the switch could not open; returns the exit status."""
+    """Report new interfaces that ovs-vswitchd could not open; returns the exit status."""
     names = [row["name"] for row in db.inserted() if row.table.name == "Interface"]
     selects = [ops.select("Interface", [["name", "==", name]], ["name", "ofport", "error"]) for name in names]
     failed = False

@@ -24,7 +24,7 @@ if TYPE_CHECKING:
 family = Family("Bridge commands")
 
 FAKE_PREFIX = "fake-bridge-"
-"""The prefix of a fake bridge's external ids, which are stored in its port."""
+"""The key prefix of a fake bridge's external ids, which are stored in its Port row."""
 
 
 @family.with_usage("NEW-BRIDGE [PARENT] [NEW-VLAN]", maximum=3)

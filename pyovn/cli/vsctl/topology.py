@@ -10,7 +10,9 @@ if TYPE_CHECKING:
 
 
 class Bridge:
-    """A real or fake bridge: `row` is the Bridge row with its ports, `port` the Port row of a fake bridge."""
+    """A real or fake bridge. `row` is the Bridge row (for a fake bridge, its parent's). `port` is the Port row of a fake bridge, and
+    None for a real one.
+    """
 
     __slots__ = ("name", "port", "row")
 
@@ -75,7 +77,7 @@ def ports_of(vs: Rows, bridge: Bridge) -> list[Row]:
 
 
 def home_of(vs: Rows, port: Row) -> Bridge | None:
-    """The bridge of a port: the fake one for its VLAN if there is one."""
+    """The bridge that a port is on. If a fake bridge has the port's VLAN, that fake bridge is returned."""
     row = next(iter(vs.holding("Bridge", "ports", port.uuid, "name")), None)
     if row is None:
         return None
@@ -84,7 +86,7 @@ def home_of(vs: Rows, port: Row) -> Bridge | None:
 
 
 def find_port(vs: Rows, name: str) -> tuple[Row, Bridge] | None:
-    """The port with this name and its bridge; local ports and fake bridges do not count."""
+    """The port with this name and its bridge, or None. A bridge's local port and the Port row of a fake bridge are not returned."""
     for port in vs.find("Port", "name", name, *PORT_COLUMNS):
         home = home_of(vs, port)
         if home is not None and not port["fake_bridge"] and home.row["name"] != name:
@@ -93,7 +95,7 @@ def find_port(vs: Rows, name: str) -> tuple[Row, Bridge] | None:
 
 
 def find_interface(vs: Rows, name: str) -> tuple[Row, Row, Bridge] | None:
-    """The interface with this name, its port and its bridge; local interfaces do not count."""
+    """The interface with this name, its port and its bridge, or None. The local interface of a real or fake bridge is not returned."""
     for interface in vs.find("Interface", "name", name):
         for port in vs.holding("Port", "interfaces", interface.uuid, *PORT_COLUMNS):
             home = home_of(vs, port)

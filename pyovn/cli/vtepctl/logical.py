@@ -129,7 +129,7 @@ def set_replication_mode(vtep: Rows, ls: str, mode: str) -> None:
 @family.command
 def get_replication_mode(vtep: Rows, ls: str) -> str:
     """Print the replication mode of LS."""
-    # Scripts expect this text for an unset mode.
+    # Print "(null)" for an unset mode, because scripts expect that text.
     return f"{switch_of(vtep, ls)['replication_mode'] or '(null)'}\n"
 
 

@@ -1,5 +1,7 @@
-"""The MAC addresses of a logical switch, local and remote (vtep-ctl(8), "Local MAC Binding Commands" and "Remote MAC Binding Commands"). A
-unicast address has one locator. A multicast address has a set of locators, which is never changed but replaced."""
+"""The MAC addresses of a logical switch, local and remote (vtep-ctl(8), "Local MAC Binding Commands" and "Remote MAC Binding
+Commands"). A unicast address has one locator (a tunnel endpoint). A multicast address has a Physical_Locator_Set, which is
+immutable, so each change creates a new one.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +40,7 @@ def macs_of(vtep: Rows, table: str, switch: Row, *columns: str) -> list[Row]:
 
 
 def find_mac(vtep: Rows, table: str, switch: Row, mac: str) -> Row | None:
-    """The row for an address of a logical switch, or None."""
+    """The row for a MAC address of a logical switch, or None."""
     return next((row for row in macs_of(vtep, table, switch) if row["MAC"] == mac), None)
 
 
@@ -77,7 +79,7 @@ def add_mcast(vtep: Rows, table: str, ls: str, mac: str, rest: tuple[str, ...]) 
 
 
 def del_mcast(vtep: Rows, table: str, ls: str, mac: str, rest: tuple[str, ...]) -> None:
-    """Remove a locator from a multicast address, and the address with its last locator."""
+    """Remove a locator from a multicast address. The address is deleted with its last locator."""
     row = find_mac(vtep, table, switch_of(vtep, ls), mac)
     locator = find_locator(vtep, place(rest))
     if row is None or locator is None:

@@ -1,5 +1,6 @@
-"""`pyovn why`: does one VM reach another, and if not, which row is the cause and which command fixes it? It also lists which VMs reach
-which."""
+"""`pyovn why`: tells whether one VM reaches another and, if not, names the row that blocks the traffic and a command that fixes it. For
+groups of VMs, it prints a table of the traffic that passes.
+"""
 
 from __future__ import annotations
 
@@ -70,7 +71,8 @@ def _why(call: QuestionRun) -> int:
     request = [[call.remote(NORTHBOUND), call.remote(SOUTHBOUND)], words, list(options), interfaces]
     reply = None if "direct" in options else call.host.ask_compiler(text_of(request))
     result = value_at(reply)[0] if reply else None
-    # Use the answer from ovn-northd, unless this machine is a host with faults.
+    # Use ovn-northd's answer if there is one. Compute the answer here if there is none, or if `pyovn doctor` finds faults on this host
+    # that must be added to it.
     amend = _local_faults(call, as_host=bool(interfaces)) if result is None or interfaces else None
     if result is None or amend:
         from pyovn.cli.why.replies import about_groups, about_pair
@@ -99,7 +101,9 @@ def _local_faults(call: QuestionRun, *, as_host: bool) -> Callable[[Answer], Ans
 
 
 def _interfaces(call: QuestionRun) -> list[Row]:
-    """The interfaces of this host's switch, if there is one. A tunnel is given the MTU of its egress device."""
+    """The Interface rows of this host's Open_vSwitch database; empty if it is unreachable. A tunnel interface is given the MTU of its
+    egress device.
+    """
     from pyovn.cli.vsctl import default_remote
 
     if call.host.is_hung(default_remote(call.env)):

@@ -1,4 +1,4 @@
-"""`pyovn check`: is everything reachable that must be, and nothing that must not?"""
+"""`pyovn check`: checks the network against a file that lists the traffic that must pass and the traffic that must never pass."""
 
 from __future__ import annotations
 

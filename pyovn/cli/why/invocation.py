@@ -44,10 +44,10 @@ OPTIONS_HELP = """\
 
 
 class HostAccess:
-    """The commands' access to the machine that they run on, besides connections. This base class offers none."""
+    """The access of `pyovn why` and `pyovn check` to the local machine's files and daemons. This base class provides none."""
 
     patience_s = 60
-    """After how many seconds without a change `--watch` ends by itself; 0 for never."""
+    """The seconds without a change after which `--watch` exits, unless it is given a time; 0 for never."""
 
     def read(self, name: str) -> str:
         """The text of a file, or for `-` of the standard input. Raises `CommandError`."""
@@ -58,7 +58,7 @@ class HostAccess:
         raise CommandError(f"{name}: a remote begins with unix:, tcp: or ssl:")
 
     def system(self) -> System | None:
-        """The machine for the checks of `pyovn doctor`; None if they cannot run here."""
+        """Access to the local machine for the checks of `pyovn doctor`; None if they cannot run here."""
         return None
 
     def is_hung(self, remote: str) -> bool:

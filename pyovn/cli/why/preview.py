@@ -1,4 +1,6 @@
-"""`ovn-nbctl --preview` and `--check`: the effects of a transaction. It is committed to a copy of the databases, which is then compiled."""
+"""`ovn-nbctl --preview` and `--check`: reports the effects of a transaction. The transaction is committed to a copy of the databases,
+and an in-process ovn-northd computes the copy's logical flows.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +30,7 @@ from pyovn.ovsdb.row import tables_of
 from pyovn.schemas import nb, sb
 
 MAX_STEPS = 300_000
-"""The work limit after which no more pairs are examined, unless all are requested."""
+"""The limit on analysis steps, after which no more pairs of ports are examined. --preview=all has no limit."""
 MAX_WIDTH = 150
 MORE = "--preview=all"
 SIGNS = {"lost": "-", "gained": "+"}
@@ -36,7 +38,7 @@ NO_HOSTS = "the southbound database (OVN_SB_DB) is unreachable, so all ports are
 
 
 class Trial(NamedTuple):
-    """A transaction to preview, the rows that it applies to in the server's format, and the options of `ovn-nbctl`."""
+    """A transaction to preview, with the northbound rows that it applies to (as OVSDB JSON) and the options of `ovn-nbctl`."""
 
     tables: dict[str, list[Any]]
     operations: list[Any]
@@ -64,9 +66,10 @@ def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str
 
 
 def on_compiler(compiler: Northd, southbound: str, request: str) -> str:
-    """Like `on_own_copies`, but runs in a disposable fork of `ovn-northd`. Returns JSON: the output, the refusal and the server's error.
+    """Like `on_own_copies`, but runs in a disposable fork of `ovn-northd`. Returns a JSON list of the output, the reason to refuse the
+    commit, and the OVSDB error.
 
-    The result is empty if the request comes from another release, or is about other databases than the daemon's.
+    The result is empty if the request comes from another pyovn release, or is about other databases than those of this `ovn-northd`.
     """
     version, remote, asked = json.loads(request)
     if version != pyovn.__version__ or remote not in ("", southbound):

@@ -1,5 +1,6 @@
-"""Tries the fix of an answer on copies of the databases: whether it works, which further commands it needs, and which other traffic it
-allows."""
+"""Tests the fix that `pyovn why` suggests on copies of the databases. Reports whether it works, which further commands are needed, and
+which other traffic it allows.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +27,7 @@ MAX_COMMANDS, MAX_LINES = 12, 6
 
 
 class _PreviewClient(ReadOnlyClient):
-    """A `Client` whose commits go to a preview."""
+    """A `Client` that commits its transactions to a `Preview` instead of a server."""
 
     def __init__(self, preview: Preview) -> None:
         super().__init__(preview.stores[0].database, "the copy")
@@ -41,10 +42,13 @@ class _PreviewClient(ReadOnlyClient):
 
 
 def tried(original: Answer, preview: Preview, source: str, destination: str, *, thoroughly: bool = False, on_hosts: bool = True) -> Answer:
-    """Try the remedy of a negative answer, which must be `is_complete`. Returns the answer with any further commands needed, and with their
-    effect on some ordinary traffic or, if `thoroughly`, as `ovn-nbctl --preview` reports it.
+    """Test the fix (`remedy`) of a negative answer on a copy; the fix must satisfy `is_complete`.
+
+    Returns the answer with any further commands that are needed, and with the fix's effect on other traffic. Only ordinary packets
+    are considered, unless `thoroughly` is set; then the analysis is that of `ovn-nbctl --preview`.
     """
-    # The copy's logical flows are computed afresh, so they include changes that the real ovn-northd has not processed yet.
+    # If the traffic already passes in the copy, no fix is needed: the copy's logical flows include changes that the real ovn-northd
+    # has not processed yet.
     if answer(*preview.fetches, source, destination, original.traffic, on_hosts=on_hosts).reached:
         sentence = f"the northbound database allows it, but {NOT_COMPILED}"
         notes = (f"at present, {original.sentence}", *(note for note in original.notes if note != NOT_COMPILED))
@@ -65,7 +69,7 @@ def tried(original: Answer, preview: Preview, source: str, destination: str, *, 
     is_opening = {each: not each.change.startswith(("lost", "only")) for each in others}
     opens, closes = (tuple(_lines([each for each in others if is_opening[each] == wanted])) for wanted in (True, False))
     effect = "the traffic passes in a test copy of the network" if after.reached else f"not enough; in a test copy, {after.sentence}"
-    # The copy has no ovn-controller, so a fix that hosts must act on cannot be verified.
+    # The copy has no ovn-controller, so report a fix as not verified if hosts would have to act on it.
     if after.reached and on_hosts and not (hosted := answer(*preview.fetches, source, destination, original.traffic)).reached:
         effect = (
             f"not verified; the logical network of a test copy allows the traffic, but with the hosts as they are now, {hosted.sentence}"

@@ -25,7 +25,7 @@ SMALL = {"Datapath_Binding": 40, "Port_Binding": 200}
 
 
 def is_small(network: ReadNetwork) -> bool:
-    """Whether a network compiles quickly enough to try remedies by default."""
+    """Whether the network is small enough that computing its logical flows is quick, so that fixes are tested without --preview."""
     return all(len(network.southbound.where(table, columns="")) <= limit for table, limit in SMALL.items())
 
 
@@ -63,7 +63,7 @@ def about_pair(
 
 
 def about_groups(network: ReadNetwork, words: Sequence[str], options: Collection[str]) -> tuple[int, str]:
-    """Answer a question about groups with a table of the pairs that can reach each other: (exit status, output)."""
-    found = table_of(network, words[0], words[1], SurveyTerms(traffic_of(words[2:]), "no-hosts" not in options, by_aliases=True))
-    lines = table_lines(found, everything="all" in options, packets="packets" in options)
-    return YES if found.reached else NO if found.certain else WRONG, as_json(found) if "json" in options else as_text(lines)
+    """Answer a question about groups with a table of the pairs that can reach each other. Returns (exit status, output)."""
+    table = table_of(network, words[0], words[1], SurveyTerms(traffic_of(words[2:]), "no-hosts" not in options, by_aliases=True))
+    lines = table_lines(table, everything="all" in options, packets="packets" in options)
+    return YES if table.reached else NO if table.certain else WRONG, as_json(table) if "json" in options else as_text(lines)

@@ -1,5 +1,5 @@
-"""The command `pyovn/why` of ovn-northd. With both databases in memory, it answers for a pair of VMs faster than a client can fetch their
-flows.
+"""ovn-northd's unixctl command `pyovn/why`. ovn-northd has both databases in memory, so it answers for a pair of VMs faster than a
+client can fetch the logical flows.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Reads databases on servers of any release: the requested rows, and their changes."""
+"""Reads rows from a database server of any OVN release, and monitors their changes."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class ServedDatabase:
-    """A database behind a client. Tables that an older release does not have are empty, and so are its missing columns."""
+    """A database read through a `Client`. Tables and columns that an older server lacks are read as empty."""
 
     def __init__(self, client: Client, name: str) -> None:
         self.client, self._name = client, name

@@ -1,4 +1,4 @@
-"""Answers as text for a terminal, and as JSON."""
+"""Formats the answers of `pyovn why` and `pyovn check` as text or JSON."""
 
 from __future__ import annotations
 
