@@ -43,8 +43,8 @@ from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 KEY, REMEDIES = ChassisReports.ovn_problems, ChassisReports.ovn_remedies
 """The keys in `Chassis_Private.external_ids`; each has one line for each problem."""
 TUNNELS_DOWN = ChassisReports.ovn_tunnels_down
-"""The key in `Chassis_Private.external_ids` for `pyovn why`: the chassis to which BFD is down, separated by commas. BFD is normally down
-during startup.
+"""The key in `Chassis_Private.external_ids` that lists, for `pyovn why`, the chassis to which BFD is down, separated by commas. They
+are not listed as problems, because BFD is normally down during startup.
 """
 
 
@@ -142,7 +142,7 @@ def _of_evpn(db: Engine, _: str) -> Iterator[Problem]:
 
 
 def _of_vni(db: Engine, vni: int) -> Iterator[Problem]:
-    """Switches that share a VNI, or that lack one of the devices that an Ethernet VPN needs."""
+    """Logical switches that share a VNI, or that lack one of the device settings that an Ethernet VPN needs."""
     first, *others = (datapath_name(db, switch) for switch in SWITCHES(db, vni))
     for other in others:
         fact = f"Switch {other} has the same dynamic-routing-vni as {first}: {vni}"
@@ -179,7 +179,7 @@ def _of_mappings(db: Engine, _: str) -> Iterator[Problem]:
 
 
 def _of_port(db: Engine, ref: str) -> Iterator[Problem]:
-    """Ports on physical networks that this host is not connected to."""
+    """A localnet or l2gateway port whose physical network has no bridge on this host, or that names no network."""
     row = db.get(sb.PortBinding, ref)
     if row is None or row.type not in KEYS or not (is_local(db, row.datapath) if row.type == "localnet" else is_here(db, ref)):
         return
@@ -188,7 +188,8 @@ def _of_port(db: Engine, ref: str) -> Iterator[Problem]:
         fact = f"{row.type} port '{row.logical_port}' has no network name."
         yield Problem("patch", logging.ERROR, fact, _port_option(row.logical_port, "network_name=NETWORK"))
     elif bridge_of(db, network) is None:
-        # A localnet port may be missing on some hosts; an l2gateway port is assigned to this one.
+        # Report only an l2gateway port as an error, because it is assigned to this host. A localnet port need not be mapped on every
+        # host.
         level = logging.INFO if row.type == "localnet" else logging.ERROR
         mapped = dict(bridge_mappings(db)).get(network)
         fact = f"bridge not found for {row.type} port '{row.logical_port}' with network name '{network}'"
@@ -197,7 +198,9 @@ def _of_port(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
-    """Interfaces with the wrong `iface-id-ver`, and ports that are requested on another chassis; not before the switch has opened them."""
+    """An interface with the wrong `iface-id-ver`, or whose port is requested on another chassis. Interfaces without an OpenFlow port
+    are skipped.
+    """
     row = db.get(vswitch.Interface, ref) if ofport(db, ref) else None
     name = row.external_ids.get(InterfaceIds.iface_id) if row else None
     wanted = wanted_version(db, name) if name else None

@@ -1,4 +1,4 @@
-"""Whether this host is a usable chassis: the answer of `chassis-status`, for which `ovn-ctl join` waits."""
+"""The command `chassis-status`, which says whether this host is a usable chassis. `ovn-ctl join` waits for its reply."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ def chassis_status(machine: Controller, *, is_connected: bool) -> str:
 
 
 def _failure(db: Engine) -> str:
-    """The setting that keeps this host from registering, or other hosts from reaching it; empty if there is none."""
+    """A description of the setting that keeps this host from registering, or other hosts from reaching it; empty if there is none."""
     if not chassis_name(db):
         return "external_ids:system-id is not set"
     if (version := foreign_version(db)) is not None:

@@ -81,7 +81,8 @@ def _speaker(db: Engine, ref: str) -> Iterator[tuple[str, Speaker]]:
     row = db.get(sb.PortBinding, ref)
     gateway_ref = gateway_of(db, row) if row and is_local(db, row.datapath) and peer_of(db, ref) else None
     gateway = db.get(sb.PortBinding, gateway_ref) if gateway_ref else None
-    # A gateway is unbound for a moment when the Chassis row is replaced. Its VRF, and the routing daemon's sessions there, must stay.
+    # While the gateway port is unbound, use `is_here`: it is unbound for a moment when the Chassis row is replaced, and its VRF with
+    # the routing daemon's sessions must stay.
     if row is None or gateway is None or not (gateway.chassis == chassis_ref(db) if gateway.chassis else is_here(db, gateway.uuid)):
         return
     if RouterOptions.dynamic_routing(gateway.options):
@@ -104,7 +105,9 @@ def table_number(db: Engine, datapath: str) -> int:
 
 @query
 def device_of(db: Engine, name: str) -> str | None:
-    """The host's interface for a name: from the host's settings, or the interface of the logical port with this name."""
+    """The network device for a `dynamic-routing-port-name`: from `dynamic-routing-port-mapping`, or else the interface of the logical
+    port with this name.
+    """
     mapping = setting(db, HostIds.dynamic_routing_port_mapping) or ""
     pairs = (pair.replace("=", ":").partition(":") for pair in mapping.split(","))
     named = {key.strip(): device.strip() for key, _, device in pairs}
@@ -116,7 +119,7 @@ def device_of(db: Engine, name: str) -> str | None:
 
 @query
 def is_near(db: Engine, ref: str) -> bool:
-    """Whether a port, or the gateway port of a distributed router, is on this chassis. Ports without a gateway are on every chassis."""
+    """Whether the port or its chassisredirect port is bound to this chassis. A patch port without a gateway is on every chassis."""
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return False
@@ -176,7 +179,7 @@ PARTS = index((SPEAKERS, _part))
 
 
 def is_contested(db: Engine, number: int) -> bool:
-    """Whether several routers would announce routes in a table. Then none of them does."""
+    """Whether several routers would announce routes in the same kernel routing table. Then none of them does."""
     return len([part for part in PARTS(db, number) if part.routes]) > 1
 
 

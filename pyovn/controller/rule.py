@@ -23,7 +23,7 @@ class Rule(Value, frozen=True, gc=False):
 
 
 class RuleKey(Value, frozen=True, gc=False, cache_hash=True):
-    """The identity of a flow in the switch: table, priority and match."""
+    """The identity of an OpenFlow flow: table, priority and match."""
 
     table: int
     priority: int

@@ -1,4 +1,4 @@
-"""Tracks the monitor conditions sent to the southbound server, and the needs that they do not cover yet."""
+"""Tracks the monitor conditions sent to the southbound server, and the required clauses whose rows have not arrived yet."""
 
 from __future__ import annotations
 
@@ -16,35 +16,35 @@ conditions.
 
 
 class Subscription:
-    """Keeps the store's conditions equal to the needs, with one request at a time.
+    """Keeps the southbound monitor conditions equal to the required clauses, with one request at a time.
 
-    Each request adds and removes clauses at once, so a row that passes from one clause to another stays in the copy.
+    Each request adds and removes clauses at once, so a row that passes from one clause to another stays in the replica.
     """
 
     def __init__(self, store: Store) -> None:
         self.requests = 0
         self.answers = 0
         self.missing: dict[Need, None] = {}
-        """The needs whose rows are not in the replica."""
+        """The required clauses, each with its reason, whose rows are not in the replica yet."""
         self._store = store
         self._needed: dict[type[Table], dict[Clause, int]] = {table: {} for table in PARTICULAR}
-        """The number of needs for each clause."""
+        """For each table and required clause, the number of reasons for it."""
         self._asked: dict[type[Table], dict[Clause, None]] = {table: {} for table in PARTICULAR}
         self._awaited: set[Clause] = set()
         """The requested clauses whose rows have not arrived."""
         self._is_asking = True
         self._changed: dict[type[Table], None] = {}
-        """The tables whose needs have changed since the last request."""
+        """The tables whose required clauses have changed since the last request."""
         for table in PARTICULAR:
             store.set_conditions(table, ())
 
     @property
     def answers_before_next_request(self) -> int:
-        """The reply count at which the next request can be sent."""
+        """The value that `answers` will have when the next condition change can be sent."""
         return self.answers + self._is_asking
 
     def note(self, gained: Iterable[Need], lost: Iterable[Need]) -> None:
-        """Record new needs, and those that have ended."""
+        """Record the monitor clauses that are now required (`gained`) and those no longer required (`lost`), each with its reason."""
         for need in gained:
             clause = need[1]
             counts = self._needed[clause.table]
@@ -65,10 +65,12 @@ class Subscription:
     def has(self, clause: Clause) -> bool:
         """Whether the replica has all rows that match the clause."""
         asked = self._asked[clause.table]
-        return any(each in asked and each not in self._awaited for each in (clause, wider(clause), all_rows(clause.table)))
+        return any(covering in asked and covering not in self._awaited for covering in (clause, wider(clause), all_rows(clause.table)))
 
     def take_answer(self) -> bool:
-        """Whether the server has answered since the last call."""
+        """Whether the server has replied to a condition change since the last call. If so, the requested clauses are no longer
+        `missing`.
+        """
         if not (self._is_asking and self._store.conditions_applied):
             return False
         self._is_asking = False
@@ -93,7 +95,7 @@ class Subscription:
         return self._is_asking
 
     def _clauses(self, table: type[Table]) -> dict[Clause, None]:
-        """The needed clauses, without those that a wider one includes."""
+        """The required clauses of a table, without those that a wider clause already covers."""
         needed = self._needed[table]
         if all_rows(table) in needed or (table in SMALL_ROWS and len(needed) > MAX_CLAUSES):
             return {all_rows(table): None}

@@ -3,7 +3,7 @@
 - `trace/` follows one packet through the logical flows (`ovn-trace`).
 - `reach/` follows sets of packets, and `why/` turns its results into answers, checks and previews.
 - `picture/` draws a network, and `map/` serves it to a browser.
-- `observe/` reports a switch's drops and new connections in terms of the logical network.
+- `observe/` reports ovs-vswitchd's drops and new connections in terms of the logical network.
 - `doctor/` checks a host or central node, and `monitoring/` exports its metrics.
 
 Their command lines are in `pyovn.cli`. A result that could not be established is reported as unknown or not checked, never as correct.

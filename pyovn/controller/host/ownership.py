@@ -8,7 +8,8 @@ sees a better rank loses. An instance that has not lost after `ELECTION_S` wins,
 - An instance that has not used the row writes nothing but its key until it has won. The others go on working meanwhile.
 - The first write of each instance deletes the keys that it has seen, and live instances write theirs again. So no dead instance wins.
 - The loser writes nothing until the Chassis row has been missing for `VACANCY_S`, its own name changes, or it is restarted.
-- If the instance that uses the row answers too late, both use the row. Each then notices the other's writes, and a new election ends the conflict.
+- If the instance that uses the row answers too late, both use the row. Each then notices the other's writes, and a new election ends the
+  conflict.
 - Upstream's ovn-controller never answers. A winner whose row is overwritten right after the election therefore gives up.
 """
 

@@ -32,7 +32,7 @@ def arrival_rules(_: Engine, tunnel: Tunnel) -> Iterator[Rule]:
         yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 105, Match.of(to_group), _group_from_key())
     if tunnel.type == VTEP:
         return
-    # ICMP errors about packets that are too long must go through the pipeline of the original sender.
+    # Send ICMP "packet too big" errors from a tunnel through the ingress pipeline too, so that they reach the original sender.
     again = (put(FLAGS, LogicalFlag.FROM_TUNNEL, LogicalFlag.FROM_TUNNEL), resubmit(OFTable.CT_ZONE_LOOKUP))
     too_big4 = {"in_port": tunnel.ofport, "eth_type": 0x0800, "nw_proto": ICMP, "icmp_type": 3, "icmp_code": 4}
     too_big6 = {"in_port": tunnel.ofport, "eth_type": 0x86DD, "nw_proto": ICMPV6, "icmpv6_type": 2, "icmpv6_code": 0}
@@ -109,8 +109,10 @@ def encap(kind: str, datapath_key: int, outport_key: int) -> Actions:
 
 @query
 def tunnel_to(db: Engine, chassis: str, encap: str | None, local_ip: str | None = None) -> TunnelPath | None:
-    """The tunnel to a chassis, or None. It prefers the remote address of `encap`, or else the chassis' default, and the local address
-    `local_ip`.
+    """The tunnel to a chassis, or None.
+
+    Among several tunnels, prefer the one to the remote address of `encap` (without `encap`, the chassis' default address), then the
+    one from `local_ip`.
     """
     row = db.get(sb.Chassis, chassis)
     wanted = db.get(sb.Encap, encap) if encap else None
@@ -120,7 +122,9 @@ def tunnel_to(db: Engine, chassis: str, encap: str | None, local_ip: str | None 
     if row is None or not tunnels:
         return None
     if wanted is None and len(tunnels) > 1:
-        wanted = next((each for ref in row.encaps if (each := db.get(sb.Encap, ref)) and EncapOptions.is_default(each.options)), None)
+        wanted = next(
+            (candidate for ref in row.encaps if (candidate := db.get(sb.Encap, ref)) and EncapOptions.is_default(candidate.options)), None
+        )
     best = max(tunnels, key=lambda tunnel: (wanted is not None and tunnel.remote_ip == wanted.ip, tunnel.local_ip == local_ip))
     return TunnelPath(best.type, best.ofport)
 

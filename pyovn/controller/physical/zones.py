@@ -57,7 +57,7 @@ def remote_zone_input_rules(db: Engine, tunnel: Tunnel) -> Iterator[Rule]:
         row = db.get(sb.Chassis, ref)
         if row is None or not _is_remote(row):
             continue
-        # VXLAN cannot encode that no output port is chosen.
+        # Only Geneve can show that the sender chose no output port. With VXLAN, run both the ingress pipeline and local output.
         chosen: dict[str, Asked] = {"tun_metadata0": (0, 0xFFFF)} if tunnel.type == "geneve" else {}
         also = () if tunnel.type == "geneve" else (resubmit(OFTable.LOCAL_OUTPUT),)
         entering = (put(FLAGS, FROM_TUNNEL, FROM_TUNNEL), *decap(tunnel), resubmit(OFTable.INGRESS), *also)

@@ -34,8 +34,8 @@ class Activations:
         return True
 
     def operations(self) -> Iterator[Operation]:
-        """The operations that add this chassis to `additional-chassis-activated`. A port is forgotten once this is its main chassis, or it
-        has left.
+        """The operations that add this chassis to `additional-chassis-activated`. A port is no longer tracked once this host is its
+        main chassis, or once the port has left this host.
         """
         for ref in tuple(self._spoken):
             row, name = self._db.get(sb.PortBinding, ref), chassis_name(self._db)

@@ -31,7 +31,7 @@ TEXTS = (RouterAdvertisements.dnssl, RouterAdvertisements.route_info)
 
 
 class Advertised(NamedTuple):
-    """The advertisement for a switch port, and the minimum and maximum interval."""
+    """The router advertisement to send at a logical switch port, and the minimum and maximum interval between two of them."""
 
     datapath: int
     port: int
@@ -83,7 +83,7 @@ def _options(ra_options: Mapping[str, str]) -> Iterator[str]:
 
 
 ADVERTISED = each((some(sb.PortBinding, lambda row: PortOptions.ipv6_ra_send_periodic in row.options), _advertised))
-"""All advertisements of this chassis."""
+"""All periodic router advertisements that this chassis sends."""
 
 
 def announcement(of: Advertised) -> PacketOut | None:

@@ -1,5 +1,7 @@
-"""The packet-ins that wait for their service. BFD comes first, and guests are served in rotation, so a flood delays and loses only its own
-packets."""
+"""Queues for packet-ins that wait to be handled.
+
+BFD packets come first, and VMs are served round-robin, so a VM that floods delays and loses only its own packets.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,9 @@
-"""BFD sessions of router ports (RFC 5880, 5881), run by the chassis that has the port; their states are written to the southbound
-database.
+"""BFD sessions of router ports (RFC 5880, 5881). The chassis that has the port runs the session and writes its state to the southbound
+BFD table.
 
-A new session starts in the state Down, but its row may say `up` from before a restart or a failover. The row then stays so for one
-detection time, so that a live peer's routes are not withdrawn. After that the row follows the session, whoever else has changed it.
+A new session starts in the state Down, but its row may say `up` from before a restart or a failover. The row then keeps `up` for one
+detection time, so that a live peer's routes are not withdrawn. After that the row is kept equal to the session's state, even if
+another client changes it.
 """
 
 from __future__ import annotations
@@ -52,7 +53,9 @@ class Watch(NamedTuple):
     terms: Terms
     status: str
     is_claimed_elsewhere: bool
-    """Whether another gateway has bound the port. Only one of them may write the status, or they would overwrite each other without end."""
+    """Whether another chassis has bound the port. This chassis then does not write the status, or the two would overwrite each other
+    without end.
+    """
 
 
 def _watched(db: Engine, ref: str) -> Iterator[Watch]:
@@ -73,8 +76,8 @@ def _watched(db: Engine, ref: str) -> Iterator[Watch]:
 
 def _local_gateway(db: Engine, port: sb.PortBinding) -> sb.PortBinding | None:
     """The port or its `chassisredirect` port, if that is on this chassis."""
-    place = port.uuid if port.type == L3GATEWAY else port_ref(db, f"cr-{port.logical_port}")
-    return db.get(sb.PortBinding, place) if place is not None and is_here(db, place) else None
+    ref = port.uuid if port.type == L3GATEWAY else port_ref(db, f"cr-{port.logical_port}")
+    return db.get(sb.PortBinding, ref) if ref is not None and is_here(db, ref) else None
 
 
 def _source(port: sb.PortBinding, version: int) -> int | None:
@@ -105,7 +108,9 @@ class Sessions:
     """The UUIDs of the BFD rows whose status may need an update."""
 
     def receive(self, request: Request, now: float) -> bool:
-        """Receive a packet for a session; False if it belongs to none or may have crossed a router."""
+        """Pass a BFD packet to its session. Returns False if it belongs to no session, or if its TTL shows that it may have crossed a
+        router.
+        """
         ip = parse_ip(request.frame)
         if ip is None or ip.protocol != UDP or request.frame[ip.at + (8 if ip.version == 4 else 7)] != HOPS:
             return False
@@ -143,7 +148,7 @@ class Sessions:
         if running is None:
             session = Session(watch.discriminator, watch.terms, next_at=now)
             session.on_change = lambda: self.to_write.__setitem__(watch.row, None)
-            # The peer sends at most one packet a second to a session that is not up.
+            # Allow at least one second per packet, because the peer sends no faster to a session that is not up.
             detection_s = watch.terms.multiplier * max(watch.terms.min_rx_us, SLOW_US) / 1e6
             self.running[watch.row] = Running(watch, session, now + max(detection_s, MIN_SETTLING_S) if watch.status == "up" else NEVER)
         else:

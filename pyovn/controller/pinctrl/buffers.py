@@ -24,8 +24,9 @@ WAIT_S = 10.0
 """Maximum seconds that a packet waits."""
 MAX_HOPS = 1000
 MIN_DEPTH, MAX_DEPTH = 4, 32
-"""The number of packets that are queued for one next hop while many are unresolved, and while few are. The newest are kept (RFC 1122
-2.3.2.2)."""
+"""The number of packets queued for one next hop: `MAX_DEPTH` while few next hops are unresolved, down to `MIN_DEPTH` when many are. The
+newest packets are kept (RFC 1122 2.3.2.2).
+"""
 
 
 class Hop(NamedTuple):
@@ -66,7 +67,8 @@ def hold(buffers: Buffers, hop: Hop, packet: PacketIn, now: float) -> None:
 def release(db: Engine, buffers: Buffers, now: float) -> Iterator[Resume]:
     """Take the packets whose next hop is resolved, and drop those that waited too long."""
     for hop, queue in list(buffers.items()):
-        # Check for any binding of the address first. This is cheap, and an address scan leaves hundreds of next hops without one.
+        # Before the full lookup, check cheaply for any MAC binding of the address: an address scan leaves hundreds of next hops
+        # without one.
         mac = _resolve(db, hop) if db.find(sb.MACBinding, "ip", hop.ip) else None
         if mac is not None:
             del buffers[hop]

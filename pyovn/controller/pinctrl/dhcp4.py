@@ -15,7 +15,7 @@ log = logging.getLogger("pinctrl")
 
 BOOT_REQUEST, BOOT_REPLY = 1, 2
 FIXED = 236
-"""The length of a message before the options' cookie."""
+"""The length of a DHCP message up to the magic cookie, after which the options begin."""
 COOKIE = b"\x63\x82\x53\x63"
 DISCOVER, OFFER, REQUEST, DECLINE, ACK, NAK, RELEASE, INFORM = range(1, 9)
 PAD, END = 0, 255

@@ -63,7 +63,9 @@ def parse_message(frame: bytes) -> Message | None:
 
 
 def reply(frame: bytes, payload: bytes) -> bytes | None:
-    """The server's reply, with the client's addresses not yet exchanged; None if there is none."""
+    """The DHCPv6 reply to a frame; None if there is none. The reply keeps the request's source and destination, which the flow then
+    exchanges.
+    """
     message, offered = parse_message(frame), parse_options(payload)
     if message is None or CLIENT_ID not in message.options:
         log.warning("DHCPv6 option - Client id not present, or message truncated: no reply to %s", frame[6:12].hex(":"))
@@ -83,13 +85,15 @@ def _server(offered: Options) -> Iterator[bytes]:
 
 
 def _released(offered: Options) -> Iterator[bytes]:
-    """A release is accepted but changes nothing, since addresses are static."""
+    """The options of the reply to a Release message. It reports success but frees nothing, because addresses are static."""
     yield from _server(offered)
     yield format_option(STATUS, SUCCESS)
 
 
 def _offer(offered: Options, asked: Mapping[int, bytes]) -> Iterator[bytes]:
-    """The flow's options in order; the address only if requested, with infinite lifetime."""
+    """The options of the reply, in the flow's order. The address is included only if the client has sent an IA_NA option, and has an
+    infinite lifetime.
+    """
     association = asked.get(IA_NA)
     file = boot_file(dict(offered), BOOTFILE, is_ipxe=IPXE in asked.get(USER_CLASS, b""))
     for code, value in offered:

@@ -1,5 +1,8 @@
-"""DHCP relay (RFC 1542 4): forwards clients' messages to a server in the router's name, and its replies to the client. The flows change
-addresses and ports; this module checks and changes the messages."""
+"""DHCP relay (RFC 1542 4): forwards clients' messages to a DHCP server with the router as relay agent, and the server's replies to the
+clients.
+
+The flows change the addresses and UDP ports. This module checks and changes the DHCP messages.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,8 @@
-"""Dispatches packet-ins to the services by their opcode, and collects what these send and learn.
+"""Dispatches packet-ins by their opcode to services such as DHCP, DNS and ARP, and collects the resulting packets and southbound
+writes.
 
-An invalid packet is counted and dropped. If a service raises an exception, only that packet's answer is lost (`pyovn/core/failure.py`).
-Answers contain only the packet's own bytes and constants.
+An invalid packet is counted and dropped. If a service raises an exception, only that packet's reply is lost
+(`pyovn/core/failure.py`). Replies contain only the packet's own bytes and constants.
 """
 
 from __future__ import annotations
@@ -72,7 +73,7 @@ class PeriodicService(Protocol):
     """A service that sends packets on a timer, rather than only in reply to a packet-in."""
 
     def tick(self, now: float) -> Iterator[Message]:
-        """Run the timers, and yield the messages for the switch that are due."""
+        """Run the timers, and yield the OpenFlow messages that are due."""
 
     def due(self) -> float:
         """When the next packet is due."""
@@ -158,7 +159,7 @@ class Dispatcher:
         (self.counters.served if served else self.counters.dropped)[request.opcode.name] += 1
 
     def count(self, flows: Iterable[FlowStats]) -> None:
-        """Take flow statistics from the switch, which show which neighbors are in use."""
+        """Process OpenFlow flow statistics, which show which MAC bindings and FDB entries are in use."""
         with _service_left_out(self._refresher):
             self._refresher.receive(flows)
 
@@ -179,12 +180,14 @@ class Dispatcher:
         return (*speakers, self._refresher, self._delegations, self._claims)
 
     def messages(self) -> list[Message]:
-        """Take the messages that are waiting to be sent to the switch."""
+        """Take the OpenFlow messages that are waiting to be sent to ovs-vswitchd."""
         out, self._out = self._out, []
         return out
 
     def operations(self, wall_ms: int) -> list[Operation]:
-        """The operations for everything learned since the last call."""
+        """The southbound operations for everything that the services have learned since the last call, such as MAC bindings and BFD
+        states.
+        """
         self._written, self._learned = self._learned, {}
         writes = list(learning_operations(self._db, self._written | dict.fromkeys(self._announcer.learned()), wall_ms, self._claims.add))
         for service in (self._sessions, self._prober, self._snooper, self._events, self._activations, self._delegations):
@@ -195,7 +198,7 @@ class Dispatcher:
         return writes
 
     def repeat(self) -> None:
-        """Let the next operations include those of the last call, which may not have been written."""
+        """Make the next call of `operations` include the operations of the last call, whose transaction may have been lost."""
         self._learned = self._written | self._learned
         for service in (self._announcer, self._sessions, self._snooper, self._events):
             service.repeat()
@@ -208,8 +211,9 @@ class Dispatcher:
         return True
 
     def _answer(self, request: Request, service: Callable[[bytes, bytes], bytes | None]) -> bool:
-        """Run a service on a paused packet and resume it. The reply replaces the packet and sets the result bit; without a reply, the
-        packet continues unchanged.
+        """Run a service, such as DHCP, on a paused packet and resume the packet.
+
+        A reply replaces the packet and sets the result bit for the logical flow. Without a reply, the packet continues unchanged.
         """
         parsed = read_answer(request.payload)
         if parsed is None:
@@ -218,7 +222,7 @@ class Dispatcher:
         reply = None
         with _answer_left_out(request):
             reply = service(request.frame, payload)
-        # This flag lets answers to DNS queries pass ACLs.
+        # Set `FROM_CONTROLLER` on a DNS reply, so that ACLs let it pass.
         flags = int(LogicalFlag.FROM_CONTROLLER) if request.opcode is Opcode.DNS_LOOKUP else 0
         self._out.append(Resume(answered(request.packet, answer, reply is not None, request.frame if reply is None else reply, flags)))
         return reply is not None
@@ -269,7 +273,7 @@ MADE: dict[Opcode, Callable[[bytes], bytes | None]] = {
     Opcode.SCTP_ABORT: sctp_abort,
     Opcode.REJECT: refusal,
 }
-"""Services that create a new packet."""
+"""The opcodes that create a new packet, such as an ICMP error, each with the function that builds it."""
 
 PAUSED: dict[Opcode, Callable[[bytes, bytes], bytes | None]] = {
     Opcode.PUT_DHCP_OPTS: _dhcp4,
@@ -278,10 +282,10 @@ PAUSED: dict[Opcode, Callable[[bytes, bytes], bytes | None]] = {
     Opcode.DHCP_RELAY_RESP_CHK: dhcp_relay.to_client,
     Opcode.PUT_ND_RA_OPTS: advertise,
 }
-"""Services that replace a paused packet by a reply."""
+"""The opcodes that replace a paused packet by a reply, each with the function that builds the reply."""
 
 WITHOUT_ROWS = frozenset({*MADE, *PAUSED, Opcode.LOG, Opcode.PUT_ICMP4_INNER_IP4_SRC}) - {Opcode.PUT_ND_RA_OPTS}
-"""Services that need no southbound rows."""
+"""The opcodes that can be handled before the southbound rows have arrived."""
 
 LEARNED: dict[Opcode, Callable[[Request], LearnedEntry | None]] = {
     Opcode.PUT_ARP: neighbor4,
@@ -289,4 +293,4 @@ LEARNED: dict[Opcode, Callable[[Request], LearnedEntry | None]] = {
     Opcode.PUT_FDB: fdb_entry,
     Opcode.BIND_VPORT: vport_claim,
 }
-"""Services that only update the southbound database."""
+"""The opcodes that only update the southbound database, each with the function that reads the learned entry from the packet."""

@@ -79,7 +79,9 @@ def parse_question(frame: bytes) -> Question | None:
 
 
 def answer(db: Engine, datapath: int, frame: bytes) -> bytes | None:
-    """The frame as a response, with the client's addresses not yet exchanged; None for unknown names."""
+    """The DNS response to the query in `frame`; None for unknown names. The response keeps the query's source and destination, which
+    the flow then exchanges.
+    """
     question = parse_question(frame)
     QUERIES.count += 1
     if question is None:
@@ -89,7 +91,8 @@ def answer(db: Engine, datapath: int, frame: bytes) -> bytes | None:
     BY_TYPE.get(question.type, OTHER_TYPES).count += 1
     (KNOWN if records else UNKNOWN).count += 1
     answers = [_record(question, kind, data) for record in records for kind, data in _data(record.value, question.type)]
-    # Refuse a query for the missing address family of an owned name, so that the client does not wait for a timeout.
+    # If OVN is authoritative for the name but has no address of the requested family, refuse the query, so that the client does not
+    # wait for a timeout.
     refused = not answers and question.type in (A, AAAA) and any(record.is_owned for record in records)
     if not answers and not refused:
         return None

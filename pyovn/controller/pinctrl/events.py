@@ -30,7 +30,7 @@ class Event(NamedTuple):
 
 
 def read(payload: bytes) -> Event | None:
-    """Parse an event: its number, then number, length and text of each detail; None if it is invalid."""
+    """Parse an event from userdata; None if it is invalid. The format is the event type, then the code, length and text of each detail."""
     kind = int.from_bytes(payload[:4], "big")
     if len(payload) < 4 or kind >= len(EVENTS):
         return None

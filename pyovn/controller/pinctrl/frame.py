@@ -1,4 +1,4 @@
-"""Builds and parses the frames of services, which contain only bytes of the request or constants."""
+"""Helpers to parse and build the Ethernet, IP and UDP headers of the packets that ovn-controller answers or sends."""
 
 from __future__ import annotations
 

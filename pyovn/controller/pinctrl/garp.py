@@ -1,12 +1,13 @@
-"""Gratuitous ARP (RFC 5227 3) and RARP. Announces this host's addresses on the physical network, so that switches learn their location.
+"""Gratuitous ARP (RFC 5227 3) and RARP, here called announcements. They tell the physical switches that an address is on this host.
 
-They are sent at once, then after 1, 2, 4 and 8 seconds. With `garp-max-timeout-sec`, they are repeated forever with at most that interval.
+They are sent at once, then after 1, 2, 4 and 8 seconds. With `garp-max-timeout-sec`, they are repeated forever with at most that
+interval.
 
 While BFD is down between gateways, a backup also announces the router's addresses, and the physical switches follow it. So the
 announcements restart when a *rival* disappears: another chassis that may have announced the same address.
 
-An announcement is a broadcast, which costs the switch a copy for each local port. If all these ports announce themselves at once, as after
-a reboot, the work would be quadratic. So announcements beyond a rate go only to the physical network.
+An announcement is a broadcast, which ovs-vswitchd copies to each local port. If all these ports announce themselves at once, as
+after a reboot, the work would be quadratic. So announcements above a rate limit go only to the physical network.
 """
 
 from __future__ import annotations
@@ -40,9 +41,9 @@ from pyovn.schemas.vswitch_settings import HostIds
 FIRST_S, LAST_S = 1.0, 16.0
 """In seconds: the first interval, which doubles each time, and the interval at which announcements stop."""
 FLOODS_A_SECOND, FLOOD_BURST = 2.0, 16.0
-"""The rate and burst size for announcements that are also flooded to the ports of this host."""
+"""The rate and burst size for GARPs and RARPs that are also flooded to this host's ports. Any others go only to the physical network."""
 DOUBLINGS = 40
-"""The limit on the exponent of the backoff, so that endless announcements do not overflow it."""
+"""The limit on the exponent of the backoff, so that the interval does not overflow when GARPs are repeated forever."""
 RARP = 0x8035
 REQUEST, REVERSE_REQUEST = 1, 3
 BROADCAST = b"\xff" * 6
@@ -50,7 +51,7 @@ RESIDENT = re.compile(r'is_chassis_resident\("([^"]*)"\)')
 
 
 class Garp(NamedTuple):
-    """An address to announce, and the port at which the packet enters the pipeline."""
+    """An address to send a GARP or RARP for, with the tunnel keys of the datapath and port at which the packet enters the pipeline."""
 
     datapath: int
     port: int
@@ -81,12 +82,13 @@ def _is_disabled(db: Engine, row: sb.PortBinding) -> bool:
 
 
 ANNOUNCED = each((some(sb.PortBinding, lambda row: row.type == VIF or bool(row.nat_addresses)), _announced))
-"""All announcements of this host."""
+"""All addresses for which this host sends GARPs or RARPs."""
 
 
 def _rivals(db: Engine, of: Garp) -> Iterator[tuple[Garp, str, bool]]:
-    """The other chassis that may announce the same address: a chassis that has claimed the port (True), and each backup whose BFD session
-    is down (False).
+    """The other chassis that may send GARPs for the same address.
+
+    The last item is True for a chassis that has claimed the port, and False for a standby gateway whose BFD session is down.
     """
     row, ours = db.get(sb.PortBinding, of.resident), chassis_ref(db)
     if row is not None and row.chassis is not None and row.chassis != ours:
@@ -100,7 +102,9 @@ RIVALS = each((ANNOUNCED, _rivals))
 
 
 def _learned(db: Engine, of: Garp) -> Iterator[Neighbor]:
-    """The MAC bindings that the switch's routers get from an announcement. The packet itself is not sent to them."""
+    """The MAC bindings that the logical switch's routers would learn from a GARP. They are written directly, because the packet itself
+    is not sent to the routers.
+    """
     for switch in db.find(sb.DatapathBinding, "tunnel_key", of.datapath) if of.ip is not None else ():
         for port, router, learns_requests in routers_of(db, switch):
             if port != of.port:
@@ -108,7 +112,7 @@ def _learned(db: Engine, of: Garp) -> Iterator[Neighbor]:
 
 
 LEARNED = each((ANNOUNCED, _learned))
-"""The MAC bindings that routers on this host get from the announcements."""
+"""The MAC bindings that routers on this host get for the addresses in this host's GARPs."""
 
 Addresses = tuple[int, tuple[int, ...]]
 
@@ -121,7 +125,7 @@ def _machine(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresses]]
 
 
 def _translated(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresses]]:
-    """The external addresses of NAT rules, on the chassis of the gateway or of the rule's port."""
+    """The external addresses of NAT rules that reside on this host, because it has the gateway or the rule's logical port."""
     if row.type != PATCH and not (row.type == L3GATEWAY and is_here(db, row.uuid)):
         return
     for text in row.nat_addresses:
@@ -160,10 +164,10 @@ class GarpSender:
         self._last_learned: tuple[Neighbor, ...] = ()
         self._again: tuple[Neighbor, ...] = ()
         self._floods, self._counted_at = FLOOD_BURST, 0.0
-        """A token bucket that limits flooded announcements."""
+        """A token bucket that limits how many GARPs and RARPs are also flooded to local ports."""
 
     def tick(self, now: float) -> Iterator[PacketOut]:
-        """The announcements that are due."""
+        """The GARP and RARP packets that are due."""
         for of, _, _ in self._db.take(RIVALS).lost:
             self._timers.start_again(of, now)
         for of, times in self._timers.pop_expired(now):
@@ -179,9 +183,9 @@ class GarpSender:
         return tokens >= 1
 
     def learned(self) -> tuple[Neighbor, ...]:
-        """The MAC bindings for new announcements."""
+        """The MAC bindings to write for the addresses that were added to `ANNOUNCED` since the last call."""
         # Repeat only the entries that are still valid, because an address may have moved elsewhere since the write failed.
-        again = [each for each in self._again if each in self._db.items(LEARNED)]
+        again = [neighbor for neighbor in self._again if neighbor in self._db.items(LEARNED)]
         self._last_learned, self._again = (*again, *self._db.take(LEARNED).gained), ()
         return self._last_learned
 
@@ -194,6 +198,6 @@ class GarpSender:
 
 
 def longest_wait(db: Engine) -> tuple[float, bool]:
-    """The maximum interval, and whether announcements are repeated for ever."""
+    """The maximum interval between GARPs in seconds, and whether they are repeated forever."""
     longest_s = whole_number(setting(db, HostIds.garp_max_timeout_sec) or "")
     return (float(longest_s), True) if longest_s else (LAST_S, False)

@@ -28,7 +28,7 @@ def icmp_error(frame: bytes, *, port: bool = False, loopback: bool = False) -> b
 
 
 NOTE = b"ovn\0"
-"""The header of a flow's note with a value for the message; the field's number, padding and the value follow."""
+"""The prefix of a `note` action that carries a value for the ICMP message. The field's number, padding and the value follow."""
 MTUS = {0: 2, 1: 4}
 """The size in bytes of the next hop's MTU, for each kind of note that carries one (RFC 1191 4, RFC 4443 3.2)."""
 
@@ -74,8 +74,10 @@ FRAGMENT6 = 44
 
 
 def may_be_answered(frame: bytes, ip: Ip) -> bool:
-    """Whether a reset or error may be sent for the packet (RFC 1122 3.2.2, RFC 4443 2.4 e): not for multicast, not to a sender that is not
-    a single host, not for later fragments, which have no ports."""
+    """Whether a TCP reset or ICMP error may be sent for the packet (RFC 1122 3.2.2, RFC 4443 2.4 e).
+
+    False for multicast and broadcast, for a source address that is not a single host, and for fragments after the first.
+    """
     group = GROUP4 if ip.version == 4 else GROUP6
     if frame[0] & 1 or ip.dst >= group or ip.src >= group or not ip.src:
         return False

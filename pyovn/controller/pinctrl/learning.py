@@ -33,11 +33,11 @@ class Neighbor(NamedTuple):
     ip: str
     mac: str
     is_new: bool = True
-    """Whether to learn an address that the port does not know yet."""
+    """Whether to create a MAC_Binding row if there is none. If False, only an existing row is updated."""
 
 
 class FdbEntry(NamedTuple):
-    """A MAC address on a switch port."""
+    """A MAC address that was learned on a logical switch port. `datapath` and `port` are tunnel keys."""
 
     datapath: int
     port: int
@@ -63,17 +63,17 @@ BACKOFF_MS, MAX_BACKOFF_MS = 1000, 10_000
 """A virtual port can be claimed again only after a delay, which grows with each claim."""
 
 Postpone = Callable[[VportClaim, float], None]
-"""A function that takes a claim that came too early, and the seconds until it is allowed."""
+"""A function that retries a virtual port's claim later. It takes the claim, and the seconds until the port's backoff ends."""
 
 
 def neighbor4(request: Request) -> Neighbor | None:
-    """The arguments of `put_arp`: the port, the IPv4 address, and the MAC address as the frame's source."""
+    """The MAC binding that a `put_arp` action reports: the input port, the IPv4 address in reg0, and the frame's source MAC address."""
     address = str(IPv4Address(request.read(FIELDS["reg0"])))
     return _neighbor(request, address)
 
 
 def neighbor6(request: Request) -> Neighbor | None:
-    """The arguments of `put_nd`."""
+    """The MAC binding that a `put_nd` action reports: the input port, the IPv6 address in xxreg0, and the frame's source MAC address."""
     address = str(IPv6Address(request.read(FIELDS["xxreg0"])))
     return _neighbor(request, address)
 
@@ -85,14 +85,14 @@ def _neighbor(request: Request, address: str) -> Neighbor | None:
 
 
 def fdb_entry(request: Request) -> FdbEntry | None:
-    """The arguments of `put_fdb`."""
+    """The FDB entry that a `put_fdb` action reports: the input port and the frame's source MAC address."""
     if len(request.frame) < 12:
         return None
     return FdbEntry(request.read(METADATA), request.read(INPORT), request.frame[6:12].hex(":"))
 
 
 def vport_claim(request: Request) -> VportClaim | None:
-    """The arguments of `bind_vport`: the virtual port's key, and the input port."""
+    """The claim that a `bind_vport` action reports: the virtual port's key, and the input port as its parent."""
     if len(request.payload) < 4:
         return None
     return VportClaim(request.read(METADATA), int.from_bytes(request.payload[:4], "big"), request.read(INPORT))

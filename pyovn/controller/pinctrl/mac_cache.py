@@ -1,7 +1,7 @@
-"""Keeps learned MAC bindings and FDB entries that are in use: updates their time stamps by the switch's flow counters.
+"""Keeps learned MAC bindings and FDB entries from expiring while OpenFlow counters show that they are in use.
 
-ovn-northd deletes rows that are older than `mac_binding_age_threshold` or `fdb_age_threshold`. A neighbor that only receives packets
-gets an ARP or ND request, whose reply counts as use.
+ovn-northd deletes rows whose time stamp is older than `mac_binding_age_threshold` or `fdb_age_threshold`. A neighbor that only
+receives packets gets an ARP or ND request, and its reply counts as use.
 """
 
 from __future__ import annotations
@@ -31,12 +31,13 @@ from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig
 log = logging.getLogger("mac_cache")
 
 SHARE = 3 / 16
-"""The interval of statistics requests, and the age up to which a time stamp is recent enough, as fractions of the allowed age. Together
-they are less than half of it."""
+"""The fraction of the age threshold that is used for two periods: the interval between statistics requests, and the age below which a
+time stamp is not refreshed. Together they are less than half of the threshold.
+"""
 UNICASTS = 2
 """After this many unanswered unicast requests, the neighbor's MAC address may have changed, so further requests are broadcast."""
 HEARD, SENT_TO, STATIONS = OFTable.MAC_CACHE_USE, OFTable.MAC_BINDING, OFTable.LOOKUP_FDB
-"""The tables that count packets from neighbors, packets to neighbors, and packets from MAC addresses on switches."""
+"""The OpenFlow tables that count packets from routers' neighbors, packets to those neighbors, and packets from FDB entries."""
 
 
 class Ageing(NamedTuple):
@@ -67,7 +68,7 @@ def _station(db: Engine, ref: str) -> Iterator[tuple[tuple[int, int], Ageing]]:
 
 
 AGEING = index((sb.MACBinding, _neighbor), (sb.FDB, _station))
-"""The rows that age, by the table and cookie of their flows."""
+"""The MAC_Binding and FDB rows that can expire, keyed by the OpenFlow table and cookie of their flows."""
 
 
 def _ages(db: Engine, ref: str) -> Iterator[int]:
@@ -77,11 +78,11 @@ def _ages(db: Engine, ref: str) -> Iterator[int]:
 
 
 AGES = each((sb.DatapathBinding, _ages))
-"""The maximum ages for routers and switches in use here."""
+"""The `mac_binding_age_threshold` and `fdb_age_threshold` values of the local datapaths."""
 
 
 class Refresher:
-    """Polls the switch's flow statistics, and refreshes the time stamps of the MAC_Binding and FDB rows that are in use."""
+    """Polls the bridge's flow statistics, and refreshes the time stamps of the MAC_Binding and FDB rows that are in use."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db
@@ -112,7 +113,8 @@ class Refresher:
         """Record which rows the flow statistics show to be in use."""
         for flow in flows:
             for ageing in AGEING(self._db, (flow.table, flow.cookie)):
-                # A new flow, as after a restart, has counted nothing yet, so its neighbor is probed.
+                # Treat a new flow to a neighbor as used even without packets, so that the neighbor is probed: after a restart, the
+                # counters start at 0.
                 if (flow.packets or flow.table == SENT_TO) and flow.idle_s is not None and flow.idle_s < ageing.age_s:
                     self._used[flow.table, ageing] = None
 

@@ -1,5 +1,5 @@
 """Multicast snooping (RFC 4541): learns which ports of this chassis want which groups, and writes it to the southbound database. Reports
-are forwarded to multicast routers, queries are flooded. A switch configured as querier sends queries."""
+are forwarded to multicast routers, queries are flooded. A logical switch configured as querier sends queries."""
 
 from __future__ import annotations
 
@@ -26,15 +26,15 @@ from pyovn.query import Engine, each
 from pyovn.schemas import sb
 
 FLOOD, ROUTERS, FLOOD_L2 = 32768, 32770, 32772
-"""The tunnel keys of the multicast groups that every switch has: all ports, multicast routers, all except routers."""
+"""The tunnel keys of three multicast groups of every logical switch: all ports, the multicast routers, and all ports except routers."""
 ROUTER_IDLE_S = 180.0
-"""Seconds after the last query until a port no longer counts as a multicast router's."""
+"""Seconds after its last query for which a port is treated as leading to a multicast router."""
 ROUTERS_ADDRESS = "mrouters"
 """The `address` of the IGMP_Group row that lists the ports of multicast routers."""
 
 
 class Snooped(NamedTuple):
-    """A switch with snooping, and its settings."""
+    """A logical switch with multicast snooping, and its settings."""
 
     row: str
     datapath: str
@@ -104,7 +104,9 @@ class GroupMembers:
 
 @dataclass(slots=True)
 class Table:
-    """The groups of a switch, most recently reported last. The multicast routers' ports form the group `ROUTERS_ADDRESS`."""
+    """The multicast groups of a logical switch, most recently reported last. The multicast routers' ports form the group
+    `ROUTERS_ADDRESS`.
+    """
 
     of: Snooped
     groups: dict[str, GroupMembers] = field(default_factory=dict)
@@ -113,18 +115,20 @@ class Table:
 
 @dataclass(slots=True, eq=False)
 class Snooper:
-    """Keeps the snooping tables of all local switches, and acts as their querier."""
+    """Keeps the snooping tables of all local logical switches, and acts as their querier."""
 
     db: Engine
     tables: dict[int, Table] = field(default_factory=dict)
-    """The snooping tables, keyed by the switch's tunnel key."""
+    """The snooping tables, keyed by the logical switch's tunnel key."""
     asking: dict[Querier, float] = field(default_factory=dict)
     """The time of each querier's next query."""
     changed: bool = True
     _forwarded: list[PacketOut] = field(default_factory=list)
 
     def receive(self, request: Request, now: float) -> bool:
-        """Receive an IGMP or MLD packet; False if it is irrelevant or its switch has no snooping."""
+        """Process an IGMP or MLD packet. Returns False if it is no valid query, report or leave, or if its logical switch has no
+        snooping.
+        """
         table, members = self.tables.get(request.read(METADATA)), read(request.frame)
         if table is None or members is None:
             return False

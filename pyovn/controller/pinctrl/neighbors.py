@@ -78,7 +78,8 @@ def solicited_target(frame: bytes) -> int | None:
 def advertisement(frame: bytes, *, router: bool) -> bytes | None:
     """The advertisement that answers a solicitation, with the frame's destination MAC address as the target's."""
     ip, target = parse_ip(frame), solicited_target(frame)
-    # Duplicate address detection gets no answer: ports may share an address, such as a router's and that of its routing daemon.
+    # Do not answer duplicate address detection, because ports may share an address, such as a router port and the port of its routing
+    # daemon.
     if ip is None or target is None or not ip.src:
         return None
     flags = SOLICITED | OVERRIDE | (FROM_ROUTER if router else 0)

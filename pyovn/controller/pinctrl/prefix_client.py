@@ -83,7 +83,7 @@ class PrefixClient:
     grant: Grant | None = None
     """The lease, while it is valid."""
     has_lost: bool = False
-    """Whether a lease has ended. If not, a prefix from before the client's start may still be valid."""
+    """Whether a lease has ended since the client started. Until then, a prefix stored by an earlier run may still be valid."""
 
     def next_message(self, now: float) -> bytes | None:
         """The message that is due; None if there is none."""
@@ -136,7 +136,8 @@ class PrefixClient:
             self._turn(State.ACCEPTING, now, message.options[SERVER_ID])
         elif message.kind == REPLY and self.state not in (State.ASKING, State.HAVING):
             if grant is None:
-                # The server no longer knows the prefix. The lease runs out, unless the server ends it now (RFC 8415 18.2.10.1).
+                # The reply has no valid prefix, so solicit again. Keep the current lease until it expires, unless the server has
+                # revoked it (RFC 8415 18.2.10.1).
                 if self.grant is None or is_revoked(message.options.get(PREFIXES, b"")):
                     self.grant, self.has_lost = None, True
                 self._turn(State.ASKING, now + FIRST_S, b"")

@@ -35,7 +35,7 @@ GIVEN = PortOptions.ipv6_ra_pd_list
 
 
 class Uplink(NamedTuple):
-    """The switch port through which a router port's requests enter its switch, as tunnel keys, and the router port's MAC address."""
+    """The entry point for a router port's DHCPv6 requests: the tunnel keys of its peer switch port, and the router port's MAC address."""
 
     datapath: int
     port: int
@@ -62,7 +62,7 @@ def _uplink(db: Engine, ref: str) -> Iterator[tuple[str, Uplink]]:
 
 
 UPLINKS = index((sb.PortBinding, _uplink))
-"""The uplinks on which this chassis sends requests, keyed by router."""
+"""For each router, the ports on which this chassis sends DHCPv6 prefix requests."""
 
 
 def _wish(db: Engine, ref: str) -> Iterator[PrefixRequest]:
@@ -73,7 +73,7 @@ def _wish(db: Engine, ref: str) -> Iterator[PrefixRequest]:
 
 
 WISHES = each((some(sb.PortBinding, lambda row: PortOptions.ipv6_prefix in row.options), _wish))
-"""The ports for which this chassis requests prefixes."""
+"""The router ports for which this chassis requests prefixes."""
 
 
 class Delegations:
@@ -123,12 +123,12 @@ class Delegations:
 def client_of(db: Engine, wish: PrefixRequest) -> PrefixClient:
     """A client that requests the port's previous prefix, if it had one."""
     row = db.get(sb.PortBinding, wish.port)
-    found = re.match(r"(\d{1,9}):([0-9a-fA-F:.]+)/(\d{1,3})(?!\d)", row.options.get(GIVEN, "")) if row else None
+    stored = re.match(r"(\d{1,9}):([0-9a-fA-F:.]+)/(\d{1,3})(?!\d)", row.options.get(GIVEN, "")) if row else None
     client = PrefixClient(wish.mac, crc32(wish.name.encode()) & 0xFFFF)
-    if found and int(found[3]) <= 128:
+    if stored and int(stored[3]) <= 128:
         try:
-            client.prefix = Prefix(int(IPv6Address(found[2])), int(found[3]))
-            client.number = int(found[1])
+            client.prefix = Prefix(int(IPv6Address(stored[2])), int(stored[3]))
+            client.number = int(stored[1])
         except AddressValueError:
             pass
     return client

@@ -1,4 +1,6 @@
-"""A packet-in as a request to a service: the packet, its metadata, and the service's arguments."""
+"""Parses a packet-in as a request for an ovn-controller action such as `put_dhcp_opts`, and builds the OpenFlow messages that answer
+it.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +40,7 @@ class Request(NamedTuple):
 
 
 def opcode_of(packet: PacketIn) -> Opcode | None:
-    """The service that a packet-in asks for; None without userdata or for an unknown opcode."""
+    """The opcode in a packet-in's userdata; None without userdata or for an unknown opcode."""
     userdata = packet.userdata or b""
     return _OPCODES.get(int.from_bytes(userdata[:4], "big")) if len(userdata) >= HEADER else None
 
@@ -50,7 +52,7 @@ def parse_request(packet: PacketIn) -> Request | None:
 
 
 def nested_actions(request: Request) -> Actions | None:
-    """The flow's nested actions, for the packet that the service creates; None if they are invalid."""
+    """The actions nested in the logical action, such as those in `arp { … }`, which apply to the new packet; None if they are invalid."""
     try:
         return decode_actions(request.payload, NESTED_VERSION)
     except OpenFlowError:
@@ -58,21 +60,25 @@ def nested_actions(request: Request) -> Actions | None:
 
 
 def enter(frame: bytes, datapath: int, port: int, flags: int = 0) -> PacketOut:
-    """Send a frame into a datapath as if it came from a port, with these flags."""
+    """A packet-out that injects a frame into a datapath's ingress pipeline as if it came from `port`, with these logical flags."""
     flagged = (put(FLAGS, flags, flags),) if flags else ()
     actions = (put("metadata", datapath), put("reg14", port), *flagged, resubmit(OFTable.INGRESS))
     return PacketOut(frame, actions, CONTROLLER)
 
 
 def leave(frame: bytes, datapath: int, port: int) -> PacketOut:
-    """Send a frame out of a datapath by a port of this chassis."""
+    """A packet-out that delivers a frame to `port` of a datapath through the egress pipeline. The frame is not tunneled to other
+    chassis.
+    """
     local = int(LogicalFlag.LOCAL_ONLY)
     actions = (put("metadata", datapath), put("reg15", port), put(FLAGS, local, local), resubmit(OFTable.LOCAL_OUTPUT))
     return PacketOut(frame, actions, CONTROLLER)
 
 
 def send_as(request: Request, frame: bytes) -> PacketOut | None:
-    """Send a frame through the nested actions, with the registers of the original packet."""
+    """A packet-out that applies the request's nested actions to `frame`, with the registers of the original packet. None if the actions
+    are invalid.
+    """
     actions = nested_actions(request)
     if actions is None:
         return None
@@ -85,14 +91,16 @@ def send_as(request: Request, frame: bytes) -> PacketOut | None:
 
 
 class Answer(NamedTuple):
-    """The bit of a field in which a paused packet's pipeline expects the result."""
+    """The field and bit in which the logical flow expects the result of an action such as `put_dhcp_opts`."""
 
     field: Field
     bit: int
 
 
 def read_answer(payload: bytes) -> tuple[Answer, bytes] | None:
-    """Parse the position of the result at the beginning of a payload: a field header and a 32-bit offset. Returns it with the rest."""
+    """Parse the result's location at the start of `payload`: a field header and a 32-bit bit offset. Returns the location and the rest
+    of the payload; None if it is invalid.
+    """
     if len(payload) < 8:
         return None
     header, bit = int.from_bytes(payload[:4], "big"), int.from_bytes(payload[4:8], "big")

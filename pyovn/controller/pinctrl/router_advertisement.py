@@ -26,7 +26,7 @@ def advertise(frame: bytes, message: bytes) -> bytes | None:
         return None
     if len(message) < SHORTEST or message[0] != ADVERTISEMENT:
         return None
-    # A host without an address gets the answer by multicast.
+    # Reply to the all-nodes multicast address if the solicitation has the unspecified source address.
     asker = ip.src or ALL_NODES
     frame = frame[: ip.at + 8] + asker.to_bytes(16, "big") + frame[ip.at + 24 :]
     summed = with_checksum(message, 2, pseudo_header(asker, ip.dst, ICMPV6, len(message)))

@@ -31,7 +31,7 @@ from pyovn.schemas.sb_settings import MonitorOptions
 
 FUNCTION = "network-function"
 PROTOCOLS = {"load-balancer": ("tcp", "udp"), "logical-switch-port": ("tcp", "udp", "icmp"), FUNCTION: ("icmp",)}
-"""The protocols that each type of monitor supports."""
+"""The protocols that each type of Service_Monitor supports."""
 NUMBERS = {("tcp", 4): TCP, ("tcp", 6): TCP, ("udp", 4): UDP, ("udp", 6): UDP, ("icmp", 4): ICMP, ("icmp", 6): ICMPV6}
 ECHO = {4: (icmp4.ECHO_REQUEST, icmp4.ECHO_REPLY), 6: (icmp6.ECHO_REQUEST, icmp6.ECHO_REPLY)}
 INTERVAL_S, TIMEOUT_S, ENOUGH = 5, 3, 1
@@ -186,7 +186,7 @@ class Prober:
         return min((min(probe.next_at, probe.until) for probe in self.probes.values()), default=NEVER)
 
     def receive(self, request: Request, now: float) -> bool:
-        """Receive a packet; False if it does not belong to a check."""
+        """Process a reply to a health check. Returns False if the packet answers no running check."""
         ip = parse_ip(request.frame)
         probe = self._asked(request, ip) if ip is not None else None
         if ip is None or probe is None:
@@ -211,7 +211,7 @@ class Prober:
         return True
 
     def _asked(self, request: Request, ip: Ip) -> Probe | None:
-        """The check to which a packet may belong."""
+        """The running health check that a packet may answer, or None."""
         here = (request.read(METADATA), request.read(INPORT), ip.version)
         for probe in self.probes.values():
             of = probe.target

@@ -1,4 +1,4 @@
-"""One timer for each element of a collection. A new element's timer expires at once. Finding the next expiry takes constant time."""
+"""One timer for each element of a query collection. A new element's timer expires at once. Finding the next expiry takes constant time."""
 
 from __future__ import annotations
 
@@ -39,7 +39,9 @@ class Timers(Generic[Key]):
         self._queue.plan(key, until)
 
     def start_again(self, key: Key, now: float) -> None:
-        """Treat an element as new, unless it is gone or has only just started."""
+        """Reset an element's timer and expiry count, so that it expires now. Does nothing if the element is gone or has expired at most
+        once.
+        """
         if self._times.get(key, 0) > 1:
             self._times[key] = 0
             self.schedule(key, now)

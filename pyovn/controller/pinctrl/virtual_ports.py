@@ -34,7 +34,7 @@ class PostponedClaims:
         """For each claim, the time of the next probe and the number of probes left."""
 
     def add(self, claim: VportClaim, wait_s: float) -> None:
-        """Probe the VM this many seconds after the latest tick."""
+        """Schedule a probe of the claiming VM, `wait_s` seconds after the latest tick."""
         if claim in self._waiting or len(self._waiting) < LIMIT:
             self._waiting[claim] = self._now + wait_s, TRIES
 
@@ -53,7 +53,9 @@ class PostponedClaims:
 
 
 def _request(db: Engine, claim: VportClaim) -> PacketOut | None:
-    """A request for the virtual address, to the VM alone; None if the VM has the port by now, or has left this host."""
+    """An ARP or ND request for the virtual IP, sent only to the claiming VM. None if that VM already owns the virtual port, or has left
+    this host.
+    """
     port, parent = port_by_key(db, claim.datapath, claim.port), port_by_key(db, claim.datapath, claim.parent)
     if port is None or parent is None or not is_here(db, parent.uuid):
         return None
@@ -62,6 +64,6 @@ def _request(db: Engine, claim: VportClaim) -> PacketOut | None:
     address = ip_number(SwitchPortOptions.virtual_ip(port.options))
     if mac is None or address is None or (port.chassis, port.virtual_parent) == (parent.chassis, parent.logical_port):
         return None
-    # An ARP probe has no sender address, so the VM learns nothing from it (RFC 5227 2.1.1).
+    # Use 0.0.0.0 as the ARP sender address, so that the VM learns nothing from the probe (RFC 5227 2.1.1).
     source = (4, 0) if address[0] == 4 else (6, link_local(mac))
     return leave(ask(mac, source, address), claim.datapath, claim.parent)

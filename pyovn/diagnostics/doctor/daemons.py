@@ -30,7 +30,7 @@ def _failure(read: Callable[[], object]) -> str:
 
 
 def _counter(node: Node, database: str, table: str, column: str) -> int:
-    """A sequence number in a table that has one row."""
+    """The value of a sequence number, such as `cur_cfg`, in a table that has one row."""
     return int(sum(row[column] for row in node.rows(database, table, column)))
 
 
@@ -42,7 +42,7 @@ def read_sequence_numbers(node: Node) -> None:
 
 
 def _missed_number(node: Node, database: str, reached: Callable[[], float]) -> int | None:
-    """The database's sequence number if `reached` does not get there within `SETTLING_S`; otherwise None."""
+    """The database's `nb_cfg` or `next_cfg`, if the daemon's progress `reached()` is still below it after `SETTLING_S`; otherwise None."""
     wanted, since = node.sequence_number(database)
     if reached() >= wanted:
         return None
@@ -90,10 +90,10 @@ def controller(node: Node) -> Iterator[Finding]:
 
 
 def _registration_failure(node: Node) -> str:
-    """The reason why pyovn's `ovn-controller` cannot register, such as a second machine with its name. Empty for upstream's, which lacks
-    the command.
+    """The reason why pyovn's `ovn-controller` cannot register, such as a second machine with its chassis name. Empty for upstream's
+    `ovn-controller`, which has no `chassis-status` command.
     """
-    # Imported here because it is slow, and `pyovn why` on a central node does not need it.
+    # Import late, because loading the module is slow and `pyovn why` on a central node does not need it.
     from pyovn.core.management import CHASSIS_STATUS, CHASSIS_UNREGISTERED
 
     with suppress(CannotCheck):

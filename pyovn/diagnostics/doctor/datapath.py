@@ -35,7 +35,7 @@ class Table(NamedTuple):
 
 
 def limited_zones(node: Node, datapath: str) -> list[Zone]:
-    """The zones with a limit of their own, or OVN's zones if there is a default limit."""
+    """The conntrack zones that have their own limit. If there is a default limit, all zones that ovn-controller has assigned."""
     ask = node.system.ask
     lines = (line.rpartition(" ") for line in ask("ovn-controller", "ct-zone-list").splitlines())
     owners = {zone: owner for owner, _, zone in lines}
@@ -52,14 +52,14 @@ def connection_table(node: Node, datapath: str) -> Table:
         count, limit = (int(node.system.ask("ovs-vswitchd", f"dpctl/ct-get-{word}", datapath)) for word in ("nconns", "maxconns"))
         return Table(count, limit, "ovs-appctl dpctl/ct-set-maxconns ")
     except CannotCheck:
-        # Raise `CannotCheck` if the switch does not answer at all, rather than only refusing these commands.
+        # Raise `CannotCheck` if ovs-vswitchd does not answer at all. If it only refuses these commands, read the kernel's counters.
         node.system.ask("ovs-vswitchd", "version")
         count, limit = (int(node.system.read(_NETFILTER + word)) for word in ("count", "max"))
         return Table(count, limit, "sysctl -w net.netfilter.nf_conntrack_max=")
 
 
 def conntrack(node: Node) -> Iterator[Finding]:
-    """Check that no conntrack zone is at its limit, and that the table is not full."""
+    """Check that no conntrack zone is near its limit, and that the conntrack table is not nearly full."""
     for datapath in node.system.ask("ovs-vswitchd", "dpctl/dump-dps").split():
         for zone, owner, count, limit in limited_zones(node, datapath):
             if count >= NEARLY_FULL * limit:

@@ -40,7 +40,7 @@ class Node:
 
     @cached_property
     def is_host(self) -> bool:
-        """Whether the switch is configured for OVN. Assumed to be true if its database does not answer."""
+        """Whether the local Open vSwitch is configured for OVN (`ovn-remote`). Assumed to be true if its database does not answer."""
         try:
             return self.has_switch and bool(HostIds.ovn_remote(self.settings))
         except CannotCheck:
@@ -54,7 +54,9 @@ class Node:
 
     @property
     def expects_northd(self) -> bool:
-        """Whether `ovn-northd` should be in OVN's run directory. A database socket elsewhere may belong to a container."""
+        """Whether `ovn-northd` should run on this machine: the northbound socket is in OVN's run directory. A socket elsewhere may
+        belong to a container.
+        """
         directory = self.remotes[NORTHBOUND].removeprefix("unix:").rpartition("/")[0].rstrip("/")
         # Ignore a leading /var, because /var/run is a link to /run.
         return self.has_northbound_server and directory.removeprefix("/var") == self._ovn_rundir.removeprefix("/var")
@@ -92,7 +94,7 @@ class Node:
             raise
 
     def sequence_number(self, database: str) -> tuple[int, float]:
-        """The number that the clients of a database must catch up with, and the time at which it was read."""
+        """The database's `nb_cfg` or `next_cfg`, which its daemons must catch up with, and the time at which it was read."""
         if database not in self._sequence_numbers:
             table, column = _SEQUENCE_NUMBERS[database]
             self._sequence_numbers[database] = sum(row[column] for row in self.rows(database, table, column)), self.system.now()
@@ -112,11 +114,11 @@ class Node:
         except CannotCheck:
             return files
 
-    # Cached state of the local switch
+    # Cached state of the local Open vSwitch
 
     @cached_property
     def settings(self) -> dict[str, str]:
-        """The switch's `external_ids`."""
+        """The `external_ids` of the Open_vSwitch row."""
         return next((row["external_ids"] for row in self.rows(SWITCH, SWITCH, "external_ids")), {})
 
     @cached_property
@@ -152,7 +154,7 @@ class Node:
         encaps = {row["_uuid"]: row for row in self.rows(SOUTHBOUND, "Encap", "ip type")}
         rows = self.rows(SOUTHBOUND, "Chassis", "name hostname encaps other_config")
         both = ((row, [encaps[uuid] for uuid in as_list(row["encaps"]) if uuid in encaps]) for row in rows)
-        return [row | {"ips": {each["ip"] for each in own}, "types": {each["type"] for each in own}} for row, own in both]
+        return [row | {"ips": {encap["ip"] for encap in own}, "types": {encap["type"] for encap in own}} for row, own in both]
 
     @cached_property
     def chassis(self) -> Row:
@@ -177,7 +179,7 @@ class Node:
 
     @cached_property
     def localnets(self) -> dict[str, list[Row]]:
-        """The localnet ports, keyed by switch."""
+        """The localnet ports, keyed by the UUID of their logical switch's datapath."""
         found: dict[str, list[Row]] = {}
         for row in self.bindings("type", ["localnet"]):
             found.setdefault(row["datapath"], []).append(row)
@@ -185,7 +187,7 @@ class Node:
 
     @cached_property
     def gateway_ports(self) -> list[tuple[Row, list[Row]]]:
-        """The router ports to physical networks that this host is the gateway of, each with the localnet ports behind it."""
+        """The router ports on physical networks for which this host is the gateway, each with the localnet ports of its peer switch."""
         redirected = (PortOptions.distributed_port(row["options"]) for row in self.bound_ports if row["type"] == "chassisredirect")
         ports = [*self.bindings("logical_port", redirected), *(row for row in self.bound_ports if row["type"] == "l3gateway")]
         peers = self.bindings("logical_port", (PortOptions.peer(row["options"]) for row in ports))

@@ -13,11 +13,12 @@ from pyovn.diagnostics.doctor.system import CannotCheck, Finding
 from pyovn.diagnostics.why.result import Answer
 
 CHECKS = ("switch", "ovn-controller", "identity", "tunnels", "uplinks", "flows", "VM devices", "conntrack", "MAC bindings")
-"""The checks that `pyovn why` runs. It does not need the others, because it finds their faults in the databases."""
+"""The doctor checks that `pyovn why` runs. It skips the other checks, because it sees their faults in the databases anyway."""
 HIDDEN_CAUSES = ("switch", "ovn-controller", "identity", "MAC bindings")
 """The checks whose faults can be the real cause when `pyovn why` answers *no*."""
 MISLEADING = ("switch", "identity")
-"""The checks whose faults make the databases unreliable: the BFD sessions and port bindings there may not be the ones that forward packets.
+"""The checks whose faults make the databases unreliable: the recorded BFD states and port bindings may then differ from how packets are
+really forwarded.
 """
 
 
@@ -30,7 +31,7 @@ class LocalFault(NamedTuple):
 
 
 def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
-    """The fault of an `ovn-northd` that should run on this machine and, with `as_host`, the faults of the host."""
+    """The faults on this machine: that of `ovn-northd` if it should run here, and with `as_host` the findings of the `CHECKS`."""
     if node.expects_northd and (finding := local_northd(node)):
         yield LocalFault("", "", finding)
     if not as_host or not node.is_host:
@@ -45,7 +46,9 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
 
 
 def _host_name(node: Node) -> str:
-    """The host's name in an answer. After a change of `system-id`, the ports are still on the old chassis."""
+    """The name by which `pyovn why` refers to this host. After a change of `system-id`, this is taken from the old Chassis row, which
+    still has the ports.
+    """
     from pyovn.diagnostics.doctor.tunnels import rivals
 
     row = next(iter(rivals(node)), None) or node.chassis
@@ -53,8 +56,9 @@ def _host_name(node: Node) -> str:
 
 
 def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
-    """Add a note for each fault on the path. Any host fault turns a *yes* into *unknown*; a `MISLEADING` fault also turns a *no* into
-    *unknown*.
+    """Add a note to an answer of `pyovn why` for each local fault on the packet's path.
+
+    Any host fault turns a *yes* into *unknown*. A fault from a `MISLEADING` check also turns a *no* into *unknown*.
     """
     possible = (fault for fault in faults if not fault.host or answer.reached or fault.check in HIDDEN_CAUSES)
     relevant = [fault for fault in possible if not fault.host or _is_on_path(answer, fault)]

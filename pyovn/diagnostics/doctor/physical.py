@@ -81,7 +81,7 @@ def mappings(node: Node) -> Iterator[Finding]:
         if all(network_of(row) not in mapped for row in localnets):
             missing.setdefault(network_of(localnets[0]), reason)
     for network, reason in missing.items():
-        bridge = next((each[network] for each in map(bridge_mappings, node.all_chassis) if network in each), "BRIDGE")
+        bridge = next((other[network] for other in map(bridge_mappings, node.all_chassis) if network in other), "BRIDGE")
         # Do not suggest a bridge that is already mapped, because it would join two physical networks.
         fix = _mapping(node, network, "BRIDGE" if bridge in mapped.values() else bridge)
         yield Finding(f"this host maps no bridge to the physical network {network}", reason, fix)
@@ -90,7 +90,7 @@ def mappings(node: Node) -> Iterator[Finding]:
 def _needed_localnets(node: Node) -> Iterator[tuple[list[Row], str]]:
     yield from ((localnets, f"it is the gateway of {port['logical_port']}") for port, localnets in node.gateway_ports)
     vms = {row["logical_port"]: row["datapath"] for row in node.bound_ports if not row["type"]}
-    # Require only networks that some host maps. If no host maps a switch's network, its VMs use the tunnels.
+    # Require only networks that some host maps. If no host maps a logical switch's network, its VMs use the tunnels.
     elsewhere = {network for row in node.all_chassis for network in bridge_mappings(row)}
     for name, switch in vms.items():
         if any(network_of(row) in elsewhere for row in node.localnets.get(switch, ())):

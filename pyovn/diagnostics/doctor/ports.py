@@ -62,7 +62,9 @@ def bindings(node: Node) -> Iterator[Finding]:
 
 
 def _unnamed_devices(node: Node) -> Iterator[Finding]:
-    """Devices without an `iface-id` that have the MAC address of an unbound port. Other devices may serve mirrors or scripts."""
+    """Findings for devices that have no `iface-id` but have the MAC address of an unbound port. Other devices without an `iface-id` are
+    ignored: they may serve mirrors or scripts.
+    """
     interfaces = (row for row in node.bridges.get(node.integration_bridge, ()) if not InterfaceIds.iface_id(row["external_ids"]))
     macs = {mac: row["name"] for row in interfaces if (mac := InterfaceIds.attached_mac(row["external_ids"]).lower())}
     for row in _unbound_ports(node) if macs else ():

@@ -138,7 +138,7 @@ def next_hops(node: Node) -> Iterator[Finding]:
 
 
 def _uplink(node: Node, localnets: list[Row]) -> tuple[str, int]:
-    """The device and VLAN by which a switch's frames leave this host."""
+    """The device and VLAN by which frames from these localnet ports leave this host."""
     for localnet in localnets:
         bridge = mapped_bridges(node).get(network_of(localnet), "")
         for row in uplinks_of(node, bridge) if bridge in node.bridges else ():

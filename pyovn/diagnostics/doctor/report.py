@@ -44,7 +44,9 @@ class Result(NamedTuple):
 
 
 def examine(node: Node, *, probe: bool) -> list[Result]:
-    """Run the checks that apply to the node. There are none if it runs neither a switch with OVN nor a northbound database."""
+    """Run the checks that apply to the node. There are none if it runs neither an Open vSwitch configured for OVN nor a northbound
+    database.
+    """
     checks = (CENTRAL if node.is_central else {}) | (HOST if node.is_host else {})
     checks |= (BOTH if checks else {}) | (PROBES if probe and node.is_host else {})
     if checks:
@@ -56,7 +58,7 @@ def result_of(name: str, check: Check, node: Node) -> Result:
     """Run one check, and record a `CannotCheck` as the reason why it did not finish."""
     findings: list[Finding] = []
     try:
-        # Unlike `list`, this keeps the findings from before an exception.
+        # Use `extend` rather than `list`, to keep the findings yielded before an exception.
         findings.extend(check(node))
     except CannotCheck as error:
         return Result(name, findings, str(error))
