@@ -2,7 +2,7 @@
 
 An inherited flow cannot be kept as it is, because its recirculation ids refer to state of the previous process. But its key describes
 packets that were flowing. So the key of each first-pass flow is translated like a miss. The new actions recirculate in the same order as
-the old ones, which maps each old recirculation id to a new point, where the keys of the later passes are translated.
+the old ones, so each old recirculation id maps to a new recirculation point. The keys of the later passes are translated there.
 
 Every new megaflow is a fresh translation. If the tables have changed and a key is translated at the wrong point, its megaflow is merely
 unused.
@@ -84,9 +84,10 @@ def _renew(ofproto: Ofproto, point: RecircPoint | None, flow: InheritedFlow, now
 
 
 def _can_be_put(megaflow: Megaflow, packet: DpPacket) -> bool:
-    """Whether a megaflow can be installed without a real packet.
+    """Whether a megaflow can be installed from an inherited flow's key, without a real packet.
 
-    Learning needs a real packet. A masked key can also lack the tunnel or the original tuple, which the datapath then could not match.
+    Learning needs a real packet. A masked key can also lack the tunnel fields or conntrack's original tuple, and then the datapath
+    could not match on them.
     """
     lacks_tuple = not packet.flow[slot.CT_NW_PROTO] and any(slot.CT_NW_PROTO <= at <= slot.CT_TP_DST for at, _ in megaflow.mask)
     lacks_tunnel = packet.tunnel is None and any(is_tunnel(at) for at, _ in megaflow.mask)

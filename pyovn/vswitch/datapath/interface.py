@@ -1,7 +1,8 @@
-"""The interface between the switch and a datapath. There are three providers: Linux's openvswitch module, eBPF, and Python.
+"""The interface between the slow path (`Switch`) and a datapath. There are three providers: Linux's openvswitch module, eBPF, and
+Python.
 
-A provider passes misses, and the packets of `Userspace` actions, to `Switch.receive` as `DpPacket`s. It opens and closes devices as the
-switch's effects request. It may delay `put` and `execute` until the effects are taken.
+A provider passes misses, and the packets of `Userspace` actions, to `Switch.receive` as `DpPacket`s. It opens and closes devices as
+the requests in `Ofproto.effects` ask. It may delay `put` and `execute` until these effects are taken.
 """
 
 from __future__ import annotations
@@ -36,13 +37,15 @@ class TunnelKey(NamedTuple):
 
 
 class DpPacket(NamedTuple):
-    """A packet between the datapath and the switch."""
+    """A packet that is passed between the datapath and the slow path."""
 
     frame: bytes
     flow: PacketFields
-    """Its headers, `pkt_mark`, `dp_hash` and conntrack fields, as the datapath matches on them. The switch adds the tunnel's fields."""
+    """The packet's headers, `pkt_mark`, `dp_hash` and conntrack fields, as the datapath matches on them. The slow path adds the tunnel
+    fields.
+    """
     port: str = ""
-    """The datapath port that received it (`dp_ports.datapath_name`). Empty if the switch generated it."""
+    """The datapath port that received the packet (`dp_ports.datapath_name`). Empty if ovs-vswitchd generated it."""
     recirc_id: int = 0
     userdata: int = 0
     """The `userdata` of a `Userspace` action, or 0 for a miss."""
@@ -158,10 +161,11 @@ class Datapath(Protocol):
         """Update the counters of all ports except patch ports."""
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
-        """Install a megaflow for the packets that are like this miss.
+        """Install a megaflow. `packet` is the miss that needs it.
 
-        A provider may install only a subset that includes the miss, so one megaflow can be put several times. In the first pass, the subset
-        has the same port and tunnel. If the installation fails, the packets keep missing.
+        A provider may install a flow for only some of the megaflow's packets, including the miss, so one megaflow can be put several
+        times. Before recirculation, that flow matches only the port and tunnel of the miss. If the installation fails, the packets
+        keep missing.
         """
 
     def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:

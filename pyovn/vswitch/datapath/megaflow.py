@@ -50,33 +50,36 @@ class ShortenTimeouts(NamedTuple):
 
 
 Learning: TypeAlias = LearnRule | LearnAddress | ShortenTimeouts
-"""A side effect of a megaflow's packets. The datapath does not apply it, so the daemon repeats it whenever the megaflow has counted
-packets."""
+"""A side effect of a megaflow's packets. The datapath does not apply it, so ovs-vswitchd repeats it whenever the megaflow has counted
+packets.
+"""
 
 
 RECORDED_SLOTS = frozenset((
     slot.IN_PORT, slot.METADATA, *range(slot.REG0, REGISTERS_END), slot.CT_STATE, slot.ETH_SRC, slot.ETH_DST, slot.ETH_TYPE, slot.NW_SRC,
     slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.NW_PROTO, slot.TP_SRC, slot.TP_DST, slot.ND_TARGET,
 ))  # fmt: skip
-"""The slots for which `Megaflow.writes` is complete. Translation may change them in no other way, except to clear them."""
+"""The packet fields for which `Megaflow.writes` records every change. Translation may change them in no other way, except to clear
+them.
+"""
 UNKNOWN = -1
-"""The value in `Megaflow.writes` for a slot whose new value is not known."""
+"""The value in `Megaflow.writes` for a field whose new value is not known."""
 
 
 @dataclass(slots=True, eq=False)
 class Megaflow:
-    """The actions for the packets at `point` that equal `key` under `mask`."""
+    """The actions for the packets that reach recirculation point `point` and equal `key` under `mask`."""
 
     point: RecircPoint
     key: PacketFields
     """The fields of the packet whose miss created the megaflow."""
     mask: Terms
-    """The slots that translation has read, with their bits."""
+    """The bits of the packet's fields that translation has read, as (index in `PacketFields`, bits)."""
     actions: tuple[DpAction, ...]
     policers: tuple[MeterState, ...] = ()
     """The meters of the input port, which apply before the actions."""
     is_slow: bool = False
-    """Whether the daemon must see every packet, because a flow asks for it or the datapath has refused the megaflow."""
+    """Whether every packet must take the slow path, because an OpenFlow flow requires it or the datapath has refused the megaflow."""
     learning: Sequence[Learning] = ()
     dependencies: tuple[Dependency, ...] = ()
     rules: tuple[Rule, ...] = ()
@@ -90,7 +93,7 @@ class Megaflow:
     missed: tuple[Classifier, ...] = ()
     """The tables in which translation matched no flow."""
     writes: tuple[int, ...] = ()
-    """The values that translation has put into slots: a slot, its value, the next slot, and so on."""
+    """The values that translation has written to fields, as a flat sequence: a field's index, its value, the next index, and so on."""
     version: int = 0
     """The latest `Changes.version` for which the megaflow is known to be correct."""
     drops: Counter | None = None
@@ -111,7 +114,9 @@ class Megaflow:
 
 
 def hit(unsettled: list[Megaflow], megaflow: Megaflow, packets: int, length: int, now: float) -> None:
-    """Count packets of `length` bytes in total; `unsettled` collects the megaflows whose flows must be updated."""
+    """Count packets of `length` bytes in total. The megaflow is added to `unsettled`, the list of megaflows whose hits
+    `counters.settle` must distribute.
+    """
     if not megaflow.packets:
         unsettled.append(megaflow)
     megaflow.packets += packets

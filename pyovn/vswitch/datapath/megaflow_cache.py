@@ -1,7 +1,7 @@
-"""The megaflow cache: the results of earlier pipeline runs, for all packets to which they apply.
+"""The megaflow cache: the results of earlier translations, for all packets to which they apply.
 
-A result is stored under exactly the bits that were read to reach it, so the cache always agrees with the tables. Each recirculation point
-has a cache of its own, because the pipeline's state is constant there.
+A result is stored under exactly the packet bits that its translation read, so the cache always agrees with the OpenFlow tables. Each
+recirculation point has its own cache, because the pipeline's state is constant there.
 """
 
 from __future__ import annotations

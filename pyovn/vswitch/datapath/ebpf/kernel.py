@@ -193,7 +193,7 @@ class Kernel:
         if name not in self.numbers:
             free = ((self._last_number + step) % MAX_PORTS for step in range(1, MAX_PORTS + 1))
             if (number := next((each for each in free if each not in self.names and each not in self.inherited_ports), None)) is None:
-                raise NetdevError(f"the datapath already has its maximum of {MAX_PORTS - 1} ports")
+                raise NetdevError(f"the datapath has {MAX_PORTS - 1} ports, which is the maximum")
             self.numbers[name], self.names[number], self._last_number = number, name, number
         port = self.ports[self.numbers[name]]
         port.name[:], port.mtu, port.ifindex = list(os.fsencode(name).ljust(len(port.name), b"\0")), mtu, ifindex

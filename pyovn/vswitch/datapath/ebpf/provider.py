@@ -44,9 +44,11 @@ log = logging.getLogger("bridge")
 TURN_S, PATH_MTU_S = 1.0, 10.0
 _MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
-"""The default and maximum number of connection slots: one per 64 KB and one per KB of the host's memory. A slot takes 264 bytes."""
+"""The default and maximum size of the connection table: one entry per 64 KB and one per KB of the host's memory. An entry takes 264
+bytes.
+"""
 MIN_FLOW_SLOTS, MAX_FLOW_SLOTS = 1 << 16, min(_MEMORY >> 13, 1 << 22)
-"""The limits on the number of flow slots. A slot takes about 550 bytes, with its counters and one action."""
+"""The minimum and maximum size of the flow table. An entry takes about 550 bytes, with its counters and one action."""
 _FIRST_WARNINGS = {
     Reason.DROP_CONNTRACK_FULL: "the conntrack table is full, so new connections are dropped; dpctl/ct-set-maxconns enlarges it",
     Reason.CONNTRACK_EVICTED: entry.FIRST_EVICTION,
@@ -83,7 +85,7 @@ class EbpfProvider:
         self._intake.watch(kernel.uplink.fileno(), self._read)
 
     def _flow_slots(self) -> int:
-        """The number of flow slots needed: 25% above `flow-limit`, because a deleted flow's slot cannot be reused for some seconds."""
+        """The size that the flow table needs: 25% above `flow-limit`, because a deleted flow's entry cannot be reused for some seconds."""
         return max(MIN_FLOW_SLOTS, min(self._switch.ofproto.rounds.flow_limit * 5 // 4, MAX_FLOW_SLOTS))
 
     def _read(self) -> None:

@@ -1,7 +1,8 @@
-"""The kernel's flows, masks, actions and meters, which the daemon writes in shared memory.
+"""The flows, masks, actions and meters of the eBPF datapath, which ovs-vswitchd writes in shared memory.
 
-There are no locks. An entry is complete before it becomes reachable, and its slot is not reused until `REST_S` after it became unreachable.
-A `fence` precedes each store that makes an entry reachable. Programs reach entries by their addresses, so they need no barrier.
+There are no locks. An entry is complete before it becomes reachable, and its array slot is not reused until `REST_S` after it became
+unreachable. A `fence` precedes each store that makes an entry reachable. The eBPF programs need no barrier, because their loads
+depend on the address that they have just read.
 """
 
 from __future__ import annotations
@@ -26,7 +27,9 @@ from pyovn.vswitch.datapath.ebpf.program.meter import METERS, Band, Meter
 from pyovn.vswitch.model.meters import Bucket, MeterState
 
 REST_S = 5.0
-"""The grace period before a slot is reused. It also limits how long an upcall that needs its action may wait."""
+"""The grace period in seconds before a freed array entry is reused. An upcall that refers to an action is dropped if it has waited
+longer.
+"""
 _ACTION, _STATISTICS = Struct("=4I"), Struct("=3q")
 _FEW_PACKETS = 100
 
@@ -40,7 +43,7 @@ class MasksFullError(Exception):
 
 
 class Numbers:
-    """Allocates slot numbers, starting at 1."""
+    """Allocates the indexes of an array map, starting at 1."""
 
     def __init__(self, length: int) -> None:
         self._fresh, self._length = 1, length
@@ -75,13 +78,13 @@ class Actions:
 
 
 class ActionTable:
-    """The array of actions, and the meters that they name."""
+    """The eBPF map of actions, and the meters that the actions refer to."""
 
     def __init__(self, maps: Maps) -> None:
         self.array, self._meters = maps.array(ACTIONS), maps.array(METERS)
         self._numbers, self._meter_numbers = Numbers(self.array.length), Numbers(METERS.length)
         self.steps: dict[int, Step] = {}
-        """The actions by slot, until the slot is reused."""
+        """The encoded actions by their index in the map. An entry stays until the index is reused."""
         self._known: dict[Steps, Actions] = {}
         self._meter_slots: dict[MeterState, int] = {}
         self._meter_users: Counter[MeterState] = Counter()
@@ -191,7 +194,7 @@ def _move_counters(kernel: Meter | Band, ours: MeterState | Bucket) -> None:
 
 @dataclass(slots=True, eq=False)
 class KernelFlow:
-    """The daemon's record of a flow that is installed in the kernel."""
+    """The record in ovs-vswitchd of a flow that is installed in the kernel."""
 
     number: int
     entry_at: int
@@ -217,7 +220,7 @@ class FlowTable:
         self._listed: Counter[tuple[int, int]] = Counter()
         self._mask_users: Counter[int] = Counter()
         self._hits: Counter[tuple[int, int]] = Counter()
-        """Packets since `sort_masks`, by list and mask."""
+        """The number of hits since the last `sort_masks`, keyed by mask list and mask."""
         self.inherited_ports: set[int] = set()
         """The input ports of a previous process's flows."""
         # Mask 0, which `Numbers` never allocates, is the exact mask, so that this last resort is always available.
@@ -299,7 +302,7 @@ class FlowTable:
         self._mask_users[mask_number] -= 1
         if not self._listed[flow.listed]:
             del self._listed[flow.listed]
-            # A concurrent lookup may skip the moved mask. That is harmless: its packet goes to the daemon.
+            # A concurrent lookup may skip the moved mask. That is harmless: the packet misses and goes to ovs-vswitchd.
             masks = self._lists[list_number]
             masks.masks[masks.masks[: masks.count].index(mask_number)] = masks.masks[masks.count - 1]
             masks.count -= 1

@@ -1,6 +1,6 @@
 """The tunnels of the eBPF datapath. Each UDP port uses a kernel tunnel device if possible, or else the eBPF program and sockets.
 
-The daemon's sockets handle GRE, the first packet on a path with unknown MTU, and oversized packets, whose senders get an error. Without a
+Sockets of ovs-vswitchd handle GRE, the first packet on a path with unknown MTU, and oversized packets, whose senders get an error. With no
 tunnel device, the sockets also receive the first packet from each host.
 """
 
@@ -41,7 +41,7 @@ INVALID = counter("ebpf_drop_invalid_datagram", "datapath_drop_tunnel_pop_error"
 
 
 class Tunnels:
-    """The datapath's ports for tunnels: one for each kind and UDP port."""
+    """The datapath's tunnel ports: one for each tunnel type and UDP port."""
 
     def __init__(self, kernel: Kernel, context: ProviderContext) -> None:
         self._kernel, self._intake = kernel, context.intake
@@ -99,7 +99,7 @@ class Tunnels:
         return True
 
     def remove(self, port: BridgePort) -> None:
-        """Remove a tunnel port. Its datapath port stays until `close_unused`, because the tunnel may only be reconfigured."""
+        """Remove an OpenFlow tunnel port. Its datapath port stays until `close_unused`, in case the tunnel is only being reconfigured."""
         self.users[datapath_name(port)] -= 1
         self._encrypted.discard(port)
 
@@ -138,7 +138,10 @@ class Tunnels:
             self.underlay.enter_peer(datagram, peer)
 
     def _receive(self, datagram: Datagram) -> Peer | None:
-        """Pass a datagram's frame to the kernel; returns the `Peer` entry with which the program can handle similar datagrams itself."""
+        """Decapsulate a tunnel datagram and inject its frame into the eBPF program.
+
+        Returns the `Peer` entry that lets the program decapsulate similar datagrams itself, or None if the datagram is invalid.
+        """
         for kind, name in self._names.get(datagram.port, {}).items():
             with suppress(encap.TunnelError):
                 decoded, number = encap.decode(kind, datagram.payload), self._kernel.numbers[name]

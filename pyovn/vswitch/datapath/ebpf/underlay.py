@@ -1,4 +1,4 @@
-"""The program's data about tunnel endpoints, kept equal to the host's routes, path MTUs and IPsec policies."""
+"""Keeps the eBPF program's data about tunnel endpoints in step with the host's routes, path MTUs and IPsec policies."""
 
 from __future__ import annotations
 
@@ -28,11 +28,13 @@ class Underlay:
         self._paths, self._peers = kernel.maps.hash(PATHS), kernel.maps.hash(PEERS)
         self._routes, self._policies = Routes(), Policies()
         self._considered: set[tuple[bytes, int]] = set()
-        """The endpoints, and for peers their devices, that need no further check until the host's configuration changes."""
+        """The tunnel endpoints that need no further check until the host's configuration changes. A received endpoint is paired with
+        its input device.
+        """
         self._has_encrypted = False
         for descriptor in (*self._routes.filenos(), *self._policies.filenos()):
             loop.watch_read(descriptor, self._follow_host)
-        # The host's routes may have changed since a previous process stored its tunnel endpoints.
+        # Check the stored tunnel endpoints, because the host's routes may have changed since a previous process stored them.
         self._check()
 
     def enter_path(self, ends: Tuple) -> None:

@@ -34,7 +34,7 @@ _Masked: TypeAlias = tuple[int, int] | None
 
 
 class Unsupported(Exception):
-    """The module has no such action."""
+    """The openvswitch module cannot execute these actions."""
 
 
 @dataclass(slots=True)
@@ -59,7 +59,7 @@ class Encoder:
     pid: int
     """The netlink port id of the socket for upcalls."""
     needs: dict[int, int] = field(default_factory=dict)
-    """The bits, by slot, that a flow with these actions must match in addition to those that translation read."""
+    """The bits that a flow with these actions must match in addition to those that translation read, keyed by index in `PacketFields`."""
     priority: int = 0
 
     def encode(self, actions: Sequence[dp.DpAction]) -> bytes:

@@ -223,8 +223,8 @@ def _can_decapsulate(skb: Skb, packet: Packet) -> bool:
         return False
     if ends.family != packet.current.key.tunnel.family and not SETTINGS[0].can_change_family:
         return False
-    # Tunnel a GSO buffer only if it is TCP: GRO may have joined whole UDP datagrams, and the kernel segments only TCP in a buffer that is
-    # marked as a tunnel's.
+    # Decapsulate a GSO buffer only if it is TCP: GRO may have joined whole UDP datagrams, and the kernel segments only TCP in a buffer
+    # that is marked as tunneled.
     return not skb.gso_size or (ends.protocol != UDP and packet.layers.end + sizeof(Ethernet) == packet.length)
 
 

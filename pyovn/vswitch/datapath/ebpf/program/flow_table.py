@@ -1,7 +1,7 @@
 """The kernel's megaflow table: masked keys, each with its actions.
 
 Each pair of input port and recirculation id has a list of the masks that its flows use, most often hit first. For each mask, the lookup
-hashes only the key words that the mask covers, so its cost does not depend on the size of the key. Only the daemon writes these tables.
+hashes only the key words that the mask covers, so its cost does not depend on the size of the key. Only ovs-vswitchd writes the tables.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
 
 MAX_MASKS, MAX_LISTED_MASKS = 1 << 12, 255
 DELETED = 1
-"""The index entry of a deleted flow. Unlike 0, which ends the search in a bucket, it is skipped."""
+"""The index entry of a deleted flow. A search of the bucket skips this value, whereas 0 ends the search."""
 SHARDS = 4
 """The number of copies of a flow's counters, so that few processors share one."""
 
@@ -63,7 +63,7 @@ MASK_LISTS = Array("mask_lists", MaskList, 1 << 13)
 FLOWS = Array("flows", FlowSlot, 1 << 16)
 FLOW_INDEX = Array("flow_index", Bucket, FLOWS.length // ENTRIES_IN_USE)
 STATISTICS = Array("statistics", Statistics, SHARDS * FLOWS.length)
-"""The daemon chooses the lengths of these three maps; see `Settings`."""
+"""ovs-vswitchd chooses the lengths of `FLOWS`, `FLOW_INDEX` and `STATISTICS` when it creates them; see `Settings`."""
 
 
 def list_of(first_word: int) -> int:

@@ -1,12 +1,13 @@
-"""Fragment reassembly for `ct`. Fragments wait in a *slot* until their datagram is complete, which then continues as one packet (RFC 815).
+"""Fragment reassembly for `ct`. Fragments wait in a reassembly buffer (a *slot*) until their datagram is complete. The datagram then
+continues as one packet (RFC 815).
 
-A program cannot make a frame longer than about 16 KB. So the frame of the last fragment becomes only the *head* of the reassembled
-packet: its headers, and as much payload as actions can change. The rest stays in the slot while the program runs. For each output, the
-frame is turned into each fragment in turn, none longer than the longest that arrived. An upcall lends the slot to the daemon, which
-appends the rest.
+An eBPF program cannot make a frame longer than about 16 KB. So the frame of the last fragment becomes only the *head* of the
+reassembled packet: its headers, and as much payload as actions can change. The rest stays in the slot while the program runs. For
+each output, the frame is rewritten into one fragment after another, none longer than the longest fragment that arrived. An upcall
+lends the slot to ovs-vswitchd, which appends the rest of the payload.
 
-The hash of a datagram's `Name` selects a *shelf*: a group of slots with one lock. If fragments overlap, their datagram is dropped (RFC
-5722).
+The hash of a datagram's `Name` selects a *shelf*: a group of slots with one lock. If fragments overlap, their datagram is dropped
+(RFC 5722).
 """
 
 from __future__ import annotations
@@ -27,9 +28,9 @@ from pyovn.vswitch.datapath.ebpf.program.skb import RECOMPUTE_CSUM, Skb
 
 SHELVES, SHELF = 8, 16
 LIFE_NS, LOAN_NS = 30 * SECOND, 10 * SECOND
-"""The reassembly timeout, and the time for which a complete datagram's slot is reserved for the daemon."""
+"""The reassembly timeout, and the time for which a complete datagram's buffer is reserved for ovs-vswitchd."""
 HEAD = 1280
-"""The number of payload bytes that stay in the frame."""
+"""The number of payload bytes of a reassembled packet that are in the frame. The rest stays in the reassembly buffer."""
 _LONGEST, _LONGEST_FRAGMENT, _LONGEST_HEADER = 0xFFFF, 15000, 1536
 _UNIT, _CHUNK = 8, 2048
 """Fragment offsets count in 8-byte units. Bytes are copied in chunks, because the verifier adds the largest size to the largest offset."""
@@ -58,15 +59,15 @@ class Name(Struct):
 
 
 class Datagram(Struct):
-    """The state of a slot's datagram."""
+    """The state of the datagram in one reassembly buffer."""
 
     until: i64
     users: Atomic
     returned: i64
-    """The number of times that the daemon has released the slot. A complete datagram's slot is free when this equals `users`."""
+    """The number of times that ovs-vswitchd has released the buffer. A complete datagram's buffer is free when this equals `users`."""
     name: Name
     in_port: u32
-    """The port of the fragment that came first. The others may come by other ports, such as the members of a bond."""
+    """The input port of the first fragment to arrive. Later fragments may arrive on other ports, such as other members of a bond."""
     waiting: u32
     """The number of fragments stored so far; 0 once the datagram is complete."""
     received: u32
@@ -97,7 +98,7 @@ class _Unit(Struct):
 
 
 class Contents(Struct):
-    """The bytes of one reassembly slot."""
+    """The bytes of one reassembly buffer."""
 
     seen: _Seen
     """A bitmap of the 8-byte units that have been received."""
@@ -121,7 +122,7 @@ class _Part(Struct):
     oldest: i64
     oldest_own: i64
     own: i64
-    """The number of the shelf's slots that the fragment's input port occupies."""
+    """The number of reassembly buffers in the fragment's hash group that hold datagrams from the same input port."""
 
 
 DATAGRAMS = Array("ipf_slots", Datagram, SHELVES * SHELF)
@@ -138,8 +139,9 @@ def tally_of(family: int, fate: int) -> int:
 
 @separate
 def gather(skb: Skb, packet: Packet, zone: int) -> int:
-    """Store a fragment whose frame agrees with its key. Returns GO_ON if the datagram is now complete; the packet then holds the slot until
-    `release`.
+    """Store a fragment. Its frame must already be rewritten from the flow key.
+
+    Returns GO_ON if the datagram is now complete; the packet then holds the reassembly buffer until `release`.
     """
     part = _PART[0]
     if packet.datagram != NOWHERE or not _read(skb, packet, part):
@@ -205,8 +207,10 @@ def _read_ipv6(skb: Skb, packet: Packet, part: _Part) -> bool:
 
 @separate
 def _slot_for(part: _Part, first: int, now: int) -> int:
-    """The slot of the fragment's datagram, or an empty slot; NOWHERE if all hold complete datagrams. A full shelf evicts its oldest
-    datagram, or the input port's oldest if that port occupies half of the slots.
+    """The reassembly buffer of the fragment's datagram, or an empty buffer, among the `SHELF` buffers from index `first`.
+
+    If none is empty, the oldest datagram is evicted, or the input port's oldest if that port occupies half of the buffers. Returns
+    NOWHERE if all buffers hold complete datagrams.
     """
     part.free = NOWHERE
     part.oldest = NOWHERE
@@ -333,7 +337,7 @@ def _complete(skb: Skb, packet: Packet, number: int) -> int:
 
 
 def release(packet: Packet) -> None:
-    """Release the packet's slot."""
+    """Release the packet's reassembly buffer."""
     DATAGRAMS[packet.datagram].users.fetch_add(-1)
     packet.datagram = NOWHERE
 
@@ -345,7 +349,7 @@ def size_of(packet: Packet) -> int:
 
 @separate
 def become_head(skb: Skb, packet: Packet) -> bool:
-    """Turn the frame into the head of its reassembled packet. Returns False if the kernel refuses."""
+    """Rewrite the frame into the headers and first `HEAD` payload bytes of its reassembled packet. Returns False if the kernel refuses."""
     size = size_of(packet)
     packet.layers.rest = max(size - HEAD, 0)
     packet.length = DATAGRAMS[packet.datagram].link_size + DATAGRAMS[packet.datagram].header_size + size
@@ -354,7 +358,9 @@ def become_head(skb: Skb, packet: Packet) -> bool:
 
 @separate
 def keep_head(skb: Skb, packet: Packet) -> bool:
-    """Copy the head, with the changes made by actions, back to the slot. Call this before the first `become_fragment`."""
+    """Copy the frame's headers and payload, with the changes made by actions, back to the reassembly buffer. Call this before the first
+    `become_fragment`.
+    """
     datagram = DATAGRAMS[packet.datagram]
     datagram.name.identification = random32()
     datagram.link_size = packet.layers.l3 + sizeof(Vlan) * skb.vlan_present
@@ -377,7 +383,7 @@ def become_fragment(skb: Skb, packet: Packet) -> bool:
 
 @separate
 def _write(skb: Skb, packet: Packet, start: int, end: int, place: int) -> bool:
-    """Replace the frame's IP packet with the slot's header and the payload bytes from `start` to `end`."""
+    """Replace the frame's IP packet with the reassembly buffer's header and its payload bytes from `start` to `end`."""
     datagram = DATAGRAMS[packet.datagram]
     header = CONTENTS[packet.datagram].header
     extension = sizeof(FragmentHeader) if place and datagram.name.ends.family == 6 else 0
@@ -394,7 +400,9 @@ def _write(skb: Skb, packet: Packet, start: int, end: int, place: int) -> bool:
 
 @separate
 def _label(datagram: Datagram, header: _Header, size: int, place: int) -> None:
-    """Update the length and fragment fields of an IP header for `size` bytes of payload. `place` is 0 for the reassembled packet."""
+    """Update the length and fragment fields of an IP header for `size` bytes of payload. `place` holds the fragment offset and
+    more-fragments flag, and is 0 for the reassembled packet.
+    """
     if datagram.name.ends.family == 4:
         ip = view(header, Ipv4)
         before = sum_of_header(ip)
@@ -413,7 +421,7 @@ def _load_header(skb: Skb, packet: Packet, number: int) -> bool:
 
 @separate
 def _load(skb: Skb, at: int, number: int, start: int, end: int) -> bool:
-    """Copy from the frame at `at` to a range of the payload."""
+    """Copy bytes from offset `at` of the frame to the payload range `start`..`end` of reassembly buffer `number`."""
     for chunk in range(_UNITS * _UNIT // _CHUNK):
         offset = start + chunk * _CHUNK
         if offset >= end:
@@ -425,7 +433,7 @@ def _load(skb: Skb, at: int, number: int, start: int, end: int) -> bool:
 
 @separate
 def _store(skb: Skb, at: int, number: int, start: int, end: int) -> bool:
-    """Copy a range of the payload to the frame at `at`."""
+    """Copy the payload range `start`..`end` of reassembly buffer `number` to offset `at` of the frame."""
     for chunk in range(_LONGEST_FRAGMENT // _CHUNK + 1):
         offset = start + chunk * _CHUNK
         if offset >= end:
@@ -436,7 +444,7 @@ def _store(skb: Skb, at: int, number: int, start: int, end: int) -> bool:
 
 
 def unit_at(number: int, offset: int) -> _Unit:
-    """The address of a byte offset in a slot's payload, for the helpers that copy bytes."""
+    """The address of a byte offset in a reassembly buffer's payload, for the kernel helpers that copy bytes."""
     return CONTENTS[number].payload[below(offset // _UNIT, _UNITS)]
 
 

@@ -115,7 +115,7 @@ class Key(Struct):
     in_port: be32
     recirc_id: be32
     generation: be16
-    """Distinguishes the flows and recirculation ids of successive daemon processes."""
+    """Distinguishes the flows and recirculation ids of successive ovs-vswitchd processes."""
     frag: u8
     nd_options_type: u8
     dp_hash: be32
@@ -152,7 +152,7 @@ class Segment(Struct):
     """The fields of a TCP segment that connection tracking needs."""
 
     kind: u8
-    """The result of `stages.kind_of`."""
+    """The segment's type (SYN, SYN | ACK, FIN, RST or ACK), as `stages.kind_of` returns it."""
     flags: u8
     window: u16
     sequence: u32
@@ -192,21 +192,23 @@ class Packet(Struct):
     """The result of `validation`; 0 until `ct` needs it."""
     segment: Segment
     has_share: i64
-    """Whether the packet was within its quota in some zone; see `connections.has_share`."""
+    """Whether the packet passed the fair-share check of conntrack in some zone; see `connections.has_share`."""
     wire: Headers
     wire_quote: Tuple
-    """The quoted tuple as it currently is in the frame's bytes. `wire` holds the other headers likewise."""
+    """The tuple that an ICMP error quotes, as it currently is in the frame's bytes. `wire` holds the frame's own headers in the same
+    way.
+    """
     wanted: Tuple
     """The tuple that connection tracking looks for."""
     is_single: i64
     """Whether to stop after one action."""
     is_going_up: i64
-    """Whether a copy is on its way to the daemon, past the program at the uplink's egress."""
+    """Whether a copy is being sent as an upcall, so that the program at the egress of the upcall TAP device must let it pass."""
     device: i64
     """The ifindex of the device to which the frame itself is redirected at the end."""
     datagram: i64
     cut_at: i64
-    """The payload offset of the next fragment to send. `datagram` is the reassembly slot; see `fragments`."""
+    """The payload offset of the next fragment to send. `datagram` is the index of the reassembly buffer; see `fragments`."""
     forks: i64
     current: Branch
     waiting: Annotated[list[Branch], MAX_FORKS]

@@ -21,7 +21,7 @@ class Band(Struct):
     octets: Atomic
     settled_packets: i64
     reported_octets: i64
-    """With `settled_packets`, the counter values that the daemon read last."""
+    """With `settled_packets`, the counter values that ovs-vswitchd read last."""
 
 
 class Meter(Struct):
@@ -35,7 +35,7 @@ class Meter(Struct):
     octets: Atomic
     settled_packets: i64
     reported_octets: i64
-    """With `settled_packets`, the counter values that the daemon read last."""
+    """With `settled_packets`, the counter values that ovs-vswitchd read last."""
     bands: Annotated[list[Band], MAX_BANDS]
 
 

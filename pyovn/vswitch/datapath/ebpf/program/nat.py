@@ -54,7 +54,9 @@ class _Search(Struct):
 
 
 def choose_reply(slot: int, nat: Nat, now: int) -> bool:
-    """Claim the reply tuple of a new connection, whose slot the caller owns; False if none is free."""
+    """Choose an unused reply tuple for a new connection and add it to the index. The caller must own `slot`. Returns False if no tuple
+    is free.
+    """
     connection = CONNECTIONS[slot]
     invert(connection.tuples[REPLY], connection.tuples[ORIGINAL])
     if not nat.kind & (SNAT | DNAT):
@@ -128,8 +130,9 @@ def _search_row(search: _Search, nat: Nat) -> bool:
 
 @separate
 def _propose(connection: Connection, nat: Nat, search: _Search) -> None:
-    """Set the next reply tuple to try. The first keeps as many fields as possible. As in Linux, DNAT changes the source port if nothing
-    else helps."""
+    """Set the next reply tuple to try. The first attempt changes as few fields as possible. As in Linux, DNAT changes the source port
+    if nothing else makes the tuple unique.
+    """
     original = connection.tuples[ORIGINAL]
     reply = connection.tuples[REPLY]
     tried = search.tried
@@ -198,7 +201,7 @@ def translate(branch: Branch, connection: Connection, direction: int) -> None:
     branch.key.ct.state |= bits
     headers.ends.dst = other.src
     if branch.quote.family:
-        # If the sender knows only the translated address, the error must come from there.
+        # If the quoted packet's sender knows only the address before DNAT, the error must appear to come from that address.
         if bits & SNAT:
             headers.ends.src = other.dst
         branch.quote = other

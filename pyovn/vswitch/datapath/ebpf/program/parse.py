@@ -1,4 +1,4 @@
-"""Parses a frame into its key, like `pyovn.packet.flow`: a protocol layer is parsed only if its announced length fits in the frame.
+"""Parses a frame into its key, like `pyovn.packet.flow`: a protocol layer is parsed only if its length field fits in the frame.
 
 The frame is only read. Its headers are not even linearized, which would break a GSO buffer that is segmented along its fragment list.
 """
@@ -57,7 +57,7 @@ def parse(skb: Skb, packet: Packet) -> bool:
 
 
 def parse_again(skb: Skb, packet: Packet) -> bool:
-    """Like `parse`, for a fragment's frame that has become the head of a whole packet."""
+    """Like `parse`, for a frame that `fragments.become_head` has turned from a fragment into the start of the reassembled packet."""
     key = packet.current.key
     rest = packet.layers.rest
     key.frag = 0
@@ -299,7 +299,7 @@ def _nd_option(skb: Skb, cursor: Cursor, neighbor: Neighbor) -> int:
     if option.units != 1 or option.type not in (1, 2):
         return _MORE
     if (neighbor.sha if option.type == 1 else neighbor.tha) != Mac():
-        # A duplicate option makes all of them invalid.
+        # Clear all ND fields, because a duplicate option makes them invalid.
         neighbor.sha = Mac()
         neighbor.tha = Mac()
         clear(neighbor.target)

@@ -39,7 +39,8 @@ def receive(skb: Skb) -> int:
     if packet.is_going_up:
         return NEXT_PROGRAM
     role = DEVICES.get(Device(skb.ingress_ifindex))
-    # The two ifindexes differ only at the uplink's egress, where nftables forwards the frames of filtered ports.
+    # The two ifindexes differ only at the egress of the upcall TAP device, to which nftables forwards the frames of ports with other
+    # tools' filters.
     is_late = skb.ifindex != skb.ingress_ifindex
     if role is None or (role.kind == FILTERED_PORT) != is_late:
         return SHOT if is_late else NEXT_PROGRAM
@@ -95,7 +96,7 @@ def _begin(skb: Skb, packet: Packet) -> int:
 
 @separate
 def _resume(skb: Skb, packet: Packet) -> int:
-    """Start processing a frame that the daemon has injected."""
+    """Start processing a frame that ovs-vswitchd has injected through the upcall TAP device."""
     ticket = EXECUTIONS[skb.vlan_tci]
     if not skb.vlan_present or skb.vlan_pop() or not parse(skb, packet):
         return STOP

@@ -56,7 +56,7 @@ def _adjusted(checksum: int, change: int) -> int:
 
 
 def update_header_checksum(ip: Ipv4, before: int) -> None:
-    """Update the checksum of a header whose sum was `before`."""
+    """Update the checksum of a modified IPv4 header. `before` is its `sum_of_header` before the change."""
     ip.checksum = _adjusted(ip.checksum, _change(before, sum_of_header(ip)))
 
 
@@ -153,7 +153,7 @@ def _update_checksum(skb: Skb, at: int, change: int, flags: int) -> int:
 
 @separate
 def _quote(skb: Skb, packet: Packet) -> bool:
-    """Translate the packet in an ICMP error (RFC 5508, 4.2)."""
+    """Apply NAT to the packet that an ICMP error quotes (RFC 5508, 4.2)."""
     old = packet.wire_quote
     new = packet.current.quote
     l3 = l3_of(packet.layers)
@@ -176,7 +176,7 @@ def _quote(skb: Skb, packet: Packet) -> bool:
         failed |= skb.store_bytes(l4, Ports(new.sport, new.dport), sizeof(Ports), 0)
     elif is_icmp(new.protocol):
         failed |= _store_short(skb, l4 + _IDENTIFIER_AT, new.sport)
-    # The quote may end before its checksum, and UDP may have none.
+    # Adjust the quoted packet's checksum only if it has one: the quote may end before the checksum, and UDP may have none.
     checksum = Short()
     at = l4 + checksum_at(new.protocol)
     if at > l4 and at + sizeof(checksum) <= l3 + packet.layers.end and not skb.load_bytes(at, checksum, sizeof(checksum)):
@@ -196,7 +196,7 @@ def size_of_tags(headers: Headers) -> int:
 
 @separate
 def retag(skb: Skb, packet: Packet) -> bool:
-    """Give the frame the current key's tags."""
+    """Replace the frame's VLAN tags with those of the current flow key. Returns success."""
     old = packet.wire
     new = packet.current.key.headers
     if old.inner_tag.tci & VLAN_PRESENT:

@@ -1,4 +1,4 @@
-"""The settings of the datapath and its ports, which the daemon writes and the programs read."""
+"""The settings of the datapath and its ports, which ovs-vswitchd ("the daemon") writes and the eBPF programs read."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ class Settings(Struct):
     secret: i64
     """The seed of all hashes, so that an attacker cannot provoke collisions."""
     uplink: i64
-    """The index of the TAP device by which frames reach the daemon."""
+    """The ifindex of the upcall TAP device, through which frames reach ovs-vswitchd."""
     generation: i64
     """The generation of this daemon's flows (`Key.generation`)."""
     inherited_generation: i64
@@ -26,7 +26,7 @@ class Settings(Struct):
     vlan_limit: i64
     connection_buckets: i64
     usable_slots: i64
-    """The number of connection slots, from the start of the table, that new connections may use."""
+    """The number of connection table entries, from the start of the table, that new connections may use."""
     gathered_families: i64
     """A bit for each IP version whose fragments are reassembled for connection tracking."""
     shortest_fragments: Annotated[list[i64], 2]
@@ -56,7 +56,7 @@ class Tally(Struct):
 
 
 class Backlog(Struct):
-    """Upcalls that wait for the daemon."""
+    """Counts the upcalls that are waiting for ovs-vswitchd: `sent` minus `served`."""
 
     sent: Atomic
     served: i64
@@ -89,9 +89,9 @@ class Device(Struct):
 PORT, FILTERED_PORT, TUNNEL_DEVICE, UNDERLAY, IP_UNDERLAY, UPLINK, HOST_VLAN = range(7)
 """The values of `Role.kind`.
 
-A FILTERED_PORT's frames pass other tools' filters first, and return through the uplink's egress. UNDERLAY and IP_UNDERLAY devices
-receive tunnel datagrams for `encap`, with and without an Ethernet header. HOST_VLAN marks a tag that belongs to one of the host's VLAN
-devices.
+UPLINK is the upcall TAP device. The frames of a FILTERED_PORT pass other tools' filters first, and return to the program at the
+egress of the upcall TAP device. UNDERLAY and IP_UNDERLAY devices receive tunnel datagrams for `encap`, with and without an Ethernet
+header. HOST_VLAN marks a tag that belongs to one of the host's VLAN devices.
 """
 
 

@@ -69,7 +69,7 @@ def kind_of(flags: int) -> int:
 
 
 def first_stage(protocol: int, kind: int, icmp_type: int) -> int:
-    """The stage of a connection that begins with this packet, or INVALID. `kind` is that of a TCP segment."""
+    """The stage of a connection that begins with this packet, or INVALID. For TCP, `kind` is the result of `kind_of`."""
     if protocol == TCP:
         return Stage.TCP_SYN_SENT if kind == SYN else Stage.TCP_ESTABLISHED if kind == ACK else INVALID
     if is_icmp(protocol):
@@ -78,7 +78,7 @@ def first_stage(protocol: int, kind: int, icmp_type: int) -> int:
 
 
 def next_datagram_stage(stage: int, is_reply: int, was_replied: int, is_old: int) -> int:
-    """The stage after a packet that is not TCP. `is_old`: the connection began more than `STREAM_S` ago."""
+    """The stage of a non-TCP connection after a packet. `is_old` says that the connection began more than `STREAM_S` ago."""
     if stage == Stage.UDP_SINGLE:
         return Stage.UDP_MULTIPLE if was_replied and is_old else stage
     if not is_reply:

@@ -1,17 +1,19 @@
-"""Follows a TCP connection from between its ends. The Python datapath calls the same functions.
+"""TCP state and window tracking for conntrack. The Python datapath calls the same functions.
 
-The stages follow RFC 9293, and resets RFC 5961. The limits of sequence and acknowledgment numbers are those of G. van Rooij, "Real Stateful
-TCP Packet Filtering in IP Filter" (2001). Where these leave a choice, the result is the one that Linux gives, which
-`tests/conntrack_oracle` compares after every packet.
+The stages (TCP states) follow RFC 9293, and the handling of resets follows RFC 5961. The limits of sequence and acknowledgment
+numbers are those of G. van Rooij, "Real Stateful TCP Packet Filtering in IP Filter" (2001). Where these leave a choice, the result
+is the same as in Linux; `tests/conntrack_oracle` compares the two after every packet.
 
-Any segment may be lost behind the tracker, and one end may have restarted. So a segment that contradicts the stage, but that a real
-endpoint could send, passes without changing the stage or the time-out. The other end's answer then shows which of the two is right.
+Any segment may be lost after it has passed the tracker, and an endpoint may have restarted. So if a segment contradicts the stage,
+but a real endpoint could send it, it passes without changing the stage or the timeout. The peer's answer then shows whether the
+segment or the tracked state is right.
 
 A *liberal* connection accepts segments outside its windows, but learns nothing from their numbers. As with the kernel module of Open
-vSwitch, a connection is liberal once it is established, and one that is picked up in midstream from the start.
+vSwitch, a connection becomes liberal when it is established. A connection that is picked up in midstream is liberal from the start.
 
-A *strict* connection follows the userspace datapath of Open vSwitch instead, once it is established: all segments outside the windows are
-invalid, and so are resets without the expected number. An acknowledgment may then be a little ahead, of data that took another way.
+A *strict* connection follows the userspace datapath of Open vSwitch instead, once it is established: all segments outside the
+windows are invalid, and so are resets without the expected sequence number. An acknowledgment may then be a little ahead of the
+tracked data, because some data may have taken another path.
 
 Numbers are compared modulo 2**32: `one - other & _BEFORE` is not 0 if `one` comes before `other`.
 """
@@ -25,7 +27,7 @@ from pyovn.ebpf.language import Struct, separate, u8, u16, u32
 from pyovn.vswitch.datapath.ebpf.program.key import Segment
 from pyovn.vswitch.datapath.ebpf.program.stages import ACK, FIN, RST, SYN, Stage
 
-# The Python datapath reads a global faster than a member of an enumeration.
+# Copy the stages to globals, which CPython reads faster than members of an enumeration.
 _SYN_SENT, _SYN_RECV, _ESTABLISHED, _FIN_WAIT, _CLOSE_WAIT, _LAST_ACK, _TIME_WAIT, _CLOSE, _UNACK = map(int, list(Stage)[:9])
 _SYN_SENT2, _RETRANSMIT = int(Stage.TCP_SYN_SENT2), int(Stage.TCP_RETRANSMIT)
 
@@ -34,7 +36,9 @@ REPLIED, ASSURED, STRICT = 1, 2, 4
 _ASSURED_AND_STRICT, _SYN_OR_RST = ASSURED | STRICT, SYN | RST
 
 STAGE, LIMIT_SHIFT = 0xFF, 8
-"""An *outcome* has the next stage in its low byte. The next byte is a stage whose time-out also limits the connection's life."""
+"""The layout of an *outcome*, the result of tracking a segment. Its low byte is the next stage. Its second byte, if not 0, is another
+stage whose timeout caps the connection's remaining life.
+"""
 RENEWS, ASSURES, ENDS, REJECTS, REOPENS = (1 << bit for bit in range(16, 21))
 """The flag bits of an outcome.
 
@@ -59,7 +63,7 @@ parsing.
 
 NUMBERS, _BEFORE = 0xFFFFFFFF, 0x80000000
 _MIN_ACK_LAG = 66000
-"""An acknowledgment may lag behind the data by its sender's window, or by this many bytes if that is more."""
+"""An acknowledgment may lag behind the data by the acknowledging side's window, or by this many bytes if that is more."""
 _MAX_REPEATS = 3
 _FITS, _STALE, _IMPOSSIBLE = range(3)
 _END_OF_OPTIONS, _NO_OPERATION, _WINDOW_SCALE, _SACK_PERMITTED, _SACK = 0, 1, 3, 4, 5
@@ -253,7 +257,8 @@ def _after_ack(tcp: Conversation, segment: Segment, stage: int, direction: int) 
         return _CLOSE_WAIT if stage == _FIN_WAIT else stage
     if not direction:
         return REJECTS
-    # The server still has an old connection with this tuple, which the client will reset (RFC 9293, 3.5.1).
+    # Remember the number: the server still has an old connection with this tuple, and the client will reset it with this number (RFC
+    # 9293, 3.5.1).
     if stage == _SYN_SENT:
         tcp.last_acknowledgment = segment.acknowledgment
     return _ignore(tcp, segment, stage, direction)
@@ -275,7 +280,7 @@ def _after_syn(tcp: Conversation, segment: Segment, stage: int, direction: int) 
 
 def _after_syn_ack(tcp: Conversation, segment: Segment, stage: int, direction: int) -> int:
     if stage == _SYN_SENT and direction:
-        # Discard the server's state from any earlier stray segment, which would make this genuine SYN-ACK invalid.
+        # Discard the server's state from any earlier stray segment, because that state would make this genuine SYN-ACK invalid.
         if segment.acknowledgment == tcp.sides[0].end:
             _forget(tcp.sides[1])
         return _SYN_RECV
@@ -322,7 +327,8 @@ def _after_reset(tcp: Conversation, segment: Segment, stage: int, direction: int
         follows_data = tcp.last_kind == ACK and tcp.last_direction == direction and sequence == tcp.last_end
         if not is_open or sequence == receiver.acknowledged or follows_data:
             return _CLOSE
-        # The receiver will challenge this reset, and the connection may go on (RFC 5961, 3.2).
+        # Keep the stage, because the receiver will answer this reset with a challenge ACK, and the connection may go on (RFC 5961,
+        # 3.2).
         after = stage
     # A reset in response to an ignored segment has numbers outside the tracked windows, so skip the window check.
     may_answer = status & REPLIED if tcp.last_kind == SYN else tcp.last_kind == ACK and not status & ASSURED
@@ -385,8 +391,10 @@ def _introduce(tcp: Conversation, segment: Segment, direction: int, highest: int
 
 @separate
 def _check_windows(tcp: Conversation, segment: Segment, stage: int, direction: int, is_strict: int) -> int:
-    """Check a segment against the windows. Returns _FITS after updating them, _STALE for a segment outside them that a real endpoint may
-    send, or _IMPOSSIBLE.
+    """Check a segment against the TCP windows.
+
+    Returns _FITS, after updating the windows; _STALE if the segment is outside the windows but a real endpoint could send it; or
+    else _IMPOSSIBLE.
     """
     sender = tcp.sides[direction]
     receiver = tcp.sides[1 - direction]
@@ -416,7 +424,7 @@ def _check_windows(tcp: Conversation, segment: Segment, stage: int, direction: i
     if sender.limit - sequence & _BEFORE:
         if is_old or is_strict or end + 1 - sender.limit & NUMBERS > receiver.window:
             return _IMPOSSIBLE
-        # Some senders exceed the window a little, and their receivers acknowledge that.
+        # Record the data anyway: some senders exceed the window a little, and their receivers acknowledge that data.
         sender.end = end
         sender.is_waiting = True
         return _STALE

@@ -1,6 +1,6 @@
-"""Tunnels through the kernel's Geneve and VXLAN devices, which get each packet's outer headers from the program.
+"""Tunnels through the kernel's Geneve and VXLAN devices, which get each packet's outer headers from the eBPF program.
 
-They are preferred to `encap`, because their packets pass the host's routes, firewall and IPsec, and benefit from GRO.
+These devices are preferred to `encap`, because their packets pass the host's routes, firewall and IPsec, and benefit from GRO.
 """
 
 from __future__ import annotations

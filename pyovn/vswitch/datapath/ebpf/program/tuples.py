@@ -30,7 +30,7 @@ def is_request(protocol: int, kind: int) -> bool:
 
 
 def counterpart(protocol: int, kind: int) -> int:
-    """The type of an ICMP request's reply and of a reply's request; NO_TYPE for other messages."""
+    """The reply type for an ICMP request type, and the request type for a reply type. NO_TYPE for other messages."""
     if protocol == ICMPV6:
         return kind ^ 1 if kind in (_ECHO_6, _ECHO_REPLY_6) else NO_TYPE
     if kind in (_ECHO, _ECHO_REPLY):

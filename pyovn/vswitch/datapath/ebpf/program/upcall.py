@@ -1,8 +1,9 @@
-"""Upcalls: the path to the daemon and back through a TAP device, the *uplink*.
+"""Upcalls: the path to ovs-vswitchd ("the daemon") and back through the upcall TAP device (`uplink` in the code).
 
-A frame on the uplink has an outer VLAN tag whose 16 bits are the number of a *ticket* in shared memory, which holds the packet's
-metadata. Each port has a budget of waiting upcalls, which its destinations share. So a flood cannot starve other ports, or other guests
-behind the same port. BFD, LACP and the spanning tree protocols have their own budget and tickets.
+A frame on that device has an outer VLAN tag whose 16 bits are the index of a *ticket*, an entry in shared memory that holds the
+packet's metadata. Each input port has a limit on waiting upcalls, its *budget*, which the packets' destinations share. So a flood
+cannot starve other ports, or other VMs behind the same port. BFD, LACP and the spanning tree protocols have their own budget and
+tickets.
 """
 
 from __future__ import annotations
@@ -17,10 +18,12 @@ from pyovn.vswitch.datapath.ebpf.program.settings import PORTS, SETTINGS, Backlo
 from pyovn.vswitch.datapath.ebpf.program.skb import Skb
 
 MAX_TICKETS, URGENT_TICKETS, BUDGET = 4096, 1024, 256
-"""The numbers of ordinary and urgent tickets, which follow each other in `UPCALLS`, and the maximum backlog of one destination."""
+"""The numbers of ordinary and urgent upcall tickets, which follow each other in `UPCALLS`, and the maximum number of waiting upcalls
+for one destination.
+"""
 NO_TICKET = -1
 _LOAN_COST = 8
-"""The cost of an upcall that borrows a slot of `fragments`, chosen so that one destination borrows at most a quarter of them."""
+"""The cost of an upcall that borrows a reassembly buffer, chosen so that one destination borrows at most a quarter of the buffers."""
 _TRIES = 32
 
 
@@ -28,12 +31,12 @@ class Ticket(Struct):
     """The metadata of an upcall, or of a frame that the daemon injects."""
 
     taken: Atomic
-    """The time since which the ticket is in use; the daemon clears it."""
+    """The time when the ticket was taken, or 0 if it is free. ovs-vswitchd clears it."""
     reason: i64
     """In an upcall, a `Reason`. For an injected frame, whether to stop after one action."""
     datagram: u32
     rest: u32
-    """In an upcall, the number of final bytes of the packet that are in the reassembly slot, which is lent to the daemon."""
+    """In an upcall, the number of final bytes of the packet that are in reassembly buffer `datagram`, which is lent to ovs-vswitchd."""
     destination: i64
     """In an upcall, the index into `DESTINATIONS`."""
     branch: Branch
@@ -58,15 +61,16 @@ _NEXT = Array("next_upcall", Atomic, 2)
 
 
 def has_room(of_port: int, of_destination: int) -> bool:
-    """Whether another upcall fits the budget. A destination may use as much as its port has left, so n busy destinations leave 1 / (n + 1)
-    free.
+    """Whether another upcall may be queued, given the waiting upcalls of its input port and of its destination.
+
+    A destination may use as much of the limit as its port has left, so n busy destinations leave 1 / (n + 1) of the limit free.
     """
     return of_destination < 2 * BUDGET - of_port
 
 
 @separate
 def send_up(skb: Skb, packet: Packet, reason: int, action: int) -> None:
-    """Send a copy of the frame to the daemon as an upcall. The frame must agree with its key."""
+    """Send a copy of the frame to ovs-vswitchd as an upcall. The frame must already be rewritten from its flow key."""
     is_urgent = reason == Reason.UPCALL_PROTOCOL
     backlog = URGENT[0] if is_urgent else PORTS[packet.current.key.in_port].backlog
     destination = _destination_of(packet.current.key)
@@ -121,7 +125,7 @@ def _destination_of(key: Key) -> int:
 
 
 def cost_of(rest: int) -> int:
-    """The cost of a ticket against the budgets."""
+    """The amount that an upcall counts against the limits on waiting upcalls. `rest` is `Ticket.rest`."""
     return _LOAN_COST if rest else 1
 
 

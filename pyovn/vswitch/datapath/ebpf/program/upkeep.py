@@ -1,4 +1,4 @@
-"""The program that the daemon runs to find and end connections, and to take over those of another table."""
+"""The eBPF program that ovs-vswitchd runs to find and delete connections, and to index the connections copied from an old table."""
 
 from __future__ import annotations
 
@@ -14,11 +14,13 @@ _ROW = 64
 SLOTS_AT_ONCE = _ROW * _ROW
 WORDS = sizeof(Connection) // 8
 FIND, END, ADOPT = range(3)
-"""FIND lists the slots of matching connections. END also deletes them. ADOPT indexes slots that the daemon has written."""
+"""The values of `Request.task`. FIND lists the slots of matching connections. END also deletes them. ADOPT indexes the slots that
+ovs-vswitchd has written.
+"""
 
 
 class Term(Struct):
-    """A condition on one word of a slot."""
+    """A masked match on one 64-bit word of a `Connection`."""
 
     word: i64
     bits: i64
@@ -26,7 +28,7 @@ class Term(Struct):
 
 
 class Request(Struct):
-    """An operation on a range of slots."""
+    """An operation on the connection table's entries from `first` to `last`."""
 
     first: i64
     last: i64
@@ -39,7 +41,7 @@ class Request(Struct):
 
 
 class Found(Struct):
-    """The slots that the last request has found or ended."""
+    """The indexes of the connections that the last request has found or deleted."""
 
     count: i64
     slots: Annotated[list[u32], SLOTS_AT_ONCE]
@@ -53,7 +55,9 @@ REQUEST, FOUND = Array("upkeep", Request, 1), Array("found", Found, 1)
 
 
 def upkeep(skb: Skb) -> int:
-    """Execute the daemon's request. The datapath does not depend on this: new connections reclaim expired slots themselves."""
+    """Execute the request that ovs-vswitchd has written to `REQUEST`. Forwarding does not depend on this program: new connections
+    reclaim expired slots themselves.
+    """
     request = REQUEST[0]
     now = coarse_ns()
     FOUND[0].count = 0
@@ -104,7 +108,7 @@ def _meets_terms(request: Request, connection: Connection) -> bool:
 def _adopt(slot: int, now: int) -> None:
     connection = CONNECTIONS[slot]
     state = connection.state.value
-    # The old table was copied while packets used it, so the lock may have been held.
+    # Clear the lock, which may have been held when the old table was copied while packets used it.
     connection.lock.value = 0
     connection.is_listed = False
     if connection.exists and now < state < BUSY and connections.claim(connection.tuples[ORIGINAL], 2 * slot, now) == CLAIMED:

@@ -109,10 +109,11 @@ def _has_right_checksum(skb: Skb, packet: Packet, checksum: int) -> bool:
         total = fold(
             sum_of_address(ends.src) + sum_of_address(ends.dst) + swap16(ends.protocol) + swap16(packet.layers.end - packet.layers.l4)
         )
-        # A sender that leaves the checksum to a network card writes this sum in its place.
+        # Accept the sum of the pseudo-header alone, which a sender with checksum offload writes into the checksum field.
         if total == checksum:
             return True
-    # A network card's checksum level counts the tunnel's outer header first.
+    # Trust a checksum that the network card has verified. In a tunnel packet, the first verified checksum is the outer one, so require
+    # two.
     if not packet.current.mru and skb.csum_level(QUERY_LEVEL) >= (packet.layers.l2 != 0):
         return True
     return _is_sum_right(skb, packet, total) or _is_unfinished(skb, l3_of(packet.layers) + packet.layers.l4 + checksum_at(ends.protocol))
@@ -120,7 +121,7 @@ def _has_right_checksum(skb: Skb, packet: Packet, checksum: int) -> bool:
 
 @separate
 def _is_sum_right(skb: Skb, packet: Packet, total: int) -> bool:
-    """Whether the checksum is right. The end of a reassembled packet is read from its slot."""
+    """Whether the L4 checksum is right. The end of a reassembled packet is read from its reassembly buffer."""
     layers = packet.layers
     start = l3_of(layers) + layers.l4
     total += _sum_of_frame(skb, start, l3_of(layers) + layers.end - layers.rest)
@@ -173,7 +174,8 @@ def _sum_of_stored_chunk(number: int, at: int, end: int) -> int:
 def _is_unfinished(skb: Skb, at: int) -> bool:
     """Whether the frame still awaits checksum offload, for example for the inner packet of a VM's own tunnel.
 
-    Programs cannot read that flag. But the kernel ignores a request to adjust the checksum of such a frame, which this detects.
+    eBPF programs cannot read that flag. But the kernel ignores a request to adjust the checksum of such a frame, so make the request
+    and see whether the checksum changes.
     """
     before = Short()
     after = Short()
