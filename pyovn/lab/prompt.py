@@ -1,4 +1,4 @@
-"""The lab's prompt: a line begins with a host, a VM or one of the commands below."""
+"""The interactive prompt of `pyovn lab`. A line begins with the name of a host, the name of a VM, or one of the `COMMANDS`."""
 
 from __future__ import annotations
 
@@ -18,14 +18,14 @@ from pyovn.lab.topology_formats import written
 from pyovn.lab.underlay import UPLINK
 
 STARTING_S = 1.0
-"""How long a server or a capture may take to start."""
+"""The seconds that the prompt waits for an iperf3 server or a tcpdump to start."""
 MAX_REASONS = 5
 IPERF_PORT = 5299
 
 
 @dataclass(slots=True)
 class Watched:
-    """A capture that writes a file on a host, whose new packets are shown after each line."""
+    """A running tcpdump that writes a capture file on a host. The prompt shows the file's new packets after each command line."""
 
     host: str
     pid: str
@@ -45,11 +45,11 @@ class Prompt:
     cloud: Cloud
     topology: Topology
     write_file: Callable[[str, bytes], None] = _no_files
-    """Writes a file outside the lab."""
+    """Writes a file on the real file system, outside the lab."""
     is_watched: bool = False
-    """Whether real programs may print on the terminal while they run."""
+    """Whether programs of a real network write directly to the terminal while they run."""
     open_map: Callable[[], str] | None = None
-    """Serves the map to browsers; returns its address."""
+    """Starts the web server for the network map, and returns its URL."""
     typed: list[str] = field(default_factory=list)
     """The lines that changed the configuration, which `save` writes to the topology file."""
     captures: dict[str, Watched] = field(default_factory=dict)
@@ -174,7 +174,7 @@ def show_map(prompt: Prompt, words: list[str]) -> Outcome:
 
 
 def tcpdump(prompt: Prompt, words: list[str]) -> Outcome:
-    """Start to show the packets of a VM or host, or end all captures with `off`."""
+    """Start showing the packets of a VM or host after each command line. `tcpdump off` ends all captures."""
     cloud, (name, *rest) = prompt.cloud, words or [""]
     if name not in ("off", *cloud.vms, *cloud.shells()):
         raise Mistake("name a VM or a host, as in `tcpdump vm1 icmp`; `tcpdump off` ends it")
@@ -195,7 +195,7 @@ def tcpdump(prompt: Prompt, words: list[str]) -> Outcome:
 
 
 def copy(prompt: Prompt, words: list[str]) -> Outcome:
-    """Copy a file out of the lab."""
+    """Copy a file from a host of the lab to the real file system."""
     name, _, path = words[0].partition(":") if 0 < len(words) <= 2 else ("", "", "")
     host, to = prompt.cloud.where(name, "")[0], words[1] if words[1:] else path.rpartition("/")[2]
     if host not in prompt.cloud.shells() or not path:
@@ -239,7 +239,7 @@ def start(prompt: Prompt, words: list[str]) -> Outcome:
 
 
 def links(prompt: Prompt, words: list[str]) -> Outcome:
-    """List the cables with their faults, or change the settings of one."""
+    """List the cables with their faults, or change the settings of one cable."""
     names = [*prompt.cloud.hosts(), *prompt.cloud.vms]
     if words and words[0] not in names:
         raise Mistake(f"{words[0]}: no such cable; the names are {', '.join(names)}")

@@ -26,7 +26,7 @@ def is_ovn_program(word: str) -> bool:
 
 
 def changes(command: str) -> bool:
-    """Whether a command line configures something, so that a saved network needs it."""
+    """Whether a command line changes the configuration, so that `save` must write it to the topology file."""
     return _CHANGING.search(command) is not None
 
 

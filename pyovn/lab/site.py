@@ -18,7 +18,9 @@ SYNC_S = 10
 
 
 class LabSite(ABC):
-    """A set of nodes, which run a switch and ovn-controller, and of machines, which run neither."""
+    """A set of hosts that run command lines. A node runs ovs-vswitchd and ovn-controller; a machine is outside the overlay and runs
+    neither.
+    """
 
     def __init__(self) -> None:
         self.addresses: dict[str, str] = {}
@@ -30,7 +32,7 @@ class LabSite(ABC):
 
     @abstractmethod
     def node(self, name: str, address: str, *, central: bool = False, uplink: str = UPLINK) -> object:
-        """Add a node, whose device `uplink` has the address. A central one has the databases and ovn-northd."""
+        """Add a node, with `address` on its underlay device `uplink`. With `central`, it also runs the OVN databases and ovn-northd."""
 
     @abstractmethod
     def machine(self, name: str) -> object:
@@ -54,7 +56,7 @@ class LabSite(ABC):
 
     @abstractmethod
     def read_file(self, host: str, path: str) -> bytes:
-        """A file of a host; FileError if there is none."""
+        """The contents of a file on a host. Raises `FileError` if the file does not exist."""
 
     @abstractmethod
     def wait(self, seconds: float) -> None:
@@ -62,7 +64,7 @@ class LabSite(ABC):
 
     @abstractmethod
     def stop(self, host: str, daemon: str = "") -> None:
-        """Cut a node off and stop its daemons, or stop one of them."""
+        """Disconnect a node and stop all its daemons, or stop only `daemon`."""
 
     @abstractmethod
     def start(self, host: str, daemon: str = "") -> None:
@@ -70,14 +72,14 @@ class LabSite(ABC):
 
     @abstractmethod
     def cable(self, name: str, *settings: str) -> Link:
-        """The cable of a node or VM, after changes such as `loss=5%` or `down`."""
+        """The cable of a node or VM. `settings` such as `loss=5%` or `down` are applied to it first."""
 
     @abstractmethod
     def share_databases(self, host: str) -> None:
-        """Make the database commands of a page work on this node as they do on the central node."""
+        """Make commands such as `ovn-nbctl` on this node use the central node's databases."""
 
     def show(self, host: str, line: str) -> Outcome:
-        """Run a command line interactively; output that was already shown is not in the result."""
+        """Run a command line interactively. A real network writes the output directly to the terminal, and leaves it out of the result."""
         return self.sh(host, line)
 
     def play(self, host: str, line: str) -> Outcome:
@@ -96,17 +98,17 @@ class LabSite(ABC):
         return self.must(self.hosts()[0], shlex.join(["ovn-nbctl", *words])).strip()
 
     def sync(self) -> bool:
-        """Wait until every host has applied the latest change; false if one does not answer."""
+        """Wait until every host has applied the latest northbound change. Returns False if that takes longer than `SYNC_S`."""
         return self.sh(self.hosts()[0], f"ovn-nbctl --timeout={SYNC_S} --wait=hv sync").status == 0
 
     def overlay(self) -> None:
-        """Make every node a chassis, with the central one as server."""
+        """Make the central node's southbound database listen on TCP, and join every node to it as a chassis."""
         self.must(self.hosts()[0], f"ovn-sbctl set-connection ptcp:{SOUTHBOUND_PORT}")
         for name in self.addresses:
             self.join(name, name)
 
     def join(self, host: str, chassis: str = "") -> None:
-        """Make a node a chassis. Without a chassis name, it keeps its initial uuid."""
+        """Make a node a chassis. Without `chassis`, the node keeps its initial system-id."""
         settings = {
             "ovn-remote": f"tcp:{self.addresses[self.hosts()[0]]}:{SOUTHBOUND_PORT}", "ovn-encap-type": "geneve",
             "ovn-encap-ip": self.addresses[host], **({"system-id": chassis} if chassis else {}),

@@ -71,5 +71,5 @@ def _call(daemon: LabDaemon[Any], name: str, arguments: list[str]) -> str:
     if not isinstance(reply, Later):
         return reply
     if not world.run_until(lambda: reply.done, world.now + PATIENCE_S) or reply.problem:
-        raise CommandError(reply.problem or "no answer came in time")
+        raise CommandError(reply.problem or "timed out waiting for the daemon's reply")
     return reply.text + "".join(reply.parts)

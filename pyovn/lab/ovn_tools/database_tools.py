@@ -25,7 +25,7 @@ from pyovn.ovsdb.storage.database_file import World, load
 from pyovn.schemas import nb, sb
 
 FIXED = "the databases of simulated daemons keep their schemas"
-HINT = "ovsdb-client: goes on in the background; `fg` ends it and shows the changes\n"
+HINT = "ovsdb-client: runs in the background; `fg` stops it and shows the changes\n"
 SOCKETS = {socket: name for name, (_, socket, _) in PLACES.items() if socket != "db.sock"}
 """For each socket file of a central node, the name of the database that it serves."""
 

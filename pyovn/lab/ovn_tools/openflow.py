@@ -22,7 +22,7 @@ from pyovn.lab.shell.jobs import Job
 from pyovn.openflow.connection import Connection, SnoopConnection
 
 PATIENCE_S = 10.0
-HINT = "ovs-ofctl: goes on in the background; `fg` ends it and shows the messages\n"
+HINT = "ovs-ofctl: runs in the background; `fg` stops it and shows the messages\n"
 
 
 class BridgeSocket:

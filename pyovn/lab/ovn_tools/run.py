@@ -68,7 +68,7 @@ def outcome_of(main: Main, run: NodeRun) -> Outcome:
     except Unreachable as error:
         failure = ToolError(f'failed to connect to "{error.remote}" ({error})')
     except TimedOut:
-        failure = ToolError("no answer came in time")
+        failure = ToolError("timed out waiting for the daemon's reply")
     except CommandError as error:
         failure = ToolError(str(error), error.status)
     except (OptionError, FileError) as error:

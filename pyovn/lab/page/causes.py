@@ -55,7 +55,7 @@ class Causes:
             match = _THING.search(line)
             name = (match[1] or match[2]).replace("UUID", "…") if match else ""
             if name.strip("…") and name not in before and name not in self.cast.hosts:
-                yield f"no command before this line makes {name}"
+                yield f"no earlier command creates {name}"
         if "ovn-sbctl show" in step.command and _without_addresses(missing) == _without_addresses(added):
             yield "the hosts have other addresses here"
 
@@ -87,10 +87,10 @@ class Causes:
         creations = "\n".join(each.command for each in self.done if _MAKES.search(each.command))
         for word in sorted(named):
             if re.search(r"[-\d]", word) and word not in creations:
-                return f"no command before makes {word}"
+                return f"no earlier command creates {word}"
         for word in re.findall(UUID, step.command):
             if word not in self.uuids.values():
-                return f"no command before makes {word}"
+                return f"no earlier command creates {word}"
         return ""
 
     def of_silence(self, step: Step) -> str:

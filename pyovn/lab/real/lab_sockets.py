@@ -18,7 +18,7 @@ from pyovn.lab.network import Network
 from pyovn.runtime.io.unixsocket import bind_unix
 
 STEP_S = 0.01
-"""How often simulated time catches up with the real clock while a client is connected."""
+"""The interval in seconds at which simulated time catches up with the real clock while a client is connected."""
 READ_SIZE = 256 * 1024
 
 
@@ -29,7 +29,7 @@ class Sockets:
     northbound: str
     southbound: str
     hosts: dict[str, str]
-    """Each host's Open_vSwitch database."""
+    """The remote of each host's Open_vSwitch database, by host name."""
 
 
 class Client(Session):
@@ -46,7 +46,7 @@ class Client(Session):
 
 @contextlib.contextmanager
 def serving(network: Network, folder: Path) -> Iterator[Sockets]:
-    """Serve the databases of a network at sockets in a directory, in a thread of their own, until the end of the block."""
+    """Serve the network's databases on Unix sockets in `folder` during the block. A separate thread handles the sockets."""
     (central,) = (node.central for node in network.nodes.values() if node.central is not None)
     servers = {"ovnnb_db.sock": central.databases, "ovnsb_db.sock": central.databases}
     servers |= {f"{name}.sock": node.databases for name, node in network.nodes.items()}

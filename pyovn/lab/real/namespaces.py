@@ -1,7 +1,7 @@
 """Namespaces and containers that last as long as this process.
 
-The first process of each reads from a pipe that only this process can write to. However this process ends, the pipe closes, the first
-process exits, and the kernel removes all other processes, the devices and the mounts.
+The first process in each namespace or container reads from a pipe that only this process can write to. However this process ends,
+the pipe closes and that first process exits. The kernel then removes the other processes, the devices and the mounts.
 """
 
 from __future__ import annotations
@@ -33,14 +33,16 @@ def check_machine() -> None:
 
 
 def container_engine() -> str:
-    """The program that runs containers; `Failed` if there is none."""
+    """The name of the installed container engine, podman or docker. Raises `Failed` if neither is installed."""
     for engine in filter(shutil.which, ENGINES):
         return engine
     raise Failed("a VM with an image needs podman or docker; install one of them, or remove the image")
 
 
 class Launched:
-    """A program whose output goes to files: pipes would stay open as long as a daemon that it leaves behind."""
+    """A child process whose output goes to temporary files. A pipe would not reach EOF while a daemon that the child started is still
+    running.
+    """
 
     def __init__(self, command: Sequence[str], env: Mapping[str, str] | None = None, stdin: str = "", fds: Sequence[int] = ()) -> None:
         self._out, self._err = TemporaryFile(), TemporaryFile()  # noqa: SIM115
@@ -82,14 +84,18 @@ def _is_foreground() -> bool:
 
 
 def _take_terminal() -> None:
-    """Take the terminal back: a shell in a host's PID namespace cannot return it, because it does not see this process."""
+    """Make this process group the terminal's foreground group again. A shell in a host's PID namespace cannot do that when it exits,
+    because it cannot see this process.
+    """
     before = signal.signal(signal.SIGTTOU, signal.SIG_IGN)
     os.tcsetpgrp(0, os.getpgrp())
     signal.signal(signal.SIGTTOU, before)
 
 
 class Kept:
-    """A process that runs the `STAY` script until `close`. It has its own session, so that Ctrl-C at the prompt does not reach it."""
+    """A process that keeps namespaces or a container alive by running the `STAY` script until `close`. It has its own session, so that
+    Ctrl-C at the prompt does not reach it.
+    """
 
     def __init__(self, command: Sequence[str], failure: str) -> None:
         with TemporaryFile() as errors:
@@ -108,7 +114,7 @@ class KernelHost(Kept):
 
     def __init__(self, name: str, script: str = ":") -> None:
         unshare = ["unshare", "--mount", "--net", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]
-        super().__init__([*unshare, "sh", "-ec", f"{script}\n{STAY}", "sh", name], f"the namespaces of {name} could not be made")
+        super().__init__([*unshare, "sh", "-ec", f"{script}\n{STAY}", "sh", name], f"the namespaces of {name} could not be created")
         self.pid = self.process.pid
 
     def inside(self, *command: str) -> list[str]:

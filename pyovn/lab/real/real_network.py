@@ -41,7 +41,9 @@ for file in resolv.conf hosts; do [ ! -f /etc/$file ] || mount --bind /run/etc/$
 hostname "$1"
 ip link set lo up
 """
-"""The script of a host's first process. It makes the daemons' files private to the host, so that they vanish with it."""
+"""The setup script of a real host. It puts the daemons' files on a tmpfs that is private to the host, so that they vanish with the
+host.
+"""
 READ_ONLY = """
 mount -o remount,bind,ro /
 for folder in $(cut -d ' ' -f 2 /proc/mounts | grep -v '^/proc$'); do mount -o remount,bind,ro "$(printf %b "$folder")" || true; done
@@ -56,7 +58,9 @@ SETTLING_S = 1.0
 
 
 def search_path(*, uses_own: bool) -> str:
-    """The hosts' PATH: with this package's programs first, or only the system's programs and the scripts installed beside them."""
+    """The PATH of the real hosts. With `uses_own`, pyovn's programs come first. The directories of `ovs-ctl` and `ovn-ctl` that belong
+    to each PATH entry are included.
+    """
     own = Path(sysconfig.get_path("scripts"))
     own = own if (own / "ovn-ctl").exists() else Path(sys.executable).parent
     if uses_own and not (own / "ovn-ctl").exists():
@@ -68,7 +72,9 @@ def search_path(*, uses_own: bool) -> str:
 
 
 class RealNetwork(Cloud):
-    """A site of real daemons; `LabSite` documents the methods. With `read_only`, hosts cannot change the files of this machine."""
+    """A lab network of real daemons; `LabSite` documents the methods. With `read_only`, the hosts cannot change the files of this
+    machine.
+    """
 
     def __init__(self, *, uses_own: bool, read_only: bool = False) -> None:
         super().__init__()
@@ -84,7 +90,9 @@ class RealNetwork(Cloud):
         """The (host, daemon) pairs that were stopped."""
         self._cables: dict[str, Link] = {}
         self._wires: dict[str, list[str]] = {}
-        """For each host, the veth peers of its devices in the wiring namespace. The underlay's comes first."""
+        """For each host, the veth peers of its devices, which are in the namespace with the Linux bridges. The underlay device's peer
+        comes first.
+        """
         self._numbers = count(1)
         self._room = KernelHost("the wires")
         self._wiring(f"ip link add {UNDERLAY} up type bridge")
@@ -123,11 +131,12 @@ class RealNetwork(Cloud):
         self._wires.setdefault(host, []).append(far)
         self.must(host, f"ip link set dev {quote(device)} up")
         if self.bridge_settings:
-            # Open vSwitch's datapath `netdev` does not finish the checksums that the kernel leaves to devices.
+            # Turn off checksum offload, because Open vSwitch's `netdev` datapath does not complete the checksums that the kernel
+            # leaves to the device.
             self.sh(host, f"ethtool -K {quote(device)} tx off")
 
     def _beside_wires(self, line: str) -> Outcome:
-        """Run a command line in the network namespace that has the bridges between hosts."""
+        """Run a command line in the network namespace whose Linux bridges connect the hosts."""
         return Launched(["nsenter", "-t", str(self._room.pid), "-n", "sh", "-ec", line], self._environment).outcome()
 
     def _wiring(self, line: str) -> None:
@@ -136,8 +145,8 @@ class RealNetwork(Cloud):
             raise Failed(f"{line}: {outcome.err.strip()}")
 
     def join(self, host: str, chassis: str = "") -> None:
-        """Make a node a chassis. Without its kernel module, Open vSwitch uses the `netdev` datapath, whose tunnels need an underlay
-        bridge.
+        """Make a node a chassis. If the switch cannot create br-int on its default datapath, fall back to the `netdev` datapath, and
+        add the underlay bridge that its tunnels need.
         """
         self.must(host, "ovs-vsctl --no-wait --may-exist add-br br-int -- set bridge br-int fail-mode=secure")
         self.sh(host, f"ovs-vsctl --timeout={SYNC_S} set bridge br-int external_ids:lab=true")
@@ -161,7 +170,7 @@ class RealNetwork(Cloud):
             super().add_namespace(host, name)
             return
         container = self._containers[name] = GuestContainer(name, image)
-        # The host does not see the container's processes, so it gets the namespace as an open file.
+        # Pass the network namespace as an open file, because the host cannot see the container's process id.
         with open(f"/proc/{container.pid}/ns/net") as namespace:
             line = f"touch /run/netns/{name} && mount --no-canonicalize --bind /proc/self/fd/{namespace.fileno()} /run/netns/{name}"
             outcome = Launched(self._command(host, line), self._environment, fds=[namespace.fileno()]).outcome()
@@ -169,7 +178,9 @@ class RealNetwork(Cloud):
             raise Failed(f"the container {name} could not be connected: {outcome.err}")
 
     def new_device(self, name: str, port: str) -> Sequence[str]:
-        """Use a veth pair, because after a restart the datapath `netdev` does not find internal ports in other namespaces."""
+        """With the `netdev` datapath, use a veth pair, because after a restart that datapath cannot find internal ports that were moved
+        to other namespaces.
+        """
         if not self.bridge_settings:
             return super().new_device(name, port)
         return (
@@ -250,7 +261,9 @@ class RealNetwork(Cloud):
 
 
 def _shaping(device: str, cable: Link, mtu: int) -> str:
-    """The command line that applies a cable's faults to a device. Ingress traffic passes a second device, as qdiscs shape only egress."""
+    """The command line that applies a cable's faults to a device. Ingress traffic is redirected through an ifb device, because qdiscs
+    shape only egress.
+    """
     second = f"i-{device}"
     redirect = f"tc filter add dev {device} ingress u32 match u32 0 0 action mirred egress redirect dev {second}"
     return " && ".join([

@@ -1,7 +1,7 @@
-"""The shell that plays a page on a real host.
+"""The shell that runs a tutorial page on a real host.
 
-It is the lab's shell, so packages, files, services and reboots are simulated. Only the programs of OVN and Open vSwitch and
-the network tools are real; they see a copy of the lab's files.
+It is the lab's simulated shell, so packages, files, services and reboots are simulated. Only the programs of OVN and Open vSwitch
+and the network tools are real. They see a copy of the simulated files.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ _SERVER = re.compile(r"python|tcpdump|(?:nc|ncat|netcat) .*-\w*l|iperf3? .*-s|ov
 
 
 class RealShell:
-    """The shell of one real host. `central` is the host that runs the programs for the northbound and southbound databases."""
+    """The shell of one real host. Commands such as `ovn-nbctl`, which need the OVN databases, run on the host `central`."""
 
     def __init__(self, name: str, host: KernelHost, environment: Mapping[str, str]) -> None:
         self.host = self.central = host
@@ -71,7 +71,9 @@ class RealShell:
         return Outcome()
 
     def _command(self, name: str, words: list[str]) -> list[str]:
-        """The command line that is run for a command of the page."""
+        """Translate a command of the page into the real command line: add a count to an endless ping, and map paths to the copied
+        files.
+        """
         files = self.shell.files
         if name.startswith("python"):
             port, directory, bind = server_arguments(words)
@@ -86,7 +88,9 @@ class RealShell:
         return [name, *count, *(COPY + word if word in files.texts or word.startswith(("/tmp/", "/root/")) else word for word in words)]
 
     def _copy_files(self) -> None:
-        """Copy the lab's files to the host. They are written inside its namespaces, so that a page's symbolic links cannot escape."""
+        """Copy the simulated shell's files to the real host. They are written from inside the host's namespaces, so that a symbolic
+        link that the page created cannot redirect a write to this machine.
+        """
         files = self.shell.files
         wanted = {**dict.fromkeys((f"{files.here}/.here", "/tmp/.here"), ""), **files.texts}
         for path, text in wanted.items() - self._copied.items():

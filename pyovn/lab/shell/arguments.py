@@ -1,4 +1,4 @@
-"""The arguments of the lab's tools, declared as for getopt(3), and the error by which a tool refuses them."""
+"""Parses the arguments of the lab's tools, which declare their options as for getopt(3). Also defines `ToolError`."""
 
 from __future__ import annotations
 
@@ -11,7 +11,9 @@ from pyovn.cli.options import Option, parse_options
 
 
 class ToolError(ValueError):
-    """A tool's error: the message after its name, the exit status, and the feature that the lab lacks, if that is the cause."""
+    """A tool's error: the message that follows the tool's name, and the exit status. If the cause is a feature that the lab lacks,
+    `absent` names the feature.
+    """
 
     def __init__(self, text: str, status: int = 1, *, absent: str = "") -> None:
         super().__init__(text)
@@ -41,13 +43,13 @@ class ToolArguments:
         return {name: values[-1] for name, values in self.every.items()}
 
     def refuse(self, letters: str, when: str) -> None:
-        """Raise `ToolError` if one of these options was given. `when` says in which case they are unsupported."""
+        """Raise `ToolError` if one of these options was given. `when` completes the message, as in "-R with -u"."""
         for letter in letters:
             if letter in self:
                 raise unsupported(f"-{letter} {when}")
 
     def at_most(self, count: int) -> list[str]:
-        """The operands; more than `count` are refused."""
+        """Return the operands. Raises `ToolError` if there are more than `count`."""
         if self.operands[count:]:
             raise unsupported(f"the argument '{self.operands[count]}'")
         return self.operands

@@ -1,4 +1,6 @@
-"""The programs that use or change the shell itself: `cd`, `exit`, `test`, and those that run other programs."""
+"""The shell's builtins, which use or change the shell's state: `cd`, `exit`, `test`, and commands such as `sudo` that run other
+commands.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +45,7 @@ def shift(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def leave(command: str) -> Builtin:
-    """`exit`, `return`, `break` or `continue`."""
+    """Create the builtin `exit`, `return`, `break` or `continue`."""
 
     def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
         if command == "exit" and shell.entered:
@@ -101,7 +103,9 @@ def test(end: str) -> Builtin:
 
 
 def open_shell(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`sh -c SCRIPT`, `sh FILE`, a script as input, or a shell whose commands follow until `exit`. There are no profiles to read."""
+    """Run `sh -c SCRIPT`, `sh FILE`, or a script from standard input. Without a script, open an interactive shell, which runs the
+    following lines until `exit`. No profile files are read.
+    """
     options: set[str] = set()
     rest = take_options([word.replace("--login", "-l") for word in words[:1]] + words[1:], options, "cils")
     rest = rest[1:] if rest[:1] in (["-"], ["--"]) else rest
@@ -204,7 +208,7 @@ def watch(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def finder(form: str) -> Builtin:
-    """`which`, `type` or `hash`. `form` is the output format for each program that exists."""
+    """Create the builtin `which`, `type` or `hash`. `form` is the output format for each program that exists."""
 
     def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
         known, wanted = {*shell.programs, *BUILTINS, *shell.functions}, leading(words, "" if form else "r").operands
@@ -239,12 +243,12 @@ def print_help(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def nothing(status: int) -> Builtin:
-    """A program that only returns a status."""
+    """Create a builtin that does nothing but return `status`."""
     return lambda shell, words, streams: status
 
 
 def lacking(what: str) -> Builtin:
-    """A bash builtin that the lab does not implement, and refuses with a message."""
+    """Create a stub for a bash builtin that the lab does not implement. It fails with a message that names `what`."""
 
     def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
         raise unsupported(what)

@@ -37,7 +37,9 @@ _REPLACE = re.compile(r"(//?)((?:\\.|[^/\\])+)(?:/(.*))?", re.DOTALL)
 _BRACES = re.compile(r"(?<!\$)\{(?:([^{},\s'\"=]*(?:,[^{},\s'\"=]*)+)|(-?\d{1,9})\.\.(-?\d{1,9}))\}")
 _OTHER_RANGE = re.compile(r"(?<!\$)\{(?:[a-zA-Z]\.\.[a-zA-Z]|-?\d+\.\.-?\d+\.\.-?\d+)\}")
 _OF_BASH = ("BASH_REMATCH", "BASH_SOURCE", "EPOCHSECONDS", "FUNCNAME", "LINENO", "PIPESTATUS", "RANDOM", "SECONDS", "-")
-"""Variables that bash sets by itself. The lab does not, so reading one is refused instead of giving an empty value."""
+"""Variables that bash sets automatically and the lab does not. Reading one is an error, so that a script does not silently get an empty
+value.
+"""
 _SPECIAL = re.compile(r"([*?[])")
 _ESCAPES = {"n": "\n", "t": "\t", "r": "\r", "0": "\0", "a": "\a", "b": "\b", "e": "\x1b", "f": "\f", "v": "\v"}
 
@@ -68,7 +70,7 @@ class Expansion:
         return expanded
 
     def text(self, typed: str) -> str:
-        """A word that is neither split nor matched with file names, such as an assigned value."""
+        """Expand a word without field splitting or globbing, as for the value of an assignment."""
         return _limited([text for text, _ in self._pieces(_home(typed))])
 
     def document(self, typed: str) -> str:
@@ -80,7 +82,7 @@ class Expansion:
         return re.compile(translate(self.glob(typed)))
 
     def glob(self, typed: str) -> str:
-        """The word expanded as the text of a pattern."""
+        """Expand a word into a glob pattern in which the quoted characters are escaped."""
         return "".join(_SPECIAL.sub(r"[\1]", text) if kind == QUOTED else text for text, kind in self._pieces(typed))
 
     def assign(self, target: str, typed: str) -> None:
@@ -135,7 +137,7 @@ class Expansion:
         return [name for pieces in fields for name in self._names(pieces)]
 
     def _names(self, pieces: list[tuple[str, str]]) -> list[str]:
-        """A word, or the file names that it matches."""
+        """Apply globbing to a word: the matching file names, or the word itself if none match."""
         literal = "".join(text for text, _ in pieces)
         if "noglob" not in self.options and any(kind != QUOTED and _SPECIAL.search(text) for text, kind in pieces):
             pattern = "".join(_SPECIAL.sub(r"[\1]", text) if kind == QUOTED else text for text, kind in pieces)

@@ -31,7 +31,9 @@ _DECLARED = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
 
 
 Builtin = Callable[["Interpreter", list[str], Streams], int]
-"""A program that uses or changes the shell: called with the arguments and the streams, returns the exit status."""
+"""A command that uses or changes the shell's state. It is called with the shell, the arguments and the streams, and returns the exit
+status.
+"""
 
 
 class Interpreter:
@@ -49,7 +51,7 @@ class Interpreter:
         """The namespace of each interactive shell that was opened and not exited yet, the innermost last."""
         self.expansion = Expansion(self._output, self.files.matching, Variables(VARIABLES))
         self.frames: list[dict[str, dict[str, str]]] = []
-        """For each running function, the values that its local variables hide."""
+        """For each running function, the outer values that its local variables shadow."""
         self.at_exit = ""
         """The commands of `trap … EXIT`."""
         self.loops = 0
@@ -73,7 +75,7 @@ class Interpreter:
         return {name: self.variables[name] for name in sorted(self.exported & self.variables.keys())}
 
     def run(self, line: str) -> Outcome:
-        """Run a line or a script as typed; a syntax error is reported by one message."""
+        """Run a command line or a script as if it was typed. A syntax error produces one message on stderr."""
         return self.run_in(self.entered[-1] if self.entered else "", line)
 
     def run_in(self, namespace: str, line: str, stdin: str = "") -> Outcome:
@@ -81,8 +83,8 @@ class Interpreter:
         return self._collect(partial(self._typed, line), namespace, stdin)
 
     def _typed(self, line: str, streams: Streams) -> int:
-        """Run a typed line. Options last until the shell exits. The next line then runs in a new shell with the same variables and
-        functions.
+        """Run a typed line. Shell options persist across lines until the shell exits. After an exit, the next line runs with default
+        options but with the same variables and functions.
         """
         try:
             return self.execute(parse(line), streams)
@@ -203,7 +205,7 @@ class Interpreter:
             self.functions, self.files.here, self._streams, self.at_exit, self.frames, expansion.arguments = outer
 
     def _run_in_subshell(self, node: Node, streams: Streams, without: Set[str] = frozenset()) -> int:
-        """Run in a subshell, without some of the options."""
+        """Run a command in a subshell in which the shell options in `without` are off."""
         with self.subshell():
             self.expansion.options -= without
             try:
@@ -213,7 +215,7 @@ class Interpreter:
             return self._exit(status, streams)
 
     def _exit(self, status: int, streams: Streams) -> int:
-        """Run the trap of a shell that ends; returns its exit status."""
+        """Run the EXIT trap of a shell that is ending, and return the shell's exit status."""
         commands, self.at_exit = self.at_exit, ""
         self.variables["?"] = str(status)
         try:
@@ -291,7 +293,9 @@ class Interpreter:
                     self.variables[name] = value
 
     def _expanded(self, typed: tuple[str, ...]) -> tuple[list[str], dict[str, str]]:
-        """The words of a command, and the arrays that it declares. Assignments and the operands of `[[` are not split."""
+        """Expand the words of a command. Returns the arguments, and the arrays that the command declares. Assignments and the operands
+        of `[[` get no field splitting.
+        """
         expansion, words, arrays = self.expansion, list[str](), {}
         if typed[:1] == ("[[",):
             return [(expansion.glob if last in ("=", "==", "!=") else expansion.text)(word) for last, word in zip(("", *typed), typed)], {}
@@ -307,7 +311,7 @@ class Interpreter:
         return words, arrays
 
     def _assign_arrays(self, arrays: dict[str, str]) -> None:
-        """Assign the arrays that a declaration has just named, even if it made them read-only."""
+        """Assign the arrays of a command such as `declare` or `readonly`, even if the command has just made them read-only."""
         readonly = self.variables.readonly & arrays.keys()
         self.variables.readonly -= readonly
         for name, typed in arrays.items():
@@ -319,7 +323,7 @@ class Interpreter:
             self.take(Outcome(err=f"+ {shlex.join(words)}\n"), streams)
 
     def invoke(self, words: list[str], streams: Streams) -> int:
-        """Run a function, a program that is part of the shell, or another program."""
+        """Run a shell function, a builtin or a program, and return its exit status."""
         self._count()
         if not words:
             raise ValueError("a command is missing")
@@ -331,7 +335,7 @@ class Interpreter:
             try:
                 return self.builtins[name](self, words[1:], streams)
             except ToolError as error:
-                # The script ends here, because its later commands rely on the builtin.
+                # Abort the script, because its later commands depend on the effect of the builtin.
                 raise ValueError(self._refused(name, error)) from None
         if name not in self.programs:
             return self._unknown(words, streams)
@@ -378,7 +382,7 @@ class Interpreter:
         self.variables.update({"#": str(len(arguments)), "@": " ".join(arguments), "*": " ".join(arguments)})
 
     def _unknown(self, words: list[str], streams: Streams) -> int:
-        """Run a command that is no known program as a script from the host's files, or else print "command not found"."""
+        """Handle a command that is not a known program: run it as a script from the host's files, or print "command not found"."""
         for path in [words[0]] if "/" in words[0] else [f"{directory}/{words[0]}" for directory in ("/usr/local/bin", "/usr/bin")]:
             if self.files.path(path) in self.files.texts:
                 text = self.files.read(path)
@@ -391,7 +395,7 @@ class Interpreter:
         return NO_SUCH_PROGRAM
 
     def script(self, text: str, arguments: list[str], streams: Streams, options: Set[str] = frozenset()) -> int:
-        """Run a script as another process would: it gets the exported variables, and nothing else of this shell."""
+        """Run a script as if in a new process, which inherits the exported variables but no functions, options or other variables."""
         outer = self.entered, self._is_tested, self.loops
         with self.subshell():
             inherited = {name: value for name, value in self.variables.items() if name in (*VARIABLES, "HOSTNAME", *self.exported)}
@@ -434,8 +438,9 @@ class Interpreter:
 
 
 def _can_fail(node: Node) -> bool:
-    """Whether a node's failure exits the shell under `set -e`.
+    """Whether the failure of a syntax tree node exits the shell under `set -e`.
 
-    Other compound commands are exempt: if one returns a failure without having exited already, the failure came from a condition.
+    This holds for simple commands, pipelines without `!`, and subshells. Other compound commands are exempt: if such a command fails
+    without having exited the shell already, the failure came from a condition.
     """
     return isinstance(node, Simple) or (isinstance(node, Pipeline) and not node.negated) or (isinstance(node, CommandGroup) and node.apart)

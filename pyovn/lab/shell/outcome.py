@@ -35,4 +35,4 @@ class Program(Protocol):
 
 
 class TooMuch(ValueError):
-    """A command would run for ever or fill the memory."""
+    """A command exceeded one of the shell's limits, which protect against endless loops and memory exhaustion."""

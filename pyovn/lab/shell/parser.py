@@ -82,7 +82,7 @@ class _Parser:
         return Sequence(tuple(steps))
 
     def _goes_on(self, joined: str) -> bool:
-        """Whether the list has another command, which must be so after `&&` and `||`."""
+        """Whether the command list has another command. After `&&` and `||`, a command is required."""
         while self._accept("\n") or (joined == ";" and self._accept(*_SEPARATORS)):
             pass
         if joined != ";" and not self.rest:
@@ -211,7 +211,7 @@ class _Parser:
     def _counting(self, parts: list[str]) -> Node:
         """`for ((FIRST; CONDITION; STEP))`."""
         if len(parts) != 3:
-            raise ValueError("syntax error: for ((…)) has three expressions")
+            raise ValueError("syntax error: for ((…)) needs three expressions, separated by ;")
         first, condition, step = (_calculation(part.strip() or "1") for part in parts)
         self._accept(";")
         return Sequence(((";", first), ("||", Sequence(())), (";", While(condition, self._block("do", "done"), False, step))))

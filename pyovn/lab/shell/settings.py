@@ -15,7 +15,9 @@ SIGNALS = ("HUP", "INT", "QUIT", "TERM", "1", "2", "3", "15")
 
 
 def declarer(flags: str, implied: str = "") -> Builtin:
-    """`export`, `local` and the like. The options are those of `declare`: `x` exports, `r` makes read-only, `g` is global."""
+    """Create `declare`, `export`, `local` or `readonly`. `flags` has the option letters that it accepts, and `implied` the options that
+    are always on. As for `declare`, `x` exports, `r` makes read-only, and `g` is global.
+    """
 
     def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
         options = leading(words, flags)
@@ -58,7 +60,9 @@ def unset(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def read(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """Read a line into variables; the last one gets the rest. The input is no terminal, so there is no prompt, echo or waiting."""
+    """`read`: read a line into variables; the last variable gets the rest of the line. The input is never a terminal, so `-p`, `-s` and
+    `-t` have no effect.
+    """
     options, variables = leading(words, "rs", "apt"), shell.variables
     line = streams.stdin.pop(0) if streams.stdin else ""
     if "\\" in line and "r" not in options:
@@ -80,8 +84,9 @@ def read(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def take_options(words: list[str], chosen: set[str], others: str = "") -> list[str]:
-    """Apply leading options such as `-eu`, `+x` and `-o pipefail` to a set of names; returns the other words. The letters of `others`
-    are put into the set as they are."""
+    """Apply leading options such as `-eu`, `+x` and `-o pipefail` to `chosen`, the set of active option names. Returns the remaining
+    words. The option letters in `others` are accepted too, and are stored as letters.
+    """
     rest = list(words)
     while rest and re.fullmatch(r"[-+][a-zA-Z]+", rest[0]):
         sign, *letters = list(rest.pop(0))

@@ -83,11 +83,13 @@ class Redirected:
             self._files.write(name, "".join(texts), append=append)
 
     def kernel_settings(self) -> list[tuple[str, str]]:
-        """The values written below /proc/sys; they are applied as by sysctl(8)."""
+        """The values that the command wrote to files below /proc/sys. The caller applies them with sysctl(8)."""
         return [(path.removeprefix(PROC_SYS), "".join(texts).strip()) for path, _, texts in self._written if path.startswith(PROC_SYS)]
 
     def write_later(self, end: Callable[[], Outcome]) -> Outcome:
-        """End a job that was started with these streams; returns the part of its output that goes to no file."""
+        """End a job that was started with these streams, and append its redirected output to the files. Returns the output that was not
+        redirected.
+        """
         outcome = end()
         printed = ((self.streams.out, outcome.out), (self.streams.err, outcome.err))
 

@@ -1,4 +1,4 @@
-"""Cuts a shell script into words and operators, with the text of its here-documents."""
+"""Splits a shell script into words and operators, and reads its here-documents."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 
 class Incomplete(ValueError):
-    """The script ends within a command: more lines belong to it."""
+    """The script ends in the middle of a command, so more lines are needed."""
 
 
 @dataclass(slots=True)
@@ -29,7 +29,7 @@ _ENDS_WORD = " \t\r\n;&|<>()"
 
 
 def tokens(text: str) -> list[Token]:
-    """The tokens of a script; Incomplete if a quote or a here-document is open at its end."""
+    """The tokens of a script. Raises `Incomplete` if the script ends inside a quote or a here-document."""
     scanned: list[Token] = []
     waiting: list[Token] = []
     at = 0
@@ -67,7 +67,7 @@ def _end_of_line(text: str, at: int) -> int:
 
 
 def _read_here(text: str, at: int, waiting: list[Token]) -> int:
-    """Read the here-documents that the finished line began; returns where the next line begins."""
+    """Read the bodies of the here-documents that the previous line opened. Returns the offset of the next command line."""
     for token in waiting:
         last = token.here.replace("'", "").replace('"', "").replace("\\", "")
         lines: list[str] = []
@@ -97,7 +97,7 @@ def skip(text: str, at: int) -> int:
     here = text[at]
     if here == "\\":
         if at + 1 >= len(text):
-            raise Incomplete("a line follows the \\ at the end")
+            raise Incomplete("the line after the final \\ is missing")
         return at + 2
     if here == "'":
         return _find(text, "'", at + 1)
@@ -126,5 +126,5 @@ def _until(text: str, at: int, last: str, opens: str) -> int:
     while at < len(text) and text[at] != last:
         at = skip(text, at) if text[at] in opens or text[at] == "\\" else at + 1
     if at >= len(text):
-        raise Incomplete(f"its {last} is missing")
+        raise Incomplete(f"the closing {last} is missing")
     return at + 1

@@ -1,4 +1,4 @@
-"""A shell script as a tree. Words are kept as they were typed, with their quotes; they are expanded when they are needed."""
+"""The syntax tree of a shell script. Words are kept as typed, with their quotes, and are expanded when their command runs."""
 
 from __future__ import annotations
 

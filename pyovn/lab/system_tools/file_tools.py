@@ -1,4 +1,4 @@
-"""The programs that work on a simulated host's files."""
+"""File tools such as cat, cp, ls and rm, for a simulated host's files."""
 
 from __future__ import annotations
 
@@ -128,4 +128,4 @@ WORKS: dict[str, tuple[Work, str]] = {
     "rm": (remove, "frR"), "rmdir": (rmdir, ""), "cp": (copy, "afp"), "mv": (move, "f"), "ls": (listing, "1Ad"),
     "chmod": (accepted, "R"), "chown": (accepted, "R"), "pwd": (lambda files, options, stdin: Outcome(f"{files.here}\n"), "LP"),
 }  # fmt: skip
-"""Each program with the letters of its options."""
+"""For each program, its function and the letters of its options."""

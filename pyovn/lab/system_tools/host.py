@@ -16,14 +16,14 @@ PACKAGES = re.compile(
     r"(?:openvswitch|ovn|python3?-(?:openvswitch|ovs)|iproute|iputils|isc-dhcp|dhcp-client|curl|tcpdump|net-tools|traceroute|netcat|nmap-ncat"
     r"|iperf|bridge-utils|ethtool|sudo|python3?$|grep|sed|g?awk|coreutils|jq$|epel-release|centos-release|software-properties|apt-transport)"
 )
-"""Packages whose programs the lab has, or that it does not need."""
+"""Matches the packages that can be "installed": the lab either has their programs or does not need them."""
 INSTALLED = ("openvswitch-common", "openvswitch-switch", "ovn-central", "ovn-common", "ovn-host")
 UP_TO_DATE = ("update", "upgrade", "dist-upgrade", "full-upgrade", "refresh", "makecache", "clean", "autoremove", "config-manager")
 """Package manager commands that succeed without doing anything."""
 NEEDLESS = (
     "modprobe", "setenforce", "add-apt-repository", "subscription-manager", "update-alternatives", "depmod", "ldconfig", "sync",
 )  # fmt: skip
-"""Programs for set-up steps that the lab's hosts do not need."""
+"""Programs that succeed without doing anything, because the lab's hosts do not need these setup steps."""
 KERNEL = "6.12.0-lab"
 MODULES = ("openvswitch", "geneve", "vxlan", "nf_conntrack", "nf_nat", "veth")
 CHAINS = {"filter": ("INPUT", "FORWARD", "OUTPUT"), "nat": ("PREROUTING", "INPUT", "OUTPUT", "POSTROUTING")}
@@ -137,7 +137,9 @@ def _query(release: str) -> Program:
 
 
 def firewall(words: list[str], namespace: str, stdin: str) -> Outcome:
-    """iptables(8) and similar programs. The lab has no packet filter, so only commands that would need one fail."""
+    """iptables(8) and similar programs. The lab has no packet filter, so commands that list, flush or allow succeed without effect, and
+    all others fail.
+    """
     line = " ".join(words)
     if "-L" in words or "--list" in words:
         table = words[words.index("-t") + 1] if "-t" in words[:-1] else "filter"

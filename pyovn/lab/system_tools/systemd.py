@@ -19,7 +19,7 @@ _SERVICES = {
     "ovn-ctl {}_ic_ovsdb": "ovn-ic-db",
 }
 UNITS = {unit: line for line, units in _SERVICES.items() for unit in units.split()}
-"""The command line of each service, with `{}` for `start`, `stop`, `restart` or `status`."""
+"""For each service, the command line that implements it. `{}` is replaced by `start`, `stop`, `restart` or `status`."""
 UNIT_FOLDERS = ("/etc/systemd/system", "/usr/lib/systemd/system")
 CHANGES = {"start": "start", "stop": "stop", "reload": "start", **dict.fromkeys(("restart", "try-restart", "force-reload"), "restart")}
 STATES = {"enable": "enabled", "disable": "disabled", "mask": "masked", "unmask": "disabled"}
@@ -32,7 +32,7 @@ class Systemd:
     def __init__(self, shell: Shell) -> None:
         self._shell = shell
         self._started: set[str] = set()
-        """The started services among those with unit files."""
+        """The started services that a page defined with a unit file."""
         self._states: dict[str, str] = {}
         """The result of `is-enabled` for each service that was enabled or disabled."""
 

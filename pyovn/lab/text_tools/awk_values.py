@@ -102,7 +102,7 @@ class Program:
         self._regexes: dict[str, Regex] = {}
 
     def count(self) -> None:
-        """Count a step; TooMuch if the program does not end."""
+        """Count one execution step. Raises `TooMuch` after `MAX_STEPS`, to stop an endless loop."""
         self._left -= 1
         if self._left < 0:
             raise TooMuch(f"it took {MAX_STEPS} steps and did not end")

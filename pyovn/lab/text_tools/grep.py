@@ -10,7 +10,7 @@ from pyovn.lab.text_tools.regex import Match, compile_regex
 from pyovn.lab.text_tools.tool import Input, whole
 
 Search = Callable[[str, int], Match | None]
-"""Finds a match in a line from a position on."""
+"""A function that finds the first match in a line, starting at an offset."""
 
 _LONG = {
     "count": "c", "invert-match": "v", "ignore-case": "i", "only-matching": "o", "quiet": "q", "line-number": "n", "extended-regexp": "E",

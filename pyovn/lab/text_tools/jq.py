@@ -43,7 +43,7 @@ BINARY: dict[str, Callable[[Any, Any], Any]] = {
     "and": lambda a, b: _true(a) and _true(b), "or": lambda a, b: _true(a) or _true(b), "[": _member, "has": operator.contains,
     "startswith": str.startswith, "endswith": str.endswith, "split": str.split, "join": lambda parts, glue: glue.join(map(_text, parts)),
 }  # fmt: skip
-"""Operators, and functions of the input and one argument."""
+"""The binary operators, and the functions that take one argument besides their input."""
 UNARY: dict[str, Callable[[Any], Any]] = {
     "length": lambda value: len(value or ()), "keys": lambda value: sorted(value) if isinstance(value, dict) else list(range(len(value))),
     "sort": sorted, "not": lambda value: not _true(value), "tostring": _text, "first": lambda value: _member(value, 0),

@@ -51,7 +51,7 @@ class Regex:
     steps: int = field(default=0)
 
     def search(self, text: str, at: int = 0) -> Match | None:
-        """The leftmost match from a position on; of those, the longest."""
+        """The leftmost longest match that starts at offset `at` or later, or None."""
         subject = _lower(text) if self.fold else text
         if self.plain is not None:
             start = subject.find(self.plain, at)
@@ -63,7 +63,7 @@ class Regex:
                 self._add(threads, 0, (here, *(-1,) * (2 * self.groups + 1)), subject, here)
             self.steps += len(threads) + 1
             if self.steps > MAX_STEPS:
-                raise TooMuch("the pattern is too much work for this text")
+                raise TooMuch(f"matching the pattern took more than {MAX_STEPS} steps")
             if not threads:
                 break
             if len(self.code) - 1 in threads:
@@ -203,6 +203,6 @@ def _compiled(pattern: str, extended: bool, fold: bool) -> tuple[list[Instructio
 
 
 def compile_regex(pattern: str, *, extended: bool = True, fold: bool = False) -> Regex:
-    """Compile a pattern, extended or basic; ValueError if it is wrong."""
+    """Compile an extended or basic regular expression. `fold` ignores case. Raises ValueError if the pattern is invalid."""
     code, groups, plain = _compiled(pattern, extended, fold)
     return Regex(code, groups, fold, plain)

@@ -178,7 +178,9 @@ class _Parser:
         return Some(frozenset(characters), negated)
 
     def _member(self) -> str:
-        r"""A character within brackets. Only awk and Perl allow escapes there, but a literal `\\` before these characters is very rare."""
+        r"""Parse one character of a bracket expression. Escapes such as `\t` are accepted as in awk and Perl. POSIX treats the backslash
+        as a literal there, but patterns very rarely rely on that.
+        """
         character = self.text[self.at : self.at + 1]
         following = self.text[self.at + 1 : self.at + 2]
         if character == "\\" and following and following in 'ntr\\/]"':

@@ -1,4 +1,4 @@
-"""The input of a text tool: its standard input, or named texts."""
+"""The input of a text tool: its standard input, and the host's files."""
 
 from __future__ import annotations
 
