@@ -1,7 +1,8 @@
 """The options and management commands that pyovn accepts but ignores, because scripts for OVN and Open vSwitch use them.
 
-This is the only such list. Daemons mark these entries as having no effect in `--help`, in `list-commands` and in their log. ovn-ctl and
-ovs-ctl print a note when one is given, and the manual lists them. Any other option or command that a program accepts must work.
+This is the only such list. Daemons mark these entries as having no effect in `--help`, in `list-commands` and in their log. ovn-ctl
+and ovs-ctl print a note when an entry is used, and the manual lists all entries. Any other option or command that a program accepts
+must work.
 """
 
 from __future__ import annotations
@@ -18,7 +19,9 @@ log = logging.getLogger("main")
 
 
 class NoEffect(NamedTuple):
-    """Options (`--name`, `--name=ARG`, `--name[=ARG]`) and commands (`name`, `name ARG`, `name [ARG]`) of programs, with the reason."""
+    """Ignored options (`--name`, `--name=ARG`, `--name[=ARG]`) and commands (`name`, `name ARG`, `name [ARG]`), the programs that
+    accept them, and the reason why they have no effect.
+    """
 
     programs: tuple[str, ...]
     usages: tuple[str, ...]
@@ -104,7 +107,7 @@ TABLE = (
 
 
 def usages(program: str) -> Iterator[tuple[str, str]]:
-    """A program's options and commands in the table, each with its reason."""
+    """The ignored options and commands of the named program, each with the reason."""
     return ((usage, row.reason) for row in TABLE if program in row.programs for usage in row.usages)
 
 
@@ -119,8 +122,8 @@ def _option(usage: str, reason: str) -> Option:
 
 
 def offer_without_effect(commands: Commands, program: str) -> None:
-    """Register a daemon's ignored commands. If only one argument of a command is ignored, the daemon's own registration replaces
-    this one.
+    """Register a daemon's ignored unixctl commands as no-ops. If the table lists a command only because one argument is ignored, the
+    daemon later registers its real handler, which replaces the no-op.
     """
     for usage, reason in usages(program):
         name, *arguments = usage.split()

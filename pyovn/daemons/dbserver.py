@@ -1,4 +1,6 @@
-"""The database server of a process: databases from files and other servers, connections, automatic compaction."""
+"""The core of ovsdb-server and ovn-central: serves databases from files or from other servers, manages the remotes, and compacts the
+files automatically.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +35,9 @@ COMPACT_SIZE = 10 * 1024 * 1024
 
 @dataclass(slots=True)
 class Offer:
-    """A served database. `key` identifies it in the configuration. It has a file, a source server that it replicates, or both."""
+    """A served database. It has a file, a source server from which it is replicated, or both. `key` identifies it in the configuration:
+    the file's path, or a relay's database name.
+    """
 
     key: str
     name: str
@@ -60,7 +64,9 @@ class DatabaseServer:
     """A task that serves the configured databases and compacts their files."""
 
     def __init__(self, network: Transport, world: World, *, remembers: bool = False, trim: Callable[[], None] = lambda: None) -> None:
-        """`remembers` is passed on to `Server`. `trim` returns free memory to the system, and is called after bulk work."""
+        """With `remembers`, the server keeps recent transactions for clients that reconnect (--keep-history). `trim` returns free
+        memory to the system, and is called after bulk work.
+        """
         self.world, self._trim = world, trim
         own = Database(schema_of(server_schema), tables_of(server_schema), self.world.new_uuid)
         self.server = Server(own, self.world.new_uuid, remembers=remembers)
@@ -72,7 +78,8 @@ class DatabaseServer:
         self._has_named_identity = bool(_texts(self._tls))
         self._compactions: list[tuple[Iterator[None], Callable[[str], None]]] = []
         self._next_compaction = network.loop.now() + COMPACT_INTERVAL_S
-        # Remotes are updated before replies are sent, so a client that adds a remote can use it as soon as it gets the reply.
+        # Add `endpoints` before its `service`, so that remotes are updated before replies are sent. A client that adds a remote can
+        # then use it as soon as it gets the reply.
         network.loop.add(self)
         network.loop.add(self.endpoints)
         network.loop.add(self.endpoints.service)
@@ -225,7 +232,7 @@ class DatabaseServer:
     # TLS settings from database rows
 
     def _read_identity(self) -> None:
-        """Apply the TLS files that rows name (`--private-key=db:DB,TABLE,COLUMN`)."""
+        """Apply the TLS settings that are read from database columns (`--private-key=db:DB,TABLE,COLUMN`)."""
         files = {}
         for name in self._tls.__dataclass_fields__:
             spec = getattr(self._tls, name)
@@ -255,7 +262,8 @@ class DatabaseServer:
         try:
             file.convert(wanted)
         finally:
-            # The new file may be in place though it could not be synced; commits to the old database would not be stored.
+            # Switch to the converted database even after an error. The new file may be in place although syncing it failed, and
+            # commits to the old database would then be lost.
             if file.database is not database:
                 self.server.replace_database(file.database)
                 self.endpoints.update()
@@ -298,7 +306,7 @@ class DatabaseServer:
         if now >= self._next_compaction:
             self._next_compaction = now + COMPACT_INTERVAL_S
             self._compact_large()
-        # A management command may be waiting for the end of a compaction.
+        # Ask for another iteration when a compaction ends, because `ovsdb-server/compact` may be waiting to send its reply.
         return has_ended
 
     def due(self) -> float:

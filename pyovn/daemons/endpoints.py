@@ -27,8 +27,8 @@ STATUS_INTERVAL_S = 2.5
 
 @dataclass(slots=True)
 class Endpoint:
-    """A remote in use, with its listener or outgoing connection, retry state and sessions. `error` says why it does not work. `since` maps
-    each session's number to its start time.
+    """A remote in use, with its listener or outgoing connection, its retry state and its sessions. `error` is the last listen or
+    connect error. `since` maps each session's number to its start time, and `lost` is the time of the last disconnection.
     """
 
     remote: str
@@ -59,7 +59,7 @@ class Endpoints:
         self._read: dict[str, str | None] = {}
         """For each database that lists remotes, the id of its last transaction when the list was read. A different id triggers `update`."""
         self._unreported = True
-        """Whether connections have changed since rows were last updated."""
+        """Whether connections have changed since their status was last written to the database."""
         self._next_report = NEVER
 
     def update(self) -> None:
@@ -76,7 +76,9 @@ class Endpoints:
                 self._change(self.open[remote], options)
 
     def _change(self, endpoint: Endpoint, options: RemoteOptions) -> None:
-        """Apply changed options. New timers apply to existing sessions; for new permissions, the sessions must reconnect."""
+        """Apply a remote's changed options. New probe and backoff times apply to existing sessions. Any other change, such as of
+        permissions, disconnects them.
+        """
         if with_fields(endpoint.options, probe_interval_ms=options.probe_interval_ms, max_backoff_ms=options.max_backoff_ms) != options:
             self._end_sessions(endpoint, "the remote's rights have changed")
         endpoint.options = options
@@ -131,7 +133,7 @@ class Endpoints:
         return (number for endpoint in self.open.values() for number in endpoint.since)
 
     def _open(self, remote: str, options: RemoteOptions) -> Endpoint:
-        # Once connected, the session's own probes monitor the connection.
+        # Set no probe interval here: once connected, the session sends its own inactivity probes.
         reconnect = Reconnect([remote], 0.0, max_backoff_s=options.max_backoff_s(MAX_BACKOFF_S))
         endpoint = Endpoint(remote, options, reconnect)
         self._unreported = True
@@ -192,7 +194,8 @@ class Endpoints:
     def _end_sessions(self, endpoint: Endpoint, reason: str) -> None:
         for number in endpoint.sessions:
             if (session := self._server.sessions.get(number)) is not None:
-                # The transaction that has changed the remote may be this session's, and its reply is still to be sent.
+                # Disconnect through the server, which first sends pending replies: this session may have made the transaction that
+                # changed the remote.
                 self._server.disconnect(session, reason)
             else:
                 self.service.drop(number)

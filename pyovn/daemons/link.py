@@ -16,15 +16,17 @@ from pyovn.ovsdb.protocol.reconnect import shuffled
 
 
 class Link:
-    """A task that runs a machine with one stream, which it opens with `Open`; other effects go to `carry`. A machine that does not open a
-    stream gets an accepted one; `on_end` is called when that ends."""
+    """A task that connects a state machine to one stream. The machine either opens the stream with the `Open` effect, or is given an
+    accepted stream through `serve`. `on_end` is called when the stream ends. Effects other than `Open`, `Close` and bytes go to
+    `carry`.
+    """
 
     def __init__(self, network: Transport, machine: Machine, carry: Callable[[Any], None] | None = None) -> None:
         self.machine = machine
         self.stream: ByteStream | None = None
         self.on_end: Callable[[], None] | None = None
         self.read_size = 0
-        """If set, the most bytes that the machine gets in one turn."""
+        """If set, the maximum number of bytes that the machine receives in one loop iteration."""
         self._network = network
         self._carry = carry
         self._slow = False
@@ -42,8 +44,8 @@ class Link:
         self._disconnect()
 
     def turn(self, now: float) -> bool:
-        """See `Task`. Returns whether input arrived during this turn. Earlier input needs no extra iteration, because the other tasks also
-        run in this one.
+        """Run the machine's timers and carry out its effects. Returns whether the machine received input during this call, and so needs
+        another loop iteration. Input from before this call needs none, because the other tasks also run in the current iteration.
         """
         self._has_input = False
         if self.machine.due() <= now:
@@ -118,7 +120,7 @@ class Link:
 
 
 class Sessions(Protocol):
-    """A machine with many streams: `port` is a session's number, and effects are `(port, bytes | Close | Reading)`."""
+    """A state machine with many streams. `port` is a session's number, and effects are `(port, bytes | Close | Reading)`."""
 
     def receive(self, port: Any, data: Any, now: float) -> None: ...
 
@@ -130,7 +132,7 @@ class Sessions(Protocol):
 
 
 class Service:
-    """A task that runs a machine with many sessions, numbered from 1."""
+    """A task that connects a `Sessions` state machine to its streams. Sessions are numbered from 1."""
 
     def __init__(self, network: Transport, machine: Sessions) -> None:
         self.machine = machine
@@ -180,7 +182,7 @@ class Service:
             numbers.discard(number)
 
     def turn(self, now: float) -> bool:
-        """See `Task`, and `Link.turn` for the result."""
+        """Run the machine's timers and carry out its effects. The result is as for `Link.turn`."""
         self._has_input = False
         if self.machine.due() <= now:
             # Read the clock again: earlier tasks may have taken long, and a probe's timeout must start when it is really sent.
@@ -200,7 +202,7 @@ class Service:
                 touched[number] = None
         for number in touched:
             if (stream := self._streams.get(number)) is not None:
-                # Watch before flushing: flushing may find that the peer has gone, and the stream is then forgotten.
+                # Add the session to `_watched` before flushing, because a flush that finds the peer gone removes it from that set.
                 self._watched.add(number)
                 stream.flush()
         self._watch_backlogs(now)
@@ -269,6 +271,8 @@ def _locate(network: Transport, remote: Remote) -> Remote:
 
 
 def remotes_of(text: str, salt: str) -> Sequence[str]:
-    """The remotes in a comma-separated list, shuffled by `salt`, so that clients with random salts spread over the servers."""
+    """The remotes in a comma-separated list, in an order that `salt` determines. Clients with random salts thus spread over the
+    servers.
+    """
     remotes = [part for part in text.split(",") if part]
     return tuple(shuffled(remotes, salt) if len(remotes) > 1 else remotes)

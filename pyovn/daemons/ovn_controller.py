@@ -36,7 +36,7 @@ OPTIONS = (
 )
 LOOK_AGAIN_S = 5.0
 MOVING = frozenset({"statistics", "rstp_statistics", "rstp_status", "duplex"})
-"""Columns of the host's database that change often and are not needed here."""
+"""Columns of the Open_vSwitch database that ovn-controller does not monitor, because they change often and it does not need them."""
 
 log = logging.getLogger("main")
 
@@ -70,7 +70,7 @@ class Agent:
         self._follow_identity(now)
         self._southbound.set_remotes(self._process.remotes(setting(self.machine.db, HostIds.ovn_remote) or ""))
         self._southbound.reconnect.probe_every(setting(self.machine.db, HostIds.ovn_remote_probe_interval) or "")
-        # The switch is on this host, so there are no inactivity probes unless they are set.
+        # ovs-vswitchd runs on this host, so send no OpenFlow inactivity probes unless they are configured.
         self._switch.probe_every(setting(self.machine.db, HostIds.ovn_bridge_remote_probe_interval) or "0")
         self._follow_bridge()
         if self.machine.left:
@@ -93,7 +93,9 @@ class Agent:
             self._tls_version = tls.version
 
     def _follow_bridge(self) -> None:
-        """Follow the integration bridge: its management socket is named after it, and exists once it has a datapath."""
+        """Point the OpenFlow session at the integration bridge. The bridge's management socket is named after the bridge, and exists
+        once it has a datapath id.
+        """
         db = self.machine.db
         ref = integration_bridge(db)
         bridge = db.get(vswitch.Bridge, ref) if ref else None

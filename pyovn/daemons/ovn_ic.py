@@ -35,8 +35,8 @@ LOOP = "ovn-ic-loop"
 
 
 class InterconnectTask:
-    """Runs the ovn-ic state machine in each loop iteration, logs status changes, and applies connection settings. `replicas` maps each
-    global table with such settings to the northbound and southbound connections that they apply to.
+    """Runs the ovn-ic state machine in each loop iteration, logs status changes, and applies the probe interval. `replicas` maps
+    NB_Global and IC_NB_Global, which each hold a probe interval, to the northbound and southbound connections that use it.
     """
 
     def __init__(self, machine: Interconnect, replicas: Mapping[GlobalTable, Sequence[Replica]]) -> None:

@@ -34,14 +34,18 @@ LOOP = "ovn-northd-loop"
 """The name of the stopwatch for one iteration."""
 
 MAX_PREVIEWS = 2
-"""The maximum number of preview forks at a time. Each copies the pages that it touches, which may be most of the daemon's memory."""
+"""The maximum number of forked processes for previews at a time. Each copies the memory pages that it touches, which may be most of the
+daemon's memory.
+"""
 
 log = logging.getLogger("ovn_northd")
 
 
 class NorthdTask:
-    """Runs ovn-northd in each loop iteration, logs status changes, and applies connection settings to `replicas`. That has the northbound
-    and southbound replica, or is empty if the databases are in this process. `trim` returns free memory to the system after bulk work.
+    """Runs the ovn-northd state machine in each loop iteration, logs status changes, and applies the probe interval to `replicas`.
+
+    `replicas` holds the northbound and the southbound replica, or is empty if the databases are in this process. `trim` returns free
+    memory to the system after bulk work.
     """
 
     def __init__(self, machine: Northd, replicas: Sequence[Replica], trim: Callable[[], None] = lambda: None) -> None:
@@ -51,10 +55,12 @@ class NorthdTask:
         self._was_active = False
         self._logged: set[object] = set()
         self._is_checked = True
-        """Whether the problems of the last round have been logged."""
+        """Whether the configuration problems have been logged since the last recomputation (`Northd.rounds`)."""
 
     def turn(self, now: float) -> bool:
-        """Run ovn-northd. Problems are computed while the servers work, and are known before the next round reports its progress."""
+        """Run ovn-northd. Configuration problems are computed while the database servers process the last transactions, so that they
+        are known before the next recomputation reports its progress.
+        """
         machine = self._machine
         asks = bool(self._replicas) and follow_lock(machine, LOCK, self._replicas[1], [machine.nb])
         has_more = machine.is_waiting and not machine.work_ahead()
@@ -84,7 +90,9 @@ class NorthdTask:
             machine.count_problems(reported_mistakes(machine.nb.rows(nb.NBGlobal).values()))
 
     def _tidy_up(self) -> None:
-        """Log problems and trim memory. This work is deferred until a round's transactions have been sent."""
+        """Log configuration problems and trim memory. This is deferred until the transactions of a recomputation have been sent, so
+        that it does not delay them.
+        """
         machine = self._machine
         if not self._is_checked and self._was_active:
             self._log_problems(machine.problems)
@@ -128,8 +136,9 @@ def offer_why(process: DaemonProcess, machine: Northd, remotes: Sequence[str]) -
 
 
 def offer_previews(process: DaemonProcess, machine: Northd, southbound: str) -> None:
-    """Preview transactions for `ovn-nbctl --preview` and `--check`, each in a fork. After an empty reply, the client computes the preview
-    itself."""
+    """Register `pyovn/preview`, which serves `ovn-nbctl --preview` and `--check` in a forked process. An empty reply tells the client
+    to compute the preview itself.
+    """
     forks: list[Later] = []
 
     def tried(request: str) -> str:

@@ -1,4 +1,6 @@
-"""The setup of `ovs-vswitchd`: the switch, driven by an Open_vSwitch database. Its devices come from the caller."""
+"""The setup of `ovs-vswitchd`, which is configured by an Open_vSwitch database. The caller supplies the network devices, real or
+simulated.
+"""
 
 from __future__ import annotations
 
@@ -21,19 +23,21 @@ from pyovn.vswitch.datapath.interface import DatapathError
 from pyovn.vswitch.switch import Switch
 
 LOCK = "ovs_vswitchd"
-"""The database lock of the host's active switch."""
+"""The name of the database lock that the host's active ovs-vswitchd holds."""
 
 PATIENCE_S = 30.0
-"""How long `--detach` waits for the bridges. Open vSwitch waits without a limit if the database is not reachable."""
+"""The maximum time that `--detach` waits for the bridges to be configured. Upstream waits without a limit if the database is
+unreachable.
+"""
 
 PARTS_A_TURN = 3
-"""The number of parts of a long command's output that are produced in one turn."""
+"""The number of output chunks of a long-running unixctl command that are produced in one loop iteration."""
 
 log = logging.getLogger("bridge")
 
 
 def setup(process: DaemonProcess, attach: Callable[[Switch], Task]) -> Switch:
-    """Connect to the database. `attach` returns the task that runs the switch and carries out its effects."""
+    """Connect to the Open_vSwitch database. `attach` returns the task that runs the `Switch` state machine and carries out its effects."""
     remote = process.options.operands[0] if process.options.operands else f"unix:{process.paths.rundir}/db.sock"
     replica = process.replica(vswitch, remote, lock=LOCK)
     replica.reconnect.probe_every("")
@@ -49,7 +53,9 @@ def setup(process: DaemonProcess, attach: Callable[[Switch], Task]) -> Switch:
 
 
 class Starting:
-    """A task that completes the start of a detached daemon once the bridges exist, and logs if another switch has the lock."""
+    """A task that reports the daemon as ready once the bridges are configured, and logs an error if another ovs-vswitchd holds the
+    database lock.
+    """
 
     def __init__(self, process: DaemonProcess, switch: Switch) -> None:
         self._process, self._switch = process, switch
@@ -74,14 +80,16 @@ class Starting:
 
 
 class Answers:
-    """A task that runs the switch's management commands. Long output is produced a few parts per turn, so that the loop is not blocked."""
+    """A task that runs the unixctl commands of ovs-vswitchd. Long output is produced a few chunks per loop iteration, so that the loop
+    is not blocked.
+    """
 
     def __init__(self, process: DaemonProcess, switch: Switch) -> None:
         self._process, self._switch = process, switch
         self._running: deque[tuple[Command, Iterator[str], Later]] = deque()
 
     def begin(self, command: Command, words: list[str]) -> str | Later:
-        """Run a command. Returns its output, or a `Later` if it needs more than one turn."""
+        """Run a command. Returns its output, or a `Later` if it needs more than one loop iteration."""
         with self._errors_of(command):
             output = command.answer(self._switch, words, self._process.loop.now())
             if isinstance(output, str):
@@ -93,7 +101,9 @@ class Answers:
         return later
 
     def turn(self, now: float) -> bool:
-        """Continue the long commands. One whose client has disconnected is still completed, because it may be a flush."""
+        """Continue one long-running command. It runs to the end even if its client has disconnected, because it may change state, as a
+        flush does.
+        """
         if not self._running:
             return False
         command, output, later = self._running.popleft()
@@ -118,9 +128,9 @@ class Answers:
         try:
             yield
         except (CommandRefused, DatapathError) as error:
-            # These are the commands of ovs-dpctl, so their errors begin with the program's name.
+            # Prefix the errors of `dpctl/` commands with the program's name, as ovs-dpctl does.
             speaker = f"{self._process.name}: " if command.name.startswith("dpctl/") else ""
             raise CommandError(f"{speaker}{error}") from None
         except Exception as error:
             log_skipped(f"the command {command.name}", error)
-            raise CommandError(f"{command.name} failed by a bug of the switch; its log has the details") from None
+            raise CommandError(f"{command.name} failed because of a bug in ovs-vswitchd; its log has the details") from None

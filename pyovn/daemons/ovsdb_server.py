@@ -24,7 +24,9 @@ OPTIONS = (
 
 
 def setup(process: DaemonProcess, memory: RestartState | None = None) -> DatabaseServer:
-    """Open the databases and remotes of the command line; after a crash, those in use when the previous process ended."""
+    """Open the databases and remotes that the command line or configuration file names. After a crash, `memory` supplies those that the
+    previous process was using.
+    """
     databases = DatabaseServer(process.network, process.world, remembers="keep-history" in process.options, trim=process.trim)
     process.at_exit.append(databases.close)
     file = process.options.last("config-file", "")

@@ -69,7 +69,9 @@ class Sync:
 
 @dataclass(slots=True)
 class ServerCommands:
-    """A server with the state of its commands; `file` is its configuration file, "" if configured by the command line."""
+    """The handlers and state of ovsdb-server's unixctl commands. `file` is the configuration file, or "" if the server is configured by
+    its command line.
+    """
 
     process: DaemonProcess
     databases: DatabaseServer
@@ -185,7 +187,7 @@ class ServerCommands:
     # Commands for active-backup replication
 
     def set_active(self, words: list[str]) -> str:
-        """Set the active server to copy from."""
+        """Set the active server to replicate from."""
         self.sync.source = words[0]
         return self._resync()
 
@@ -275,7 +277,7 @@ class ServerCommands:
         return f"status: {problem or 'ok'}\n"
 
     def disable_conditions(self, words: list[str]) -> str:
-        """Support only RFC 7047's monitors, to test clients with an old server."""
+        """Support only the `monitor` method of RFC 7047, so that clients can be tested as against an old server."""
         self.databases.server.conditional = False
         self.databases.endpoints.reconnect()
         return ""

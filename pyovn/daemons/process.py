@@ -41,7 +41,7 @@ class SwitchSession(Protocol):
 
 
 class DaemonProcess(ABC):
-    """A running daemon, as its `setup` sees it. `world` provides file storage, new uuids and the time of day."""
+    """A running daemon, as its `setup` sees it. The attribute `world` provides file storage, new uuids and the time of day."""
 
     hostname: str
     pid: int
@@ -61,14 +61,14 @@ class DaemonProcess(ABC):
         offer_without_effect(self.commands, name)
 
     def link(self, machine: Machine, carry: Callable[[Any], None] | None = None) -> Link:
-        """Run a machine with one stream that it opens itself (`Open`, `Close`, bytes): a replica or an OpenFlow session."""
+        """Run a state machine that opens its own stream, such as a database replica or an OpenFlow session."""
         link = Link(self.network, machine, carry)
         self.loop.add(link)
         return link
 
     def remotes(self, text: str) -> Sequence[str]:
         """The remotes in a comma-separated list, shuffled. The order is random, but stays the same for the life of the process."""
-        # A uuid is the source of randomness, because a replay generates the same ones.
+        # Take the randomness from a uuid, because the replay of a recording generates the same uuids and so gets the same order.
         if "," in text and not self._salt:
             self._salt = self.world.new_uuid()
         return remotes_of(text, self._salt)
@@ -85,7 +85,9 @@ class DaemonProcess(ABC):
         return ""
 
     def fork(self, title: str, work: Callable[[], str]) -> Later | None:
-        """Run a command's work in a copy of this process, where it may change anything; None if no copy can be made."""
+        """Run `work` in a forked copy of this process, so that its changes do not affect the daemon. Returns the pending result, or
+        None if forking is not possible.
+        """
         return None
 
     @abstractmethod
@@ -118,4 +120,4 @@ class DaemonProcess(ABC):
 
     @abstractmethod
     def exit(self, status: int = 0) -> None:
-        """End the daemon after this iteration."""
+        """End the daemon after this loop iteration."""

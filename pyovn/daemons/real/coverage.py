@@ -24,7 +24,9 @@ HOUR = 60
 
 @dataclass(slots=True)
 class Past:
-    """The increase of a counter in each of the last samples and minutes."""
+    """The history of one counter: its increase in each of the last 12 samples and the last 60 minutes. `known` is its total at the last
+    sample.
+    """
 
     known: int = 0
     samples: deque[float] = field(default_factory=lambda: deque([0.0] * MINUTE, MINUTE))
@@ -49,14 +51,14 @@ class Coverage:
         return NEVER
 
     def show(self, now: float) -> str:
-        """The output of `coverage/show`: the nonzero counters with their rates, and how many counters are zero."""
+        """The output of `coverage/show`: the nonzero counters with their rates, and the number of counters that are zero."""
         self.turn(now)
-        risen = {name: each for name, each in self._counters.items() if each.total}
-        ranked = sorted(risen.values(), key=lambda each: (-each.total, each.name))
-        kind = crc32(" ".join(each.name for each in ranked).encode())
-        lines = [f"Event coverage, avg rate over last: {INTERVAL_S:g} seconds, last minute, last hour,  hash={kind:08x}:"]
-        lines += [_line(each, self._past.get(name) or Past()) for name, each in risen.items()]
-        return "\n".join([*lines, f"{len(self._counters) - len(risen)} events never hit"])
+        nonzero = {name: each for name, each in self._counters.items() if each.total}
+        ranked = sorted(nonzero.values(), key=lambda each: (-each.total, each.name))
+        checksum = crc32(" ".join(each.name for each in ranked).encode())
+        lines = [f"Event coverage, avg rate over last: {INTERVAL_S:g} seconds, last minute, last hour,  hash={checksum:08x}:"]
+        lines += [_line(each, self._past.get(name) or Past()) for name, each in nonzero.items()]
+        return "\n".join([*lines, f"{len(self._counters) - len(nonzero)} events never hit"])
 
     def read(self, name: str) -> str:
         """The total of one counter."""

@@ -58,7 +58,7 @@ class VlogFormatter(logging.Formatter):
         self.facility = LOCAL0
 
     def format(self, record: logging.LogRecord) -> str:
-        # A rotating file formats each record twice, first to learn its length.
+        # Count each record only once: a rotating file handler formats it twice, first to learn its length.
         self._count += record is not self._last
         self._last = record
         text = self._usual(record) if self.pattern is None else self._by_pattern(record, self.pattern)
@@ -98,7 +98,7 @@ class Log:
     rotation: tuple[int, int] = (0, 0)
     """The size in bytes at which a new file is begun, 0 for never, and how many old files are kept."""
     traces: int = -1
-    """The descriptor to which the stack trace of a crash is written."""
+    """The file descriptor to which the stack trace of a crash is written."""
 
 
 def start_log(program: str) -> Log:

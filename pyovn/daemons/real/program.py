@@ -1,6 +1,7 @@
-"""Runs a daemon: options, log, pid file, control socket, loop.
+"""Runs a daemon as an operating system process: options, log, pid file, control socket and event loop.
 
-A program declares a `Program`, whose `setup` builds machines and adds them to the `Process`; `run_program` does the rest.
+Each daemon declares a `Program`, whose `setup` builds its state machines and adds them to the `Process`. `run_program` does the
+rest.
 """
 
 from __future__ import annotations
@@ -79,7 +80,7 @@ class Program:
     ready_after_setup: bool = True
     """Whether the daemon is ready when `setup` returns; otherwise `process.ready()` is called later."""
     forwards_packets: bool = False
-    """Whether pauses of the garbage collector must be especially short."""
+    """Whether the daemon forwards packets, so that the garbage collector's pauses must be especially short."""
     capabilities: tuple[int, ...] = (CAP_NET_BIND_SERVICE,)
     """The capabilities that the daemon keeps with `--user`."""
     versions: str = ""
@@ -135,7 +136,7 @@ class Process(DaemonProcess):
         return True
 
     def fork(self, title: str, work: Callable[[], str]) -> Later | None:
-        """Run `work` in a forked process. During a replay there is no fork, because there are no real clients."""
+        """Run `work` in a forked process. Returns None while a recording is replayed, because there are no real clients then."""
         from pyovn.runtime.process.forked import Forked
 
         with suppress(OSError):
