@@ -50,7 +50,7 @@ def gateways(node: Node) -> Iterator[Finding]:
     for row in node.bindings("type", ["chassisredirect", "l3gateway"]):
         if only(row["chassis"]) or not (row["type"] == "chassisredirect" or PortOptions.l3gateway_chassis(row["options"])):
             continue
-        port, hosts = PortOptions.distributed_port(row["options"]), some_of(sorted(each["name"] for each in node.all_chassis))
+        port, hosts = PortOptions.distributed_port(row["options"]), some_of(sorted(chassis["name"] for chassis in node.all_chassis))
         fix = (
             command("ovn-nbctl", "lrp-set-gateway-chassis", port, "HOST")
             if port
@@ -89,7 +89,7 @@ def _wrong_endpoints(node: Node) -> Iterator[Finding]:
 
 
 def _broken_tunnels(node: Node) -> Iterator[Finding]:
-    # Raise `CannotCheck` unless ovs-vswitchd answers, because only a running switch keeps `bfd_status` up to date.
+    # Raise `CannotCheck` unless ovs-vswitchd answers, because `bfd_status` is up to date only while it runs.
     node.system.ask("ovs-vswitchd", "version")
     for tunnel in tunnels(node):
         if error := only(tunnel["error"]):
@@ -128,7 +128,9 @@ def underlay_device(node: Node, tunnel: Row) -> Row:
 
 
 def largest_vm(node: Node) -> tuple[str, int] | None:
-    """The name and MTU of the VM port with the largest MTU, among the ports whose switch uses tunnels."""
+    """The name and MTU of the VM port with the largest MTU, among the ports whose logical switch has no localnet port and so uses
+    tunnels.
+    """
     ports = (row["logical_port"] for row in node.bound_ports if row["datapath"] not in node.localnets)
     found = [(name, mtu) for name in ports if name in node.plugged and (mtu := only(node.plugged[name]["mtu"]))]
     return max(found, key=lambda each: each[1], default=None)

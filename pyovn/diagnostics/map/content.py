@@ -1,9 +1,13 @@
-"""The content of one view of the page: a drawing, or a list of groups. The parameters of `/state` choose the view:
+"""Builds the content of one view of the map's web page: a drawing, or a list of groups.
 
-- `by`: the overview of a grouping; `all` for the whole network; empty for the whole network if it is readable, and else an overview
+A box is a switch, router, physical network or host in the drawing. The query parameters of `/state` choose the view:
+
+- `by`: the groups by `router`, `project`, `namespace` or `host`; `all` for the whole network; empty for the whole network if it is
+  readable, and else a list of groups
 - `by` and `group`: one group
 - `box`: one box and its surroundings; `row` names a port, ACL or load balancer that must be listed
-- `way`: the boxes on a path, one id on each line, with the names of its `ends` in the same form, and the deciding `row`
+- `way`: the ids of the boxes on a packet's path, one on each line. `ends` has the names of the path's endpoints in the same form,
+  and `row` the database row that decided the outcome
 """
 
 from __future__ import annotations
@@ -99,7 +103,7 @@ def _tile(group: Group, view: dict[str, str]) -> Content:
 def _drawn(parts: Parts, picture: Picture, drawing: Drawing) -> Content:
     shown = {port.name for place in picture.places for port in place.ports}
     hosts = {place.title: place.id for place in picture.places if place.kind == "host"}
-    sets = {each.id: each for place in picture.places for each in place.rules}
+    sets = {rule_set.id: rule_set for place in picture.places for rule_set in place.rules}
     return {
         "tiles": [],
         "picture": svg(drawing) if picture.places else "",
@@ -108,19 +112,21 @@ def _drawn(parts: Parts, picture: Picture, drawing: Drawing) -> Content:
             for port, switch in parts.ports
             if port.name in shown
         ],
-        "rules": {ref: _rules(each) for ref, each in sets.items()},
-        "places": {place.id: [each.id for each in place.rules] for place in picture.places if place.rules},
+        "rules": {ref: _rules(rule_set) for ref, rule_set in sets.items()},
+        "places": {place.id: [rule_set.id for rule_set in place.rules] for place in picture.places if place.rules},
         "problems": _problems(picture.places),
     }
 
 
 def _located(places: Iterable[Element]) -> Iterator[tuple[Problem, str]]:
-    """The problems of boxes and of their ports and rules, each with the box's id. Hosts come first, so that in a dict a port's problem ends
-    up at its switch.
+    """The problems of boxes and of their ports, ACLs and load balancers, each with the box's id.
+
+    A port is listed in its host's box and in its switch's box. Hosts come first, so that a dict built from the result maps the
+    port's problem to the switch.
     """
     for place in sorted(places, key=lambda place: place.kind != "host"):
-        found = (*place.problems, *(each for port in place.ports for each in port.problems))
-        yield from ((problem, place.id) for problem in (*found, *(each for some in place.rules for each in some.problems)))
+        own = (*place.problems, *(item for port in place.ports for item in port.problems))
+        yield from ((problem, place.id) for problem in (*own, *(item for rule_set in place.rules for item in rule_set.problems)))
 
 
 def _problems(places: Iterable[Element], problems: Iterable[Problem] | None = None) -> list[Content]:

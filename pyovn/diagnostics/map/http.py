@@ -1,4 +1,6 @@
-"""A connection of a server that only answers GET and HEAD. h11 implements HTTP/1.1; this module adds the limits and compression."""
+"""One connection of an HTTP server that answers only GET and HEAD. h11 implements HTTP/1.1; this module adds size limits and
+compression.
+"""
 
 from __future__ import annotations
 

@@ -12,7 +12,9 @@ from pyovn.diagnostics.picture.picture import Element, Picture, ShownPort
 OWNERS = ("project", "namespace")
 GROUPINGS = ("router", *OWNERS, "host")
 MAX_NEIGHBORS = 6
-"""A switch's routers are drawn beside it only if there are at most this many. The same limit applies to a router's shared neighbors."""
+"""A logical switch's routers are drawn beside it only if there are at most this many. The same limit applies to the switches and
+routers that a router shares with others.
+"""
 
 
 class Group(NamedTuple):
@@ -40,15 +42,17 @@ class Parts:
             self._near[one].append(self.places[other])
             self._near[other].append(self.places[one])
         self._private = {ref for ref, place in self.places.items() if self._has_one_router(place)}
-        """The switches that belong to one router."""
+        """The ids of the logical switches that are linked to exactly one router and to no physical network."""
         self._groups: dict[str, dict[str, Group]] = {}
 
     def word_for(self, port: ShownPort) -> str:
-        """The name by which a reachability question refers to this port: its title if that is unique, otherwise its logical port name."""
+        """The name by which the page's reachability form refers to this port: its title if that is unique, otherwise its logical port
+        name.
+        """
         return port.title if self._titles[port.title] == 1 else port.name
 
     def groupings(self) -> list[str]:
-        """The groupings that this network has groups for."""
+        """The entries of `GROUPINGS` by which this network has at least one group."""
         return [by for by in GROUPINGS if self.groups(by)]
 
     def groups(self, by: str) -> dict[str, Group]:
@@ -82,7 +86,9 @@ class Parts:
             yield Group(owner, by, owner, tuple(self.places[ref]._replace(ports=tuple(ports)) for ref, ports in owned[owner].items()))
 
     def around(self, members: Sequence[Element], pinned: Iterable[str] = ()) -> Picture:
-        """The picture of some boxes, with their switches' routers, those routers' shared neighbors, and the adjacent physical networks."""
+        """The picture of the boxes `members` with their surroundings: the routers of their switches, the switches and routers that
+        those routers share with others, and adjacent physical networks.
+        """
         shown = {place.id: place for place in members}
         for switch in (place for place in members if place.kind == "switch"):
             routers = [each for each in self._near[switch.id] if each.kind == "router"]
@@ -103,8 +109,9 @@ class Parts:
         return Picture(tuple(places), links, self.whole.problems, frozenset(pinned))
 
     def path(self, way: Collection[str], ends: set[str], row: str) -> Picture:
-        """The picture of the boxes on a path and of its endpoints' switches. The endpoints and the deciding row are pinned, so they are
-        always listed.
+        """The picture of the boxes on a packet's path (`way`) and of the switches of its endpoints (`ends`).
+
+        The endpoints and `row`, the ACL or load balancer that decided the outcome, are always listed in their boxes.
         """
         endpoints = [
             (port, switch) for port, switch in self.ports

@@ -1,4 +1,4 @@
-"""Finds the groups, boxes, ports, ACLs and load balancers that contain all search words."""
+"""The map's search: finds the groups, switches, routers, hosts, ports, ACLs and load balancers that contain all search words."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ class _Entry(NamedTuple):
     title: str
     detail: str
     places: list[str]
-    """The ids of the boxes that contain the entry."""
+    """The ids of the boxes in the drawing that show the entry."""
     view: dict[str, str]
     """The parameters of a view that shows the entry."""
     word: str = ""

@@ -51,7 +51,9 @@ class Server(ABC):
 
     @abstractmethod
     def _answer(self, port: int, request: Request) -> None:
-        """Answer an admitted request, with `_send` or `_defer`."""
+        """Answer a request that has passed the hostname and origin checks, with `_send` or `_defer`. `port` identifies the client's
+        connection.
+        """
 
     # The `Machine` interface
 

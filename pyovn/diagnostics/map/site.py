@@ -23,7 +23,7 @@ Ask = Callable[[str, str, str, Then], bool]
 
 
 class Seen(Protocol):
-    """The part of `View` that the site uses."""
+    """The methods of `View` that `Site` calls."""
 
     def look(self) -> int:
         """Update the picture and return its version number."""
@@ -36,7 +36,7 @@ class Seen(Protocol):
 
 
 class Site(Server):
-    """Serves a view to browsers."""
+    """The HTTP server of `pyovn map`: serves the page's files, the `View`, reachability answers and metrics."""
 
     def __init__(self, view: Seen, ask: Ask, metrics: Callable[[], str], names: Collection[str] = ()) -> None:
         super().__init__(names)
@@ -44,18 +44,18 @@ class Site(Server):
         self._ask = ask
         self._metrics = metrics
         self._watchers: dict[int, int] = {}
-        """The streams that subscribe to changes, each with the last picture version that was sent to it."""
+        """The connections that have requested `/events`, each with the last picture version that was sent to it."""
         self._look_at = self._beat_at = 0.0
 
     def tick(self, now: float) -> None:
         """Send the picture's version to the event streams if it has changed or a keepalive is due, and disconnect idle clients."""
-        self._watchers = {port: told for port, told in self._watchers.items() if port in self._streams}
+        self._watchers = {port: sent_version for port, sent_version in self._watchers.items() if port in self._streams}
         if self._watchers and now >= self._look_at:
             self._look_at = now + LOOK_S
             number, is_beat = self._view.look(), now >= self._beat_at
             self._beat_at = now + BEAT_S if is_beat else self._beat_at
-            for port, told in self._watchers.items():
-                if told != number or is_beat:
+            for port, sent_version in self._watchers.items():
+                if sent_version != number or is_beat:
                     self._watchers[port] = number
                     self._effects.append((port, self._streams[port].connection.more(f"data: {number}\n\n".encode())))
         super().tick(now)

@@ -31,7 +31,7 @@ class View:
         self._parts = Parts(self.picture)
         self._index: Index | None = None
         self._states: dict[frozenset[tuple[str, str]], bytes] = {}
-        """The latest views of this picture, keyed by parameters."""
+        """The JSON of the most recent views of the current picture, keyed by query parameters."""
         self.show(northbound, southbound)
 
     def show(self, northbound: Store, southbound: Store | None) -> None:
@@ -44,10 +44,10 @@ class View:
         """Rebuild the picture if the databases have changed, and return its version number."""
         connected = [store.connected for store in self.stores]
         if self._finder.read_changes() or connected != self._connected:
-            found = picture(self.northbound, self.southbound, self._finder.find())
-            if found != self.picture or connected != self._connected:
-                self.number, self.picture, self._connected = self.number + 1, found, connected
-                self._parts, self._index, self._states = Parts(found), None, {}
+            current = picture(self.northbound, self.southbound, self._finder.find())
+            if current != self.picture or connected != self._connected:
+                self.number, self.picture, self._connected = self.number + 1, current, connected
+                self._parts, self._index, self._states = Parts(current), None, {}
         return self.number
 
     def is_connected(self) -> bool:

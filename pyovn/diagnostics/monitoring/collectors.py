@@ -43,7 +43,9 @@ def _replies(node: Node, *words: str) -> dict[str, str]:
 
 
 def daemons(node: Node) -> Iterator[Metric]:
-    """For each daemon: whether it answers, its long main loop iterations, and the rows that a database refuses."""
+    """For each daemon: whether it answers, how many main loop iterations took a second or longer, and how many of its writes a database
+    refuses.
+    """
     answering = _replies(node, "version")
     samples = [({"daemon": name}, int(name in answering)) for name in _local_daemons(node)]
     yield Metric("ovn_daemon_up", "gauge", "Whether the daemon answers.", samples)
@@ -107,7 +109,7 @@ def conntrack_zones(node: Node) -> Iterator[Metric]:
 
 
 def interfaces(node: Node) -> Iterator[Metric]:
-    """The traffic of the switch's interfaces."""
+    """The traffic counters of the local Open vSwitch interfaces."""
     rows = node.rows(SWITCH, "Interface", "name external_ids statistics")
     return traffic({row["name"]: (row["external_ids"], row["statistics"]) for row in rows})
 
@@ -130,7 +132,9 @@ def _collectors(node: Node) -> Iterator[Collector]:
 
 
 def collect(node: Node) -> str:
-    """All metrics as text, with a comment for each failure; `CannotCheck` if the machine has neither a switch nor a central node."""
+    """All metrics as text, with a comment for each failed collector. Raises `CannotCheck` if the machine neither runs Open vSwitch nor
+    is a central node.
+    """
     if not (node.has_switch or node.is_central):
         raise CannotCheck("found neither a switch nor a northbound database; are the daemons started?")
     texts, outcomes = [], []

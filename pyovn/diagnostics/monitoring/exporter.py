@@ -11,8 +11,9 @@ from pyovn.diagnostics.map.server import NOT_FOUND, Server
 
 
 class Exporter(Server):
-    """Serves `/metrics`. `collect` starts a collection in the background and must enforce its own timeout. Only one runs at a time, and its
-    result goes to all waiting requests.
+    """Serves `/metrics`. `collect` starts a collection in the background and must enforce its own timeout.
+
+    Only one collection runs at a time, and its result goes to all waiting requests.
     """
 
     def __init__(self, collect: Callable[[], Later], names: Collection[str] = ()) -> None:

@@ -1,7 +1,8 @@
-"""`pyovn observe`: the drops and new connections on a host, with names and the deciding row.
+"""`pyovn observe`: shows the drops and new connections on a host, with logical port names and the ACL, route or other row that caused
+them.
 
-While an observer runs, the switch's megaflows sample such packets, each with the cookies of the last flows on its path
-(`vswitch/xlate/sampling.py`). ovn-controller has the southbound rows behind these cookies, and describes them: begin with `describe.py`.
-The command (`cli/observe.py`) passes samples from the switch to ovn-controller, and filters and prints them. Samples are rate-limited by
-port, and the suppressed ones are counted.
+While the command runs, the megaflows of ovs-vswitchd sample such packets, each with the cookies of the last OpenFlow flows on its
+path (`vswitch/xlate/sampling.py`). ovn-controller has the southbound rows behind these cookies, and describes the samples: begin
+with `describe.py`. The command (`cli/observe.py`) passes samples from ovs-vswitchd to ovn-controller, and filters and prints them.
+Samples are rate-limited by port, and the suppressed ones are counted.
 """

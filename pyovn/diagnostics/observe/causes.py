@@ -36,7 +36,9 @@ class TraceStep(NamedTuple):
 
 
 def is_refusal(last: TraceStep) -> bool:
-    """Whether a packet that went only to ovn-controller was dropped, rather than served or buffered until its next hop is resolved."""
+    """Whether the logical flow drops or rejects packets. If not, a packet that it sent to ovn-controller was answered, or buffered
+    until its next hop is resolved.
+    """
     return _REFUSING.search(last.flow.actions) is not None
 
 
@@ -71,7 +73,7 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Cause:
 
 
 def _by_acl(passed: Sequence[TraceStep]) -> Cause:
-    """The cause of a drop in an ACL stage. The ACL's own flow is earlier in the trace, because it only stores a verdict."""
+    """The cause of a drop in an ACL stage. The ACL's own flow only stores a verdict, so it is searched for earlier in the trace."""
     last = passed[-1]
     deciding = next((each for each in reversed(passed) if each.stage in ACL_EVAL), last)
     flow, direction = deciding.flow, "from-lport" if last.flow.pipeline == "ingress" else "to-lport"

@@ -24,7 +24,10 @@ _ON_PURPOSE = ("acl", "acl-default", "port-security")
 
 
 def reply(db: Engine, flows: dict[int, str], request: str) -> str:
-    """The `Answer` to a `Question`. `flows` caches logical flows by their cookies, which are the first 32 bits of their uuids."""
+    """Describe the packets in `request`, a JSON `Question` from `pyovn observe`, and return the JSON `Answer`.
+
+    `flows` caches logical flows by their cookies, which are the first 32 bits of their uuids.
+    """
     try:
         question = json.decode(request, type=Question)
     except DecodeError as error:
@@ -73,7 +76,7 @@ def _describe(db: Engine, directory: Directory, packet: Sampled, passed: Sequenc
 
 
 def without_agent(packet: Sampled) -> Described | None:
-    """Describe a packet from the switch's sample alone, without ovn-controller."""
+    """Describe a packet from the sample of ovs-vswitchd alone, without ovn-controller."""
     if packet.fate == "to-controller" or is_chatter(packet):
         return None
     ends = End(packet.src or packet.eth_src), End(packet.dst or packet.eth_dst)
@@ -81,7 +84,9 @@ def without_agent(packet: Sampled) -> Described | None:
 
 
 def by_switch(packet: Sampled) -> Cause | None:
-    """The cause of a drop that the switch decides without a logical flow."""
+    """The `Cause` for outcomes that ovs-vswitchd decides without a logical flow: a new connection, an exceeded MTU or a full conntrack
+    zone. None for others.
+    """
     return {
         "new": Cause("forwarded", f"out by {packet.out_port}"),
         "too-big": Cause("mtu", f"longer than the MTU of {packet.mtu}, reported by {packet.reporter}"),
@@ -104,7 +109,7 @@ def is_chatter(packet: Sampled) -> bool:
 
 
 def _answers_too_big(last: TraceStep) -> bool:
-    """Whether the flow answers an oversized packet. The drop is then reported through the ICMP error."""
+    """Whether the logical flow answers an oversized packet with an ICMP error. Such a drop is reported when that error is sampled."""
     return "frag_mtu" in last.flow.actions
 
 

@@ -26,7 +26,7 @@ def _switch_names(datapath: sb.DatapathBinding) -> tuple[str, ...]:
 
 
 class Directory:
-    """A snapshot of the ports in a host's copy of the southbound database."""
+    """Looks up ports by name, interface or address in a host's replica of the southbound database."""
 
     def __init__(self, db: Engine) -> None:
         self._db = db

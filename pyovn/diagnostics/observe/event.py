@@ -1,4 +1,4 @@
-"""The samples of the switch, and ovn-controller's descriptions of them."""
+"""The data types of `pyovn observe`: packet samples from ovs-vswitchd, and ovn-controller's descriptions of them."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class Batch(Struct, frozen=True):
 
 
 class End(Struct, frozen=True):
-    """A sender or receiver. Only the address is set if no port near the packet has that address."""
+    """The sender or receiver of a packet. Only `address` is set if no port in the packet's logical network has that address."""
 
     address: str
     port: str = ""
@@ -48,7 +48,7 @@ class End(Struct, frozen=True):
     names: tuple[str, ...] = ()
     """The cloud management system's names for the VM. The first one is displayed."""
     switch_names: tuple[str, ...] = ()
-    """The switch's display name and its northbound name, which differ for a Neutron network."""
+    """The logical switch's display name and its northbound name, which differ for a Neutron network."""
 
 
 class Cause(Struct, frozen=True):

@@ -1,4 +1,4 @@
-"""An observer's packet filter, in the syntax of `pyovn why`."""
+"""The packet filter of `pyovn observe`. Senders, receivers and traffic have the syntax of `pyovn why`."""
 
 from __future__ import annotations
 

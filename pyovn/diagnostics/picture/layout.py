@@ -1,7 +1,7 @@
-"""Computes the positions of a picture's boxes and wires.
+"""Computes the positions of a picture's boxes, and of the lines (wires) that show their links.
 
-Each box is drawn above its children, and each subtree fills a rectangle. Rectangles are packed into rows, and the wire to the lower rows
-runs along their left side. So the wires of a tree never cross.
+Each box is drawn above its children, and each subtree fills a rectangle. Rectangles are packed into rows, and the wire to the lower
+rows runs along their left side. So the wires of a tree never cross.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ WIDTH, MAX_WIDTH, GAP = 232, 900, 36
 TITLE_LETTER, NAME_LETTER, NOTE_LETTER = 9.0, 7.6, 7.0
 """Upper bounds for the average character width in titles, names and notes."""
 TITLE_ROOM, LINE_ROOM, NOTE_ROOM = 64, 52, 24
-"""The space that a box needs beside its title, beside the two texts of a line, and beside a note."""
+"""In pixels: the horizontal space that a box needs in addition to the text of its title, of a port's line, and of a note."""
 RULE_LETTERS = 30
 """The minimum number of characters that a box shows of a load balancer's backends."""
 HEAD, NOTE, LINE, FOOT = 30, 17, 22, 8
@@ -52,7 +52,7 @@ class Box(NamedTuple):
 
 
 class Wire(NamedTuple):
-    """A link with the corners of its route; one that crosses the picture is drawn as a curve."""
+    """The line that shows a link, with its corner points. A link that is not an edge of the spanning tree is drawn as a curve."""
 
     link: Link
     corners: tuple[Point, ...]
@@ -148,7 +148,7 @@ def _blocks(forest: Trees, sizes: dict[str, Point]) -> dict[str, _Block]:
     for ref in reversed(forest.places):
         inner = [(other, blocks[other]) for other in forest.below.get(ref, ())]
         corners, width, height = _pack(inner, _room([block for _, block in inner]))
-        # Wires to lower rows need space at the left.
+        # If the children need several rows, shift them right, to leave room for the wire to the lower rows.
         shift = GAP if corners and corners[-1][2] else 0
         top, whole = sizes[ref][1] + GAP, max(width + shift, sizes[ref][0])
         moved = tuple((other, x + shift + (whole - width - shift) // 2, y + top) for other, x, y in corners)

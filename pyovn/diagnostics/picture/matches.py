@@ -16,7 +16,7 @@ from pyovn.diagnostics.reach.conjuncts import conjuncts
 WANTED, LONGEST = 44, 64
 """The preferred and the maximum length of a match in a box, in characters."""
 CONTEXT = 16
-"""The number of characters that are kept before a difference."""
+"""When the start of a match is cut off, this many characters are kept before its first difference from another match."""
 GAP = "…"
 _LONG_NAME = re.compile(r"[@$]\w{20,}")
 

@@ -38,12 +38,12 @@ def picture(northbound: Store, southbound: Store | None, problems: Sequence[Prob
     hosts = _Hosts(southbound)
     rules = Rules(northbound, faults)
     switches = list(_switches(northbound, hosts, faults, rules))
-    found = links(northbound)
-    networks = {end for link in found for end in link.ends if end.startswith(NETWORK)}
+    all_links = links(northbound)
+    networks = {end for link in all_links for end in link.ends if end.startswith(NETWORK)}
     routers = list(_routers(northbound, hosts, faults, rules))
     outside = [Element(ref, "physical network", ref.removeprefix(NETWORK)) for ref in sorted(networks)]
     ports = [port for switch in switches for port in switch.ports]
-    return Picture((*outside, *routers, *switches, *hosts.places(ports, faults)), tuple(found), tuple(problems))
+    return Picture((*outside, *routers, *switches, *hosts.places(ports, faults)), tuple(all_links), tuple(problems))
 
 
 def part(whole: Picture, *, hosts: bool) -> Picture:

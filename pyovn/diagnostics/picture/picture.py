@@ -71,12 +71,12 @@ class Element(NamedTuple):
 
 
 class Link(NamedTuple):
-    """A connection between two places."""
+    """A connection between two boxes of the picture."""
 
     ends: tuple[str, str]
     """The ids of the two boxes."""
     titles: tuple[str, ...] = ()
-    """The ports and addresses at its ends; several links between two places are shown as one."""
+    """The names and addresses of the ports that form the link. Parallel links between two boxes are merged, with a title for each."""
 
 
 class Picture(NamedTuple):
@@ -87,7 +87,7 @@ class Picture(NamedTuple):
     problems: tuple[Problem, ...] = ()
     """All problems, including those that belong to no box."""
     pinned: frozenset[str] = frozenset()
-    """The names of ports and the uuids of rules that are listed even if their box summarizes the others."""
+    """The names of ports, and the uuids of ACLs and load balancers, that get their own line even if their box summarizes the others."""
 
 
 class Line(NamedTuple):

@@ -43,7 +43,7 @@ Indent = tuple[str, str]
 
 
 def _tree(forest: Trees, limit: int, paint: Paint) -> Iterator[str]:
-    """List each place under its parent. Links that are not tree edges are mentioned by name."""
+    """List each box under its parent. Links that are not tree edges are mentioned by name."""
     also = defaultdict[str, list[str]](list)
     for one, other in (link.ends for link in forest.others):
         also[one].append(f"also linked to {forest.places[other].kind} {forest.places[other].title}")

@@ -1,4 +1,4 @@
-"""Arranges linked places as spanning trees. Physical networks are the preferred roots, then routers."""
+"""Arranges the boxes of a picture as spanning trees along their links. Physical networks are the preferred roots, then routers."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from pyovn.diagnostics.picture.picture import Element, Link
 
 
 class Trees(NamedTuple):
-    """A spanning forest of places. Every place comes after its parent."""
+    """A spanning forest of a picture's boxes. In `places`, every box comes after its parent."""
 
     places: dict[str, Element]
     roots: tuple[str, ...]
@@ -18,7 +18,7 @@ class Trees(NamedTuple):
     others: tuple[Link, ...]
     """The links that are not tree edges."""
     links: dict[tuple[str, str], Link]
-    """The link between each place and each of its children."""
+    """The link between each box and each of its children, keyed by their ids."""
 
 
 def trees(places: Sequence[Element], links: Sequence[Link]) -> Trees:

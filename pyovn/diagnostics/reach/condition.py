@@ -18,11 +18,11 @@ from pyovn.logical.symbols import Symbol
 from pyovn.openflow.fields import Subfield
 
 Predicate: TypeAlias = Callable[[ReadNetwork, PacketSet, list[Box]], Divided]
-"""Splits some boxes of a packet set into the matching packets and the others."""
+"""A function that splits the given packets (a list of `Box`) of a packet set into those that match and those that do not."""
 
 
 def term(at: int, wanted: int, mask: int) -> Predicate:
-    """The predicate `slot & mask == wanted`."""
+    """The predicate `field & mask == wanted`, for the packet field with index `at`."""
 
     def split(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
         value = packets.fields[at]
@@ -34,7 +34,7 @@ def term(at: int, wanted: int, mask: int) -> Predicate:
 
 
 def among(at: int, ranges: Sequence[Range]) -> Predicate:
-    """The predicate that a slot is in one of these sorted, disjoint ranges."""
+    """The predicate that the packet field with index `at` is in one of these sorted, disjoint ranges."""
     return lambda network, packets, boxes: within(packets.fields[at], ranges, boxes)
 
 
@@ -106,7 +106,7 @@ def predicate_of(expression: Expression) -> Predicate:
 
 
 def _whole_slot(symbol: Symbol) -> int | None:
-    """The slot that a symbol covers completely, if any."""
+    """The index of the packet field that a symbol covers completely; None if the symbol is only part of a field, or spans several."""
     source = symbol.source
     return source.slot if source is not None and source.parts == 1 and symbol.bits == WIDTHS[source.slot] else None
 

@@ -39,6 +39,6 @@ def conjuncts(match: str) -> Iterator[str]:
 
 @lru_cache(maxsize=KEPT)
 def port_group_of(match: str) -> tuple[int, str] | None:
-    """If a match requires `inport` or `outport` to be in a port group: the slot of that field, and the group's name."""
+    """If a match requires `inport` or `outport` to be in a port group: the index of that packet field, and the group's name."""
     found = next(filter(None, map(_IN_GROUP.fullmatch, conjuncts(match))), None) if "@" in match and "^" not in match else None
     return found and (INPORT if found[1] == "in" else OUTPORT, found[2])

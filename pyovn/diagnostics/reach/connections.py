@@ -21,9 +21,9 @@ _SLOTS = (slot.NW_PROTO, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST,
 ORIGINAL = (
     slot.CT_NW_PROTO, slot.CT_NW_SRC, slot.CT_NW_DST, slot.CT_IPV6_SRC, slot.CT_IPV6_DST, slot.CT_TP_SRC, slot.CT_TP_DST,
 )  # fmt: skip
-"""The slots that hold the connection's original tuple, in the order of `Ends`."""
+"""The indexes of the `ct_*` fields that hold the connection's original tuple, in the order of `Ends`."""
 CT_SLOTS = (slot.CT_STATE, slot.CT_ZONE, slot.CT_MARK, slot.CT_LABEL, *ORIGINAL)
-"""The slots that `ct_clear` resets."""
+"""The indexes of the fields that `ct_clear` resets."""
 
 
 Zone: TypeAlias = tuple[str, Bits, Bits]
@@ -43,11 +43,11 @@ class CommittedConnection(NamedTuple):
     is_answered: bool = False
     """Whether a reply has passed this zone."""
     transit_host: Bits | None = None
-    """For a localnet port: the host that has this entry because it has routed the packet back to the same physical network."""
+    """In the zone of a localnet port: the host that created this entry when it routed the packet back to the same physical network."""
 
     @property
     def is_half_open(self) -> bool:
-        """Whether a port's zone has seen only the first packet. Linux then treats the TCP client's ACK as invalid."""
+        """Whether this entry is in a port's zone, has no NAT, and has seen no reply. Linux then treats the TCP client's ACK as invalid."""
         is_of_port = not isinstance(self.zone[2], int) or self.zone[2] > 0
         return is_of_port and not self.is_answered and self.answer == turned(self.sent)
 

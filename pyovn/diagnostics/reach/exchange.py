@@ -29,13 +29,13 @@ _SYN, _SYN_ACK = (bits_of(Tabulated(PROTOCOL, 12, dict.fromkeys(range(256), 0) |
 
 
 class Sending(Value, frozen=True):
-    """Packets that were sent to one next hop, with their walk and the subsets that arrived."""
+    """The packets that were sent to one next hop, their walk through the logical flows, and the subsets that arrived."""
 
     packets: PacketSet
     next_hop: Bits | None = None
     """The address of the receiver or of a router; None if the sender has no router."""
     walk: SetWalk | None = None
-    """The packets' walk, or that of the ARP request if the next hop did not answer."""
+    """The walk of the packets through the logical flows, or of the ARP request if the next hop did not answer."""
     arrivals: tuple[PacketSet, ...] = ()
     is_resolved: bool = False
 
@@ -68,10 +68,10 @@ def replies(context: WalkContext, arrival: PacketSet) -> Iterator[Sending]:
 
 
 def acknowledgment(context: WalkContext, request: Sending, reply: PacketSet) -> Sending | None:
-    """Send the third packet of the TCP handshake, where it can be treated differently from the first. Returns None otherwise.
+    """Send the third packet of the TCP handshake, if it may be treated differently from the first; otherwise return None.
 
-    That happens if the reply has bypassed conntrack, or if a switch's load balancer has chosen the backend. In the second case, the
-    sender's ACLs see the VIP in the first packet, and the backend in all later ones.
+    It may differ if the reply has bypassed conntrack, or if a logical switch's load balancer has chosen the backend. In the second
+    case, the sender's ACLs see the VIP in the first packet, and the backend in all later ones.
     """
     translating = (each.zone[0] for each in reply.connections if each.answer != turned(each.sent))
     boxes = divide(reply.boxes, PROTOCOL, 1 << TCP)[0]
@@ -108,8 +108,8 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
     if last.is_echo_reply:
         return equal(outport, context.sender.port, anywhere)[0]
     if ends_of(last.fields) == turned(ends_of(sent.fields)) and not any(each.mark for each in last.connections):
-        # The packet has no L4 ports and was sent to the router's SNAT address, so conntrack has mistaken it for a reply. Hairpin traffic of
-        # a load balancer looks the same, but has a mark.
+        # Report no arrival: the packet has no L4 ports and was sent to the router's SNAT address, so conntrack has mistaken it for a
+        # reply. Hairpin traffic of a load balancer looks the same, but has a `ct_mark`.
         return []
     port = context.network.port_at(outport) if anywhere and isinstance(outport, int) else None
     if port and port.kind in OUTWARD and outport == context.sender.port:
@@ -143,7 +143,8 @@ def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet
         routed, alone, forwards = packets.boxes, [], True
     near, far = _on_link(packets, routers, routed, forwards=forwards)
     if _kind(context, packets.fields[INPORT]) in PHYSICAL and not context.tracing:
-        # The internet has no routes to private addresses. A traced packet is sent anyway, because its path shows which NAT rule is missing.
+        # Drop packets from the internet to private addresses, to which it has no routes. When tracing, send them anyway, because their
+        # path shows which NAT rule is missing.
         far = subtract(far, _within(packets.destination, PRIVATE, _from_internet(context, packets.copy(far), routers))[0])
     beside, alone = _beside(context, packets.copy(alone)) if alone else ([], [])
     if near or beside:
@@ -151,7 +152,7 @@ def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet
     if alone:
         yield Sending(packets.copy(alone))
     for gateway in physical_routers(context.network, packets.datapath.uuid) if far and not forwards else ():
-        # On a provider network, the physical router is the VMs' default gateway.
+        # On a provider network, send packets for public addresses to the physical router, which is the VMs' default gateway.
         private, public = _within(packets.destination, PRIVATE, far) if gateway.ipv6 == packets.ipv6 else (far, [])
         yield from _to_hop(context, packets.copy(public), gateway.ip, arrived) if public else ()
         far = private
@@ -208,7 +209,7 @@ def _to_hop(context: WalkContext, packets: PacketSet, hop: Bits, arrived: Callab
     """Resolve the MAC address of the next hop, and send the packets to it."""
     asker = packets.copy()
     if not packets.ipv6 and _kind(context, packets.fields[INPORT]) in OUTWARD:
-        # An external router sends ARP requests from its own address, and OVN routers answer only addresses in their subnet.
+        # Send an external router's ARP request from an address in the next hop's subnet, because OVN routers answer no others.
         asker.fields[slot.NW_SRC] = _neighbor_of(hop, packets.boxes)
     resolution = neighbors.Resolution(context, asker, hop)
     yield from (_forward(context, ready, hop, arrived) for ready in resolution.packets(packets))

@@ -41,7 +41,9 @@ _UNKNOWN = ("", -1, "")
 
 
 def _required(match: str) -> str:
-    """The match without the parenthesized parts that are negated or optional. Empty if the match is too unusual for `_COMPARISON`."""
+    """The parts of a match that every matching packet must satisfy: negated and alternative parts in parentheses are replaced by `_`.
+    Empty if the match is too unusual for `_COMPARISON`.
+    """
     if "\\" in match or "^" in match or "//" in match or "/*" in match or _ODD_NAME.search(match):
         return ""
     while "||" in match or _NEGATION.search(match):

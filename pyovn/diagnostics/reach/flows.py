@@ -1,5 +1,6 @@
-"""The logical flows of datapaths. Flows are fetched and cached by owner, which is a datapath or a datapath group, so shared flows are
-stored once."""
+"""The logical flows of datapaths. Flows are fetched and cached for each datapath and each datapath group (their owner), so a group's
+flows are stored once.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +27,9 @@ COLUMNS = ("_uuid", "pipeline", "table_id", "priority", "match", "actions")
 _DROPS = re.compile(r"\bdrop\b|reject \{|reg8\[1[78]\] = 1")
 """Matches actions that drop or reject a packet, or that record such an ACL verdict."""
 LARGE = 32
-"""An owner with more flows than this in one table gets its own index, which its datapaths share."""
+"""A datapath or datapath group with more flows than this in one table keeps its own `FlowIndex`. Smaller sets of flows are merged into
+one index.
+"""
 
 
 def precedence(flow: Row) -> tuple[int, bool, str]:
@@ -47,11 +50,15 @@ class PossibleFlows(NamedTuple):
     loads: tuple[Term, ...] | None
     """The register writes of the first flow, if all packets match that flow and it only sets registers; otherwise None."""
     by_group: dict[int, dict[str, list[Row]]]
-    """Further flows, which apply only to members of a port group. Keyed by the slot of the port field, then by group name."""
+    """Further flows, which apply only to members of a port group. Keyed by the index of the field `inport` or `outport`, then by group
+    name.
+    """
 
 
 GroupsOf: TypeAlias = Callable[[int, Collection[str]], Iterable[str]]
-"""Given a slot and names of port groups, returns the groups that contain a port that the packets have in that slot."""
+"""Given the index of the field `inport` or `outport` and port group names, returns the groups that may contain that port for the
+packets being traced.
+"""
 
 
 class LogicalTable:
@@ -91,7 +98,7 @@ class LogicalTable:
     def candidates(
         self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str], groups_of: GroupsOf = lambda at, names: names
     ) -> list[Row]:
-        """The flows that some of these packets may match, in order. `name_of` names a port by its number."""
+        """The flows that some of these packets may match, by precedence. `name_of` returns the name of a port number."""
         listed, _, by_group = self.possible_flows(fields)
         keyed = [flow for index in self._indexes for flow in index.candidates(fields, boxes, name_of)]
         for at, flows in by_group.items():
@@ -161,7 +168,8 @@ class LogicalTables:
             self._tables.pop((datapath, (flow["pipeline"], flow["table_id"])), None)
             self._parts.pop(datapath, None)
             self._shared.clear()
-        # A flow that has only moved to another owner is unchanged for the datapaths that both owners cover.
+        # Report only real changes: a flow that has moved between a datapath and a datapath group, or between two groups, is unchanged
+        # for the datapaths that have it both before and after.
         before, after = ({(datapath, *map(flow.get, COLUMNS)): (datapath, flow) for datapath, flow in some} for some in (lost, gained))
         return [before.get(key) or after[key] for key in before.keys() ^ after.keys()]
 

@@ -1,7 +1,7 @@
-"""Follows every packet that a spoofing sender can produce, to find those that reach watched ports.
+"""Follows every packet that a spoofing sender can produce, to find those that reach the receivers under test (the watched ports).
 
-The sender chooses all headers, including the destination, so its packets go everywhere. `Watch` limits the search to the packets that can
-still reach a watched port.
+The sender chooses all headers, including the destination, so its packets go everywhere. `Watch` limits the search to the packets
+that can still reach a watched port.
 """
 
 from __future__ import annotations
@@ -45,28 +45,32 @@ class Spoofer(NamedTuple):
 
     member: PartyMember
     sources: RangeSet | None
-    """The source addresses to try. None means only the sender's own MAC and IP address, so that such senders can share one walk."""
+    """The source IP addresses to try. None means only the sender's own MAC and IP address, so that all such senders can be analyzed
+    together.
+    """
     macs: RangeSet
     destinations: RangeSet
     """The possible destination IP addresses."""
 
 
 class Watch(NamedTuple):
-    """The watched ports for one address family, and the conditions under which a packet counts as delivered to them."""
+    """The ports that spoofed packets must not reach, for one address family, and the conditions under which a packet is treated as
+    delivered to them.
+    """
 
     ipv6: bool
     ports: Mapping[str, RangeSet]
     """Maps each watched port to the addresses for which its VM answers ARP."""
     near: Collection[str]
-    """The switches from which frames get to these ports without a router, whatever their IP destination."""
+    """The logical switches from which frames can reach the watched ports without a router, whatever their IP destination."""
     destinations: RangeSet
     """On datapaths that are not in `near`, a packet is followed only if it has one of these destinations."""
     addresses: RangeSet
-    """Packets with these destinations also count at other VMs, if a router sends them there."""
+    """A packet to one of these IP addresses is also treated as delivered if a router sends it to a VM that is not watched."""
     translated: RangeSet = NOTHING
-    """Packets that were originally sent to these addresses count at any port."""
+    """A packet that was originally sent to one of these addresses is treated as delivered at any port."""
     relays: Collection[str] = ()
-    """Ports to which switches divert packets."""
+    """Ports to which logical switches divert packets that are addressed to other ports."""
 
 
 class ForgedWalk(SetWalk):
@@ -89,7 +93,8 @@ class ForgedWalk(SetWalk):
             self.reflected.append(packets)
             return
         if packets.table == 0 and packets.pipeline is Pipeline.INGRESS:
-            # A first packet never enters a switch port's zone twice. Dropping those entries lets more sets be merged.
+            # Forget the conntrack entries of switch ports, so that more packet sets can be merged. A connection's first packet never
+            # enters such a zone twice.
             packets.connections = tuple(each for each in packets.connections if self.network.datapath(each.zone[0]).is_router)
         if packets.datapath.uuid not in watch.near and (packets.table == 0 or isinstance(destination, int)):
             packets.boxes = self._sent_to(packets, watch.destinations)
@@ -104,7 +109,7 @@ class ForgedWalk(SetWalk):
         return packets.boxes if addresses.has(packets.destination) else divide(packets.boxes, IP_DST, self._watch.translated)[0]
 
     def _of_interest(self, packets: PacketSet) -> list[Box]:
-        """Of the packets that enter an egress pipeline, return those that may still count as delivered under the `Watch`."""
+        """Of the packets that enter an egress pipeline, return those whose delivery matters for the `Watch`."""
         outport, watch = packets.fields[OUTPORT], self._watch
         port = self.network.port_at(outport) if isinstance(outport, int) else None
         if port is None or port.kind not in MACHINES or port.name in watch.ports:
@@ -158,7 +163,7 @@ def _tests_transport(match: str) -> bool:
 
 
 def _as_fragment(packets: PacketSet, *, is_later: bool) -> PacketSet:
-    """The packets with the fields that a switch can read in fragments."""
+    """The packets with the fields that ovs-vswitchd extracts from IP fragments: the L4 ports are 0."""
     seen = packets.copy()
     seen.fields[slot.TP_SRC] = seen.fields[slot.TP_DST] = 0
     if is_later:
@@ -192,7 +197,7 @@ class Attack:
             sets = [again for each in walk.delivered for again in self._returning(each)]
 
     def meets(self, flows: dict[tuple[str, TableId], set[str]]) -> bool:
-        """Whether any packet has reached one of the tables that are the keys of `flows`."""
+        """Whether any packet has reached one of the logical tables in `flows`, which is keyed by (datapath, table)."""
         return not flows.keys().isdisjoint(self.context.visits or ())
 
     def fields_of(self, spoofer: Spoofer) -> list[Bits]:
@@ -223,7 +228,7 @@ class Attack:
             yield from [sent] if sent.boxes else []
 
     def _bystanders(self, switch: str) -> RangeSet:
-        """The MAC addresses of a switch's unwatched VMs. Frames for them need not be followed."""
+        """The MAC addresses of the VMs on a logical switch that are not watched ports. Frames for them need not be followed."""
         ports = [] if self.watch.translated or self.watch.relays else self.network.ports(switch)
         idle, others = (
             {mac_in(port.addresses) for port in ports if (port.kind == "" and port.name not in self.watch.ports) == is_idle}

@@ -1,8 +1,8 @@
 """All IP packets that a sender can produce, with one dimension for each field that a flow can test.
 
-ICMP type and code use the dimensions of the L4 ports. Two further dimensions cover behavior that differs between datapaths or depends on
-bytes that no flow sees: whether conntrack reassembles fragments, and whether it considers a packet valid. A packet is certain to arrive
-only if it arrives in both cases.
+ICMP type and code use the dimensions of the L4 ports. Two further dimensions cover behavior that differs between Open vSwitch
+datapaths or depends on bytes that no flow sees: whether conntrack reassembles fragments, and whether it considers a packet valid. A
+packet is certain to arrive only if it arrives in both cases.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ _OPENING = BitSource(TCP_FLAGS, 12).having(SYN, 0x3F)
 ND_AND_MLD_TYPES = numbers([(130, 136), (143, 143)])
 """The ICMPv6 types of neighbor discovery and MLD. Like ARP, they bypass all ACLs and do not count as traffic."""
 _EXTENSIONS = sum(1 << number for number in (0, 43, 44, 51, 60))
-"""IPv6 extension headers. A switch matches on the protocol that follows them."""
+"""The protocol numbers of IPv6 extension headers. Flows match on the protocol that follows them, so they never see these numbers."""
 
 ANY_MAC, UNICAST = matching(0, 0, 48), matching(0, 1 << 40, 48)
 ANY_ADDRESS = {False: matching(0, 0, 32), True: matching(0, 0, 128)}
@@ -96,7 +96,7 @@ def opening(boxes: list[Box], *, ipv6: bool) -> Iterator[Box]:
 
 
 def well_behaved(boxes: list[Box], *, ipv6: bool) -> list[Box]:
-    """The subset of `boxes` that an unprivileged program can send to open a connection."""
+    """The subset of the packets in `boxes` that an unprivileged process in a VM can send to open a connection."""
     usual = {VLAN: _ZERO, TOS: ONLY_ZERO, TTL: 1 << USUAL_TTL, FRAGMENT: ONLY_ZERO, VALIDITY: VALID, TCP_FLAGS: ONLY_ZERO | 1 << SYN}
     found = restricted(list(opening(boxes, ipv6=ipv6)), usual | {ETH_DST: UNICAST})
     ported, others = divide(found, PROTOCOL, 1 << TCP | 1 << UDP | 1 << SCTP)
@@ -104,7 +104,9 @@ def well_behaved(boxes: list[Box], *, ipv6: bool) -> list[Box]:
 
 
 def certain(boxes: Sequence[Box], *, ipv6: bool) -> list[Box]:
-    """Given packets with the same outcome, return those that have this outcome on every datapath."""
+    """Given packets with the same outcome, return those that have this outcome whether or not conntrack reassembles fragments, and
+    however strictly it validates packets.
+    """
     found = [box for box in boxes if box[VALIDITY] == VALID | INVALID]
     found += opening([box for box in boxes if box[VALIDITY] == VALID], ipv6=ipv6)
     both = ((box, box[FRAGMENT] & (ONLY_ZERO | box[FRAGMENT] >> REASSEMBLES)) for box in found)

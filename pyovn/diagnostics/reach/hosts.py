@@ -55,7 +55,9 @@ def is_bfd_down(network: ReadNetwork, near: Row, far: Row) -> bool:
 
 
 def is_linked(network: ReadNetwork, datapath: str, near: int, far: int) -> bool:
-    """Whether packets get to a host: through a tunnel, or from the physical network of their switch if they are on `ANY_HOST`."""
+    """Whether packets on host `near` can get to host `far`: through a tunnel or, if `near` is `ANY_HOST`, from the physical network of
+    the logical switch `datapath`.
+    """
     if near == far or far in (ANY_HOST, NO_HOST):
         return far != NO_HOST
     if near == ANY_HOST and not network.datapath(datapath).is_router and (localnets := network.localnets(datapath)):

@@ -82,8 +82,8 @@ CHECKS: dict[str, Callable[[SetWalk, PacketSet], Divided]] = {
     "chk_lb_hairpin": _to_own_backend,
     "chk_lb_hairpin_reply": _from_own_backend,
 }
-"""Maps each modeled check to a function that splits packets by whether it returns 1. The other checks concern earlier connections, so they
-return 0.
+"""Maps each modeled action to a function that splits packets by whether the action returns 1. Other such actions concern earlier
+connections, so they return 0.
 """
 
 
@@ -114,5 +114,7 @@ def yes(walk: SetWalk, packets: PacketSet, action: neighbors.LookupMac) -> None:
 
 @effect(dhcp.PutDhcpOptions, dhcp.PutDhcpv6Options, PutRaOptions)
 def serve(walk: SetWalk, packets: PacketSet, action: dhcp.PutDhcpOptions) -> None:
-    """`put_dhcp_opts` and similar actions succeed for an ordinary VM. A spoofer can send an invalid request, which is then forwarded."""
+    """`put_dhcp_opts` and similar actions return 1 for an ordinary VM. They return 0 for a spoofing sender, whose request may be
+    invalid and is then forwarded.
+    """
     write(packets.fields, subfield_of(action.target), int(walk.context.watched is None))

@@ -52,7 +52,9 @@ def _later(part: str) -> Predicate:
 
 
 def _cost(part: str) -> int:
-    """The sort key for a match's operands. Testing registers and logical ports first avoids most address sets and splits by L4 port."""
+    """The sort key for a match's operands. Registers and logical ports come first: they exclude most packets before an address set must
+    be fetched or packets are split by L4 port.
+    """
     return 0 if part.startswith(("reg", "flags")) else 1 if part.startswith(("inport", "outport")) else 3 if "$" in part else 2
 
 
@@ -92,7 +94,10 @@ def _ports_for_host(network: ReadNetwork, group: Row, host: int) -> list[str]:
 
 
 def groups_of(network: ReadNetwork, packets: PacketSet, at: int, names: Collection[str]) -> Collection[str]:
-    """The port groups in `names` that contain a port that the packets have in slot `at`. If the packets have many ports, all of `names`."""
+    """The port groups in `names` that may contain the packets' `inport` or `outport`; `at` is the index of that field.
+
+    If the packets have many different ports, this is all of `names`.
+    """
     ports = few_numbers(packets.fields[at], packets.boxes, len(names) // 2)
     if ports is None:
         return names

@@ -1,6 +1,7 @@
-"""Caches results. While a network is watched, it also records their dependencies, so that a change invalidates only the affected results.
+"""Caches the results of the analysis. With `watching`, it also records their dependencies, so that a change invalidates only the
+affected results.
 
-The query engine does the same for rows that are pushed into it. Here, rows are fetched when a packet needs them.
+The query engine (`pyovn.query`) does the same for rows that are pushed into it. Here, rows are fetched when a packet needs them.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ class ResultCache:
         self.watching = watching
         self.results: dict[Hashable, Any] = {}
         self.current: Hashable = None
-        """The key of the result that is being computed, while watching."""
+        """The key of the result that is being computed. Always None unless `watching` is set."""
         self._readers: dict[Hashable, set[Hashable]] = {}
         self._read: dict[Hashable, set[Hashable]] = {}
         self._released: set[Hashable] = set()

@@ -41,9 +41,10 @@ SOLICIT, ADVERT, REQUEST, REPLY = 135, 136, 1, 2
 
 
 class Resolution:
-    """Resolves the next hop of some packets by ARP or neighbor discovery. `asker` has the port, its host, and the source addresses.
+    """Resolves the next hop of some packets by ARP or neighbor discovery.
 
-    A distributed gateway port accepts replies only on its `gateway` chassis.
+    `asker` supplies the requesting port, its host, and the source addresses. For a distributed gateway port, `gateway` is the only
+    chassis on which replies are accepted.
     """
 
     def __init__(self, context: WalkContext, asker: PacketSet, target: Bits, gateway: int = ANY_HOST) -> None:
@@ -54,7 +55,7 @@ class Resolution:
         """The resolved packets, as tuples of the next hop's MAC address, the packets, and the assumptions that were needed."""
         self.request = _request(asker, target)
         self.walk = SetWalk(context, [self.request], self._port)
-        """The walk of the request, or of the last reply."""
+        """The walk through the logical flows of the ARP or ND request, or of the last reply."""
         self._take_replies((), is_watched=False)
         for received, assumed in self._owners(self.walk.delivered) if self.left or context.watched else ():
             is_watched = context.network.port_number.names[number_at(received.fields[OUTPORT], 0)] in (context.watched or ())
@@ -72,8 +73,10 @@ class Resolution:
             yield ready
 
     def _take_replies(self, assumed: tuple[tuple[Bits, str], ...], *, is_watched: bool) -> None:
-        """Record the replies that have reached the requesting port. The first reply wins, except that a watched port's reply always counts,
-        because it might arrive first.
+        """Record the ARP or ND replies that have reached the requesting port.
+
+        The first reply wins. With `is_watched`, the reply comes from a port under test for spoofing, and is recorded anyway, because
+        it might arrive first.
         """
         for packets in filter(_is_reply, self.walk.delivered):
             boxes = equal(packets.fields[OUTPORT], self._port, packets.boxes)[0]
@@ -88,7 +91,7 @@ class Resolution:
         """The ports that may reply, in order of preference: the address's owner, the physical network, a VM with `unknown` addresses."""
         candidates: list[tuple[int, PacketSet, tuple[tuple[Bits, str], ...]]] = []
         receiver = self._scene.receiver
-        # An address for which OVN answers ARP or ND is not external, even if the reply is lost.
+        # Collect the packets for which OVN has answered ARP or ND itself. Their next hop is not external, even if that reply is lost.
         answered = [] if self._scene.watched else [box for each in filter(_is_reply, self.walk.lost) for box in each.boxes]
         for received in (each for each in delivered if not _is_reply(each)):
             for number, boxes in cases(received.fields[OUTPORT], received.boxes):
@@ -98,7 +101,8 @@ class Resolution:
                 there.fields[OUTPORT] = number
                 own, others = owned(self._scene, port, there)
                 candidates.append((0, _at_parent(self._scene, port, there.copy(own)), ()))
-                # On a provider network, addresses without an owner are external, even if the physical network is unreachable.
+                # On a provider network, assume that an address without a port is outside, not on a VM with `unknown` addresses, even
+                # if the physical network is unreachable.
                 may_be_inside = self._scene.watched or not self._scene.network.localnets(port.datapath)
                 if port.kind in PHYSICAL or ("unknown" in port.addresses and (may_be_inside or port.kind not in MACHINES)):
                     # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
@@ -131,8 +135,8 @@ def _request(asker: PacketSet, target: Bits) -> PacketSet:
     fields, request.hops = request.fields, asker.hops
     fields[slot.ETH_SRC] = fields[slot.ARP_SHA] = asker.fields[slot.ETH_SRC]
     if asker.ipv6:
-        # Solicit a freely chosen target by unicast, which routers and VMs also answer. The solicited-node address would need the target's
-        # low 24 bits, and these cannot be expressed as a short list of ranges.
+        # If the target is a spoofer's arbitrary address, solicit it by unicast, which routers and VMs also answer. The solicited-node
+        # address would need the target's low 24 bits, and these cannot be expressed as a short list of ranges.
         low = 0 if is_chosen(target) else cut(target, 0, 24), 24
         fields[slot.ETH_DST], fields[slot.ETH_TYPE], fields[slot.NW_TTL] = join((low, (GROUPS, 24))), ETH_IPV6, 255
         fields[slot.NW_PROTO], fields[slot.TP_SRC], fields[slot.ND_TARGET] = ICMPV6, SOLICIT, target
@@ -216,8 +220,8 @@ def _asker(context: WalkContext, waiting: PacketSet, side: LogicalPort, source: 
 def get_fdb(walk: SetWalk, packets: PacketSet, action: neighbors.GetFdb) -> Sequence[PacketSet] | None:
     """`PORT = get_fdb(MAC);`"""
     learned, target = {} if action.keyword == "get_remote_fdb" else walk.network.fdb(packets.datapath.uuid), subfield_of(action.target)
-    found, (known, others) = [], looked_up(read(packets.fields, subfield_of(action.mac)), learned, packets.boxes)
+    parts, (known, others) = [], looked_up(read(packets.fields, subfield_of(action.mac)), learned, packets.boxes)
     for mac, boxes in [*known, (-1, tidy(others))] if others else known:
-        found.append(packets.copy(boxes))
-        write(found[-1].fields, target, learned.get(mac, 0))
-    return found
+        parts.append(packets.copy(boxes))
+        write(parts[-1].fields, target, learned.get(mac, 0))
+    return parts

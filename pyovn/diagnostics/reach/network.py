@@ -25,7 +25,9 @@ EVERYWHERE = ("patch", "localnet", "localport", "external")
 """The port types that exist on every host."""
 
 ANY_HOST, NO_HOST = 0, 1
-"""The host numbers of packets from a physical network, and of packets from an unbound port."""
+"""Special host numbers: `ANY_HOST` for packets from a physical network, which reach every host, and `NO_HOST` for packets from an
+unbound port.
+"""
 STEPS_BETWEEN_CHORES = 10_000
 TRANSLATED = GlobalOptions.acl_ct_translation
 MAPPINGS = ChassisConfig.ovn_bridge_mappings
@@ -61,9 +63,9 @@ class ReadNetwork:
         self.end_number = Numbering()
         """Numbers the endpoints, as elements of the `SENDER` and `TARGET` dimensions."""
         self.spoofer_number = Numbering()
-        """Numbers the spoofing senders. One endpoint can have several numbers."""
+        """Numbers the spoofing senders, as elements of the `SENDER` dimension. One endpoint can have several numbers."""
         self.steps = 0
-        """A measure of work: how many flows were tried, with more weight for sets of many boxes."""
+        """A measure of work: the number of flows tried, with more weight for packet sets that consist of many `Box`es."""
         self.chores: list[Callable[[], None]] = []
         """Functions to call periodically during a long analysis, for example to answer the servers' inactivity probes."""
         self._paused_at = 0
@@ -92,7 +94,7 @@ class ReadNetwork:
         """Look up a port by name. Returns the same object until the port changes."""
         row = self.southbound.one("Port_Binding", "logical_port", name) if name else None
         if row is not None and is_dynamic(row):
-            # Only the northbound database has the addresses that ovn-northd has assigned.
+            # Read dynamic addresses from the northbound database, because only it has the addresses that ovn-northd has assigned.
             own = self.northbound.where("Logical_Switch_Port", "name", name, columns="dynamic_addresses")
             assigned = [text for each in own for text in as_list(each["dynamic_addresses"])]
             row = row | {"mac": assigned + [text for text in as_list(row["mac"]) if "dynamic" not in text]}
