@@ -23,7 +23,9 @@ class Daemon(Protocol):
 def offer_standby(
     commands: Commands, machine: Daemon, lock: str, want_lock: Callable[[str | None], None], stores: Mapping[str, Store]
 ) -> None:
-    """Register the commands; `want_lock` requests the lock or (None) releases it, `stores` are the databases by their short names."""
+    """Register the commands `pause`, `resume`, `is-paused` and `status`, and those for each database connection. `want_lock` requests
+    the southbound lock, or releases it if given None. `stores` maps short names such as "nb" to the databases.
+    """
 
     def pause(paused: bool) -> str:
         # A paused instance releases the lock, so that a standby instance can take over.
@@ -41,22 +43,25 @@ def offer_standby(
 
 
 def _status(machine: Daemon, southbound: Store) -> str:
-    # A replica that requests no lock claims to hold it. After another database reconnects, the lock is not requested again until
-    # `follow_lock` runs, so report "standby" in the meantime.
+    # A replica that has requested no lock reports that it holds the lock. That is the case after another database reconnects, until
+    # `follow_lock` requests the lock again. Report "standby" during that time.
     is_asking = not isinstance(southbound, Replica) or southbound.lock is not None
     return "paused" if machine.paused else "active" if machine.is_active and is_asking else "standby"
 
 
 def follow_lock(machine: Daemon, lock: str, southbound: Replica, others: Iterable[Store]) -> bool:
-    """Hold the lock only while the daemon can work, so that a standby takes over from one that has lost another of its databases.
-    Returns whether there is a request to send."""
+    """Request the southbound lock only while the daemon is unpaused and connected to its `others` databases, so that a standby instance
+    can take over otherwise. Returns whether a lock request or release must be sent.
+    """
     before = southbound.lock
     southbound.want_lock(lock if not machine.paused and all(store.connected for store in others) else None)
     return southbound.lock != before
 
 
 def offer_left_out(commands: Commands, lines: Callable[[], Iterable[str]]) -> None:
-    """Register the command that lists the rows which the databases have refused; `ovn-ctl status_…` prints them."""
+    """Register the unixctl command that lists the rows that the daemon could not write because a database refused them. `ovn-ctl
+    status_…` prints this list.
+    """
     commands.register(LEFT_OUT, lambda _: "".join(f"{line}\n" for line in lines()))
 
 

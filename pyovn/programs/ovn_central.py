@@ -38,7 +38,9 @@ REMOTES = (
     "db:OVN_Northbound,NB_Global,connections",
     "db:OVN_Southbound,SB_Global,connections",
 )
-"""The sockets at which clients expect the databases. Each remote serves both databases, unless it has a role."""
+"""The default remotes: the sockets at which clients expect the databases, and the Connection rows. Each remote serves both databases,
+unless it has an RBAC role.
+"""
 
 
 @dataclass(frozen=True, slots=True)

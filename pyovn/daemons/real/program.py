@@ -215,9 +215,9 @@ def run_until_child_ends(process: Process, command: str) -> None:
 
 
 def shared_options(program: Program) -> dict[str, tuple[Option, ...]]:
-    """The options that a program has without declaring them, keyed by headings."""
+    """The options that every daemon has without declaring them, keyed by their headings in `--help`."""
     groups = {"Daemon options": DAEMON, "Logging options": LOGGING, "TLS options": TLS, "Other options": COMMON}
-    # The ctl programs ignore logging options except in daemon mode, so an option declared here must not be listed as ignored.
+    # Do not list an option as ignored if it is declared here: the ctl programs ignore the logging options, except in daemon mode.
     declared = {option.name for option in chain(program.options, *groups.values())}
     return {**groups, WITHOUT_EFFECT: tuple(option for option in without_effect.options(program.name) if option.name not in declared)}
 
@@ -267,8 +267,8 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
     except TapeError:
         raise
     except Exception:
-        # A detached daemon has no stderr, so exceptions are logged.
-        logging.getLogger("main").exception("ended by a bug of its own")
+        # Log the exception, because a detached daemon has no stderr.
+        logging.getLogger("main").exception("terminating because of an internal error")
         if not (daemon.monitor and process.is_ready):
             raise
         process.status = daemons.CRASHED
@@ -285,7 +285,7 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
 
 
 def _daemonize(program: Program, options: Options, paths: Paths, log: vlog.Log) -> daemons.Daemon:
-    """Fork and change the user as the options say; returns in the process that will serve."""
+    """Fork and change the user as the options specify. Returns only in the process that will run the daemon."""
     daemon = daemon_of(program.name, options, paths)
     daemon.capabilities = program.capabilities
     if daemon.user and os.path.isfile(log.file) and not os.path.islink(log.file):
@@ -360,7 +360,7 @@ def _memory() -> str:
 
 
 HELP_AT = 30
-"""The column of descriptions in `--help`."""
+"""The column at which descriptions begin in `--help`."""
 
 
 def _line(option: Option) -> str:

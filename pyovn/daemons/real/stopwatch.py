@@ -32,7 +32,7 @@ def offer_stopwatches(commands: Commands, stopwatches: Sequence[Stopwatch]) -> N
 
 @dataclass(frozen=True, slots=True)
 class TimedTask:
-    """A task whose turns are measured."""
+    """Wraps a task, and measures each of its runs with a stopwatch."""
 
     task: Task
     stopwatch: Stopwatch

@@ -9,8 +9,9 @@ from pyovn.runtime.io.loop import Loop
 
 
 class Timewarp:
-    """A loop's clock: real time until it is stopped, plus the time that it was advanced by. It is also a task, because long advances take
-    several steps."""
+    """The clock of an event loop under `time/stop` and `time/warp`: real time until it is stopped, plus the total of all warps. It is
+    also a task, because a long warp takes one step per loop iteration.
+    """
 
     def __init__(self, loop: Loop) -> None:
         self._real = loop.clock
@@ -28,7 +29,8 @@ class Timewarp:
     def stop(self, words: list[str]) -> str:
         """`time/stop`: stop the clock."""
         if self._stopped_at is None:
-            # Round to a multiple of 1/1024, to which whole seconds add exactly. Otherwise an age of 200 s may come out as 199.99….
+            # Round to a multiple of 1/1024, so that adding whole seconds is exact in floating point. Otherwise an age of 200 s may
+            # come out as 199.99….
             self._stopped_at = ceil(self._real() * 1024) / 1024
         return ""
 

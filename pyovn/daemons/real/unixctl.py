@@ -22,11 +22,11 @@ log = logging.getLogger("unixctl")
 RECEIVED, REPLIED = counter("unixctl_received"), counter("unixctl_replied")
 
 PARTS_A_TURN = 32
-"""The number of parts of a long reply that are encoded in one turn."""
+"""The number of chunks of a long reply that are encoded in one loop iteration."""
 
 
 class ControlServer:
-    """A machine that serves commands on any number of connections."""
+    """A state machine that serves unixctl commands on any number of connections."""
 
     def __init__(self, commands: Commands) -> None:
         self._commands = commands
@@ -113,8 +113,8 @@ class ControlServer:
         return encode(Reply(ident, None, _line(problem)) if problem else Reply(ident, result, None))
 
     def _in_parts(self, port: int, ident: object, later: Later) -> Iterator[bytes]:
-        """Encode a long reply piece by piece: encode an empty reply, and insert the parts between the quotes of its text, the last `""` in
-        it.
+        """Encode a long reply chunk by chunk. An empty reply is encoded first, and the chunks are inserted into its last `""`, which is
+        the reply's text.
         """
         head, _, tail = self._encode(port, ident, "", "").rpartition(b'""')
         yield head + b'"'

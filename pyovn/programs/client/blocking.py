@@ -137,8 +137,8 @@ class BlockingClient:
         return None
 
     def _receive(self) -> dict[str, object]:
-        """Wait for the next message. Each parse starts from the beginning, so a long message is parsed again only when the buffer has
-        doubled or no more data arrives.
+        """Wait for the next message. Parsing always restarts at the beginning of the buffer, so a long message is parsed again only
+        when the buffer has doubled or no more data arrives.
         """
         tried = 0
         while True:

@@ -1,4 +1,4 @@
-"""This machine as the `Host` of `containers/host.py`."""
+"""The real machine's implementation of the `Host` protocol of `cli/containers/host.py`."""
 
 from __future__ import annotations
 
@@ -19,7 +19,9 @@ if TYPE_CHECKING:
 
 
 SPARE_S = 1.0
-"""After the deadline, the alarm repeats at this interval. That bounds later waits, such as fetching the reason for a failure."""
+"""After the deadline, SIGALRM repeats at this interval. This limits waits during clean-up, such as the query for the reason of a
+failure.
+"""
 
 
 class ThisHost:

@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 MAX_COMPLETION_S = 3
 MAX_FILE_BYTES = 4 << 20
-"""The size limit for a file of expectations: about 100,000 lines."""
+"""The size limit for a `pyovn check` file: about 100,000 lines."""
 _S_IFMT, _S_IFREG = 0o170000, 0o100000
 
 
@@ -128,7 +128,9 @@ def complete(program: Program, words: list[str], env: Mapping[str, str]) -> int:
 
 
 def concerns(program: Program, argv: list[str], env: Mapping[str, str]) -> bool:
-    """A cheap test of whether the command line may involve daemon mode, which avoids importing that code otherwise."""
+    """Whether the command line may start a daemon or be sent to one. This cheap test avoids importing the daemon code for ordinary
+    command lines.
+    """
     if not program.daemon_variable:
         return False
     return bool(env.get(program.daemon_variable)) or any(word.startswith(("-u", "--u", "--det")) for word in argv)

@@ -49,7 +49,7 @@ class CtlClient:
 
 
 class DeadlineClient:
-    """A client that enforces the command's time limit without SIGALRM, for a daemon that runs several command lines at once."""
+    """A client that enforces the command's time limit without SIGALRM, for a daemon that runs several command lines concurrently."""
 
     def __init__(self, target: Target, timeout_s: int) -> None:
         self._end = time.monotonic() + timeout_s if timeout_s else NEVER
@@ -72,8 +72,9 @@ def connect_to(target: Target) -> CtlClient:
 
 
 def reach(target: Target, until: float = NEVER) -> CtlClient:
-    """Connect to a server in `target` that has its database (and is the leader, if required). Retries as `target` says, and raises
-    `TimedOut` at the time `until`."""
+    """Connect to one of the remotes in `target` that serves its database (and is the leader, if required). Retries if `target.retry` is
+    set or the cluster has no leader yet, and raises `TimedOut` at the monotonic time `until`.
+    """
     secure = None
     if "ssl:" in target.remotes:
         from pyovn.programs.client.ctl_tls import secure_with
@@ -92,7 +93,7 @@ def reach(target: Target, until: float = NEVER) -> CtlClient:
                 return first_contact(target, remote, secure, alone=len(remotes) == 1)
             except ConnectError as error:
                 errors.append(error)
-        # A member has answered that it is not the leader, so retry: the cluster will soon have one.
+        # Always retry if a cluster member answered that it is not the leader, because an election is probably in progress.
         if not target.retry and NOT_THE_LEADER not in map(str, errors):
             raise Unreachable(target.remotes, str(errors[-1]), errors[-1].log)
         time.sleep(RETRY_S)

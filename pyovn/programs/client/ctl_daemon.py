@@ -16,7 +16,9 @@ if TYPE_CHECKING:
 
 
 def run(program: Program, argv: list[str], env: Mapping[str, str], *, out: Writer, err: Writer) -> int | None:
-    """Become a daemon, or have one run the command line; returns the exit status. None if this process must run it."""
+    """Start a daemon, or send the command line to a running daemon; returns the exit status. Returns None if this process must run the
+    command line itself.
+    """
     words = env.get(program.options_variable, "").split() + argv
     session = Session(program, argv, env, err)
     try:
@@ -35,7 +37,7 @@ def run(program: Program, argv: list[str], env: Mapping[str, str], *, out: Write
             return None
         if not session.options.timeout_s:
             grammar.limit_by_environment(session.options, env)
-            # The daemon must give up when this process does, or it would carry out the command later.
+            # Pass the time limit to the daemon, or it could carry out the command after this process has given up.
             words = [f"--timeout={session.options.timeout_s}", *words] if session.options.timeout_s else words
         out.write(ask(program, socket, words, session.options.timeout_s))
     except CommandError as error:
@@ -65,7 +67,7 @@ def stays_here(session: Session) -> str:
 
 
 def ask(program: Program, socket: str, words: list[str], timeout_s: int) -> str:
-    """The output of a command line that the daemon at `socket` runs."""
+    """Send a command line to the daemon at `socket`, and return its output."""
     from pyovn.programs.client.blocking import CallError, ConnectError, connect
     from pyovn.programs.client.ctl_client import limit
 

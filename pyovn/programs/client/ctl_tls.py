@@ -40,7 +40,7 @@ def secure_with(options: Mapping[str, str]) -> Secure:
         except ssl.SSLError as error:
             raise ConnectError("Protocol error", ((LOG, "WARN", f"SSL_connect: {error}"),)) from None
         if learns:
-            # The connection that bootstraps the CA certificate is used for nothing else.
+            # Save the peer's CA certificate and then fail, so that the connection that bootstraps the CA is not used for data.
             raise ConnectError(tls.learn(wrapped) or "Protocol error")
         return wrapped
 

@@ -52,8 +52,9 @@ def is_remote(where: str) -> bool:
 
 
 def read_database(module: ModuleType, path: str) -> Local:
-    """The database in a file; `CopyError` if there is none. Files of other releases are converted in memory, and a torn
-    end is left out with a warning."""
+    """Read the database in a file; raises `CopyError` on failure. Files of other releases are converted in memory. An incomplete last
+    record is ignored with a warning.
+    """
     found, contents = read_records(module.SCHEMA, path)
     if contents.warning:
         sys.stderr.write(f"warning: {contents.warning}. The latest changes may be missing\n")
@@ -79,10 +80,10 @@ def read_records(name: str, path: str) -> tuple[Database, Contents]:
         contents = _contents(world, world.storage.read(path), path)
         if len(contents.records) < 2 and contents.warning:
             raise CopyError(f"{path}: the file is cut off in its first record of rows")
-        found = database_of(world, contents, path)
-        if found.schema.name != name:
-            raise CopyError(f"{path} is a database {found.schema.name}; {name} is needed here")
-        return found, contents
+        database = database_of(world, contents, path)
+        if database.schema.name != name:
+            raise CopyError(f"{path} is a database {database.schema.name}; {name} is needed here")
+        return database, contents
     except OSError as error:
         raise CopyError(f"{path}: {error.strerror}") from None
     except OvsdbError as error:

@@ -1,4 +1,4 @@
-"""This machine as `pyovn doctor` sees it. No wait is longer than the time-out, even if a daemon hangs."""
+"""The access of `pyovn doctor` to the real machine. No call waits longer than the time-out, even if a daemon hangs."""
 
 from __future__ import annotations
 
@@ -124,7 +124,8 @@ class LocalSystem:
         """See `System`. The probe's sender address is 0.0.0.0, so it changes no neighbor's cache (RFC 5227, section 2.1.1)."""
         wanted = parse_ipv4(address) or 0
         try:
-            # Only a socket for all protocols sees the frames of a device that belongs to a switch.
+            # Bind to all protocols, because a socket for ARP alone would not see the frames of a device that is attached to an Open
+            # vSwitch bridge.
             with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, 0) as sock:
                 sock.bind((device, _ALL_PROTOCOLS))
                 mac = int.from_bytes(sock.getsockname()[4])
@@ -142,7 +143,9 @@ class LocalSystem:
 
 
 def _arp_reply(sock: socket.socket, request: bytes, address: int) -> str:
-    """Send a request, and wait for the reply. The kernel has already removed its VLAN tag."""
+    """Send an ARP request for `address`; returns the MAC address in the reply, or "" after a time-out. The kernel has already removed
+    the reply's VLAN tag.
+    """
     sock.send(request)
     end = time.monotonic() + ARP_WAIT_S
     while (left := end - time.monotonic()) > 0:

@@ -1,4 +1,6 @@
-"""The `Namespace` of `containers/host.py` in Linux: devices, addresses and routes by rtnetlink(7)."""
+"""The Linux implementation of the `Namespace` protocol of `cli/containers/host.py`. It manages devices, addresses and routes through
+rtnetlink(7).
+"""
 
 from __future__ import annotations
 
@@ -29,11 +31,13 @@ _LOOPBACK = 1
 
 
 class LinuxNamespace:
-    """A socket in this process's network namespace, or in that of a file."""
+    """A network namespace, accessed through a netlink socket. `file` is the namespace's path; by default it is this process's
+    namespace.
+    """
 
     def __init__(self, file: str = "") -> None:
         self._file = file
-        # A socket stays in the namespace in which it was made.
+        # Enter the namespace only to create the socket, which then stays bound to that namespace.
         with within(file):
             self._netlink = Netlink()
 
@@ -81,18 +85,18 @@ class LinuxNamespace:
         return routes
 
     def add_veth(self, name: str, peer: str, there: str, mtu: int, mac: str = "", /) -> None:
-        """See `Namespace`. The host's end gets no IPv6 link-local address, which would let the host reach the container without
-        the switch.
+        """See `Namespace`. The host's end gets no IPv6 link-local address, because with one the host could reach the container
+        directly, bypassing Open vSwitch.
         """
         size = attribute(_IFLA_MTU, _NUMBER.pack(mtu))
         with open(there or OWN, "rb") as namespace:
-            place = attribute(_IFLA_NET_NS_FD, _NUMBER.pack(namespace.fileno()))
-            other = attribute(_VETH_INFO_PEER, _named(peer) + size + _with_mac(mac) + place)
+            target_namespace = attribute(_IFLA_NET_NS_FD, _NUMBER.pack(namespace.fileno()))
+            other = attribute(_VETH_INFO_PEER, _named(peer) + size + _with_mac(mac) + target_namespace)
             kind = attribute(_IFLA_LINKINFO, attribute(_IFLA_INFO_KIND, b"veth") + attribute(_IFLA_INFO_DATA, other))
             self._request(f"make the veth pair {name} and {peer}", _NEW_LINK, _named(name, _IFF_UP) + size + kind, CREATE | EXCLUSIVE)
         if os.path.exists(f"/proc/sys/net/ipv6/conf/{name}"):
             mode = attribute(_IFLA_AF_SPEC, attribute(AF_INET6, attribute(_IFLA_INET6_ADDR_GEN_MODE, _IN6_ADDR_GEN_MODE_NONE)))
-            self._request(f"keep IPv6 from {name}", _NEW_LINK, _named(name) + mode)
+            self._request(f"disable IPv6 link-local addresses on {name}", _NEW_LINK, _named(name) + mode)
 
     def delete(self, name: str, /) -> None:
         try:

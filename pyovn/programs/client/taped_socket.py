@@ -1,4 +1,4 @@
-"""Records or replays the connection of a command line; commands by `ovs-appctl` are not recorded."""
+"""Records or replays the database connection of a command-line tool (--record, --replay). Commands from `ovs-appctl` are not recorded."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 
 class Taped:
-    """The part of a socket's interface that `BlockingClient` uses, on a real socket that is recorded, or on a recording."""
+    """A socket for `BlockingClient` that either records the data received on a real socket, or replays a recording."""
 
     def __init__(self, tape: Recorder | Player, sock: socket | None) -> None:
         self._tape = tape
@@ -65,7 +65,7 @@ class Taped:
         return self._timeout
 
     def fileno(self) -> int:
-        """The descriptor to watch for input; always readable during a replay."""
+        """The file descriptor to watch for input; always readable during a replay."""
         if self._sock is not None:
             return self._sock.fileno()
         if self._ready is None:
@@ -81,7 +81,7 @@ class Taped:
 
 
 def connect_taped(tape: Recorder | Player, remote: str, secure: Secure | None) -> BlockingClient:
-    """Like `connect`, with a recording."""
+    """Like `blocking.connect`, but records the connection or replays a recording."""
     if isinstance(tape, Player):
         tape.asked("dial", ConnectError)
         return BlockingClient(Taped(tape, None))

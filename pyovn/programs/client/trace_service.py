@@ -1,6 +1,6 @@
 """`ovn-trace --detach`: a daemon that answers `trace` on its control socket (ovn-trace(8), "Daemon Mode").
 
-Each trace has a thread and connections of its own, and reads the database as it is then.
+Each trace runs in its own thread with its own connections, and reads the current contents of the database.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The page of the options and commands that are accepted without effect, or refused."""
+"""Generates pyovn-compatibility(7), the man page that lists the options and commands that are ignored or refused."""
 
 from __future__ import annotations
 

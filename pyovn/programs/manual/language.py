@@ -1,4 +1,4 @@
-"""The page of the language in which logical flows, ACLs and routing policies are written: stages, fields, actions."""
+"""Generates ovn-logical-flows(7), the man page for the stages, fields and actions of logical flows, ACLs and routing policies."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A page of the manual as values, which `groff` and `html` write. Text in backquotes is code."""
+"""The data types for a manual page, which `groff.py` and `html.py` render. Text in backquotes is code."""
 
 from __future__ import annotations
 
