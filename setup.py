@@ -74,7 +74,7 @@ PROGRAMS = {
 
 COMPLETED = ("ovn-nbctl", "ovn-sbctl", "ovn-ic-nbctl", "ovn-ic-sbctl", "ovs-vsctl", "vtep-ctl", "ovn-appctl", "ovs-appctl")
 COMPLETIONS = ("share/bash-completion/completions", [f"launchers/completions/{program}" for program in COMPLETED])
-"""Where bash looks for completion scripts, by the program's name."""
+"""The bash completion scripts, each named after its program, and the directory in which bash looks for them."""
 
 
 SHARE = {"ovn": "share/ovn", "ovs": "share/openvswitch"}
@@ -105,7 +105,7 @@ class InstallManual(install_data):
     """Generates and installs the man pages, the schemas and the scripts."""
 
     def run(self) -> None:
-        """Write the files, and install the pages where `man` looks."""
+        """Generate the files and add them to `data_files`, with the man pages in the directories that `man` searches."""
         from pyovn.programs.manual.__main__ import write
         from pyovn.schemas import FILES, schema_of_file
 
@@ -124,7 +124,9 @@ class InstallManual(install_data):
 
 
 class BuildLaunchers(build_scripts):
-    """Writes a launcher for each program. An editable installation's has the source directory built in; others find the package."""
+    """Writes a launcher for each program. In an editable installation, the launcher contains the path of the source directory.
+    Otherwise it searches for the package.
+    """
 
     editable_mode = False
     distribution: Distribution

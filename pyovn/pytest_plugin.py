@@ -39,8 +39,10 @@ def pytest_configure(config: pytest.Config) -> None:
 
 @pytest.fixture
 def ovn(request: pytest.FixtureRequest) -> Network:
-    """A network of two hosts, `node1` and `node2`, without switches; or that of `@pytest.mark.ovn(TOPOLOGY)`."""
-    # Only tests that use the fixture pay for the import.
+    """A simulated network. By default it has two hosts, `node1` and `node2`, and no logical switches. `@pytest.mark.ovn(TOPOLOGY)`
+    selects another topology.
+    """
+    # Import here, so that tests without this fixture do not spend time loading the lab.
     from pyovn.lab import load
 
     marker = request.node.get_closest_marker("ovn")
@@ -49,8 +51,9 @@ def ovn(request: pytest.FixtureRequest) -> Network:
 
 @pytest.fixture
 def ovn_sockets(ovn: Network, tmp_path: Path) -> Iterator[Sockets]:
-    """Sockets at which programs and libraries outside the lab reach the network's databases. While they are open, simulated time passes
-    as fast as real time."""
+    """Unix sockets through which programs and libraries outside the lab reach the databases of the `ovn` fixture. While a client is
+    connected, simulated time passes as fast as real time.
+    """
     from pyovn.lab.real.lab_sockets import serving
 
     with serving(ovn, tmp_path) as sockets:

@@ -27,7 +27,7 @@ EXPLORES = bool(os.environ.get("PYOVN_EXPLORE"))
 settings.register_profile("any machine", deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=not EXPLORES)
 settings.load_profile("any machine")
 if not EXPLORES:
-    # Hypothesis also draws from the literals of all loaded modules, so any edit or earlier test would change the examples.
+    # Stop Hypothesis from drawing the literals of all loaded modules, because any edit or earlier test would then change the examples.
     providers._get_local_constants = lambda: providers._local_constants
 
 
@@ -39,7 +39,8 @@ def pytest_configure(config):
     config.addinivalue_line("markers", "quick: belongs to `make quick`; see tests/schedule.py")
     config.addinivalue_line("markers", "long: belongs to `make test-long`; see tests/schedule.py")
     config.addinivalue_line("markers", "reference: needs upstream's programs, and runs only if PYOVN_REFERENCE names their directory")
-    # Otherwise pytest-xdist begins with the files that have the most tests, which are the quickest.
+    # Keep the order of tests/schedule.py. Otherwise pytest-xdist begins with the files that have the most tests, which are the
+    # quickest.
     config.option.loadscopereorder = False
 
 
@@ -120,7 +121,7 @@ def left_out(ear):
 
 @pytest.fixture
 def own_namespace():
-    """The test and what it starts are in an empty network namespace, where no other test changes devices or routes."""
+    """Run the test and its child processes in an empty network namespace, where no other test changes devices or routes."""
     if reason := missing("ip"):
         pytest.skip(reason)
     name = f"pyovnown{os.getpid()}"

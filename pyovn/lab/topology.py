@@ -50,7 +50,7 @@ def build(text: str) -> Network:
 
 
 def populate(network: LabSite, text: str) -> None:
-    """Add the hosts and physical networks; TopologyError names a line that is not understood."""
+    """Add the hosts and physical networks of a `topology` block. Raises `TopologyError` with the first invalid line."""
     for line in text.splitlines():
         try:
             _add(network, line.partition("#")[0].split())

@@ -89,7 +89,9 @@ KINDS: dict[str, type[Struct]] = {"switch": SwitchPart, "router": RouterPart, "v
 
 
 def load(topology: str | Path) -> Network:
-    """Build the network of a topology file, given as its text or path. TopologyFileError names the line of a mistake."""
+    """Build the simulated network of a topology file, given as its text or path. Raises `TopologyFileError`, with the line number, if
+    the file is invalid.
+    """
     if isinstance(topology, Path) or ("\n" not in topology and topology.lower().endswith(SUFFIXES)):
         topology = decode(Path(topology).read_bytes())
     return simulated(read(topology))
@@ -103,7 +105,9 @@ def simulated(topology: Topology) -> Network:
 
 
 def read(text: str) -> Topology:
-    """Read a topology file and check that the network can be built. TopologyFileError names the line and a remedy."""
+    """Parse a topology file, and check with a dry run that the network can be built. Raises `TopologyFileError` with the line number
+    and a remedy.
+    """
     content, lines = parse(text)
     _check_keys(lines, (), _typed(lines, ("the file",), content, dict[str, Any]), ["hosts", "commands", "cable", *KINDS])
     topology = Topology(

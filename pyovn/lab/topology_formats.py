@@ -70,7 +70,9 @@ def _yaml(text: str) -> tuple[Any, KeyLines]:
 
 
 def _value(node: Any, path: tuple[str, ...], lines: KeyLines, made: Iterator[int]) -> Any:
-    """Convert a YAML node. The usual loader would read a MAC address such as 52:54:00:12:34:56 as a number, and accept duplicate keys."""
+    """Convert a YAML node. PyYAML's own loader is not used, because it would read a MAC address such as 52:54:00:12:34:56 as a number,
+    and accept duplicate keys.
+    """
     if len(path) > DEPTH + 1:
         raise RecursionError
     if next(made) >= MAX_VALUES:

@@ -1,4 +1,4 @@
-"""The physical network between nodes: carries frames, the datagrams of tunnels, and connections to databases, from device to device."""
+"""The simulated physical network between nodes. It carries Ethernet frames, tunnel datagrams and database connections."""
 
 from __future__ import annotations
 
@@ -29,7 +29,7 @@ class Endpoint(Protocol):
     """A node as the underlay sees it."""
 
     def receive_datagram(self, remote: int, local: int, port: int, payload: bytes) -> None:
-        """Receive a datagram; addresses are numbers."""
+        """Receive a tunnel datagram. The IPv4 addresses are integers."""
 
     def listening(self, port: int) -> Databases | None:
         """The server that listens on a TCP port."""
@@ -68,15 +68,15 @@ class Underlay:
     world: World
     nodes: dict[int, Endpoint] = field(default_factory=dict)
     uplinks: list[Device] = field(default_factory=list)
-    """The device of each node in this network."""
+    """Each node's device on the underlay."""
     hosts: list[tuple[Devices, Endpoint]] = field(default_factory=list)
-    """Each node's devices, to find addresses that are added later on any device."""
+    """Each node with all its devices, so that an address that is added later to any device can be found."""
     cut: set[frozenset[int]] = field(default_factory=set)
     """Pairs of addresses that cannot reach each other."""
     filtered: set[tuple[int, int]] = field(default_factory=set)
     """Blocked TCP connections, as (source address, destination port)."""
     latency: Callable[[], float] = lambda: 0.0
-    """The delay of a segment between two daemons, in seconds. Streams that are open keep the function that they began with."""
+    """Returns the delay of a TCP segment between two daemons, in seconds. Replacing the function does not affect open connections."""
     packets: int = 0
     """The number of datagrams delivered."""
     lan: Lan = field(init=False)
@@ -86,13 +86,13 @@ class Underlay:
         self.lan = Lan(self.world)
 
     def endpoint(self, address: int) -> Endpoint | None:
-        """The node that has an address. Tunnels over IPv6 are not carried."""
+        """The node that owns an IPv4 address, or None. The underlay does not carry IPv6 tunnels."""
         if address in self.nodes or address >> 32:
             return self.nodes.get(address)
         return next((node for devices, node in self.hosts if devices.owner(IPv4Address(address))), None)
 
     def uplink(self, address: int) -> Device | None:
-        """The device that has an address."""
+        """The underlay device that owns an address, or None."""
         own, found = IPv4Address(address), self._found.get(address)
         if found is None or not found.stack.routing.is_own(own):
             found = next((device for device in self.uplinks if device.stack.routing.is_own(own)), None)
@@ -130,7 +130,7 @@ class Underlay:
 
 
 def _pass(device: Device | None, size: int, frame: Callable[[], bytes], then: Callable[[], None], *, outwards: bool) -> None:
-    """Carry a datagram past a device and its cable; captures there record it as a frame."""
+    """Pass a datagram through a device and its cable, and then call `then`. Captures on the device record it as an Ethernet frame."""
     if device is None:
         then()
     elif device.up:

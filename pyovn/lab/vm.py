@@ -1,4 +1,4 @@
-"""A VM of the lab as tests use it: it pings, connects, serves, sends and captures."""
+"""A lab VM, with the methods that tests use to ping, connect, serve, send frames and capture."""
 
 from __future__ import annotations
 
@@ -46,7 +46,7 @@ class Pinged:
     sent: int
     received: int
     why: str
-    """Why no reply arrived; empty if one did."""
+    """Why no reply arrived; empty if a reply arrived."""
     text: str = field(repr=False)
     """The output of ping."""
 
@@ -105,7 +105,7 @@ class Vm:
         return Pinged(int(counted[1]), int(counted[2]), why, outcome.out)
 
     def serve(self, port: int, reply: bytes | None = None, *, udp: bool = False) -> None:
-        """Answer every request on a port: with the VM's name, unless a reply is given."""
+        """Answer every request on a TCP port, or with `udp` on a UDP port. The answer is `reply`, by default the VM's name."""
         data = self.name.encode() if reply is None else reply
         with self._acting() as guest:
             if udp:
@@ -128,8 +128,9 @@ class Vm:
         return Exchanged(bytes(socket.received), "" if socket.connected else self._why(to, f"tcp/{port}", seen))
 
     def send(self, packet: str | bytes, *, to: Vm | None = None, payload: bytes = b"") -> None:
-        """Send one frame, given as bytes or as a match such as `udp.dst == 53`. Addresses that the match does not name are those of this
-        VM, of `to`, and of the router between them."""
+        """Send one frame, given as bytes or as an OVN match such as `udp.dst == 53`. If the match omits them, the source addresses are
+        this VM's, the destination IP address is that of `to`, and the destination MAC address is the next hop's.
+        """
         if isinstance(packet, str):
             family = "ip6" if "ip6" in packet or "icmp6" in packet or ":" in self.address else "ip4"
             packet = composed(packet if re.search(r"arp|eth\.type|ip4", packet) else f"{family} && {packet}", self._defaults(to), payload)

@@ -1,4 +1,6 @@
-"""Simulated time: runs state machines when they are due and delivers their output. The same seed gives the same run."""
+"""The simulated clock and scheduler. It runs state machines when they are due, and delivers their output. The same seed gives the same
+run.
+"""
 
 from __future__ import annotations
 
@@ -11,15 +13,17 @@ from itertools import count
 from pyovn.core.machine import NEVER, Machine
 
 Carry = Callable[[list[object]], None]
-"""Carries out a machine's effects."""
+"""A function that performs the effects that a state machine has produced, such as sending frames."""
 
 MAX_STEPS_AT_ONCE = 1_000_000
-"""The limit on steps without time passing. More than this means that machines are waking each other in a loop."""
+"""The maximum number of events at one instant of simulated time. More than this means that state machines are waking each other in a
+loop.
+"""
 
 
 @dataclass(slots=True, eq=False)
 class Resident:
-    """A machine with the function that carries out its effects."""
+    """A state machine in the `World`, with the function that performs its effects."""
 
     machine: Machine
     carry: Carry
@@ -29,7 +33,7 @@ class Resident:
 
 
 def uuid_source(seed: str, first: int = 0) -> Callable[[], str]:
-    """A generator function for UUIDs that depend only on the seed. It skips the first `first` of them."""
+    """Return a function that generates UUIDs which depend only on the seed. The first `first` UUIDs of the sequence are skipped."""
     numbers = count(first)
 
     def draw() -> str:
@@ -75,7 +79,7 @@ class World:
         return bell
 
     def leave(self, machine: Machine) -> None:
-        """Remove a machine: it runs no more, and its effects are lost."""
+        """Remove a state machine. It no longer runs, and its pending effects are lost."""
         resident = self._residents.pop(id(machine), None)
         if resident is not None:
             resident.gone = True
@@ -91,7 +95,9 @@ class World:
         self._plan(resident)
 
     def _plan(self, resident: Resident) -> None:
-        """Schedule the machine's next deadline. An earlier event is not removed, but ignored when it fires."""
+        """Schedule the state machine's next deadline. The event for a previous deadline stays in the queue, and is ignored when it
+        fires.
+        """
         due = resident.machine.due()
         if due == resident.due and due > self.now:
             return
@@ -112,7 +118,7 @@ class World:
                 return False
             when, _, act = heapq.heappop(self._events)
             steps = 0 if when > self.now else steps + 1
-            assert steps < MAX_STEPS_AT_ONCE, "machines keep each other busy without time passing"
+            assert steps < MAX_STEPS_AT_ONCE, "state machines keep waking each other without simulated time passing"
             self.now = when
             act()
         return True

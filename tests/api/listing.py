@@ -1,4 +1,4 @@
-"""The promised names of the package with their parameters, as lines such as `pyovn.packet.arp:parse(data)`.
+"""Lists the package's stable API: each promised name with its parameters, as a line such as `pyovn.packet.arp:parse(data)`.
 
 `python -m tests.api.listing` adds new names to the stored listing. It never removes a line.
 """
@@ -18,7 +18,7 @@ from msgspec import NODEFAULT, Struct
 
 STORED = Path(__file__).with_name("promised.txt")
 PACKAGES = ("ovsdb", "schemas", "query", "openflow", "packet", "logical")
-"""The packages whose names in the stored listing are promised. A new name is promised only if it is in its module's `__all__`."""
+"""The packages with a stable API. A name in them is promised if it is in the stored listing or in its module's `__all__`."""
 LAB = (
     "pyovn.lab.node:Node", "pyovn.lab.machine:Machine", "pyovn.lab.guest:Guest", "pyovn.lab.shell:Outcome",
     "pyovn.lab.frames:CapturedFrames", "pyovn.lab.ping:Options", "pyovn.lab.real.lab_sockets:Sockets",
@@ -109,7 +109,7 @@ def calls(text):
 
 
 def broken(line):
-    """Why a line of the listing no longer holds; empty if it holds."""
+    """Why the API no longer matches a line of the listing, or "" if it still does."""
     name, bracket, rest = line.partition("(")
     module, _, path = name.partition(":")
     top, _, member = path.partition(".")
@@ -121,12 +121,12 @@ def broken(line):
         return "is gone"
     value = getattr(value, member, None) if member else value
     if isinstance(value, property) and bracket:
-        return ""  # A property may return a callable; test_forwards.py tests those.
+        return ""  # Skip the parameters of a property that returns a callable; test_forwards.py tests such properties.
     return changed(bracket + rest, value) if bracket else ""
 
 
 def changed(text, thing):
-    """Why a call with the listed parameters fails or means something else; the empty string if none does."""
+    """Why a call with the listed parameters `text` now fails or binds its arguments differently. Empty if all such calls still work."""
     if not callable(thing):
         return "cannot be called"
     current = parameters(thing)

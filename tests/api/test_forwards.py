@@ -1,4 +1,4 @@
-"""The names of the first release still behave as they did. The expected bytes are those that that release encoded."""
+"""The API of the first release still behaves as it did. The expected bytes were encoded by the first release."""
 
 import pkgutil
 import subprocess
@@ -75,7 +75,7 @@ def test_old_decoders_read_messages_and_refuse_bad_lengths():
     assert caught.value.fault is Fault.BAD_LEN
 
 
-def test_program_can_define_its_own_message(monkeypatch):
+def test_library_user_can_register_a_custom_openflow_message(monkeypatch):
     class Note(bytes):
         pass
 

@@ -19,11 +19,15 @@ from tests.vswitch.conntrack.frames import tcp
 DATA = Path(__file__).with_name("data")
 RESTART = json.loads((DATA / "restart.json").read_text())
 LAYOUT_6 = json.loads((DATA / "layout-6.json").read_text())
-"""Slots of the eBPF datapath of 26.3.4 at the time `now`, and its `dpctl/dump-conntrack -m`."""
+"""The conntrack map entries of the eBPF datapath of release 26.3.4, saved at the time `now`, and that release's `dpctl/dump-conntrack
+-m`.
+"""
 
 
 def slots_of_layout_6(now):
-    """The stored conntrack slots, with their expiry times shifted so that they have as long to live at `now` as when they were saved."""
+    """The stored conntrack map entries. Their expiry times are shifted, so that at `now` they have the lifetime that they had when they
+    were saved.
+    """
     delay = int((now - LAYOUT_6["now"]) * 1e9) & ~0xFF
     for stored in map(bytes.fromhex, LAYOUT_6["slots"]):
         yield (int.from_bytes(stored[:8], "little") + delay).to_bytes(8, "little") + stored[8:]
@@ -39,19 +43,20 @@ def test_stored_topology_and_check_files_load(name):
     net.nodes["left"].shell.files.write("/expected", (DATA / "network.reach").read_text())
     results = json.loads(net.must("left", "pyovn check --json --well-behaved /expected"))["results"]
     assert [(each["line"], each["result"]) for each in results] == [(line, "ok") for line in (2, 3, 4, 6, 7, 8)]
-    # vm2 has no port security, so it can take another address; and neighbors outside can add a route.
+    # Without `--well-behaved`, two lines fail: vm2 has no port security and can spoof its address, and external neighbors can add a
+    # route.
     results = json.loads(net.sh("left", "pyovn check --json /expected").out)["results"]
     assert [each["line"] for each in results if each["result"] != "ok"] == [6, 7]
 
 
 @pytest.mark.parametrize("stored", RESTART["connections"], ids=["translated tcp", "udp over ipv6"])
-def test_a_connection_survives_a_restart(stored):
+def test_conntrack_record_of_an_earlier_release_keeps_its_tuples_mark_and_label(stored):
     (found,) = unpack(pack([record.read_record(bytes.fromhex(stored["record"]), 0.0)]), 0.0)
     assert (list(found.original), list(found.reply)) == (stored["original"], stored["reply"])
     assert (found.mark, found.label) == (stored["mark"], stored["label"])
 
 
-def test_established_connection_of_layout_6_accepts_any_window():
+def test_established_connection_from_an_old_ebpf_map_accepts_any_tcp_sequence_number():
     tracker = Conntrack(checks_sequence=True)
     for each in unpack(old_slots.converted(b"".join(slots_of_layout_6(0.0))), 0.0):
         entry.add(tracker, each, 0.0)

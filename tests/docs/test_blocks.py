@@ -12,13 +12,13 @@ RUN_WHOLE = {
     "docs/guides/provider-network.md": "tests/integration/test_guides.py",
     "docs/guides/troubleshooting.md": "tests/docs/test_examples.py",
 }
-"""Pages of which one test runs every block. The tests of other pages name the headings whose blocks they run."""
+"""For each page that one test file runs completely, that file. For other pages, the tests name the headings whose blocks they run."""
 BY_HEADING = ("tests/docs/test_examples.py", "tests/clients/*.py", "tests/integration/readers.py", "tests/integration/test_g*.py")
 WITH_COMMANDS = [str(page.relative_to(ROOT)) for page in PAGES if page.parent in (ROOT, ROOT / "docs/tutorials", ROOT / "docs/guides")]
 
 
 @pytest.mark.parametrize("page", WITH_COMMANDS)
-def test_a_test_runs_each_block(page):
+def test_every_code_block_of_the_page_is_run_by_a_test(page):
     if page in RUN_WHOLE:
         assert page in (ROOT / RUN_WHOLE[page]).read_text()
         return

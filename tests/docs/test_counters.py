@@ -1,4 +1,6 @@
-"""The page about counters and stopwatches lists as present only those that the source declares, and as missing only others."""
+"""docs/reference/counters.md matches the code: the counters and stopwatches that it lists exist, and those that it calls missing do
+not.
+"""
 
 import re
 from fnmatch import filter as matching

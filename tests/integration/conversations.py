@@ -1,6 +1,7 @@
-"""Random flows and conversations between the ports p1 and p2 of br0, from fixed seeds. All datapaths must produce the same record.
+"""Sends random TCP, UDP and ICMP conversations between the ports p1 and p2 of br0, through random OpenFlow flows, from fixed seeds. All
+datapaths must produce the same frames and conntrack entries.
 
-As a program, it compares the datapath providers in its arguments (the module must come last), using the `ovs-vsctl`, `ovs-ofctl` and
+As a program, it compares the datapath providers in its arguments (`module` must come last), using the `ovs-vsctl`, `ovs-ofctl` and
 `ovs-appctl` on PATH.
 """
 
@@ -33,7 +34,9 @@ TALKS = (
     (SYN, "error", SYN, SYN | ACK, ACK, ACK),
     (SYN, RST | ACK),
 )
-"""The TCP flags of client and server in turn, or an ICMP error about the last packet."""
+"""The possible conversations. The items alternate between client and server. Each is a set of TCP flags, or "error" for an ICMP error
+about the previous packet.
+"""
 STAGES = ["tcp_syn_sent", "tcp_fin_wait", "tcp_close_wait", "tcp_time_wait", "tcp_close", "udp_first", "icmp_first", "icmp_reply"]
 DATAPATH_ROW = ["--", "--id=@d", "create", "datapath", "datapath_version=0", "--", "set", "open_vswitch", ".", "datapaths:system=@d"]
 POLICIES = [word for zone in (1, 2) for word in ("--", "add-zone-tp", "system", f"zone={zone}", *(f"{each}=3600" for each in STAGES))]
@@ -143,7 +146,7 @@ def summed(family, ends, protocol, payload):
 
 
 def answer(family, packet, segment):
-    """The reply to a packet as it arrived."""
+    """Build the reply to `packet`, using the addresses and ports with which it arrived after NAT."""
     size, at, protocol = (4, 12, packet[9]) if family == 4 else (16, 8, packet[6])
     ends, payload = (int.from_bytes(packet[at + size : at + 2 * size]), int.from_bytes(packet[at : at + size])), packet[at + 2 * size :]
     if segment[2] == "error":

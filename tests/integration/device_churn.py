@@ -1,8 +1,8 @@
-"""Creates, deletes, renames and moves devices in random order, while ports of their names come and go: `device_churn PROVIDER SEED ROUNDS`.
+"""`device_churn PROVIDER SEED ROUNDS`: randomly creates, deletes, renames and moves devices, and adds and removes their bridge ports.
 
-It runs in the network namespace of a switch, whose run directory is OVS_RUNDIR. Names and indexes are reused, often while the daemon is
-paused. After each round, every device that is a port must exchange frames with the bridge under its own port number, and be hidden from
-the host's stack. Every other device must reach the stack of its namespace, and not the bridge.
+It runs in the network namespace of an ovs-vswitchd whose run directory is OVS_RUNDIR. Names and ifindexes are reused, often while
+the daemon is paused. After each round, every device that is a port must exchange frames with the bridge under its own port number,
+and be hidden from the host's stack. Every other device must reach the stack of its namespace, and not the bridge.
 """
 
 import fcntl
@@ -49,7 +49,9 @@ def add_port(name, number):
 
 
 def listener(namespace, name=None):
-    """A packet socket that sees only frames which reach the namespace's stack, after eBPF programs, nftables and the module."""
+    """A packet socket that sees only the frames that reach the namespace's IP stack, that is, frames that no eBPF program, nftables
+    rule or openvswitch module has taken.
+    """
     with within(namespace):
         made = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.htons(ETH_TYPE))
         if name:
@@ -62,7 +64,9 @@ def descriptor(wire):
 
 
 def received(wire, token):
-    """The port numbers in the destination addresses of the waiting frames that have this token."""
+    """Read the queued frames. For each frame that contains `token`, return the port number in the last byte of its destination MAC
+    address.
+    """
     numbers = []
     with suppress(OSError):
         while frame := os.read(descriptor(wire), 2000):
@@ -164,7 +168,9 @@ class Churn:
             os.kill(self.switch, signal.SIGCONT)
 
     def faults(self):
-        """Send a frame from each device, and one from the witness to each port. Returns a description of each wrong delivery."""
+        """Send a frame from each device, and a frame from the fixed port `witness` to each port. Returns a description of each wrong
+        delivery.
+        """
         tokens = {device: b"<%d>" % next(self.serial) for device in self.devices}
         problems = []
         for device, token in tokens.items():

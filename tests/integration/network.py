@@ -17,7 +17,7 @@ HERE = Path(__file__).parent
 OURS = Path(sys.executable).parent
 
 NUMBERS = count()
-"""Numbers the networks of one process, so that their namespaces have different names."""
+"""A counter for the networks of one process, so that their namespaces have different names."""
 
 DONE = "-- done --"
 LOOP = f'. "$HERE/hosts.sh"; while IFS= read -r line; do eval "$line" </dev/null; echo "{DONE}"; done'

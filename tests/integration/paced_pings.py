@@ -1,7 +1,7 @@
 """`paced_pings.py INTERVAL ADDRESS`: pings until SIGTERM, then prints how many requests were not answered.
 
-Unlike ping(8), it pauses while replies are outstanding. So it cannot overflow the queue of a switch that is waiting for a CPU, and a
-lost request was dropped by a flow.
+Unlike ping(8), it pauses while too many replies are outstanding. It therefore cannot overflow the queue of an ovs-vswitchd that is
+waiting for a CPU, and any lost request must have been dropped by a flow.
 """
 
 import select

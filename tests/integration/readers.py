@@ -1,4 +1,4 @@
-"""Machines in network namespaces, on which tests type the commands of the manual's pages."""
+"""Machines in network namespaces, on which tests run the commands from the pages of the manual."""
 
 import re
 import shlex
@@ -31,7 +31,9 @@ def run(hosts, host, script):
 
 
 def follow(hosts, code):
-    """Run each block on the machines that its first line names; returns the output. TOKEN is the last token that was printed."""
+    """Run each code block on the machines that its first line (`# on NAME…`) names, and return the output. The word TOKEN in a block is
+    replaced by the last join token that was printed.
+    """
     printed = ""
     for block in code:
         for token in re.findall(r"^ovn1\.\S+", printed, re.M)[-1:]:

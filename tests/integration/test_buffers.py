@@ -1,6 +1,6 @@
-"""The switch's kernel programs move no payload within a GSO buffer: the kernel panics if an SCTP buffer's fragment list has shifted.
+"""The eBPF programs must not move payload within a GSO buffer, because the kernel panics if an SCTP buffer's fragment list has shifted.
 
-UDP stands in for SCTP here, because a shifted buffer of UDP does no harm.
+The test uses UDP instead of SCTP, because a shifted UDP buffer does no harm.
 """
 
 from __future__ import annotations
@@ -45,6 +45,6 @@ def test_gso_buffers_of_guests_and_of_the_host_keep_their_layout(veths):
     if linear_length(veths, "b", "a", "192.0.2.1") is None:
         pytest.skip("veth pairs do not pass GSO buffers of UDP")
     assert linear_length(veths, "g1", "g3", "10.0.0.3") == HEADERS
-    # Without a Geneve device, a connection through the tunnel puts a program on the host's own device.
+    # Without a kernel Geneve device, tunnel traffic makes ovs-vswitchd attach its eBPF program to the underlay interface.
     with exchange(veths, "g1", "g2", "10.0.0.2"):
         assert linear_length(veths, "b", "a", "192.0.2.1") == HEADERS

@@ -48,7 +48,7 @@ def theirs(tmp_path: Path) -> Iterator[Place]:
         (tmp_path / f"{name}.ovsschema").write_text(json.dumps(schema_of(module).to_json()))
         assert place.run("ovsdb-tool", "create", f"{name}.db", f"{name}.ovsschema").returncode == 0
     remotes = [f"--remote=punix:{tmp_path}/ovn{name}_db.sock" for name in ("nb", "sb")]
-    # Not detached, or its pipes would stay open.
+    # Run the server in the foreground, because a detached one would keep the output pipes open.
     server = subprocess.Popen([OVSDB_SERVER, *remotes, f"--unixctl={tmp_path}/ctl", "-vconsole:off", "nb.db", "sb.db"], cwd=tmp_path)
     eventually(lambda: place.run("ovn-sbctl", "show").returncode == 0 or server.poll() is not None)
     yield place
@@ -67,7 +67,7 @@ def test_ovsdbapp_writes_and_gets_events(central: Place, monkeypatch: pytest.Mon
     from ovsdbapp.backend.ovs_idl import connection, event
     from ovsdbapp.schema.ovn_northbound import impl_idl
 
-    # ovsdbapp keeps the first connection of a process in the class.
+    # Clear the connection that ovsdbapp caches in the class, so that this test gets its own.
     monkeypatch.setattr(impl_idl.OvnNbApiIdlImpl, "_ovsdb_connection", None)
     created = threading.Event()
 

@@ -58,7 +58,7 @@ def quoted(word: str) -> str:
 
 
 def end(pid_file: Path, how: signal.Signals = signal.SIGKILL) -> None:
-    """End the process of a pid file."""
+    """Send a signal to the process named in a pid file."""
     with contextlib.suppress(ProcessLookupError, ValueError, FileNotFoundError):
         os.kill(int(pid_file.read_text()), how)
 
@@ -85,7 +85,9 @@ class Writer:
     def write(self, count: int) -> None:
         """Keep writing until `count` more transactions are acknowledged."""
         wanted = len(self.acknowledged) + count
-        assert self.loop.run(until=lambda: self._goes_on(wanted), timeout_s=PATIENCE_S), "the cluster takes no transactions"
+        assert self.loop.run(until=lambda: self._goes_on(wanted), timeout_s=PATIENCE_S), (
+            "the cluster did not acknowledge the transactions in time"
+        )
 
     def _goes_on(self, wanted: int) -> bool:
         for name, pending in list(self.under_way.items()):
@@ -126,7 +128,7 @@ def test_acknowledged_writes_survive_the_death_of_the_leader(place: Place) -> No
 
 
 def compiled(place: Place, switches: set[str]) -> None:
-    """Check that ovn-northd, which lost its leader too, has created a datapath for every switch."""
+    """Check that ovn-northd, whose connection to the old leader broke too, has created a Datapath_Binding for every logical switch."""
     servers = ",".join(f"unix:{place.folder}/{n}.sock" for n in NUMBERS)
     done = place.run("ovn-nbctl", f"--db={servers}", "--wait=sb", "--timeout=120", "sync")
     assert done.returncode == 0, done.stderr

@@ -17,7 +17,9 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 PAGE = Path(__file__).parents[2] / "docs/guides/clusters.md"
 MACHINES = {"central1": "192.0.2.1", "central2": "192.0.2.2", "central3": "192.0.2.3", "relay": "192.0.2.4"}
 SLOW_ELECTIONS = "start_ovsdb --db-nb-election-timer=4000 --db-sb-election-timer=4000"
-"""With the usual timer of a second, a leader that waits for a processor would be replaced, perhaps within a write."""
+"""A longer RAFT election timer. With the default of one second, a leader that is waiting for a CPU could be replaced in the middle of a
+write.
+"""
 
 
 def follow(net, section):
@@ -32,7 +34,9 @@ def follow(net, section):
 
 
 def downgrade(folder):
-    """A block that gives the running cluster the northbound schema of an earlier release."""
+    """A Markdown command block that converts the running cluster's northbound to an older schema, so that the guide's upgrade has work
+    to do.
+    """
     old = schema_of(nb).to_json()
     del old["tables"]["Sampling_App"]
     (folder / "old.ovsschema").write_text(json.dumps({**old, "version": "7.0.0"}))

@@ -1,4 +1,4 @@
-"""The CNI plugin as a program, with real daemons and the kernel's namespaces."""
+"""The CNI plugin `ovn-cni`, run as a process against real daemons and real network namespaces."""
 
 import json
 import os
@@ -30,7 +30,7 @@ except Killed:
 
 
 class Runtime:
-    """A host that has joined its own central node, with two containers."""
+    """A stand-in for a container runtime: a host that is its own OVN central node, with two network namespaces as containers."""
 
     def __init__(self, folder):
         self.place = Place(folder)
@@ -66,7 +66,7 @@ def runtime(own_namespace, tmp_path):
     made.sh(f"ip netns del {made.a}; ip netns del {made.b}; ovn-ctl stop_controller; ovs-ctl stop; ovn-ctl stop_northd")
 
 
-def test_containers_connect_and_check_reads_the_kernel_state(runtime):
+def test_cni_add_connects_containers_and_cni_check_detects_a_removed_route(runtime):
     a, b = runtime.a, runtime.b
     runtime.sh("ip link add up0 mtu 4000 type veth; ip address add 192.0.2.1/24 dev up0; ovn-ctl join --encap-ip=192.0.2.1")
     first, _ = runtime.cni("ADD", a), runtime.cni("ADD", b)
@@ -87,7 +87,7 @@ def test_containers_connect_and_check_reads_the_kernel_state(runtime):
     assert [runtime.cni("ADD", a, file)["code"] for file in ("/proc/self/ns/net", "/proc/self/ns/uts", "/dev/null", "/none")] == [4] * 4
 
 
-def test_del_cleans_up_after_a_killed_add(runtime):
+def test_cni_del_cleans_up_after_an_add_that_was_killed_at_any_step(runtime):
     for step in count():
         words = [sys.executable, "-c", KILLED_AT, str(step), runtime.a, str(PATIENCE_S)]
         added = subprocess.run(words, env=runtime.env, capture_output=True, text=True)
@@ -98,7 +98,7 @@ def test_del_cleans_up_after_a_killed_add(runtime):
     assert step > 15 and "10.5.0.2/24" in added.stdout, added
 
 
-def test_concurrent_adds_share_one_host_gateway_and_no_address(runtime):
+def test_concurrent_cni_adds_share_one_host_gateway_and_never_get_the_same_address(runtime):
     wishes = [{"mac": "02:00:00:00:00:77"}] * 3 + [{"ips": ["fd05::99"]}] * 3
 
     def add(number):

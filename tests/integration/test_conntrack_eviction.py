@@ -20,14 +20,14 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 TABLE, SERVER, REMOTE, SHARED = 900, 200, 201, 9
 GREEDY, QUIET, BEHIND_ROUTER = 1, 2, 3
-"""Local clients. Each has the conntrack zone with its own number."""
+"""Local clients. Each client's conntrack zone has the same number as the client."""
 FAR_GREEDY, FAR_QUIET, CROWD = 4, 5, range(64, 192)
-"""Clients on other hosts, which have no zone here."""
+"""Clients on other hosts, which have no conntrack zone of their own on this host."""
 MARKER = bytes.fromhex("02000000000902000000000188b5") + bytes(50)
 
 
 class Bridge:
-    """All packets go from p1 to p2. Connections to REMOTE also pass the zone SHARED."""
+    """A bridge that forwards all packets from p1 to p2. Connections to `REMOTE` are also tracked in the conntrack zone `SHARED`."""
 
     def __init__(self, lab, provider, near, far):
         self.lab, self._near, self._far = lab, near, far
@@ -86,7 +86,7 @@ def test_a_flood_of_unanswered_datagrams_evicts_its_own_connections(bridge):
     assert bridge.passes(udp(4, QUIET, SERVER, 2000, 53))
     assert all(bridge.passes(udp(4, GREEDY, SERVER, port, 53)) for port in range(2000, 2000 + 2 * TABLE))
     assert "zone=2,limit=0,count=21" in appctl(bridge.lab, "a", "dpctl/ct-get-limits", "zone=2")
-    # These need more slots than the table has free, so they must evict the flood's entries.
+    # These connections need more entries than the conntrack table has free, so they must evict the flood's entries.
     assert all(bridge.connect(QUIET, port) for port in range(3000, 3200))
     assert bridge.established() == {QUIET: 220}
     eventually(lambda: counter(bridge.lab, f"{bridge.prefix}conntrack_evicted") > TABLE)
@@ -103,9 +103,10 @@ def test_established_connections_of_one_zone_leave_room_for_the_others(bridge):
     eventually(lambda: counter(bridge.lab, "ebpf_drop_conntrack_full" if bridge.prefix else "conntrack_full") >= TABLE - taken)
 
 
-def test_a_flood_spares_the_handshakes_of_others_in_a_shared_zone(bridge):
+def test_syn_flood_does_not_evict_other_clients_handshakes_in_a_shared_zone(bridge):
     assert bridge.fill(range(2000, 2350)) == 350
-    # After this flood the client has used up its share, but has few unanswered connections of its own to evict.
+    # After this flood, the client has used up its share of the table, but has few unanswered connections of its own that could be
+    # evicted.
     bridge.flood(range(3000, 3100))
     assert all(bridge.passes(tcp(4, BEHIND_ROUTER, REMOTE, (port, 80), SYN)) for port in range(3000, 3010))
     bridge.flood(range(5000, 5300))
@@ -113,13 +114,13 @@ def test_a_flood_spares_the_handshakes_of_others_in_a_shared_zone(bridge):
 
 
 def test_a_zone_does_not_grow_by_evicting_from_its_routers_zone(bridge):
-    """Otherwise each query by a neighbor would hand a free slot to the greedy zone, until none is left."""
+    """Otherwise each query by a neighbor would hand a free conntrack entry to the greedy zone, until no entry is left."""
     assert all(bridge.passes(tcp(4, BEHIND_ROUTER, REMOTE, (port, 80), SYN)) for port in range(3000, 3020))
     assert bridge.fill(range(2000, 2000 + TABLE // 2)) < TABLE // 2
     assert bridge.count(SHARED, BEHIND_ROUTER) == 20
 
 
-def test_a_zone_beyond_its_share_does_not_get_the_expired_connections_of_others(bridge):
+def test_zone_over_its_share_cannot_take_the_entries_that_other_zones_have_freed(bridge):
     assert sum(bridge.connect(GREEDY, port) for port in range(2000, 2700)) == 686
     for port in range(2000, 2060):
         assert bridge.passes(tcp(4, QUIET, SERVER, (port, 80), SYN))
@@ -139,8 +140,8 @@ def test_one_client_leaves_room_for_the_others_in_its_zone(bridge):
     assert bridge.established() == {QUIET: 80, SHARED: taken + 40}
 
 
-def test_a_flood_shrinks_when_others_grow(bridge):
-    """Otherwise the flooding client could later turn all the slots that it once held into established connections."""
+def test_flooding_client_loses_entries_when_other_clients_open_connections(bridge):
+    """Otherwise the flooding client could later turn all the conntrack entries that it once held into established connections."""
     bridge.flood(range(2000, 2500))
     assert bridge.fill(range(2000, 2045), BEHIND_ROUTER) == 45
     bridge.fill(range(3000, 3500))

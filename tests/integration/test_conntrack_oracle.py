@@ -1,4 +1,6 @@
-"""The eBPF and the Python datapath track connections as Linux does. `PYOVN_CONNTRACK_SEEDS=0:5000` chooses the scripts."""
+"""The eBPF and Python datapaths track connections as Linux does. `PYOVN_CONNTRACK_SEEDS=0:5000` selects the seeds of the random packet
+sequences.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""Conntrack dumps, counts and flushes in the Python, eBPF and kernel trackers find the right entries and yield between slices."""
+"""Conntrack dumps, counts and flushes find the right entries, and pause regularly for the event loop, in the Python, eBPF and Linux
+connection trackers.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Every command of ovn-ctl and ovs-ctl, with real daemons and the output that scripts read. The switch has dummy devices."""
+"""Every command of ovn-ctl and ovs-ctl, with real daemons, including the output that scripts parse. ovs-vswitchd uses dummy devices."""
 
 import re
 import subprocess
@@ -41,7 +41,7 @@ def place(tmp_path):
 
 
 @pytest.mark.parametrize("what", DAEMONS)
-def test_daemons_are_started_found_and_stopped(place, what):
+def test_ovn_ctl_starts_reports_and_stops_each_daemon(place, what):
     names = DAEMONS[what]
     assert re.findall(r"Starting (\S+)\.", place.ovn(f"restart_{what}")) == names
     assert place.ovn(f"start_{what}") == "".join(f"{name} is already running.\n" for name in names)
@@ -83,7 +83,7 @@ def test_host_daemons_start_and_stop(place):
     assert place.run("ovs-ctl", "status").returncode == 1
 
 
-def test_commands_work_without_daemons(place):
+def test_version_load_kmod_and_install_units_work_without_daemons(place):
     assert place.must("ovs-ctl", "version").startswith("ovsdb-server ")
     assert place.must("ovs-ctl", "load-kmod") == "No kernel module is needed.\n"
     assert f"Wrote {place.folder}/ovn-host.service." in place.ovn("install-units", str(place.folder))

@@ -1,4 +1,6 @@
-"""Ports follow their devices, whatever happens to names and indexes. tests/kernels/module.sh does the same on the module."""
+"""Bridge ports stay attached to the right devices when device names and ifindexes change or are reused. tests/kernels/module.sh tests
+the same with the openvswitch module.
+"""
 
 import sys
 from pathlib import Path
@@ -20,7 +22,7 @@ if "ovs_vswitchd" in " ".join(sys.orig_argv):
 
 
 @pytest.mark.parametrize(("provider", "seed"), [("ebpf", 1), ("python", 2)])
-def test_devices_are_created_deleted_renamed_and_moved(veths, provider, seed):
+def test_ports_follow_devices_that_are_created_deleted_renamed_and_moved(veths, provider, seed):
     settings = f"PATH={Path(sys.executable).parent}:/usr/sbin:/usr/bin:/sbin:/bin", f"SWITCH_SOCKET={veths.folder}/a/ovs-vswitchd.ctl"
     veths.run("env", *settings, sys.executable, "-m", "tests.integration.device_churn", provider, str(seed), "20", host="a")
     assert "left out" not in (veths.folder / "a/ovs-vswitchd.log").read_text()
@@ -28,13 +30,13 @@ def test_devices_are_created_deleted_renamed_and_moved(veths, provider, seed):
 
 @pytest.fixture
 def eight_ports(tmp_path, monkeypatch):
-    """Daemons that start from now on have eight port numbers in the eBPF datapath."""
+    """Limit the eBPF datapath to eight port numbers in the daemons that start from now on."""
     (tmp_path / "sitecustomize.py").write_text(FEWER_PORTS)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=":")
 
 
 def add_ports(veths, names):
-    """Returns the errors of all interfaces."""
+    """Add a veth port for each name to br0. Returns the `error` column of all interfaces."""
     veths.run("sh", "-ec", ";".join(f"ip link add {name} up type veth peer name far-{name}" for name in names), host="a")
     veths.vsctl("a", "--no-wait", *(word for name in names for word in ("--", "add-port", "br0", name)))
     veths.vsctl("a", "set", "bridge", "br0", f"external_ids:last={names[-1]}")

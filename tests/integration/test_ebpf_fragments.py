@@ -35,7 +35,7 @@ PLAIN = "ip actions=ct(commit,zone=1),output:p2", "ipv6 actions=ct(commit,zone=1
 
 @pytest.fixture
 def ends(hosts):  # noqa: F811
-    """Sockets behind the ports p1 to p3."""
+    """Packet sockets on the veth peers of the ports p1 to p3."""
     for number in (1, 2, 3):
         silent_port(hosts, f"p{number}")
     with ExitStack() as stack:
@@ -47,7 +47,9 @@ def ends(hosts):  # noqa: F811
 
 
 def datagram(family, data, number=7, target=(2, 53), extension=b""):
-    """A frame; `number` is IPv4's identification. `extension` follows IPv6's header, as hop-by-hop options."""
+    """A frame with a UDP datagram. `number` is the IPv4 identification. For IPv6, `extension` is the content of a hop-by-hop options
+    header.
+    """
     addresses = NETWORKS[family] + 1, NETWORKS[family] + target[0]
     packet = summed(family, addresses, UDP, struct.pack(">4H", 1000, target[1], 8 + len(data), 0) + data)
     if family == 4:
@@ -110,7 +112,7 @@ def test_fragments_of_any_size_and_order_are_translated_in_the_kernel(hosts, end
             assert family == 6 or got == pieces(whole(got), mtu)
 
 
-def test_wrong_fragments_are_dropped_and_counted(hosts, ends):  # noqa: F811
+def test_overlapping_and_malformed_fragments_are_dropped_and_counted(hosts, ends):  # noqa: F811
     set_flows(hosts, "a", PLAIN)
     warm(ends)
     first, second, last = pieces(datagram(4, bytes(3000), 10))
@@ -142,7 +144,9 @@ def test_fragment_settings_take_effect(hosts, ends):  # noqa: F811
 
 
 def test_two_processors_reassemble_the_same_datagrams(hosts, ends):  # noqa: F811
-    """Only most must arrive: a CPU drops a fragment if the other one is descheduled while holding the lock, as happens in VMs."""
+    """The test requires only most datagrams to arrive, because a CPU drops a fragment if the other CPU is descheduled while it holds
+    the lock, as happens in VMs.
+    """
     set_flows(hosts, "a", PLAIN)
     warm(ends)
     stop_switch(hosts, "a")
@@ -171,7 +175,7 @@ def test_two_processors_reassemble_the_same_datagrams(hosts, ends):  # noqa: F81
     assert all(frames == pieces(wanted[number], 150) for number, frames in got.items())
 
 
-def test_a_flood_of_one_port_leaves_the_fragments_of_another(hosts, ends):  # noqa: F811
+def test_fragment_flood_on_one_port_does_not_evict_the_fragments_of_another_port(hosts, ends):  # noqa: F811
     set_flows(hosts, "a", PLAIN)
     warm(ends)
     warm([ends[2], ends[1]])
@@ -187,7 +191,9 @@ def test_a_flood_of_one_port_leaves_the_fragments_of_another(hosts, ends):  # no
 
 @pytest.mark.parametrize("family", [4, 6])
 def test_each_copy_of_a_flooded_datagram_is_reassembled_in_its_zone(hosts, ends, family):  # noqa: F811
-    """This happens with ACLs on each port. The first copy is complete while the second still needs the last fragment."""
+    """A flooded datagram passes one zone per port when each port has ACLs. The first copy is complete while the second still needs the
+    last fragment.
+    """
     ip = "ip" if family == 4 else "ipv6"
     copies = (f"clone(ct(commit,zone={number}),output:p{number})" for number in (2, 3))
     set_flows(hosts, "a", [f"{ip} actions={','.join(copies)}"])
@@ -197,7 +203,7 @@ def test_each_copy_of_a_flooded_datagram_is_reassembled_in_its_zone(hosts, ends,
         assert [whole(arriving(end)) for end in ends[1:]] == [wanted, wanted]
 
 
-def test_the_daemon_gets_whole_packets_and_returns_their_slots(hosts, ends):  # noqa: F811
+def test_upcalls_carry_reassembled_packets_and_free_their_reassembly_buffers(hosts, ends):  # noqa: F811
     """The flow pushes an MPLS label because the eBPF datapath cannot, so every packet goes to the daemon."""
     set_flows(hosts, "a", ["ip actions=ct(zone=1,table=1)", "table=1,ip actions=push_mpls:0x8847,pop_mpls:0x0800,output:p2"])
     for number in range(10, 10 + 2 * DATAGRAMS.length):

@@ -67,7 +67,7 @@ def test_flow_counters_include_packets_forwarded_in_the_kernel(pair):
     eventually(lambda: carried(pair) - before > 20_000_000)
 
 
-def test_a_connection_goes_on_while_no_daemon_runs(pair):
+def test_udp_flow_loses_no_datagram_while_ovs_vswitchd_is_restarted(pair):
     """Every datagram arrives in order, from before the daemon is killed until the new one has taken over."""
     with exchange(pair, "g1", "m2", "10.0.0.2") as (near, far):
         far.settimeout(PATIENCE_S)
@@ -112,7 +112,9 @@ def add_flows(veths, text):  # noqa: F811
 
 @contextmanager
 def exchange_by_nat(pair):
-    """Both sockets of a SNATed UDP connection with a two-minute timeout. If it were lost, the next packet would get another port."""
+    """Yield both sockets of a SNATed UDP connection that has a two-minute timeout. If its conntrack entry were lost, the next packet
+    would get another source port.
+    """
     with ExitStack() as stack:
         ends = []
         for machine in ("g1", "m2"):
@@ -124,7 +126,7 @@ def exchange_by_nat(pair):
         yield ends
 
 
-def test_connections_and_limits_outlast_each_change_of_the_datapath(pair):
+def test_connections_and_zone_limits_survive_each_reconfiguration_of_the_datapath(pair):
     add_flows(pair, NAT)
     ask(pair, "dpctl/ct-set-limits", "zone=3,limit=77")
     setting = "set", "open_vswitch", "."
@@ -146,7 +148,7 @@ def test_connections_and_limits_outlast_each_change_of_the_datapath(pair):
     assert int(ask(pair, "dpctl/ct-get-maxconns")) == DEFAULT_SLOTS + 1000
 
 
-def test_the_maps_that_outlast_a_change_of_layout_are_as_in_layout_7():
+def test_structures_of_the_maps_that_upgrades_reuse_keep_the_offsets_of_layout_7():
     """A change to these structures needs a conversion in `leftovers`, because upgrades reuse the maps."""
     offsets = [(name, offsetof(Connection, name)) for name, _ in Connection._fields_]
     expected = {"state": 0, "tuples": 8, "label": 88, "mark": 104, "began_s": 108, "lock": 112, "exists": 120, "is_replied": 121}
@@ -155,7 +157,7 @@ def test_the_maps_that_outlast_a_change_of_layout_are_as_in_layout_7():
     assert (offsetof(Zone, "limit"), sizeof(Zone), offsetof(Settings, "default_zone_limit")) == (8, 16, 96)
 
 
-def test_a_daemon_with_another_layout_of_maps_takes_the_connections_and_limits_over(pair):
+def test_daemon_with_a_newer_map_layout_takes_over_the_connections_and_zone_limits(pair):
     stop_switch(pair, "a")
     start_with(pair, f"import {kernel.__name__} as module; module.LAYOUT = 5")
     add_flows(pair, NAT)
@@ -230,8 +232,8 @@ def test_damaged_internal_devices_are_repaired(pair):
         pair.run("ping", "-c", "1", "-i", "0.1", "-w", str(PATIENCE_S), "10.0.0.3", host="m2")
 
 
-def test_other_tools_see_a_ports_frames_first(pair):
-    """The other tools are a tc mirror and an eBPF program that accepts everything. The host's stack must still get nothing."""
+def test_tc_filters_and_other_ebpf_programs_see_a_ports_frames_before_the_datapath(pair):
+    """The test attaches a tc mirror and an eBPF program that accepts everything. The host's IP stack must still receive nothing."""
     ip(pair, "a", "link add copy up type veth peer name copied", "link set copied up")
     need("tc", "nft")
     mirror = "tc filter add dev g1 parent ffff: protocol ip u32 match u32 0 0 action mirred egress mirror dev copy"
@@ -249,7 +251,7 @@ def test_other_tools_see_a_ports_frames_first(pair):
     assert "3 received" in pair.ping("g1", "10.0.0.2")
 
 
-def test_a_device_that_is_moved_away_works_there(pair):
+def test_port_device_moved_to_another_namespace_receives_its_own_traffic_there(pair):
     pair.namespace("c")
     ip(pair, "a", f"link set g1 netns {pair.name}-c")
     ip(pair, "c", "addr add 10.0.0.9/24 dev g1", "link set g1 up")
@@ -312,7 +314,7 @@ def test_daemon_without_ebpf_removes_the_previous_programs(pair):
     assert "ovs-uplink" not in pair.run("ip", "-brief", "link", host="a")
 
 
-def test_ports_and_programs_pass_to_the_daemon_with_the_lock(pair):
+def test_second_daemon_that_gets_the_database_lock_takes_over_ports_and_ebpf_programs(pair):
     """The database restarts, and a second daemon gets the lock before the first one has noticed."""
     folder, first = pair.folder / "a", pid_of(pair, "ovs-vswitchd")
     os.kill(first, signal.SIGSTOP)

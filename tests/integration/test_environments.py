@@ -59,7 +59,9 @@ def test_network_runs_without_memfd_create_and_pidfd_open(tmp_path):
 
 
 def test_end_of_a_process_is_seen_without_pidfd_open(monkeypatch):
-    """The launchers of ovn-ctl and ovs-ctl ignore PYTHONPATH, so the test above does not reach their use of it."""
+    """The launchers of ovn-ctl and ovs-ctl ignore PYTHONPATH, so the previous test does not cover their fallback for a missing
+    `os.pidfd_open`.
+    """
     monkeypatch.delattr(os, "pidfd_open", raising=False)
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as child, open(pidfd_open(child.pid)) as process:
         assert not select.select([process], [], [], 0)[0]

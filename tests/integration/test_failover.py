@@ -1,6 +1,7 @@
-"""Failover when one of two gateways is cut off. The third host, which uses them, runs pyovn's or upstream's ovs-vswitchd.
+"""Gateway failover when one of two gateway chassis is cut off. A third host sends traffic through them, and runs pyovn's or upstream's
+ovs-vswitchd.
 
-How soon the second gateway takes over is tested in simulated time, in `tests/lab/test_faults.py`.
+`tests/lab/test_faults.py` tests in simulated time how soon the second gateway takes over.
 """
 
 from __future__ import annotations

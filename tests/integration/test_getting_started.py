@@ -54,7 +54,7 @@ def test_a_load_balancer_carries_tcp_between_the_hosts_also_after_restarts_and_w
 
     for host in (FIRST, SECOND):
         run(hosts, host, "ovs-ctl restart")
-    # The VMs have to learn the MTU from the new daemons.
+    # Flush the VMs' cached path MTUs, so that they must learn the MTU from the restarted daemons.
     run(hosts, SECOND, "ip -n vm3 route flush cache")
     run(hosts, FIRST, "ip -n vm1 route flush cache; ovn-nbctl --wait=hv sync")
     assert in_vm(hosts, FIRST, "vm1", CLIENT).strip() == "intact"

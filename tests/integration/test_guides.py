@@ -24,7 +24,7 @@ def hostnames(hosts):
     return sorted(run(hosts, "host1", "ovn-sbctl --bare --columns=hostname list Chassis").split())
 
 
-def test_provider_network_firewall_tls_and_replacing_a_host():
+def test_guides_for_provider_network_firewall_tls_and_host_replacement_work_in_sequence():
     needs.need("nft")
     with machines("host1", "host2", "host3", "outside") as hosts:
         hosts.lan("provider", ("host1", "eth1"), ("outside", "eth1"))

@@ -1,4 +1,4 @@
-"""Tunnels obey the IPsec policies of their hosts. There are no keys here, so a policy that demands ESP lets nothing pass."""
+"""Tunnels obey the IPsec policies of their hosts. The tests install no keys, so a policy that requires ESP blocks all matching traffic."""
 
 from __future__ import annotations
 
@@ -26,14 +26,14 @@ def ends(veths, version, kind):
 
 
 def xfrm(veths, host, *lines):
-    """Change IPsec policies, and wait for two iterations of the switch's loop, so that it has noticed."""
+    """Change IPsec policies, and wait for two iterations of ovs-vswitchd's event loop, so that it has noticed the change."""
     ip(veths, host, *(f"xfrm policy {line}" for line in lines))
     for _ in range(2):
         appctl(veths, host, "version")
 
 
 @pytest.mark.parametrize(("host", "version", "kind"), [("a", 4, "geneve"), ("b", 6, "geneve"), ("a", 6, "vxlan")])
-def test_policies_come_and_go_while_a_connection_is_in_the_kernel(veths, ends, host):
+def test_ipsec_policy_blocks_an_established_ebpf_tunnel_flow_until_it_is_removed(veths, ends, host):
     (a, b), way = ends, DIRECTIONS[host]
     network = "192.0.2.0/24" if "." in a else "fd00::/64"
     policies = (
@@ -52,7 +52,7 @@ def test_policies_come_and_go_while_a_connection_is_in_the_kernel(veths, ends, h
 
 
 @pytest.mark.parametrize(("version", "kind"), [(4, "geneve")])
-def test_policies_for_other_traffic_leave_tunnels_in_the_kernel(veths, ends):
+def test_ipsec_policies_for_other_traffic_do_not_take_tunnels_off_the_fast_path(veths, ends):
     a, b = ends
     others = (
         f"src {a} dst {b}9 dir out tmpl proto esp",
@@ -68,7 +68,7 @@ def test_policies_for_other_traffic_leave_tunnels_in_the_kernel(veths, ends):
 
 @pytest.mark.parametrize("kind", ["geneve"])
 @pytest.mark.parametrize(("host", "version", "is_stopped"), [("a", 6, True), ("b", 4, False)])
-def test_policies_stop_the_entries_of_a_previous_daemon(veths, ends, host, is_stopped):
+def test_ipsec_policy_also_blocks_the_megaflows_left_by_a_previous_daemon(veths, ends, host, is_stopped):
     """The bridge has no flows after the restart, so the previous daemon's megaflows would otherwise stay for a while."""
     policy = "add src {} dst {} dir {} tmpl proto esp".format(*ends, DIRECTIONS[host])
     with exchange(veths, "g1", "g2", "10.0.0.2") as (near, far):

@@ -24,7 +24,9 @@ PROTOCOLS = {"ARP", "IPv4", "IPv6"}
 
 
 def machine(veths: Veths, kind: str) -> object:
-    """Create the device `nic` as a veth or, imitating a card, as a TAP device. Returns its other end, to send and receive frames."""
+    """Create the device `nic` as a veth or, to imitate a physical NIC, as a TAP device. Returns its other end, for sending and
+    receiving frames.
+    """
     if kind == "veth":
         veths.namespace("g")
         veths.run("ip", "link", "add", "nic", "type", "veth", "peer", "name", "eth0", "netns", f"{veths.name}-g", host="a")
@@ -73,7 +75,7 @@ def test_host_stack_receives_no_frames_of_a_port(veths, fast, kind):
         eventually(lambda: answered(end, mac) == PROTOCOLS)
         veths.vsctl("a", "add-port", "br0", "nic")
         assert answered(end, mac) == set()
-        # The stack stays shielded after the host's nftables rules are flushed, and while the switch restarts.
+        # The host's stack must still get no frames after its nftables rules are flushed, and while ovs-vswitchd restarts.
         veths.run("nft", "flush", "ruleset", host="a", check=False)
         assert answered(end, mac) == set()
         stop_switch(veths, "a")

@@ -16,7 +16,7 @@ from tests.vswitch.test_hostile_frames import spoiled
 pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 FRAMES = 3000
-"""The number of frames to try. It is large because the kernel rejects most of them before they reach the switch."""
+"""The number of frames to send. It is large because the kernel rejects most of them before they reach ovs-vswitchd."""
 
 
 @pytest.mark.parametrize("fast", ["true", "false"])

@@ -1,4 +1,4 @@
-"""Hosts that have joined by invitations bind ports under RBAC, and carry packets."""
+"""Hosts that join with a token from `ovn-ctl invite` can bind ports under RBAC and forward packets."""
 
 import shlex
 from contextlib import closing
@@ -73,7 +73,7 @@ def cluster():
         yield network
 
 
-def test_a_host_that_one_member_has_invited_is_known_to_all(cluster):
+def test_host_invited_by_one_cluster_member_can_use_all_members(cluster):
     nbctl = f"ovn-nbctl --db={remotes('tcp', 6641)}"
     invite = f"ovn-ctl invite compute1 --db-sb-port=6652 --invite-remote={remotes('ssl', 6652)}"
     token = run(cluster, "central2", f"{invite} 2>/dev/null").strip()

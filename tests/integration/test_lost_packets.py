@@ -1,4 +1,4 @@
-"""Every packet that a port or a tunnel receives is counted by `dpctl/show`: as received, or as lost on its way to the daemon."""
+"""`dpctl/show` counts every packet that arrives at a port or tunnel: either as received, or as lost on its way to the daemon."""
 
 from __future__ import annotations
 

@@ -29,7 +29,7 @@ def join(pair, underlay, kind="vxlan"):  # noqa: F811
 
 
 def every_mixture(pair):  # noqa: F811
-    """Yield three times: with the eBPF datapath on both hosts, on one, and on neither."""
+    """Yield three times: with the eBPF datapath on both hosts, on host b only, and on neither host."""
     yield
     for host in "ab":
         pair.vsctl(host, "set", "open_vswitch", ".", "other_config:fast-path=false")

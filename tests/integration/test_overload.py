@@ -1,4 +1,6 @@
-"""The eBPF datapath reserves slow-path capacity for other guests and for BFD during a flood, and balances load without upcalls."""
+"""During a flood, the eBPF datapath reserves slow-path capacity for other guests and for BFD. It also selects load balancer backends
+without upcalls.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +27,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 @pytest.fixture
 def wire(hosts):  # noqa: F811
-    """The far end of port p1."""
+    """A packet socket on the veth peer of port p1."""
     silent_port(hosts, "p1")
     with inside(f"{hosts.name}-a"), closing(open_packet("p1-peer", send_only=True)) as end:
         yield end
@@ -35,7 +37,7 @@ def packets_of(hosts, match):  # noqa: F811
     return sum(map(int, re.findall(r"n_packets=(\d+)", hosts.program("ovs_ofctl", "dump-flows", "br0", match, host="a"))))
 
 
-def test_a_flooded_guest_leaves_room_for_its_neighbor_and_for_bfd(hosts, wire):  # noqa: F811
+def test_flood_to_one_guest_leaves_upcall_capacity_for_another_guest_and_for_bfd(hosts, wire):  # noqa: F811
     hosts.vsctl("a", "set", "interface", "p1", "bfd:enable=true")
     set_flows(hosts, "a", [f"udp,nw_dst=10.0.0.{guest} actions=drop" for guest in (2, 3)])
     bfd = udp("169.254.1.0", "10.0.0.2", 49152, 3784)
@@ -78,7 +80,7 @@ def test_the_kernel_hashes_selection_fields_like_the_daemon(hosts, wire):  # noq
     assert len({line.rpartition("mark=")[2] for line in in_kernel}) > 20
 
 
-def test_a_flood_through_a_tunnel_counts_for_the_tunnels_port(hosts):  # noqa: F811
+def test_upcalls_dropped_in_a_tunnel_flood_are_counted_on_the_tunnel_port(hosts):  # noqa: F811
     connect(hosts)
     if "vxlan_sys_4789" not in hosts.run("ip", "link", host="a"):
         pytest.skip("the kernel has no VXLAN devices")

@@ -77,7 +77,7 @@ def test_status_reports_the_disconnected_database(place):
     assert "it has no connection to the southbound database" in status.stdout
 
 
-def test_enable_waits_until_the_daemons_have_connected(place, monkeypatch, capsys):
+def test_enable_option_waits_until_the_daemons_have_connected(place, monkeypatch, capsys):
     """A fake `systemd.enable` starts ovn-northd at once, but its databases only after it has reported "not connected"."""
     ask, started = service.ask, []
 

@@ -42,7 +42,7 @@ def options(words: list[str], valued: str = "", flags: str = "", long: Mapping[s
 
 
 def whole(text: str, what: str) -> int:
-    """Parse an integer argument. The ValueError for an invalid one calls it `what`."""
+    """Parse an integer argument. If it is invalid, raise ValueError with `what` as the argument's name in the message."""
     digits = text.lstrip("+-")
     if not digits.isdecimal() or len(digits) > 9:
         raise ValueError(f"invalid {what}: ‘{text}’")
