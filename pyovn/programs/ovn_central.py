@@ -98,7 +98,9 @@ def setup(process: Process) -> None:
 
 
 def _must_listen(databases: DatabaseServer, remote: str) -> None:
-    """Raise unless the server listens on its sockets: scripts connect as soon as the daemon has detached."""
+    """Raise `ProgramError` if listening on `remote` has failed. The failure is fatal, because scripts connect as soon as the daemon has
+    detached.
+    """
     endpoint = databases.endpoints.open.get(remote)
     if endpoint is not None and endpoint.error:
         raise ProgramError(f"{remote}: {endpoint.error}")

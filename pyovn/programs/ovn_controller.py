@@ -1,4 +1,4 @@
-"""The entry point of `ovn-controller`, which programs a host's switch from the southbound database (ovn-controller(8))."""
+"""The entry point of `ovn-controller`, which programs a host's integration bridge from the southbound database (ovn-controller(8))."""
 
 from __future__ import annotations
 

@@ -93,17 +93,17 @@ SERVERS = {"nb_ovsdb": "nb", "sb_ovsdb": "sb", "ic_nb_ovsdb": "ic-nb", "ic_sb_ov
 GROUPS = {"ovsdb": ("nb_ovsdb", "sb_ovsdb"), "ic_ovsdb": ("ic_nb_ovsdb", "ic_sb_ovsdb")}
 ROLES = {"ovnnb": "nb", "ovnsb": "sb", "ic_nb": "ic-nb", "ic_sb": "ic-sb"}
 SOUTHBOUND_SERVER = "ovsdb-server-sb"
-"""The invitation server starts and stops with this daemon."""
+"""The daemon with which the invitation server (`ovn-ctl invite`) is started and stopped."""
 UNITS = {"northd": "ovn-central", "controller": "ovn-host"}
 OF_THIS_CALL = {"enable": "no", "encap-ip": "", "encap-type": "", "timeout": "30", "force": "no", **invite.OPTIONS}
-"""Options that are not passed on to units, with their defaults."""
+"""The options that apply only to this run of ovn-ctl and are not stored for systemd units, with their defaults."""
 FOR_THE_SWITCH = ("db-sock", "monitor", "rotate")
 """Options that `join` passes on to ovs-ctl."""
 
 
 @dataclass
 class Control:
-    """Carries out one command line."""
+    """Carries out one `ovn-ctl` command line."""
 
     settings: Settings
     ovn: Folders
@@ -150,7 +150,8 @@ class Control:
             service.await_connections(self.daemons(what))
             return service.report(self.daemons(what), say)
         if self.settings["supervised"]:
-            # Stop a daemon that was started outside its unit: it has its own monitor process, and does not report to systemd's watchdog.
+            # First stop a daemon that was started outside its systemd unit, because it has its own monitor process and does not report
+            # to systemd's watchdog.
             self._stop_for_restart(what)
         for daemon in self.daemons(what):
             start(daemon, self.settings, self.ovn)
@@ -235,12 +236,12 @@ class Control:
         return f"{len(found)} problem{'s' if len(found) > 1 else ''}: `ovn-nbctl problems` lists them\n" if found else ""
 
     def promote(self, what: str) -> int:
-        """Make a backup active."""
+        """`promote_X`: make a backup database server active."""
         service.ask(ovn.server(ROLES[what], self.settings), "ovsdb-server/disconnect-active-ovsdb-server")
         return 0
 
     def demote(self, what: str) -> int:
-        """Make an active server a backup."""
+        """`demote_X`: make an active database server a backup."""
         name = ROLES[what]
         address = ":".join(self.settings[f"db-{name}-sync-from-{part}"] for part in ("proto", "addr", "port"))
         if not self.settings[f"db-{name}-sync-from-addr"]:
@@ -253,7 +254,9 @@ class Control:
         return 0
 
     def join(self) -> int:
-        """Make this machine a host, or change its settings."""
+        """`join`: make this machine an OVN chassis, or change its settings. Starts Open vSwitch and ovn-controller, and waits until the
+        chassis is registered.
+        """
         remote, tls_files = "".join(self.settings.words[1:2]), tuple[str, ...]()
         is_token = bool(remote) and ":" not in remote
         check_options("" if is_token else remote, self.settings["encap-ip"], self.settings["encap-type"])
@@ -308,8 +311,9 @@ class Control:
             systemd.store_option(ovn.controller(self.settings, self.ovn), self.settings, "ovn-controller-system-id")
 
     def _redeem(self, text: str, name: str) -> tuple[str, Membership]:
-        """Exchange a token for a certificate; returns the chassis name and the membership. RBAC requires the certificate to have the
-        chassis name. An existing host keeps its name, and a new one takes the token's.
+        """Exchange an invitation token for a certificate; returns the chassis name and the `Membership` (southbound remote and TLS
+        files). RBAC requires the certificate to carry the chassis name. An existing host keeps its chassis name, and a new one takes
+        the name in the token.
         """
         token = parse_token(text)
         with contextlib.suppress(ServiceError):
@@ -350,7 +354,8 @@ ABOUT_HOSTS: dict[str, Callable[[Settings, Folders], None]] = {
 
 def _about_hosts(control: Control, words: Sequence[str]) -> int:
     if control.settings.unknown and words[0] != "invite":
-        # The unknown option has already been reported. Only the commands that upstream also has continue after that, as upstream's do.
+        # The unknown option has already been reported, so just fail. Commands that upstream also has continue instead, as upstream's
+        # do.
         return 1
     if len(words) > 1 and words[0].startswith(("list-", "renew-")):
         raise ServiceError(f"{words[0]} takes no arguments")

@@ -1,4 +1,4 @@
-"""`ovs-ctl`: starts, stops and watches the switch of a host and its database (ovs-ctl(8))."""
+"""`ovs-ctl`: starts, stops and reports the status of a host's ovs-vswitchd and ovsdb-server (ovs-ctl(8))."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ Options:
 
 
 class Control:
-    """Carries out one command line."""
+    """Carries out one `ovs-ctl` command line."""
 
     def __init__(self, settings: Settings, place: Folders) -> None:
         self.settings = settings
@@ -73,7 +73,7 @@ class Control:
         return commands.run("ovs-vsctl", "--no-wait", f"--timeout={timeout_s}", f"--db=unix:{self.settings['db-sock']}", *words)
 
     def start(self) -> None:
-        """Start the database and the switch."""
+        """Start ovsdb-server and ovs-vswitchd."""
         if self.server:
             start(self.server, self.settings, self.place)
             self._vsctl("set", "Open_vSwitch", ".", *self._identity())
@@ -86,7 +86,7 @@ class Control:
             self._start_switch(self.switch)
 
     def _start_switch(self, switch: Daemon) -> None:
-        """Start the switch with the saved flows, if there are any. Also completes a start that was interrupted."""
+        """Start ovs-vswitchd, and restore the saved flows if there are any. Also completes a restore that was interrupted."""
         is_restoring = False
         with suppress(ServiceError):
             if self._saved.exists() and not service.pid_of(switch):
@@ -105,16 +105,16 @@ class Control:
             warn(f"{NAME}: {line}")
 
     def _restore_flows(self, switch: Daemon) -> list[str]:
-        """Restore the saved flows; returns warnings. Errors are only warnings, because a service manager would stop the switch if the start
-        failed.
+        """Restore the saved flows; returns warnings. Errors are only warnings, because a service manager would stop ovs-vswitchd if the
+        start failed.
         """
         from pyovn.programs.services import saved_flows
 
         say("Restoring saved flows.")
         problems = saved_flows.restore(self.place.run, self._saved)
         try:
-            # Make controllers reconnect. Upstream's and older ovn-controllers do not wait for the restore, which may have replaced their
-            # flows.
+            # Make the controllers reconnect and reinstall their flows. Upstream's ovn-controller and older pyovn releases do not wait
+            # for the restore, which may have overwritten their flows.
             service.ask(switch, "bridge/reconnect", patience_s=saved_flows.PATIENCE_S)
         except ServiceError as error:
             problems.append(f"the flows of controllers ({error})")
@@ -130,7 +130,7 @@ class Control:
         ]
 
     def save_flows(self, directory: str = "") -> None:
-        """Save the flows of the running switch."""
+        """Save the flows of the running ovs-vswitchd."""
         from pyovn.programs.services import saved_flows
 
         if not self.switch or not service.pid_of(self.switch):
@@ -140,7 +140,7 @@ class Control:
         saved_flows.save(self.place.run, Path(directory or self._saved), describe)
 
     def restart(self) -> None:
-        """Stop and start the daemons, and keep the flows. A switch that does not answer is restarted without them."""
+        """Stop and start the daemons, and keep the flows. If ovs-vswitchd does not answer, it is restarted without its flows."""
         check_restart(self.daemons, self.settings)
         self._external_ids()
         is_hung = False
@@ -155,7 +155,7 @@ class Control:
 
     def _save_for_restart(self) -> None:
         try:
-            # After an interrupted start, the switch lacks the flows that were saved before. Keep that copy instead of overwriting it.
+            # After an interrupted restore, ovs-vswitchd lacks some of the saved flows. Keep the saved copy instead of overwriting it.
             if self._saved.exists() and self._is_restoring():
                 return
         except ServiceError as error:
@@ -213,12 +213,12 @@ class Control:
             self._vsctl("set", "Open_vSwitch", ".", f'external-ids:hostname="{self._hostname()}"')
 
     def delete_transient_ports(self) -> None:
-        """Delete the ports that should not outlive a restart."""
+        """Delete the ports with `other_config:transient=true`, which should not outlive a restart."""
         for port in self._vsctl("--bare", "--columns=name", "find", "port", "other_config:transient=true").split():
             self._vsctl("del-port", port)
 
     def stop(self, *, is_hung: bool = False) -> None:
-        """Stop the switch and the database."""
+        """Stop ovs-vswitchd and ovsdb-server."""
         for daemon in reversed(self.daemons):
             stop(daemon, self.settings, is_hung=is_hung and daemon is self.switch)
 
@@ -270,7 +270,8 @@ def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
 def command(control: Control, words: Sequence[str]) -> int:
     """Dispatch on the command's name; returns the exit status."""
     if control.settings["supervised"] and tuple(words) in (("start",), ("start-ovs-ipsec",)):
-        # Restart a daemon that was started outside its unit: it has its own monitor process, and does not report to systemd's watchdog.
+        # Restart a daemon that was started outside its systemd unit, because it has its own monitor process and does not report to
+        # systemd's watchdog.
         if words[0] != "start" or any(map(service.pid_of, control.daemons)):
             words = (f"re{words[0]}",)
     match words:

@@ -36,7 +36,7 @@ def main() -> None:
         end(0)
     target = words[:2] if words[0] in ("-t", "--target") else words[:1] if words[0].startswith("--target=") else []
     rest = words[len(target) :]
-    # The command's options may precede its name.
+    # Separate the options from the operands, because a command's options may precede its name.
     options = [word for word in rest if word.startswith("-")]
     command, *arguments = [word for word in rest if not word.startswith("-")] or [""]
     if command == "normalize-actions":

@@ -58,7 +58,7 @@ class Monitor:
         return self._check_at if self._store.synced else NEVER
 
     def _follow(self) -> bool:
-        """Apply the database, and log new problems; returns whether strongSwan has accepted the configuration."""
+        """Apply the database's tunnels to strongSwan, and log new problems; returns whether strongSwan has accepted the configuration."""
         self._other_config = next((row.other_config for row in self._store.rows(vswitch.OpenvSwitch).values()), {})
         rows, read = sorted(self._store.rows(vswitch.Interface).values(), key=lambda row: row.name), cache(self._read)
         self._tunnels = [tunnel for row in rows if (tunnel := tunnel_of(row, self._other_config, read))]
@@ -96,7 +96,7 @@ class Monitor:
         if wanted != before or not self._strongswan.loaded().issuperset(wanted.connections.values()):
             self._strongswan.write(wanted.files)
             self._strongswan.load()
-            log.info("strongSwan has %d tunnels", len(wanted.connections))
+            log.info("loaded %d tunnels into strongSwan", len(wanted.connections))
         self._applied = wanted
 
     def refresh(self) -> str:

@@ -1,7 +1,7 @@
-"""`ovs-tcpdump`: runs tcpdump on a mirror of a switch port (ovs-tcpdump(8)).
+"""`ovs-tcpdump`: runs tcpdump on a mirror of an Open vSwitch port (ovs-tcpdump(8)).
 
-The mirror's output is a TAP device, on which the switch only sends. Copies never reach the host's own network stack, and the kernel
-deletes the device when this process ends, even if it is killed.
+The mirror's output port is a TAP device, on which ovs-vswitchd only transmits. Mirrored packets never reach the host's own network
+stack. The kernel deletes the device when this process ends, even if it is killed.
 """
 
 from __future__ import annotations
@@ -46,7 +46,7 @@ MAX_NAME = 15
 LARGEST_MTU = 65521
 PATIENCE_S = 20
 MARK = f"external_ids:{PortIds.ovs_tcpdump}"
-"""The key that marks ports which this program has added."""
+"""The `external_ids` key that marks the ports added by ovs-tcpdump."""
 
 
 def parse(words: Sequence[str]) -> tuple[dict[str, str], list[str]]:
@@ -90,7 +90,7 @@ class PortMirror:
         """Create the device, port and mirror, and remove them when the block ends."""
         is_missing = netdev.read_link(self.device) is None
         if is_missing and self._get("Port", self.device, MARK):
-            # Remove the mirror that a killed earlier run has left.
+            # Remove the port and mirror left by an earlier run that was killed.
             self._remove()
         if self._get("Mirror", self._name):
             raise ServiceError(f"{self._port} already has the mirror {self._name}: does another {NAME} run?")

@@ -28,7 +28,7 @@ def program() -> Program:
         Option("disable-system", help="do not use Linux's openvswitch module"),
         Option("disable-system-route", help="do not use the host's routes; only with --enable-dummy, which implies it"),
     )
-    # Finding the eBPF programs of an earlier process, by their ids, takes CAP_SYS_ADMIN.
+    # Keep CAP_SYS_ADMIN, which is needed to look up the eBPF programs of an earlier ovs-vswitchd by their ids.
     kept = (CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW, CAP_SYS_ADMIN)
     return Program(
         "ovs-vswitchd", "the switch", _set_up, options, "[DATABASE]", 1, ready_after_setup=False, forwards_packets=True, capabilities=kept
@@ -36,7 +36,7 @@ def program() -> Program:
 
 
 def _set_up(process: Process) -> None:
-    """Set the daemon up, with the switch attached to devices and sockets."""
+    """Set up the daemon, and attach the `Switch` state machine to real or dummy network devices and to sockets."""
     import logging
 
     from pyovn.daemons import ovs_vswitchd
@@ -66,7 +66,8 @@ def _dummies(process: Process, switch: Switch) -> Dummies:
     from pyovn.vswitch.host.dummy.devices import Dummies
 
     dummies = Dummies(process, switch)
-    # Tests rely on TCP sequence checks. With real devices, established connections are liberal by default, as with the kernel module.
+    # Enable strict TCP sequence checks, because tests rely on them. With real devices they are off by default for established
+    # connections, as in the kernel module.
     switch.userspace.conntrack.checks_sequence = True
     offer_dummies(process.commands, dummies)
     offer_time(process.commands, process.loop)

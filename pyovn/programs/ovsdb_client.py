@@ -82,7 +82,7 @@ def _run(arguments: Sequence[str], env: Mapping[str, str], daemon: Daemon) -> No
     name, remote, _ = command_of(options, default_ovs_db(env))
     _become(daemon, options, env)
     while name == "wait" and "replay" not in options and "record" not in options:
-        # The server may not be running yet, or may restart.
+        # Retry, because the server may not be running yet, or may restart.
         with contextlib.suppress(_Unreachable, ConnectError):
             _carry_out(name, remote, options, daemon)
             return
@@ -95,7 +95,7 @@ def _carry_out(name: str, remote: str, options: Options, daemon: Daemon) -> None
     client = _connect(remote, options)
 
     def stay(notify: OnNotification, asked: Asked) -> None:
-        # A held lock normally ends when the server exits, so a lost connection is not an error here.
+        # For `lock` and `steal`, a lost connection is not an error: the lock is normally held until the server exits.
         with contextlib.suppress(ConnectError) if name in ("lock", "steal") else contextlib.nullcontext():
             follow(client, NAME, notify, asked)
 
@@ -159,7 +159,7 @@ def _connect(remote: str, options: Options) -> BlockingClient:
 
 
 def _first_suitable(remote: str, options: Options, secure: Secure | None) -> BlockingClient:
-    """A connection to the only server, or to any of several that suits the command."""
+    """Connect to the server. Of several remotes, choose one that is connected to its cluster and, if required, is the leader."""
     remotes = remotes_of(remote, new_uuid())
     if len(remotes) < 2:
         return connect(remote, secure=secure)

@@ -1,4 +1,4 @@
-"""`pyovn`: the commands that OVN has no counterpart for. Each is a function in a module of its own, imported only when it is called."""
+"""`pyovn`: the commands that upstream OVN lacks. Each is a function in its own module, which is imported only when the command runs."""
 
 from __future__ import annotations
 
@@ -62,7 +62,7 @@ def run(words: Sequence[str]) -> int:
     from pyovn.cli.packages import reach_packages
 
     if words[0] != "why":
-        # `pyovn why` usually takes less time than adding site-packages to the import path.
+        # Skip this for `pyovn why`, whose whole run usually takes less time than adding site-packages to the import path.
         reach_packages()
     module, _, function = COMMANDS[words[0]][0].partition(":")
     status: int = getattr(import_module(module), function)(list(words[1:]))

@@ -1,4 +1,4 @@
-"""The central node's two CAs: the certificates that they have issued to hosts, and the revocation of those."""
+"""The central node's two certificate authorities (CAs), the host certificates that they have issued, and the revocation list."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ class Authorities:
         return {each.name for each in self.issued() if each.ends > now and not is_revoked(each, revocations)}
 
     def revoke(self, name: str) -> None:
-        """Revoke all certificates that have been issued for a name, even if the clock has been set back since."""
+        """Revoke all certificates issued for a host name, even if the clock has been set back since they were issued."""
         revocations = self.revocations()
         until = max([int(time.time()), *(each.begins for each in self.issued() if each.name == name)])
         self._store(revocations | {name: Revocation(max(until, revocations.get(name, Revocation(0)).until))})

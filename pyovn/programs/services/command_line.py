@@ -28,7 +28,7 @@ def folders(env: Mapping[str, str]) -> tuple[Folders, Folders]:
 
 
 def start(daemon: Daemon, settings: Settings, place: Folders) -> None:
-    """Start a daemon, and give its user the directories that it writes to."""
+    """Start a daemon, after making its user the owner of the directories that it writes to."""
     own_folders(daemon, place)
     if settings["supervised"]:
         service.start_supervised(daemon, say)
@@ -66,12 +66,14 @@ def _check_options(daemon: Daemon, settings: Settings) -> None:
         elif word.startswith("--remote=punix:"):
             need_folder(word.partition(":")[2])
     if settings.extra or any(name.endswith(("-options", "-log")) for name in settings.given):
-        # Run it with --version as a check: a daemon parses all options before it prints its version.
+        # Check the extra options by running the daemon with --version: it parses all options before it prints its version.
         commands.run(*daemon.command, "--version")
 
 
 def own_folders(daemon: Daemon, place: Folders) -> None:
-    """Give the standard directories to a daemon's user. The operator must prepare any others that options name."""
+    """Make the daemon's user the owner of the standard run, log and database directories. The operator must prepare any other
+    directories that options name.
+    """
     if daemon.user:
         owned = (place.run, place.logs, *([place.databases] if daemon.file else []))
         make_folders(*owned)

@@ -45,10 +45,10 @@ def program(name: str) -> str:
 
 
 def run(*command: str, umask: int = -1, detaches: bool = False) -> str:
-    """Run a command; returns its output. `ServiceError` has the last line that it wrote if it fails.
+    """Run a command and return its output. If it fails, raises `ServiceError` with the last line that it wrote.
 
-    A command that `detaches` outlives this process, and must not inherit the signals that a restart ignores.
-    It gets its own session instead, where the terminal cannot signal it.
+    A command that `detaches` outlives this process, so it must not inherit the ignored SIGHUP and SIGINT of a restart (see
+    `uninterrupted`). It gets its own session instead, where the terminal cannot signal it.
     """
     try:
         done = subprocess.run(

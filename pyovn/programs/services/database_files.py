@@ -17,7 +17,7 @@ from pyovn.runtime.io.folders import make_folders
 CLUSTER_HEADER = b"OVSDB CLUSTER "
 """The first bytes of the file of a cluster member."""
 CLUSTER_S = 30.0
-"""How long a member may take to reach its cluster."""
+"""The time that a cluster member may take to connect to its cluster."""
 
 
 def prepare_file(file: File, say: Callable[[str], object]) -> None:
@@ -41,8 +41,8 @@ def need_folder(path: str) -> None:
 
 
 def check_file(file: File, server: str) -> None:
-    """Raise if a server would not start with this file or schema. Call it before stopping `server`, which may hold the only intact copy of
-    the rows.
+    """Raise `ServiceError` if the database server would not start with this file or schema. Call this before stopping `server`, whose
+    memory may hold the only intact copy of the rows.
     """
     need_folder(file.path)
     if not file.cluster:
@@ -73,11 +73,12 @@ def _check_schema(file: File) -> None:
 def check_backup(file: File, backup: str) -> None:
     """Refuse a backup that is damaged or of another database, or that would replace the file of a cluster's member."""
     if file.cluster or _is_clustered(file.path):
-        raise ServiceError(f"{file.path} belongs to a cluster; `ovsdb-client restore` restores those")
+        raise ServiceError(f"{file.path} belongs to a cluster; use `ovsdb-client restore` for a clustered database")
     wanted, name = run("ovsdb-tool", "schema-name", file.schema).strip(), run("ovsdb-tool", "db-name", backup).strip()
     if name != wanted or _is_clustered(backup):
-        raise ServiceError(f"{backup} is no standalone backup of {wanted}")
-    # Count the records. A server would drop a truncated last record, and in a backup that record holds all rows.
+        raise ServiceError(f"{backup} is not a standalone backup of {wanted}")
+    # Verify each record's checksum. ovsdb-server would silently drop a truncated last record, and in a backup that record holds all
+    # rows.
     records = 0
     with open(backup, "rb") as stream:
         for header in iter(stream.readline, b""):
@@ -118,7 +119,7 @@ def _convert(file: File, say: Callable[[str], object]) -> None:
     _check_schema(file)
     old, new = run("ovsdb-tool", "db-version", file.path).strip(), run("ovsdb-tool", "schema-version", file.schema).strip()
     if _numbers(old) > _numbers(new):
-        say(f"{file.path} has schema {old}, which is later than {new}; it stays as it is.")
+        say(f"{file.path} has schema {old}, which is newer than {new}; it is not converted.")
         return
     backup = _unused(f"{file.path}.backup{old}")
     say(f"Converting {file.path} from schema {old} to {new}; {backup} keeps the old file.")

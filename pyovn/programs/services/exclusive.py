@@ -21,10 +21,10 @@ PATIENCE_S, STEP_S = 300.0, 0.05
 
 @contextmanager
 def exclusive(daemons: Iterable[Daemon], settings: Settings) -> Iterator[None]:
-    """Wait for other commands that start or stop these daemons, and keep later ones waiting.
+    """Lock these daemons against other commands that start or stop them, waiting if necessary.
 
-    The daemons must be in the order in which they start, so that two commands cannot wait for each other.
-    The commands of units take no locks: systemd orders them, and a command that holds the locks may be waiting for one.
+    The daemons must be listed in start order, so that two commands cannot deadlock. Commands run by systemd units (--supervised)
+    take no locks: systemd already orders them, and a command that holds the locks may be waiting for the unit.
     """
     with ExitStack() as locks:
         for daemon in () if settings["supervised"] else daemons:
@@ -32,7 +32,7 @@ def exclusive(daemons: Iterable[Daemon], settings: Settings) -> Iterator[None]:
             try:
                 lock = os.open(lock_file_of(daemon.pidfile), os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
             except OSError:
-                # The command itself reports a run directory that it cannot use.
+                # Continue without this lock; the command itself will report that it cannot use the run directory.
                 continue
             locks.callback(os.close, lock)
             hand_over(daemon.user, lock_file_of(daemon.pidfile))
@@ -61,7 +61,9 @@ def _try_lock(lock: int) -> bool:
 
 @contextmanager
 def uninterrupted() -> Iterator[None]:
-    """Ignore SIGHUP and Ctrl-C, also in child processes. The operator's own connection may drop while the daemon is stopped."""
+    """Ignore SIGHUP and Ctrl-C, also in child processes, so that a restart completes even if the operator's SSH connection drops while
+    the daemon is stopped.
+    """
     before = {number: signal.signal(number, signal.SIG_IGN) for number in TERMINAL_SIGNALS}
     try:
         yield

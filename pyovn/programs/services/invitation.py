@@ -33,7 +33,7 @@ T = TypeVar("T", bound=tuple[object, ...])
 
 
 class Token(NamedTuple):
-    """The information that a host needs to join."""
+    """The contents of an invitation token: everything that a host needs to request its certificate from the central node."""
 
     host: str
     address: str

@@ -1,8 +1,8 @@
-"""The central node's side of invitations and renewals: a server process that listens while any are open.
+"""The central node's server for invitations and certificate renewals. It listens as long as any invitation or renewal is pending.
 
-Each address and port at which hosts have been invited has a file `server-ADDRESS-PORT` in the directory of invitations. The server for
-that address holds a lock on the file. The file outlives the server, so that ovn-ctl can restart the server together with the southbound
-database, for example after a reboot.
+Each address and port at which hosts have been invited has a file `server-ADDRESS-PORT` in the directory of invitations. The server
+for that address holds a lock on the file. The file outlives the server, so that ovn-ctl can restart the server together with the
+southbound database, for example after a reboot.
 """
 
 from __future__ import annotations
@@ -96,7 +96,9 @@ def _end_server(file: Path) -> None:
 
 
 def start(invitations: Invitations, end: tuple[str, int], record: Record, logs: str, *, is_resumed: bool = False) -> None:
-    """Start a server at the address and port `end`, unless a current one runs there. The caller must hold the CAs' lock."""
+    """Start an invitation server at the address and port `end`, unless one of this release already runs there. The caller must hold the
+    CAs' lock.
+    """
     invitations.folder.mkdir(mode=0o700, exist_ok=True)
     file = invitations.folder / f"server-{end[0]}-{end[1]}"
     if _is_served(file):
@@ -123,7 +125,9 @@ def start(invitations: Invitations, end: tuple[str, int], record: Record, logs: 
 
 
 def resume(folders: Folders) -> None:
-    """Restart the servers if invitations are open. A failure is only a warning, so that it does not keep the database from starting."""
+    """Restart the invitation servers if any invitations are pending. A failure is only a warning, so that it does not keep the
+    southbound database from starting.
+    """
     invitations = Invitations(Authorities.of(folders))
     if not (ends := known_ends(invitations)):
         return
@@ -142,7 +146,7 @@ def _as_warning() -> Iterator[None]:
 
 
 def stop(folders: Folders) -> None:
-    """Stop the servers, but keep the invitations."""
+    """Stop the invitation servers, but keep the invitations."""
     invitations = Invitations(Authorities.of(folders))
     for file in known_ends(invitations).values():
         with suppress(OSError), invitations.authorities.locked():
