@@ -126,12 +126,12 @@ class LogicalTables:
 
     def table(self, place: tuple[str, TableId]) -> LogicalTable:
         """The table for a (datapath, table id) pair. Its flows are fetched on first use."""
-        found = self._tables.get(place)
-        if found is None:
+        logical_table = self._tables.get(place)
+        if logical_table is None:
             parts = (self._parts.get(place[0]) or self._parts_of(place[0])).get(place[1], [])
             key = frozenset(parts)
-            found = self._tables[place] = self._shared[key] = self._shared.get(key) or LogicalTable(parts)
-        return found
+            logical_table = self._tables[place] = self._shared[key] = self._shared.get(key) or LogicalTable(parts)
+        return logical_table
 
     def _parts_of(self, datapath: str) -> dict[TableId, list[FlowIndex]]:
         if datapath not in self._owners:

@@ -178,7 +178,7 @@ class ReadNetwork:
     # Chassis and their tunnels
 
     def host_of(self, port: LogicalPort) -> int:
-        """The chassis where packets enter and leave by a port."""
+        """The number of the host on which packets enter and leave by a port; `ANY_HOST` for port types that exist on every host."""
         return ANY_HOST if port.kind in EVERYWHERE else self.host_number(port.chassis)
 
     def chassis(self, host: int) -> Row | None:

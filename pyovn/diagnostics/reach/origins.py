@@ -1,4 +1,6 @@
-"""Sources of symbolic bits: a dimension itself, or an attribute of each sender or target, such as its address."""
+"""The sources that a symbolic field value can refer to: a dimension of the packet set, such as the L4 port, or an attribute of each
+sender or target, such as its address.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +13,7 @@ from pyovn.logical.sets import Range, contains
 
 
 class BitSource:
-    """A dimension whose values are the bits themselves: protocols or ports."""
+    """A source whose value is the dimension's element itself, such as the protocol number or the L4 port."""
 
     def __init__(self, dimension: int, bits: int) -> None:
         self.dimension, self.bits = dimension, bits

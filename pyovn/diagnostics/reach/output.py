@@ -46,13 +46,15 @@ def output(walk: SetWalk, packets: PacketSet, action: flow.Output) -> None:
 
 @effect(flow.Mirror)
 def mirror(walk: SetWalk, packets: PacketSet, action: flow.Mirror) -> None:
-    """`mirror(PORT);` matters only if the port is watched, because copies are not part of a connection."""
+    """`mirror(PORT);`: follow the copy only if spoofed packets must not reach that port. Otherwise ignore it, because copies are not
+    part of a connection.
+    """
     if action.port in (walk.context.watched or ()):
         _to_egress(walk, packets.copy(), walk.network.port_number(action.port), ANY_HOST)
 
 
 def alternatives(packets: PacketSet, count: int) -> Iterator[PacketSet]:
-    """One copy of the packets for each of `count` alternatives, such as ECMP routes, among which the switch would choose by a hash."""
+    """One copy of the packets for each of `count` alternatives, such as ECMP routes, among which ovs-vswitchd would choose by a hash."""
     for choice in range(count):
         further = packets.onward()
         further.choices += (choice,) if count > 1 else ()
@@ -95,7 +97,7 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         return
     walk.lost.append(packets)
     for port in network.multicast_group(packets.datapath.uuid, network.port_number.names[outport]):
-        # A VM ignores flooded packets unless it owns their destination address.
+        # Deliver a flooded packet to a VM only if the VM owns the destination address, because it would ignore the others.
         is_known = port.kind in MACHINES and "unknown" not in port.addresses and port.name not in (context.watched or ())
         boxes = owned(context, port, packets)[0] if is_known else packets.boxes
         if boxes:
@@ -107,7 +109,7 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
 
 
 def _to_port(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:
-    """Send packets to one port: on this host, through a tunnel, or by the physical network of its switch."""
+    """Send packets to one port: on this host, through a tunnel, or through the physical network of the port's logical switch."""
     for localnet, boxes in list(by_localnet(walk.network, packets, outport, host)):
         packets.boxes = subtract(packets.boxes, boxes)
         _to_egress(walk, packets.copy(boxes), walk.network.port_number(localnet.name), ANY_HOST)
@@ -164,7 +166,8 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
         further.fields[INPORT] = 0
         walk.send(further)
     if near != ANY_HOST and (fields[FLAGS] or fields[slot.CT_STATE] or fields[slot.NW_FRAG] == AS_TRACKED):
-        # A tunnel carries only the packet and its logical ports, not the flags or the conntrack state.
+        # Clear the flags and conntrack state of packets that go to another host: a tunnel carries only the packet and its logical
+        # ports.
         packets.boxes, far = same_host(near, fields[HOST], packets.boxes)
         if far:
             walk.send(on_wire(_cleared(packets.copy(far))))

@@ -35,8 +35,8 @@ def physical_ports(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
 
 @remembered
 def routed_to(network: ReadNetwork, switch: str, ipv6: bool) -> RangeSet:
-    """The destinations that external routers may send to a switch: its own subnets, and public addresses. Without a router, any unicast
-    address.
+    """The destinations that external routers may send to a logical switch: the subnets of its router ports, and public addresses. If
+    the switch has no router, any unicast address.
     """
     own = [address for _, address in network.routers(switch)]
     return PUBLIC[ipv6] | subnets(own, ipv6=ipv6) if own else ANY_ADDRESS[ipv6] - MULTICAST[ipv6]

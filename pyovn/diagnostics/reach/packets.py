@@ -35,14 +35,14 @@ class PacketSet:
         """The conntrack entries that were committed on the path."""
         self.stack: tuple[Bits, ...] = ()
         self.choices: tuple[int, ...] = ()
-        """The index of each backend or next hop that was chosen among several."""
+        """For each choice on the path among several load balancer backends or ECMP next hops, the index of the one taken."""
         self.assumed: tuple[tuple[Bits, str], ...] = ()
         """Addresses that are assumed to exist behind a port, each with the port's name."""
         self.doubt = ""
-        """Describes a condition outside the databases on which this path depends, if any."""
+        """If this path depends on something that the databases do not show, a sentence that describes it; otherwise empty."""
         self.trail: Trail = None
         self.gone = False
-        """Whether copies were forwarded, in which case the end of the actions is not a drop."""
+        """Whether the actions have forwarded a copy of these packets. If so, reaching the end of the actions does not drop them."""
 
     def copy(self, boxes: list[Box] | None = None) -> PacketSet:
         """A copy of all or some of the packets, with its own fields."""

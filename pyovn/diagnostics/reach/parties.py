@@ -1,4 +1,6 @@
-"""The senders or the targets of an analysis. A party is many endpoints at once, so its addresses are symbolic values."""
+"""The set of senders, or the set of targets, of an analysis (a `Party`). All its endpoints are analyzed at once, so its addresses are
+symbolic values.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +30,9 @@ class PartyMember(Value, frozen=True):
 
 
 class Party:
-    """Endpoints of one address family, keyed by their element in a dimension."""
+    """A set of senders or of targets of one address family. `members` is keyed by each endpoint's element in the `SENDER` or `TARGET`
+    dimension.
+    """
 
     def __init__(self, network: ReadNetwork, dimension: int, members: Mapping[int, PartyMember]) -> None:
         self.dimension, self.members = dimension, members
@@ -55,7 +59,7 @@ class Party:
 
 @remembered
 def on_segments(network: ReadNetwork, party: Party) -> dict[LogicalPort, int]:
-    """Maps the localnet ports on the members' switches to the set of members on each switch."""
+    """Maps each localnet port to the bit set of those members of `party` that are VMs on the port's logical switch."""
     found: dict[LogicalPort, int] = {}
     for element, member in party.members.items():
         for localnet in network.localnets(member.port.datapath) if member.port and member.port.kind in MACHINES else ():

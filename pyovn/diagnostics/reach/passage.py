@@ -19,7 +19,10 @@ from pyovn.packet import slot
 
 
 class Passage:
-    """The outcome of some traffic between the senders and targets of a context. Its boxes may overlap."""
+    """The outcome of sending `traffic` from the senders to the targets of a `WalkContext`: which packets arrive, and which get a reply.
+
+    Each result is a list of `Box`es, which may overlap.
+    """
 
     def __init__(self, context: WalkContext, traffic: Sequence[Box]) -> None:
         self.context = context
@@ -27,7 +30,7 @@ class Passage:
         self.answered: list[Box] = []
         """The packets that arrive and whose replies return."""
         self.at_risk: list[Box] = []
-        """The packets that fail for some backends or next hops."""
+        """The packets that succeed through some load balancer backends or ECMP next hops, but fail through others."""
         self.strayed: list[tuple[WalkContext, PacketSet]] = []
         """Requests and replies that leave the network by a port other than their receiver's."""
         self.arrivals: list[PacketSet] = []
@@ -84,7 +87,9 @@ class Passage:
         return next((number_at(mac, packet[SENDER if dimension_of(mac) == SENDER else TARGET]) for mac in macs), None)
 
     def meets(self, flows: dict[tuple[str, TableId], set[str]]) -> bool:
-        """Whether any packet that has reached one of these tables satisfies one of the given matches."""
+        """Whether changed flows can affect this result. `flows` maps each (datapath, table) to the matches of its changed flows; the
+        answer is True if a packet that reached that table satisfies one of them.
+        """
         network, visits = self.context.network, self.context.visits or {}
         tried = ((match, packets) for place in flows.keys() & visits.keys() for match in flows[place] for packets in visits[place])
         views = ((match, seen) for match, packets in tried for seen in {packets, packets.as_tracked()})
@@ -92,11 +97,14 @@ class Passage:
 
 
 def take_southbound(network: ReadNetwork, changes: list[RowChange]) -> None:
-    """Apply a transaction to a watched network, and invalidate the results that it can affect."""
+    """Apply a southbound transaction to a `ReadNetwork` that tracks dependencies (`watching`), and invalidate the results that it can
+    affect.
+    """
     network.southbound.take(changes)
     flows: dict[tuple[str, TableId], set[str]] = {}
     for datapath, flow in network.tables.take(changes):
         flows.setdefault((datapath, (flow["pipeline"], flow["table_id"])), set()).add(flow["match"])
     passages = [(key, each) for key, each in network.memory.results.items() if type(each) in (Passage, Attack)] if flows else []
-    # A new flow may start to match when an address set changes, so the result now depends on the flow's sets too.
+    # Test the new flows on behalf of each result, so that the result also depends on their address sets: a flow may start to match
+    # when a set changes.
     network.memory.forget([key for key, passage in passages if network.memory.on_behalf(key, passage.meets, flows)])

@@ -2,7 +2,7 @@
 
 `ovn-controller` sends a packet for a port on another host through a tunnel, unless the port's switch has a localnet port whose network
 is bridged on this host. In that case the packet leaves by the localnet port, and enters the ingress pipeline again on the other hosts,
-with the localnet port as its input port. A packet that the switch itself sends to the localnet port enters again in the same way, on all
+with the localnet port as its input port. A packet that a logical flow sends to the localnet port enters again in the same way, on all
 switches of the same *segment*: the same physical network and VLAN. Packets that have just entered are on `ANY_HOST`, until a flow or a
 port ties them to a host.
 
@@ -91,7 +91,7 @@ def _is_vxlan(network: ReadNetwork, near: int, far: int) -> bool:
 
 
 class Attachment(NamedTuple):
-    """A switch on a segment, with the addresses that its VMs and routers have there."""
+    """A logical switch on a physical network and VLAN, with the addresses that its VMs and routers have there."""
 
     localnet: LogicalPort
     macs: Sequence[Range]
@@ -102,7 +102,7 @@ class Attachment(NamedTuple):
 
 @remembered
 def attachments(network: ReadNetwork, segment: tuple[str, int]) -> list[Attachment]:
-    """The switches on a segment."""
+    """The logical switches on `segment`, which is a physical network and a VLAN."""
     localnets = (port for ports in physical_ports(network).values() for port in ports if port.kind == "localnet")
     found = [port for port in localnets if network.segment(port) == segment]
     network.southbound.prefetch("Port_Binding", "datapath", [port.datapath for port in found])
@@ -165,7 +165,8 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
         boxes = (within(asked, switch.ips[packets.ipv6], packets.boxes) if is_request else within(mac, switch.macs, packets.boxes))[0]
         if boxes:
             entering[switch.localnet], outside = boxes, subtract(outside, boxes)
-    # Routers also answer for their NAT and load balancer addresses.
+    # Also pass frames without a known owner to the switches with routers, because routers answer for their NAT and load balancer
+    # addresses too.
     if is_request:
         for_routers = [] if not outside or _is_next_hop(network, asked, ipv6=packets.ipv6) else outside
     else:
@@ -177,7 +178,7 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
         if network.segment(port) == network.segment(localnet):
             boxes = subtract(divide(outside, context.receiver.dimension, machines)[0], entering.get(port, ()))
             entering[port] = entering.get(port, []) + boxes
-    # If hosts are ignored, the switch has already delivered the frame to all of its own ports.
+    # If hosts are ignored, do not enter the sending switch again: it has already delivered the frame to all of its own ports.
     own = localnet.datapath if packets.fields[HOST] == NO_HOST else ""
     return Distribution([(port, boxes) for port, boxes in entering.items() if boxes and port.datapath != own], outside)
 
@@ -206,7 +207,9 @@ def physical_routers(network: ReadNetwork, switch: str) -> list[PortAddress]:
 
 @remembered
 def has_disabled_gateway(network: ReadNetwork, switch: str) -> bool:
-    """Whether the default gateway of a switch's VMs is a disabled router. A router whose uplink is on the switch is not their gateway."""
+    """Whether the default gateway of a logical switch's VMs is a disabled router. A router whose gateway port is on this switch is not
+    their default gateway.
+    """
     names = [PortOptions.peer(port.options) for port in network.ports(switch) if port.kind in PAIRED and network.peer(port) is None]
     rows = network.northbound.among("Logical_Router_Port", "name", names)
     return any(not as_list(row["gateway_chassis"]) and not as_list(row["ha_chassis_group"]) for row in rows)

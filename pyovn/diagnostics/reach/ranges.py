@@ -9,7 +9,7 @@ from functools import lru_cache
 from pyovn.logical.sets import Range, merge
 
 SHORT = 400
-"""Operations are cached if the two sets together have fewer bounds than this."""
+"""The result of a set operation is cached if the two sets together have fewer range bounds than this."""
 MAX_SCATTER = 12
 """The maximum number of wildcard bits above a mask's lowest set bit. Each doubles the number of ranges."""
 

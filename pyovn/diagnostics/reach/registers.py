@@ -1,4 +1,6 @@
-"""A fast path for flows that only test and set registers, as most do. They never split a set, and reduce to a few masks."""
+"""A fast path for logical flows that only test and set registers, as most do. Such flows never split a packet set, and reduce to a few
+masked comparisons and writes.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +23,7 @@ from pyovn.packet import slot
 from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6
 
 Term: TypeAlias = tuple[int, int, int]
-"""A slot, a value and a mask."""
+"""The index of a packet field, a value and a mask."""
 
 _SIMPLE = re.compile(r"!?(?:reg|flags|ct\.|ct_mark|vlan\.present)[\w.\[\]]*(?: == \d+)?")
 _HEADER = re.compile(r"(ip[46]?|arp|tcp|udp|sctp|icmp[46]?)(?:\.(?:src|dst|type|tpa|spa) == [^|&*]*)?")

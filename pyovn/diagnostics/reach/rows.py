@@ -126,7 +126,8 @@ class FetchedRows:
         missing = [] if lookups.is_complete else [value for value in values if value not in lookups.found]
         if missing and len(lookups.found) + len(missing) > (FEW if table in SHORT_TABLES else MANY):
             lookups.is_complete = True
-            # The whole table is read once, however many columns its rows are looked up by.
+            # Fetch the whole table through the cache without a key column, so that it is read only once, however many columns its rows
+            # are looked up by.
             wider = columns if column in lookups.columns else " ".join((*lookups.columns[1:], column))
             self._file(lookups, self.prefetch(table, "", [""], columns=wider).found[""].values())
         elif missing:
@@ -135,7 +136,9 @@ class FetchedRows:
         return lookups
 
     def note(self, table: str, column: str, rows: Iterable[Row]) -> None:
-        """Add rows that were already fetched to the cache for a unique column."""
+        """Cache rows that were already fetched under their values of `column`, which must be unique, so that later look-ups need no
+        request.
+        """
         self._file(self._by(table, column, None), rows)
 
     def _file(self, lookups: _Lookups, rows: Iterable[Row]) -> None:

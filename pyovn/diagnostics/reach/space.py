@@ -1,4 +1,4 @@
-"""Sets of packets as boxes. A box has a set of values for each dimension, stored as the bits of an integer.
+"""Sets of packets as boxes. A box is a Cartesian product: it has a set of values for each dimension, stored as the bits of an integer.
 
 A set of packets is a list of disjoint boxes. A condition on one dimension splits a box in two. No other operation is needed, so every
 answer is exact. A set of L4 ports that includes 65535 also includes all higher numbers, which makes it a short negative integer.
@@ -129,7 +129,7 @@ def subtract(boxes: list[Box], others: Iterable[Box]) -> list[Box]:
 
 
 def is_to_itself(box: Box) -> bool:
-    """Whether a box has only packets from one endpoint to itself."""
+    """Whether all packets of a `Box` go from one endpoint to that same endpoint."""
     return bool(box[SENDER] == box[TARGET] and box[SENDER].bit_count() == 1)
 
 

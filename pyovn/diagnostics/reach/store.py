@@ -1,4 +1,4 @@
-"""A `Fetch` function for a database in this process."""
+"""Lets the reachability analysis fetch rows from a database `Store` in this process instead of from a server."""
 
 from __future__ import annotations
 

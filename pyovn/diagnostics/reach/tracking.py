@@ -27,8 +27,10 @@ _UNKNOWN = ct.NEW | ct.TRACKED
 
 
 def _zone(walk: SetWalk, packets: PacketSet, of_router: str) -> Zone:
-    """The conntrack zone that the packets use. A switch has one for each port, and a router has two. The zones of routers and of router
-    ports exist separately on each host.
+    """The conntrack zone that the packets use. A logical switch has one zone for each port, and a router has a DNAT and an SNAT zone;
+    `of_router` selects between those two.
+
+    The zones of routers, and of router ports with ACLs, exist separately on each host.
     """
     if packets.datapath.is_router:
         return nat_zone(packets, of_router)
@@ -62,7 +64,9 @@ def _find(packets: PacketSet, zone: Zone, *, translated: bool = False) -> Iterat
 
 
 def _has_begun(packets: PacketSet, connection: CommittedConnection) -> bool:
-    """Whether a router has just applied DNAT to these first packets. If they hairpin to their sender, they look like replies."""
+    """Whether these are the first packets of `connection`, to which a router has just applied DNAT. If they hairpin to their sender,
+    they would otherwise be mistaken for replies.
+    """
     is_translated = packets.datapath.is_router and packets.fields[slot.CT_STATE] == _UNKNOWN | ct.DNAT
     return is_translated and connection.sent == tuple(packets.fields[at] for at in ct.ORIGINAL)
 
@@ -97,7 +101,9 @@ def _look_up(packets: PacketSet, zone: Zone, *, nat: bool) -> Iterator[PacketSet
 
 
 def _unknown(packets: PacketSet) -> Iterator[PacketSet]:
-    """Mark packets without an entry as new or invalid. TCP and echo replies are invalid. For spoofed packets, `VALIDITY` decides."""
+    """Mark packets without a conntrack entry as new or invalid. TCP segments with ACK and echo replies are invalid. For spoofed
+    packets, the `VALIDITY` dimension decides.
+    """
     if len(packets.boxes[0]) > headers.VALIDITY:
         divided = divide(packets.boxes, headers.VALIDITY, headers.INVALID)
     else:
@@ -144,7 +150,7 @@ def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> 
         if known and not is_reply and _is_in_transit(walk, part, known):
             old = known._replace(transit_host=part.fields[HOST])
             part.connections = (old, *part.connections)
-        # Bits that the actions do not set keep the connection's values.
+        # Start from the connection's mark and label, so that bits that the actions do not set keep their values.
         inner = part.copy()
         inner.fields[slot.CT_MARK], inner.fields[slot.CT_LABEL] = old.mark, old.label
         walk.act(inner, action.actions)
@@ -158,8 +164,8 @@ def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> 
 def _is_in_transit(walk: SetWalk, packets: PacketSet, known: CommittedConnection) -> bool:
     """Whether a connection's first packets leave by a localnet port that they have already passed.
 
-    One entry stands for that port's zones on the hosts of the sender and the receiver, because both see the replies. A host between them
-    may not see the replies, so it needs its own entry.
+    One conntrack entry models that port's zones on the hosts of the sender and of the receiver, because both see the replies. A host
+    between them may not see the replies, so it needs its own entry.
     """
     outport = packets.fields[OUTPORT]
     port = walk.network.port_at(outport) if packets.pipeline is Pipeline.EGRESS and isinstance(outport, int) else None
@@ -256,7 +262,7 @@ def ct_original(walk: SetWalk, packets: PacketSet, action: checks.CtOriginal) ->
 
 @effect(flow.Resubmission)
 def resubmission(walk: SetWalk, packets: PacketSet, action: flow.Resubmission) -> Sequence[PacketSet] | None:
-    """`ct_snat_to_vip;`: a client that is its own backend sees the load balancer's `hairpin_snat_ip`, or else its VIP."""
+    """`ct_snat_to_vip;`: replace the source of a hairpin packet by the load balancer's `hairpin_snat_ip`, or else by its VIP."""
     if action.keyword != "ct_snat_to_vip":
         return None
     source, vip = (slot.IPV6_SRC, slot.CT_IPV6_DST) if packets.ipv6 else (slot.NW_SRC, slot.CT_NW_DST)

@@ -1,6 +1,6 @@
 """Symbolic field values: each is a number, or refers to bits of the original packet.
 
-A packet's fields are a list with one value for each slot (see `pyovn.packet.slot`). Actions move bits between fields, so a condition on a
+A packet's fields are a list, indexed by the constants in `pyovn.packet.slot`. Actions move bits between fields, so a condition on a
 register is always a condition on the original packet.
 """
 
@@ -17,7 +17,7 @@ from pyovn.packet import slot
 
 INPORT, OUTPORT, FLAGS = slot.REG0 + 14, slot.REG0 + 15, slot.REG0 + 10
 HOST = slot.REG0 + 16
-"""An extra slot after the registers, which holds the chassis that the packets are on."""
+"""The index of an extra field after the registers, which holds the number of the chassis that the packets are on."""
 
 
 class Piece(NamedTuple):
@@ -44,7 +44,7 @@ def _widths() -> list[int]:
 
 
 WIDTHS = _widths()
-"""The number of bits of each slot."""
+"""The width in bits of each packet field, by its index."""
 
 
 def _pieces(value: Bits, bits: int) -> tuple[Piece, ...]:
@@ -133,18 +133,18 @@ def write(fields: list[Bits], target: Subfield, value: Bits) -> None:
 
 
 def bits_of(origin: BitSource) -> Bits:
-    """All bits of an origin."""
+    """The symbolic value that consists of all bits of `origin`."""
     return (Piece(origin.bits, origin, 0),)
 
 
 def whole_origin(value: Bits) -> BitSource | None:
-    """The origin of a value, if the value is exactly all bits of that origin."""
+    """The `BitSource` of a value that consists of exactly all bits of that source; otherwise None."""
     origin = None if isinstance(value, int) or len(value) > 1 else value[0].origin
     return origin if origin is not None and value == ((origin.bits, origin, 0),) else None
 
 
 def dimension_of(value: Bits) -> int | None:
-    """The only dimension that a value depends on."""
+    """The dimension that a symbolic value depends on; None for a constant, or if it depends on several."""
     found = set() if isinstance(value, int) else {piece.origin.dimension for piece in value if piece.origin}
     return found.pop() if len(found) == 1 else None
 
@@ -229,7 +229,9 @@ def few_numbers(value: Bits, boxes: list[Box], limit: int) -> list[int] | None:
 
 
 def is_chosen(value: Bits) -> bool:
-    """Whether a value depends on a header that the sender chooses freely, so that its numbers cannot be enumerated."""
+    """Whether a value depends on something other than the sender and the target, such as a header that a spoofing sender chooses. Its
+    possible numbers are then too many to enumerate.
+    """
     return not isinstance(value, int) and any(piece.origin and piece.origin.dimension > TARGET for piece in value)
 
 

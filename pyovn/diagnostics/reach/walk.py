@@ -39,20 +39,20 @@ Visits: TypeAlias = dict[tuple[str, TableId], list[PacketSet]]
 
 
 class WalkContext(Value, frozen=True):
-    """The network, the senders and the receivers of a walk, and its options."""
+    """The network, senders, receivers and options for following packets through the logical flows (a `SetWalk`)."""
 
     network: ReadNetwork
     sender: Party
     receiver: Party
     on_hosts: bool = False
-    """Whether packets are lost at ports without a host, and where tunnels or bridges are missing."""
+    """Whether to model the hosts: packets are then lost at unbound ports, and where tunnels or bridge mappings are missing."""
     tracing: bool = False
     """Whether each set records the tables that it visits."""
     visits: Visits | None = None
     answering: bool = False
     """Whether the packets are replies."""
     watched: Mapping[str, Sequence[Range]] | None = None
-    """For spoofing senders: the ports at which any packet counts, each with the addresses for which its VM answers ARP."""
+    """For spoofing senders: the ports that their packets must not reach, each with the addresses for which its VM answers ARP."""
     absent: frozenset[int] = frozenset()
     """Hosts that are assumed to be down."""
 
@@ -62,7 +62,9 @@ class WalkContext(Value, frozen=True):
 
 
 Effect: TypeAlias = Callable[["SetWalk", PacketSet, Any], Sequence[PacketSet] | None]
-"""Implements an action. It changes the packets in place and returns None, or returns the parts that run the next action."""
+"""A function that implements a logical action. It either changes the packets in place and returns None, or returns the packet sets on
+which the next action runs.
+"""
 EFFECTS: dict[type, Effect] = {}
 """The implementation of each action class. Actions without an entry do not affect forwarding."""
 
@@ -181,7 +183,7 @@ class SetWalk:
         matched = self._matched(flow, packets, inside if outside or unfit else boxes)
         if matched.fields[HOST] == ANY_HOST and (resident := RESIDENT.search(flow["match"])):
             actions = actions if self._is_taken_by_host_of(resident[1], matched) else ()
-            # On the other hosts, a broadcast is matched against the remaining flows.
+            # Keep a broadcast for the remaining flows too, because this flow does not match on the other hosts.
             unfit = unfit + inside if cut(packets.fields[slot.ETH_DST], MULTICAST_BIT, 1) == 1 else unfit
         self.lost += [each for each in self.act(matched, actions) if not each.gone]
         return outside + unfit
@@ -221,7 +223,7 @@ class SetWalk:
 
 
 def merged(sets: list[PacketSet]) -> list[PacketSet]:
-    """Merge the sets that differ only in their boxes."""
+    """Merge the packet sets that have equal fields and state, and differ only in which original packets they contain."""
     if len(sets) < 2:
         return sets
     alike: dict[tuple[Any, ...], list[PacketSet]] = {}

@@ -60,7 +60,7 @@ class Trace:
     ct_used: int = 0
     """How many of the assumed connection states have been used."""
     lb_used: bool = False
-    """Set when a load balancer has chosen the assumed backend. Later load balancers choose freely."""
+    """Whether a load balancer has already chosen the backend in `Assumptions.lb_destination`. Later load balancers choose freely."""
     matches: dict[tuple[str, str], Expression | None] = field(default_factory=dict)
     departures: list[tuple[LogicalPort, PacketFields]] = field(default_factory=list)
     """The ports by which packets left the network, each with its packet."""
@@ -93,7 +93,7 @@ class Step:
     depth: int = 0
 
     def branch(self, node: Node) -> Step:
-        """The same position with a copy of the packet."""
+        """A `Step` at the same position in the pipeline, with a copy of the packet, whose lines are added below `node`."""
         return Step(self.trace, self.datapath, self.pipeline, self.table, list(self.flow), node, self.stack, self.depth)
 
     def add_node(self, kind: Kind, text: str, brief: str = "") -> Node:
@@ -106,11 +106,11 @@ class Step:
         walk(self, self.table + 1)
 
     def port(self, at: int) -> LogicalPort | None:
-        """The port whose key is in a slot."""
+        """The port whose key is in the packet field with index `at`: `INPORT` or `OUTPORT`."""
         return self.trace.network.ports(self.datapath).get(self.flow[at])
 
     def port_name(self, at: int) -> str:
-        """The name of the port or multicast group whose key is in a slot; empty if there is none."""
+        """The name of the port or multicast group whose key is in the packet field with index `at`; empty if the key is 0."""
         key = self.flow[at]
         port = self.port(at)
         if port is not None:
@@ -159,15 +159,15 @@ def _expression(step: Step, flow: LogicalFlow) -> Expression | None:
     key = (step.datapath.uuid, flow.uuid)
     if key not in step.trace.matches:
         scope = step.scope()
-        found: Expression | None = None
+        expression: Expression | None = None
         try:
             parsed = _parse(step, flow)
-            found = parse_match(flow.match, scope)
+            expression = parse_match(flow.match, scope)
             if parsed.needs is not None:
-                found = conjoin((found, annotate(parsed.needs, scope)))
+                expression = conjoin((expression, annotate(parsed.needs, scope)))
         except LogicalError as error:
             step.trace.warn(f"{flow.match}: parsing expression failed ({error})")
-        step.trace.matches[key] = found
+        step.trace.matches[key] = expression
     return step.trace.matches[key]
 
 

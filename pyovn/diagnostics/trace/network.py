@@ -28,7 +28,9 @@ class Datapath(Value, frozen=True, eq=False):
     """The uuid of its northbound row."""
     name: str
     friendly: str
-    """The friendly name, if the name itself was generated."""
+    """The friendly name from `external_ids:name2`, which cloud management systems set when the name itself is generated; empty if there
+    is none.
+    """
     is_router: bool = False
 
 

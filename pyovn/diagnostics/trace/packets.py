@@ -85,7 +85,7 @@ _MAKERS: Mapping[str, Callable[[PacketFields], None]] = {
 
 
 def _refusal(packet: PacketFields) -> str:
-    """The response that the `reject` action generates."""
+    """The name of the action that builds the response for `reject`: `tcp_reset`, `sctp_abort`, `icmp4` or `icmp6`."""
     if packet[slot.NW_PROTO] == TCP:
         return "tcp_reset"
     if packet[slot.NW_PROTO] == SCTP:

@@ -109,7 +109,7 @@ class Fate:
 
 
 def fate(network: Network, inport: str, packet: PacketFields, warn: Callable[[str], None]) -> Fate:
-    """The fate of a packet sent from a port. Raises UnknownName if the port does not exist."""
+    """Trace a packet that is sent from `inport`, and return where it ends up. Raises `UnknownName` if the port does not exist."""
     port = network.port(inport)
     if port is None:
         raise UnknownName(f'unknown port "{inport}"')

@@ -22,11 +22,11 @@ _ORIGINAL = {
     slot.CT_NW_PROTO: slot.NW_PROTO, slot.CT_NW_SRC: slot.NW_SRC, slot.CT_NW_DST: slot.NW_DST, slot.CT_IPV6_SRC: slot.IPV6_SRC,
     slot.CT_IPV6_DST: slot.IPV6_DST, slot.CT_TP_SRC: slot.TP_SRC, slot.CT_TP_DST: slot.TP_DST,
 }  # fmt: skip
-"""Maps each slot of the connection's original tuple to the packet field that it is copied from."""
+"""Maps the index of each `ct_*` field of the connection's original tuple to the index of the packet field that it is copied from."""
 
 
 def _track(packet: PacketFields, state: int, before: PacketFields) -> None:
-    """Mark the packet as tracked, with the fields it had `before`."""
+    """Set the packet's `ct_state`, and copy the connection's original tuple from the packet `before`."""
     packet[slot.CT_STATE] = state
     for at, source in _ORIGINAL.items():
         packet[at] = before[source]
@@ -106,15 +106,15 @@ def ct_nat(step: Step, action: conntrack.CtNat) -> None:
 
 
 def backend(step: Step, action: balance.CtLb, ipv6: bool) -> Endpoint | None:
-    """The backend that the load balancer chooses: the assumed one if it is among its backends, else any."""
+    """The backend that the load balancer chooses: the one from `--lb-dst` if it is among the action's backends, else any of them."""
     trace = step.trace
     wanted = None if trace.lb_used else trace.assumptions.lb_destination
     if wanted is not None and wanted.ipv6 != ipv6:
         wanted = None
     if not action.backends:
         return wanted
-    backends = [each for each in map(_endpoint, action.backends) if each.ipv6 == ipv6]
-    chosen = next((each for each in backends if wanted is not None and each.address == wanted.address), None)
+    backends = [candidate for candidate in map(_endpoint, action.backends) if candidate.ipv6 == ipv6]
+    chosen = next((candidate for candidate in backends if wanted is not None and candidate.address == wanted.address), None)
     trace.lb_used = trace.lb_used or chosen is not None
     if not backends:
         step.add_node(Kind.REMARK, "*** no load balancing destination (use --lb-dst)")

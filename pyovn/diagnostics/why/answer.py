@@ -56,8 +56,10 @@ def is_one_kind(traffic: tuple[Box, ...]) -> bool:
 
 
 def decide(question: Question) -> Answer:
-    """Like `explain`, but if the answer is *no*, try the receiver's other addresses. If one of them works, it becomes the answer for an
-    external sender, and a note for any other sender.
+    """Like `explain`, but if the answer is *no*, try the receiver's other addresses.
+
+    If another address is reachable, that result becomes the answer for an external sender. For any other sender, it is added as a
+    note.
     """
     start, goal, first = question.start, question.goal, explain(question)
     if first.reached:
@@ -65,11 +67,11 @@ def decide(question: Question) -> Answer:
     others = [goal.at(each) for each in goal.addresses[1:] if goal.port] if start.port else aliases(question.network, goal)
     closest = first
     for other in others[:MAX_ADDRESSES] if goal.name not in goal.addresses else ():
-        found = explain(replace(question, goal=other))
-        if found.reached:
-            return replace(first, notes=(*first.notes, found.sentence)) if start.port else found
-        if start.key == INTERNET.key and _is_stopped_at(found, goal) and not _is_stopped_at(closest, goal):
-            closest = found
+        result = explain(replace(question, goal=other))
+        if result.reached:
+            return replace(first, notes=(*first.notes, result.sentence)) if start.port else result
+        if start.key == INTERNET.key and _is_stopped_at(result, goal) and not _is_stopped_at(closest, goal):
+            closest = result
     return closest
 
 
@@ -108,7 +110,7 @@ def explain(question: Question) -> Answer:
 
 
 def _sent(question: Question) -> list[Question]:
-    """One copy of the question for each backend or route, with the traced packets."""
+    """One copy of the question for each load balancer backend or ECMP route, with the traces of the request and the reply filled in."""
     if question.entry is None or not question.families:
         return [question]
     network, ipv6 = question.network, question.ipv6

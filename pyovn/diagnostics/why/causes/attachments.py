@@ -1,4 +1,4 @@
-"""Causes in missing or broken links: from a switch to its router or physical network, and between routers."""
+"""Explains packet loss due to missing or broken links: from a logical switch to its router or physical network, and between routers."""
 
 from __future__ import annotations
 
@@ -143,7 +143,10 @@ def disabled_router(question: Question, port: Columns) -> Cause | None:
 
 
 def lacks_localnet(question: Question, switch: Datapath) -> bool:
-    """Whether a switch seems meant to reach a physical network but cannot: its localnet port is unusable, or it has only gateway ports."""
+    """Whether a logical switch seems meant to reach a physical network but cannot.
+
+    That is so if none of its localnet ports is usable, or if it has no localnet port and only a single port or only gateway ports.
+    """
     ports = question.network.localnets(switch.uuid)
     if ports:
         return not any("unknown" in port.addresses and not any(port_faults(question, port)) for port in ports)

@@ -1,4 +1,4 @@
-"""Causes in load balancers that do not deliver a packet to a backend."""
+"""Explains packet loss due to load balancers that do not deliver a packet to a backend."""
 
 from __future__ import annotations
 
@@ -87,7 +87,7 @@ def missing_backend(question: Question, leg: Leg, address: str) -> Cause | None:
 
 
 def _vips(question: Question, row: Columns) -> dict[str, str]:
-    """The VIPs of a load balancer that have the question's destination address."""
+    """The VIPs of a load balancer whose IP address is the destination that the user asked about, each with its backends."""
     address = question.goal.addresses[0]
     return {vip: backends for vip, backends in vips_of(question.network, row) if without_port(vip) == address}
 
@@ -97,10 +97,10 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Cause]:
     if question.goal.port is not None or leg.is_understood or used(question, leg) is not None:
         return
     if leg.seen_destination != leg.destination if leg.resolved else leg.next_hop != leg.destination:
-        # A NAT rule has the same address, or the packet did not reach a router.
+        # Do not blame the load balancer: a NAT rule has the same address, or the packet did not reach a router.
         return
     if not leg.departed and leg.tables and leg.tables[-1].stage in REFUSING:
-        # The packet was dropped before the load balancing stage.
+        # Do not blame the load balancer: the packet was dropped before the load balancing stage.
         return
     traffic, address = question.traffic, question.goal.addresses[0]
     rows = [row for row in question.northbound.where("Load_Balancer") if _vips(question, row)]
@@ -122,13 +122,14 @@ def _protocol(row: Columns) -> str:
 
 
 def _services(question: Question, row: Columns) -> set[str]:
-    """The services that a load balancer has on the question's destination address."""
+    """The protocols and ports, such as `tcp/80`, that a load balancer serves on the destination address that the user asked about."""
     return {"all" if plain_address(vip) else f"{_protocol(row)}/{vip.rpartition(':')[2]}" for vip in _vips(question, row)}
 
 
 def _home(question: Question, leg: Leg) -> Datapath:
-    """The datapath that must have the load balancer: the packet's first switch, or a router if the sender is external or the VIP needs an
-    ARP reply.
+    """The datapath to which the load balancer must be attached to handle this packet.
+
+    That is the sender's logical switch, or its router if the sender is external or if the VIP needs an ARP reply.
     """
     switch = question.network.datapath(leg.port.datapath)
     routers = question.routers(switch) if leg.port.kind in PHYSICAL or not leg.resolved else []
@@ -175,14 +176,15 @@ def wrong_reply_source(question: Question, back: Leg) -> Iterator[Cause]:
 
 
 def hairpin(question: Question, there: Leg) -> Cause:
-    """The cause for a packet that a router has sent back to its sender. Only a switch's load balancer rewrites the source of such
-    packets."""
+    """The cause for a packet that a router has sent back to its sender with the sender's own source address. Only a load balancer on a
+    logical switch rewrites the source of such packets.
+    """
     row, fact = used(question, there), f"it returns to its sender with the sender's own address {there.seen_source}"
     return (row and _attached(question, question.network.datapath(there.port.datapath), row, fact)) or by_nat(question, there, fact)
 
 
 def _more(question: Question, leg: Leg, row: Columns) -> str:
-    """The command that adds the question's traffic to a load balancer."""
+    """The command that makes the load balancer serve the protocol and port that the user asked about."""
     address, traffic = question.goal.addresses[0], question.traffic
     vip = f"[{address}]:{traffic.port}" if ":" in address else f"{address}:{traffic.port}"
     known = next(iter(_vips(question, row).values())).split(",")

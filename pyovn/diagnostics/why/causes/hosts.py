@@ -1,4 +1,4 @@
-"""Causes on hosts: a missing gateway chassis, bridge mapping or tunnel."""
+"""Explains packet loss due to the hosts: a missing gateway chassis, bridge mapping or tunnel."""
 
 from __future__ import annotations
 
@@ -116,7 +116,9 @@ def _has_bridge(question: Question, host: int, port: LogicalPort) -> bool:
 
 
 def _is_here(question: Question, host: int) -> bool:
-    """Whether the command runs on this host, as shown by the interface of either endpoint."""
+    """Whether `pyovn why` is running on `host`. That is assumed if an endpoint that is bound to `host` has an interface on this
+    machine.
+    """
     plugged, ports = {InterfaceIds.iface_id(row["external_ids"]) for row in question.interfaces}, (question.start.port, question.goal.port)
     return any(port.chassis and port.name in plugged and question.network.host_of(port) == host for port in filter(None, ports))
 
@@ -143,7 +145,7 @@ def _setting(host: str, key: str, value: str) -> str:
 
 
 def own_tunnel(question: Question, near: int, far: int) -> Columns | None:
-    """The interface of a tunnel that begins on this host."""
+    """The Interface row of the tunnel from host `near` to host `far`; None unless `pyovn why` is running on `near`."""
     chassis = question.network.chassis(far)
     if chassis is None or not _is_here(question, near):
         return None

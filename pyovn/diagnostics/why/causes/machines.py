@@ -1,4 +1,6 @@
-"""Causes that disconnect a VM for all traffic, and that the logical flows do not show."""
+"""Explains faults of a VM's port that disconnect it for all traffic and that the logical flows do not show, such as a missing port
+binding.
+"""
 
 from __future__ import annotations
 
@@ -106,7 +108,9 @@ def unbound(question: Question, port: LogicalPort, row: Columns) -> Iterator[Cau
 
 
 def _is_plugged_on_another_host(question: Question, port: LogicalPort, wanted: list[str]) -> bool:
-    """Whether this host has the port's interface but is not a requested chassis, as shown by its tunnels to all requested chassis."""
+    """Whether the port's interface is on this host although `requested-chassis` names only others. They are taken to be others if this
+    host has a tunnel to each.
+    """
     if all(InterfaceIds.iface_id(each["external_ids"]) != port.name for each in question.interfaces):
         return False
     remote = {InterfaceOptions.remote_ip(each["options"]) for each in question.interfaces}
@@ -128,7 +132,9 @@ def _in_vm(question: Question, row: Columns, parent: str) -> Iterator[Cause]:
 
 
 def _unplugged(question: Question, port: LogicalPort, row: Columns) -> Cause:
-    """The cause if no interface has claimed the port. It looks for a local interface with a wrong or misspelled `iface-id`."""
+    """The cause if no host has claimed the port. Looks for a local interface with a wrong `iface-id-ver`, or a missing or misspelled
+    `iface-id`.
+    """
     iface_ids = {each["name"]: InterfaceIds.iface_id(each["external_ids"]) for each in question.interfaces}
     broken = next((each for each in question.interfaces if iface_ids[each["name"]] == port.name), None)
     wanted, version = REQUESTED(row["options"]), SwitchPortOptions.iface_id_ver(row["options"])

@@ -28,7 +28,7 @@ def causes(question: Question) -> Iterator[Cause]:
         yield from bypassed(question, there)
         yield from host_faults(question, there)
         if not there.arrived:
-            # A fault of the receiver's port explains why its switch cannot deliver.
+            # Check the receiver's port first, because a fault there would explain why its logical switch cannot deliver.
             is_undelivered = there.tables and there.tables[-1].stage in (Stage.LS_IN_L2_LKUP, Stage.LS_IN_L2_UNKNOWN)
             is_unanswered = not there.resolved and there.next_hop == there.destination
             yield from port_faults(question, question.goal.port or question.receiver(there)) if is_undelivered or is_unanswered else ()
@@ -45,7 +45,8 @@ def causes(question: Question) -> Iterator[Cause]:
     yield from port_faults(question, there.departed if there and there.arrived else question.goal.port)
     if back is not None:
         yield from host_faults(question, back)
-        # A reply from another address is dropped by the stateful ACLs of the last port, or else by the VM.
+        # Check the reply's source address even if the reply was dropped at the requester's port: stateful ACLs there drop a reply from
+        # another address, as the VM itself would.
         is_home = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
         is_translated = there is not None and back.resolved and there.destination == back.source != back.seen_source
         if back.arrived or is_translated or (is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)):
@@ -56,7 +57,9 @@ def causes(question: Question) -> Iterator[Cause]:
 
 
 def no_common_path(question: Question) -> Iterator[Cause]:
-    """Causes that prevent any packet: no way in from outside, or no common address family."""
+    """The causes for which no packet can be sent at all: no physical network leads to the receiver, an endpoint has no IP address, or
+    the endpoints have no address family in common.
+    """
     start, goal = question.start, question.goal
     if question.entry is None:
         outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "

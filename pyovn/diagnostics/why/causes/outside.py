@@ -1,4 +1,4 @@
-"""Causes in NAT and in the addresses that are visible on physical networks."""
+"""Explains packet loss due to NAT rules, and due to private addresses that are visible on physical networks."""
 
 from __future__ import annotations
 
@@ -44,7 +44,9 @@ def unknown_outside(question: Question) -> Iterator[Cause]:
 
 
 def _forwarding_vips(question: Question, address: str) -> list[str]:
-    """The external VIPs that have this address and the question's L4 port as a backend, but listen on a different L4 port."""
+    """The external load balancer VIPs that forward to `address` on the L4 port that the user asked about, but listen on a different L4
+    port.
+    """
     network, port = question.network, question.traffic.port
     subnets = [str(own.network) for _, own in question.routers(network.datapath(question.entry.datapath))] if question.entry else []
     backend = f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
