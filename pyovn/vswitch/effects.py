@@ -1,4 +1,4 @@
-"""The I/O requests (effects) that the switch makes to its host process, and the events that the process passes back."""
+"""The I/O requests (effects) that a `Switch` makes to the process that runs it, and the events that the process passes back."""
 
 from __future__ import annotations
 
@@ -90,7 +90,7 @@ class ShapeDevice(NamedTuple):
 
 
 class CloseDevice(NamedTuple):
-    """Close a network device, and delete it if the switch created it."""
+    """Close a network device, and delete it if ovs-vswitchd created it."""
 
     interface: str
 
@@ -99,7 +99,7 @@ class UseDatapath(NamedTuple):
     """Choose a datapath provider, for `Switch.use_datapath`."""
 
     provider: str
-    """`other_config:datapath-provider`; "" leaves the host's datapath to another switch."""
+    """The value of `other_config:datapath-provider`. An empty string leaves the host's datapath to another ovs-vswitchd."""
     reason: str = ""
     """The setting that rules out the openvswitch module, or an empty string."""
     bridges: tuple[str, ...] = ()
@@ -253,8 +253,10 @@ class DevicesChanged(NamedTuple):
 
 
 class Datagram(NamedTuple):
-    """A datagram received on an open UDP port; addresses are numbers. With `size`, it is several datagrams of this length; the last one may
-    be shorter."""
+    """A datagram received on an open UDP port. Addresses are integers.
+
+    If `size` is set, the payload holds several datagrams of that length; the last may be shorter.
+    """
 
     remote: int
     local: int

@@ -1,8 +1,9 @@
-"""Decides, without a translation, that changed flows cannot affect a megaflow.
+"""Decides, without a translation, that changed OpenFlow flows cannot affect a megaflow.
 
-A flow affects a megaflow only if some packet of the megaflow matches it at a look-up in its table. Translation changes fields between
-look-ups, so the test uses all values that a slot has had: its first one, those in `Megaflow.writes`, and 0, which clearing leaves. If
-none of them agrees with one of the flow's terms, no packet matched. The test errs only towards "affected", which costs a translation.
+A flow affects a megaflow only if some packet of the megaflow matches the flow when its table is searched. Translation changes fields
+between lookups, so the test uses all values that a field has had: its initial value, the values in `Megaflow.writes`, and 0, in case
+it was cleared. If none of these values satisfies the flow's match on that field, no packet matches the flow. The test errs only
+towards "affected", which costs a translation.
 """
 
 from __future__ import annotations
@@ -18,7 +19,7 @@ from pyovn.vswitch.model.changes import FlowChanges
 
 _Term: TypeAlias = tuple[int, int, int]
 Candidates: TypeAlias = dict[tuple[int, int], dict[int, "list[Match] | Candidates"]]
-"""An index of changed matches: by the slot and mask of their most selective term, and then by its value.
+"""An index of changed matches: by the field and mask of their most selective term, and then by its value.
 
 Matches that share this term, such as the learned addresses of one port, are indexed again by their next term.
 """
@@ -31,7 +32,7 @@ _PORT_BITS = 15
 
 def may_affect(flows: FlowChanges, megaflow: Megaflow) -> bool:
     """Whether the changed flows might affect the megaflow. If False, a new translation would match the same flows."""
-    # Key by the tuple's id. The cache keeps the route alive, so the id is not reused.
+    # Key the cache by the id of the partitions tuple. The cache entry keeps the tuple alive, so the id is not reused.
     known = flows.by_route.get(id(megaflow.partitions))
     if known is None:
         known = flows.by_route[id(megaflow.partitions)] = _candidates(_on_route(flows, megaflow)), megaflow.partitions
@@ -40,14 +41,14 @@ def may_affect(flows: FlowChanges, megaflow: Megaflow) -> bool:
 
 
 class _History:
-    """The values that a megaflow's packets have had in the pipeline."""
+    """The values that the fields of a megaflow's packets have had during translation."""
 
     def __init__(self, megaflow: Megaflow) -> None:
         self._megaflow = megaflow
         self._slots = megaflow.writes[::2]
 
     def values(self, at: int) -> list[int] | None:
-        """All values that the slot may have had during translation; None if they are unknown."""
+        """All values that field `at` may have had during translation; None if they are unknown."""
         if at not in RECORDED_SLOTS:
             return None
         megaflow, state = self._megaflow, self._megaflow.point.state
@@ -58,7 +59,7 @@ class _History:
         return None if min(written) < 0 else [first, 0, *written]
 
     def certain(self, at: int) -> int:
-        """The bits of a slot in which all packets of the megaflow agree."""
+        """The bits of field `at` that are equal in all packets of the megaflow."""
         if at in _PIPELINE:
             return -1
         for where, mask in self._megaflow.mask:
@@ -99,7 +100,7 @@ def _candidates(matches: Iterable[tuple[_Term, Match]], used: frozenset[_Term] =
 
 
 def _on_route(flows: FlowChanges, megaflow: Megaflow) -> Iterator[tuple[_Term, Match]]:
-    """The changed matches in the partitions of a megaflow's route, each with its most selective term."""
+    """The changed matches in the table partitions that a megaflow's translation searched, each with its most selective term."""
     for partition in dict.fromkeys(megaflow.partitions):
         for metadata, matches in flows.matches.get(partition.table, {}).items():
             if metadata in (None, partition.metadata):

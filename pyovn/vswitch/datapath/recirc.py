@@ -12,7 +12,7 @@ from pyovn.vswitch.model.port import BridgePort
 
 @dataclass(slots=True, eq=False)
 class RecircPoint:
-    """A state of the pipeline, with the megaflows of the packets that enter in it."""
+    """A state in which packets enter the OpenFlow tables, with the cache of their megaflows."""
 
     state: FrozenState
     recirc_id: int

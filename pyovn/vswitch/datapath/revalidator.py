@@ -5,7 +5,7 @@ changed flows cannot affect (`overlap.py`), and translates the others again. A m
 translation reads, so its packets never miss. Changes that arrive during a sweep are collected for the next one.
 
 Until a sweep ends, a kernel datapath forwards some packets by outdated megaflows, as with Open vSwitch. So a barrier is answered only
-afterwards (`sessions/dispatch.py`). The daemon itself never uses an outdated megaflow, because `find` checks it first.
+afterwards (`sessions/dispatch.py`). The slow path never uses an outdated megaflow, because `find` checks it first.
 
 *Obsolete* megaflows, such as those of a deleted port, are deleted in slices before a sweep continues. No port is added until they are gone
 (`config/bridges.py`), because it could get the datapath port number of a deleted one.
@@ -38,11 +38,11 @@ CHECK_COST, DELETE_COST, TRANSLATION_COST = 3, 15, 40
 MAX_SWEEP_S = 2.0
 """Once a sweep has run this long, it deletes affected megaflows instead of translating them, so that a change takes effect soon."""
 MAX_RULES = 250
-"""An affected megaflow that matched more OpenFlow flows than this is deleted instead of translated. It floods to many ports, and
-translating it would delay every change.
+"""An affected megaflow that matched more OpenFlow flows than this is deleted instead of translated. Such a megaflow floods to many
+ports, and translating it would delay every change.
 """
 PORT_SHARE = 4
-"""A port may have this many megaflows for each free slot in the table, so one port can fill at most 80 % of it."""
+"""A port may have this many megaflows for each free entry below the flow limit, so one port can use at most 80 % of the limit."""
 
 CHECKED, REMOVED = counter("megaflow_revalidated"), counter("megaflow_invalidated")
 MODIFIED = counter("megaflow_modified", "dpif_flow_put")
@@ -50,7 +50,7 @@ INSTALLED, DELETED = counter("dpif_flow_put"), counter("dpif_flow_del")
 
 
 def install(ofproto: Ofproto, megaflow: Megaflow, now: float) -> bool:
-    """Add a new megaflow to the cache, unless the table or its port's share is full."""
+    """Add a new megaflow to the cache. Returns False if the flow limit, or its input port's share of that limit, is reached."""
     rounds = ofproto.rounds
     room = rounds.limit - len(ofproto.changes.every)
     if rounds.by_port.get(megaflow.point.origin, 0) >= PORT_SHARE * room:
@@ -100,7 +100,7 @@ def _credit_last_packets(ofproto: Ofproto, gone: Iterable[Megaflow]) -> None:
 
 
 def remove_obsolete(ofproto: Ofproto) -> bool:
-    """Delete one slice of the obsolete megaflows; returns whether any are left."""
+    """Delete one batch of the obsolete megaflows, such as those of a deleted port. Returns whether any are left."""
     if some := list(islice(ofproto.changes.obsolete, SLICE // DELETE_COST)):
         REMOVED.count += len(some)
         remove(ofproto, some)
@@ -138,7 +138,7 @@ def revalidate(ofproto: Ofproto) -> None:
 
 
 def advance(ofproto: Ofproto, now: float) -> None:
-    """Do one slice of a sweep, if there are pending changes."""
+    """Revalidate one batch of megaflows, if there are pending changes."""
     changes, rounds = ofproto.changes, ofproto.rounds
     if changes.revalidated == changes.version or remove_obsolete(ofproto):
         return
@@ -179,7 +179,8 @@ def _update(ofproto: Ofproto, suspects: Iterator[Megaflow], *, translates: bool)
         work += DELETE_COST if new is None else TRANSLATION_COST + len(new.partitions)
         is_unchanged = new is not None and old not in changes.invalidated and _has_same_effect(old, new)
         _forget(ofproto, old)
-        # Only a miss may use up the limit of a `learn` action. Otherwise all megaflows would assume the same free slot.
+        # Delete a megaflow whose `learn` action would add a flow under a limit, so that its next miss decides. Otherwise several
+        # megaflows would count on the same free entry.
         if new is None or not _reads_no_more(new, old) or needs_room(new):
             deleted.append(old)
         elif is_unchanged:

@@ -30,7 +30,9 @@ MAX_ROUND_S, MIN_LIMIT = 5.0, 10_000
 """If a round takes longer than `MAX_ROUND_S`, the megaflow limit is lowered, but not below `MIN_LIMIT`. It rises again after shorter
 rounds."""
 SPARE_IDS = 10_000
-"""The number of recent ids that are kept although no megaflow uses them. Their packets may be in flight, or paused."""
+"""The number of recent recirculation and userdata ids that are kept although no megaflow uses them. Their packets may be in flight, or
+paused.
+"""
 
 EXPIRED = counter("megaflow_expired")
 LIMIT_GREW, LIMIT_SCALED = counter("upcall_flow_limit_grew"), counter("upcall_flow_limit_scaled")
@@ -52,9 +54,10 @@ def _advance(ofproto: Ofproto, now: float) -> None:
 
 
 def request(ofproto: Ofproto, now: float, *, pause_s: float = 0.0) -> int:
-    """Ask for a new round. Counters are up to date once `Rounds.counted` has reached the returned number.
+    """Ask for a new revalidator round. Counters are up to date once `Rounds.counted` has reached the returned number.
 
-    The round waits at least as long as the previous one took, so that requests cannot use more than half of the daemon's time.
+    The round waits at least as long as the previous round took, so that requests cannot use more than half of the time of
+    ovs-vswitchd.
     """
     rounds = ofproto.rounds
     rounds.requested = rounds.number + 1
@@ -63,7 +66,7 @@ def request(ofproto: Ofproto, now: float, *, pause_s: float = 0.0) -> int:
 
 
 def has_few_megaflows(ofproto: Ofproto) -> bool:
-    """Whether `refresh` is cheap."""
+    """Whether there are so few megaflows that `refresh` is cheap."""
     return len(ofproto.changes.every) <= FEW_MEGAFLOWS
 
 
@@ -107,7 +110,7 @@ def _round(ofproto: Ofproto, now: float) -> Steps:
             credit_flows(ofproto, uncredited[start : start + FLOWS_PER_TURN])
             yield
         rounds.counted, rounds.counted_at = rounds.number, now
-    # In a nearly full table, the idle megaflows of ports that have at least an equal share expire sooner.
+    # When the megaflow table is nearly full, expire idle megaflows sooner on the ports that hold at least an average share of it.
     is_full = 4 * len(every) >= 3 * rounds.limit
     crowding = {port for port, count in rounds.by_port.items() if is_full and count * len(rounds.by_port) >= len(every)}
     oldest, oldest_crowding = now - rounds.max_idle_s, now - min(rounds.max_idle_s, ROUND_S)

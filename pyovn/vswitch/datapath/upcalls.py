@@ -1,4 +1,4 @@
-"""Handles upcalls from the datapath, and sends the switch's own packets through the datapath."""
+"""Handles upcalls from the datapath, and sends the packets that ovs-vswitchd originates through the datapath."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ def _follow(ofproto: Ofproto, megaflow: Megaflow, packet: DpPacket, now: float) 
 
 
 def execute_slowly(ofproto: Ofproto, packet: DpPacket, actions: Sequence[DpAction], now: float) -> None:
-    """Execute an action list that the datapath cannot execute in one piece, by doing the unsupported actions in the daemon."""
+    """Execute an action list that the datapath cannot execute as a whole. ovs-vswitchd executes the unsupported actions itself."""
     SLOW_ACTIONS.count += 1
     parsed = Packet(packet.frame, vlan_limit=ofproto.vlan_limit)
     parsed.flow[: slot.ETH_SRC], parsed.flow[slot.REG0 :] = packet.flow[: slot.ETH_SRC], packet.flow[slot.REG0 :]
@@ -133,7 +133,7 @@ def _rest(ofproto: Ofproto, came: DpPacket, packet: Packet, actions: Sequence[Dp
 def execute_with_help(
     ofproto: Ofproto, packet: Packet, actions: Sequence[DpAction], now: float, execute: Callable[[Packet, Sequence[DpAction]], bool]
 ) -> None:
-    """Execute actions that the datapath lacks, such as rewriting ARP, in the daemon. The others are passed to `execute`."""
+    """Execute in ovs-vswitchd the actions that the datapath may lack, such as rewriting ARP. The other actions are passed to `execute`."""
     for at, action in enumerate(actions):
         match action:
             case SetFields():
@@ -178,7 +178,7 @@ _SHAPES: dict[Shape, Callable[[Packet, int], None]] = {
 
 
 def to_userspace(ofproto: Ofproto, action: Userspace, flow: PacketFields, frames: Sequence[bytes], now: float) -> None:
-    """Pass the frames of a packet to controllers, a port's protocol, an exporter or observers."""
+    """Deliver the frames of a `Userspace` action: to controllers, to BFD, LACP or STP, to an IPFIX exporter, or to `pyovn observe`."""
     if isinstance(action, SlowPath):
         _to_protocol(ofproto, action, frames[0], now)
     elif isinstance(action, Controller):
@@ -215,7 +215,7 @@ def packet_out(ofproto: Ofproto, state: FrozenState, packet: Packet, now: float)
 
 
 def send_own(ofproto: Ofproto, now: float, port: BridgePort, frame: bytes, oam: bool) -> None:
-    """Send a frame that the switch generated (BFD, LACP or a BPDU) out of a port, bypassing the tables."""
+    """Send a frame that ovs-vswitchd generated (BFD, LACP or a BPDU) out of a port, bypassing the OpenFlow tables."""
     packet = DpPacket(frame, Packet(frame).flow)
     if port.kind.is_device:
         EXECUTED.count += 1

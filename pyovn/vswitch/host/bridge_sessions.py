@@ -21,8 +21,8 @@ log = logging.getLogger("bridge")
 SNOOP = "snoop"
 """The suffix of a bridge's socket for `ovs-ofctl snoop`, and the pseudo-target under which its listener is stored."""
 WINDOW = 8192
-"""While a controller has this many unread bytes, packet-ins wait in the switch's queue, which unlike a socket buffer is fair between
-guests.
+"""While a controller's socket has this many unread bytes, packet-ins wait in a queue of ovs-vswitchd, which unlike a socket buffer is
+fair between VMs.
 """
 POLL_S = 0.002
 """The interval at which a congested controller's unread bytes are checked again."""
@@ -88,7 +88,9 @@ class Sessions:
         self._serve(bridge, Link(self._process.network, connection), stream, lambda: snoopers.remove(connection))
 
     def _copy(self, bridge: str, data: bytes, *, of_controller: bool) -> None:
-        """Copy messages to `ovs-ofctl snoop`: those of the bridge's controllers or, without any, of its other sessions."""
+        """Copy OpenFlow messages to `ovs-ofctl snoop`: the messages of the bridge's controllers or, if it has none, of its other
+        sessions.
+        """
         for snooper in self._snoopers.get(bridge, ()):
             if of_controller or all(name != bridge for name, _ in self._sessions):
                 snooper.copy(data)
@@ -109,7 +111,7 @@ class Sessions:
         self.disconnect(bridge, "")
         self.disconnect(bridge, SNOOP)
         self._snoopers.pop(bridge, None)
-        # Sessions with a deleted bridge are closed, or their clients would wait for ever.
+        # Close the sessions of a deleted bridge, or their clients would wait forever.
         self.disconnect_clients(bridge, keep_snoopers=False)
 
     def disconnect_clients(self, bridge: str, *, keep_snoopers: bool = True) -> None:

@@ -52,7 +52,9 @@ def has_leftovers(now: float) -> bool:
 
 
 def _open_own(context: ProviderContext, refusal: str) -> tuple[Provider, str]:
-    """The eBPF datapath; or the Python datapath, with the reason why eBPF cannot be used."""
+    """Open the eBPF datapath or, if that is refused or fails, the Python datapath. Returns the provider, and the reason why eBPF is not
+    used.
+    """
     leftovers = Leftovers(context.loop.now())
     if not refusal:
         try:
@@ -63,7 +65,7 @@ def _open_own(context: ProviderContext, refusal: str) -> tuple[Provider, str]:
 
 
 def _module(wanted: UseDatapath, context: ProviderContext, present: Provider | None) -> Provider | str:
-    """The module's provider, or the reason why it cannot be used."""
+    """The provider for the openvswitch module, or the reason why the module cannot be used."""
     if isinstance(present, ModuleProvider):
         return wanted.reason or present
     try:
@@ -89,7 +91,7 @@ def _against(wanted: UseDatapath, families: Families) -> str:
         return wanted.reason
     if ports:
         return "the module's datapath has the bridges of another switch"
-    # Keep the previous kind of provider, because the module would recreate the devices of internal ports and lose their addresses.
+    # Stay with the eBPF or Python datapath, because the module would recreate the devices of internal ports and lose their addresses.
     if any(map(netdev.read_link, (*UPLINKS, *wanted.bridges))):
         return "the host has run without the openvswitch module since it was booted"
     return ""

@@ -1,6 +1,6 @@
-"""Network devices: TAP devices, which are created, and AF_PACKET sockets on existing devices.
+"""Network devices of ports: TAP devices that ovs-vswitchd creates, and AF_PACKET sockets on existing devices.
 
-A TAP device that is not persistent exists as long as its file descriptor, also after `ip link set … netns` has moved it.
+A TAP device that is not persistent exists as long as its file descriptor is open, even after `ip link set … netns` has moved it.
 """
 
 from __future__ import annotations
@@ -33,9 +33,9 @@ FEW = 8
 SHORT = 2048
 """Copying a frame of up to this length costs less than a system call."""
 QUEUE_SIZE = 1 << 20
-"""The send buffer for a slow queue, in bytes: about a dozen long frames."""
+"""The send buffer of a QoS queue's socket, in bytes: about a dozen GSO frames."""
 MAX_QUEUES = 100
-"""The maximum number of a device's queues that have their own socket at one time."""
+"""The maximum number of a device's QoS queues that have their own socket at one time."""
 ETH_P_ALL = 3
 ARRIVALS_SIZE = 8 * 1024 * 1024
 """The receive buffer of a port, in bytes: enough for about a hundred GSO frames."""
@@ -76,7 +76,7 @@ class Device(Protocol):
 
 
 class Tap:
-    """A TAP device. Long frames and incomplete checksums are passed on as they are."""
+    """A TAP device. GSO frames and incomplete checksums are passed on unchanged."""
 
     def __init__(self, name: str, fd: int) -> None:
         self.name = name
@@ -130,12 +130,12 @@ class Tap:
 
 
 class PacketPort:
-    """An existing device, with an AF_PACKET socket in promiscuous mode. Long frames and incomplete checksums are passed on as they are."""
+    """An existing device, with an AF_PACKET socket in promiscuous mode. GSO frames and incomplete checksums are passed on unchanged."""
 
     def __init__(self, name: str, sock: socket.socket) -> None:
         self.name = name
         self.ignored_tags: frozenset[int] = frozenset()
-        """Frames with these Ethernet types and VLAN ids in their outer tags are not read."""
+        """The outer VLAN tags, each as TPID and VLAN id in one integer, whose frames `read` skips."""
         self._sock = sock
         self._queues: dict[int, socket.socket] = {}
 
@@ -169,7 +169,9 @@ class PacketPort:
         return _write((self._queue(priority) if priority else self._sock).fileno(), frame, offload)
 
     def split(self, mine: Program, others: Program) -> PacketPort:
-        """Open a second socket on the device with the filter `others`, and attach the filter `mine` to this one. Raises `OSError`."""
+        """Open a second socket on the device with the socket filter `others`, and attach the filter `mine` to the existing socket.
+        Raises `OSError`.
+        """
         sock = _bound_socket(self.name, 0)
         try:
             attach_filter(sock, others)
@@ -192,7 +194,7 @@ class PacketPort:
         return shared_sender().send(self._sock.fileno(), messages) if messages else 0
 
     def _queue(self, priority: int) -> socket.socket:
-        """The socket of a queue. Each has its own, so that a full queue does not block the others."""
+        """The socket for a QoS queue. Each queue has its own socket, so that a full queue does not block the others."""
         sock = self._queues.get(priority)
         if sock is None:
             if len(self._queues) >= MAX_QUEUES:
@@ -208,7 +210,7 @@ class PacketPort:
 
 
 def transmit(device: Device, frames: Sequence[Transmit]) -> list[Transmit]:
-    """Send frames in order, together where that is faster; returns those that the kernel refused."""
+    """Send frames in order, in batches where that is faster. Returns the frames that the kernel refused."""
     at, refused = 0, []
     while at < len(frames):
         sent = device.write_many(frames[at : at + NUMBER]) if len(frames) - at >= FEW and isinstance(device, PacketPort) else 0
@@ -241,7 +243,7 @@ def _tagged(frame: bytes | OffloadedFrame, tag: bytes) -> bytes | OffloadedFrame
 
 
 def _write(fd: int, frame: bytes, offload: Offload | None) -> bool:
-    """Send a frame with a virtio-net header. A long frame that the kernel refuses is sent in segments."""
+    """Send a frame with a virtio-net header. If the kernel refuses a GSO frame, send its segments instead."""
     try:
         os.writev(fd, (offloads.WHOLE if offload is None else offloads.write_header(frame, offload), frame))
     except OSError as error:

@@ -1,6 +1,6 @@
-"""Lets one switch at a time use a host's devices and sockets.
+"""Lets only one ovs-vswitchd at a time use a host's devices and sockets.
 
-The OVSDB lock is not enough: after a database restart, a second switch can acquire it before the first notices the loss.
+The OVSDB lock is not enough: after a database restart, a second ovs-vswitchd can acquire it before the first notices the loss.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ class HostClaim:
         self.is_held = False
 
     def take(self, database: str) -> bool:
-        """Try to claim the host for the switch of this database. Returns False if another process holds the claim."""
+        """Try to lock the host for the ovs-vswitchd of this database. Returns False if another process holds the lock."""
         try:
             if self._descriptor is None:
                 self._descriptor = os.open(f"{self._rundir}/.ovs-vswitchd.{database}.lock", os.O_RDWR | os.O_CREAT, 0o600)

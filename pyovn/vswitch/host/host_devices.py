@@ -16,7 +16,7 @@ from pyovn.vswitch.host.devices import PacketPort, Tap, open_packet, open_tap
 
 
 class HostDevice(NamedTuple):
-    """The open device of a port. For an internal port, this is the switch's end of the veth pair."""
+    """The open device of a port. For an internal port, this is the end of the veth pair that ovs-vswitchd uses."""
 
     io: PacketPort | Tap
     first: LinkState
@@ -24,7 +24,7 @@ class HostDevice(NamedTuple):
 
 
 class HostDevices:
-    """The open devices by port, and the barrier that keeps their frames from the host's network stack."""
+    """The open devices by port name, and the nftables rules (`Barrier`) that keep their frames from the host's network stack."""
 
     def __init__(self, loop: Loop, follow: Callable[[str], None]) -> None:
         """`follow` is called with a port's name when VLAN devices or tc filters on its device have changed."""
@@ -61,7 +61,8 @@ class HostDevices:
 
     def remove(self, name: str, *, delete: bool) -> None:
         device = self.open.pop(name, None)
-        # Remove the ingress filter. It would stay on a renamed device, and the next device with this name could not get one.
+        # Remove the device's ingress filter. Otherwise the filter would stay on a renamed device, and the next device with this name
+        # could not get a filter.
         if delete or (device is not None and isinstance(device.io, PacketPort) and not device.io.is_bound):
             self.barrier.open_at(name if device is None else device.io.name)
         if device is not None:
@@ -89,15 +90,15 @@ class HostDevices:
     def release_stale_ports(self, *, has_uplink: bool) -> None:
         """Delete the veth pairs that only a previous process used.
 
-        Only the switch that holds the namespace's barrier or uplink does this, so that a second switch does not delete the first one's
-        pairs.
+        This is done only by the ovs-vswitchd that holds the namespace's `Barrier` or its upcall TAP device (`has_uplink`), so that a
+        second ovs-vswitchd does not delete the pairs of the first.
         """
         if self.barrier.open_others() or has_uplink:
             for name in set(self._internal.names()) - set(self.open):
                 self._internal.remove(name)
 
     def close(self, *, is_final: bool) -> None:
-        """Release the watchers and the barrier. All devices must have been removed before."""
+        """Stop watching the devices, and release the `Barrier`. All devices must have been removed before."""
         self._loop.forget(self.users.fileno())
         self.users.close()
         self._internal.close()

@@ -45,15 +45,17 @@ _COUNTERS = {
     "rx_errors": 4, "tx_errors": 5, "rx_multicast_packets": 8, "collisions": 9, "rx_over_err": 11, "rx_crc_err": 12, "rx_frame_err": 13,
     "rx_missed_errors": 15,
 }  # fmt: skip
-"""The position in struct rtnl_link_stats64 of each statistic that the switch does not count itself."""
+"""The position in struct rtnl_link_stats64 of each statistic that ovs-vswitchd does not count itself."""
 
 
 INTERVAL_S, IN_A_ROUND, AT_ONCE = 5.0, 50, 10
-"""The seconds between rounds, the number of known ports that a round queries again, and the number per event loop iteration."""
+"""The polling of device status: the seconds between rounds, the number of known ports that a round queries again, and the number of
+queries per event loop iteration.
+"""
 
 
 class Survey:
-    """A task that reports the status of devices and tunnels to a switch."""
+    """An event loop task that polls the status of devices and tunnels, and reports it to the `Switch`."""
 
     def __init__(self, switch: Switch) -> None:
         self._switch = switch
@@ -110,7 +112,9 @@ class Examiner:
         self._netlink = Netlink()
 
     def device(self, name: str, kind: Kind, datapath: str = "") -> Examined | None:
-        """Information about a device; None if it does not exist. `datapath` is the device to which all ports belong, if any."""
+        """Information about a device; None if it does not exist. `datapath` names the master device that all ports are expected to
+        have, if any.
+        """
         try:
             attrs = read_attributes(self._netlink, name)
             owner = owner_in(attrs) if kind is Kind.SYSTEM else ""

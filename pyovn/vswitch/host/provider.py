@@ -1,4 +1,4 @@
-"""The interface of a datapath provider for the switch's task. The switch itself uses only its `Datapath`."""
+"""The interface between `SwitchTask` and a datapath provider. The `Switch` itself uses only the provider's `Datapath`."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ class ProviderContext(NamedTuple):
     loop: Loop
     switch: Switch
     intake: Intake
-    """Reads the sources that a provider adds, fairly, and passes their frames or upcalls to the switch."""
+    """The scheduler that reads the provider's devices and sockets fairly, and passes their frames or upcalls to the `Switch`."""
     lose: Callable[[str, str], None]
     """Call this with a port's name and the reason when its device has disappeared."""
     renew: Callable[[], None]
@@ -37,7 +37,7 @@ class Provider(Protocol):
 
     @property
     def datapath(self) -> Datapath:
-        """The datapath that the switch uses."""
+        """The datapath that the `Switch` uses."""
 
     def open_device(self, name: str, kind: str) -> str:
         """Attach a port's device, or create it (internal, tap). Raises `NetdevError` if that fails.
@@ -46,11 +46,16 @@ class Provider(Protocol):
         """
 
     def close_device(self, name: str, *, delete: bool) -> None:
-        """Stop using a device. With `delete` it is detached, or deleted if it was created; without, another process may take it over."""
+        """Stop using a device. With `delete`, the device is detached, or deleted if ovs-vswitchd created it. Without, another process
+        may take it over.
+        """
 
     def link(self, name: str) -> LinkState | None:
-        """The state of the device that was opened for a port. None if it was deleted, renamed or moved, even if another one has its name
-        and index now. An internal port or TAP device stays a port in another network namespace."""
+        """The link state of the device that was opened for a port.
+
+        None if the device was deleted, renamed or moved, even if another device now has its name and ifindex. An internal port or a
+        TAP device remains a port when it moves to another network namespace.
+        """
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
         """Send the waiting packets, and carry out the provider's own effects; returns the other effects."""

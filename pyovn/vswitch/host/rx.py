@@ -1,12 +1,12 @@
-"""The scheduler of the slow path: reads packets from devices, tunnels and the kernel's datapaths, and passes them to the switch.
+"""The scheduler of the slow path: reads packets from devices, tunnels and the kernel's datapaths, and passes them to `Switch`.
 
 - BFD, LACP and the spanning trees have a separate queue, which is served first in each round.
 - While OpenFlow sessions, the configuration or the revalidator have work, packets get half of the time.
 - Ports share that time by fair queueing: among the ports with waiting packets, the one that has used the least time is served next. So a
   scan or a flood gets all idle time, but no more than any other busy port.
-- The upcalls of one port are served round-robin by destination, which separates the guests behind an uplink or a tunnel.
-- A socket of the Python datapath has room for a burst of bulk TCP, and so for thousands of short frames. If these are expensive, the
-  switch would lag by many seconds, even long after a flood. So it drops a backlog that has waited too long.
+- The upcalls of one port are served round-robin by destination, which separates the VMs behind a physical NIC or a tunnel.
+- A socket of the Python datapath has room for a burst of bulk TCP, and so for thousands of short frames. If these are expensive,
+  ovs-vswitchd would lag by many seconds, even long after a flood. So the scheduler drops a backlog that has waited too long.
 """
 
 from __future__ import annotations
@@ -40,8 +40,9 @@ MANY = 8
 COUNT_S = 1.0
 """The interval at which the kernel's drop counters are read."""
 HOLD_S = 0.25
-"""How long an upcall still counts against its budget if the switch had to drop its packet. The kernel then drops the next ones, which is
-cheaper."""
+"""How long an upcall still counts as waiting after the slow path had to drop its packet. The kernel then drops the following upcalls
+itself, which is cheaper.
+"""
 LATE_S, MAX_LATE = 0.5, 512
 """A packet is late after waiting `LATE_S` in its socket. `MAX_LATE` late packets in a row are still served, so that a brief stall of the
 daemon loses little.
@@ -68,7 +69,7 @@ class Source(Protocol):
 
 @dataclass(slots=True, eq=False)
 class Queue:
-    """The packets of a source, or the upcalls of a port, that wait for their turn."""
+    """The packets of one device or socket, or the upcalls of one port, that are waiting to be processed."""
 
     name: str | None
     """The port's name; None for a socket that several ports share."""
@@ -91,7 +92,7 @@ _SERVED = attrgetter("served_s")
 
 
 class Intake:
-    """Reads all packet sources and serves them fairly. `carry_out` is called to send the switch's resulting output."""
+    """Reads all packet sources and serves them fairly. `carry_out` is called to send the resulting output of the `Switch`."""
 
     def __init__(self, loop: Loop, switch: Switch, carry_out: Callable[[], object]) -> None:
         self._loop, self._switch, self._carry_out = loop, switch, carry_out
@@ -104,9 +105,9 @@ class Intake:
         self._min_served_s = 0.0
         """The lowest `served_s` of the last round. A queue that was empty continues from this value, so it cannot save up time."""
         self._credit_s = STAY_S
-        """The time left for packets before the switch's other work runs; negative if packets have used more than their half."""
+        """The time left for packets before the other work of the `Switch` runs; negative if packets have used more than their half."""
         self._is_contested = False
-        """Whether the switch had other work when the last turn ended."""
+        """Whether the `Switch` had work other than packets when the last call of `turn` ended."""
         self._is_readable = False
         self._held: deque[tuple[float, Callable[[], None]]] = deque()
         self._read_since_count: set[Source] = set()
@@ -159,7 +160,7 @@ class Intake:
         self._held.append((self._loop.now() + HOLD_S, release))
 
     def drop_waiting(self, port: int | None = None) -> None:
-        """Drop the queued upcalls of a port. Without a port, drop all upcalls, including held ones."""
+        """Drop the queued upcalls of a port. Without a port, drop all upcalls, and the callbacks that wait in `hold`."""
         if port is None:
             self._held.clear()
         for number in list(self._upcalls) if port is None else self._upcalls.keys() & {port}:
@@ -205,7 +206,9 @@ class Intake:
         self._is_readable = True
 
     def _take_turn(self) -> None:
-        """Serve packets. If the switch has other work, packets get only as much time as that work has used since they were last served."""
+        """Serve packets. If the `Switch` has other work, packets get only as much time as that work has used since packets were last
+        served.
+        """
         began, is_busy = self._loop.now(), self._loop.is_busy or bool(self._waiting)
         was_contested, self._is_contested = self._is_contested, is_busy and self._switch.due() <= began
         earned_s = began - self._left_at + (self._credit_s if was_contested else 0.0)
@@ -214,7 +217,9 @@ class Intake:
         self._credit_s = max(self._credit_s - (self._left_at - began), -STAY_S)
 
     def _serve_until(self, now: float, end: float) -> None:
-        """Read and serve packets as long as some wait, or if traffic is continuous and the loop has no other work."""
+        """Read and serve packets until time `end`: as long as some are waiting, or while traffic is continuous and the event loop has
+        no other work.
+        """
         switch = self._switch
         packet_ins, looked_at = switch.packet_ins, now
         stays = now < self._left_at + SLICE_S and not self._loop.is_busy

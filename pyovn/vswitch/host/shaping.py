@@ -105,7 +105,7 @@ def _shape(kernel: Netlink, link: LinkState, qos: Qos | None, mtu: int) -> None:
 
 
 def remove_policer(name: str) -> None:
-    """Remove the filter by which Open vSwitch applies `ingress_policing_rate`, since this switch uses meters. Other filters stay."""
+    """Remove the tc filter by which Open vSwitch applies `ingress_policing_rate`, since pyovn uses meters instead. Other filters stay."""
     if (link := read_link(name)) is None:
         return
     with suppress(OSError), closing(Netlink()) as kernel:
@@ -176,7 +176,9 @@ def _classes(kernel: Netlink, device: int) -> Iterator[tuple[int, dict[int, byte
 
 
 def queues_of(name: str) -> tuple[int, dict[int, tuple[Class, Usage]]] | None:
-    """The total rate of a device's queues in bytes per second, and each queue; None if this program has not configured any."""
+    """The total rate of a device's queues in bytes per second, and each queue by number. None if ovs-vswitchd has not configured queues
+    on the device.
+    """
     link = read_link(name)
     if link is None:
         return None

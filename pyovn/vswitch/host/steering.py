@@ -1,4 +1,6 @@
-"""Socket filters by which the kernel gives link protocols, and the guests behind a tunnel, queues of their own."""
+"""Socket filters that make the kernel queue packets on separate sockets: LACP, STP and BFD apart from data, and the VMs behind a tunnel
+apart from each other.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +15,9 @@ _WHOLE_FRAME, _BRIDGED_ETHERNET = 0x7FFFFFFF, 0x6558
 
 
 def link_protocols(*, are_wanted: bool) -> Program:
-    """For a packet socket: accepts only the frames of LACP, the spanning trees and BFD, or only the others."""
+    """A filter for a packet socket. It accepts only the frames of LACP, STP and BFD if `are_wanted`, and otherwise only the other
+    frames.
+    """
     return (
         (f.LOAD_WORD, 0, 0, 0), (f.IF_EQUAL, 0, 2, bpdu.ADDRESS >> 16), (f.LOAD_HALF, 0, 0, 4), (f.IF_EQUAL, 8, 0, bpdu.ADDRESS & 0xFFFF),
         (f.LOAD_HALF, 0, 0, 12), (f.IF_EQUAL, 6, 0, lacp.TYPE), (f.IF_EQUAL, 0, 6, ETH_IPV4),

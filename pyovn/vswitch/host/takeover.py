@@ -18,7 +18,7 @@ from pyovn.vswitch.tables.transaction import Steps
 
 MAX_WAIT_S = 15.0
 MAX_RENEWAL_S, STEPS = 2.0, 20
-"""The time limit for translating replacement megaflows, and how many are translated in one turn."""
+"""The time limit for translating replacement megaflows, and the number translated per event loop iteration."""
 
 
 class Takeover:
@@ -38,7 +38,7 @@ class Takeover:
         self._is_configured = True
 
     def is_renewing(self) -> bool:
-        """Whether the wait is over, but the inherited flows are still there."""
+        """Whether the wait for OpenFlow flows is over, but the previous process's datapath flows have not been deleted yet."""
         return self._flows is not None and (self._steps is not None or self._has_waited(self._now))
 
     def turn(self, now: float) -> bool:
@@ -54,7 +54,7 @@ class Takeover:
         return True
 
     def close(self) -> None:
-        """Stop delaying barriers."""
+        """End the takeover, so that OpenFlow barriers are no longer delayed."""
         self._flows = self._steps = None
 
     def _has_waited(self, now: float) -> bool:

@@ -1,4 +1,4 @@
-"""Carries out the effects of a switch: opens devices, moves frames and datagrams, maintains OpenFlow sessions."""
+"""Carries out the effects (I/O requests) of a `Switch`: opens devices, moves frames and datagrams, and maintains OpenFlow sessions."""
 
 from __future__ import annotations
 
@@ -204,7 +204,7 @@ class SwitchTask:
         self._choose(devices)
 
     def _end(self, is_final: bool) -> None:
-        """Close the provider, and fall back to the switch's built-in Python datapath."""
+        """Close the provider, and fall back to the Python datapath that is built into the `Switch`."""
         self._devices, self._has_begun = {}, False
         if self._provider is not None:
             self.switch.use_datapath(self.switch.userspace)
@@ -251,7 +251,7 @@ class SwitchTask:
             self.switch.receive(name, DeviceSet(refused), self._now())
 
     def _fail(self, name: str, reason: str) -> None:
-        """Report to the switch that a device cannot be opened. Repeated failures with the same reason are logged only once."""
+        """Report to the `Switch` that a device cannot be opened. Repeated failures with the same reason are logged only once."""
         if self._refusals.get(name) != reason:
             log.warning("could not open network device %s (%s)", name, reason)
         self._refusals[name] = reason
@@ -278,16 +278,17 @@ class SwitchTask:
             self._provider.close_device(name, delete=delete)
 
     def _links_changed(self, failed: str = "") -> None:
-        """Check the changed devices, and retry the ports that have none.
+        """Check the changed devices, and retry the ports whose device is not open.
 
-        An attempt to open a device changes it, for example to promiscuous mode and back. So the changes right after the attempt for the
-        port `failed` cause a retry only if they concern another port. Otherwise each failure would cause the next, without end.
+        An attempt to open a device changes it, for example to promiscuous mode and back. So right after a failed attempt for the
+        port `failed`, only changes to another port's device cause a retry. Otherwise each failure would cause the next, without end.
         """
         messages = self._watch.news()
         if messages == [] or self._provider is None:
             return
         ALL_PORTS_CHECKED.count += messages is None
-        # Names and indexes only tell which ports to check. Both can be reused, so the provider decides whether a device is the same.
+        # Use names and ifindexes only to select the ports to check. Both can be reused, so the provider decides whether a device is
+        # still the same.
         keys = {key for reply in messages or () for key in netdev.index_and_name(reply.body)}
         for name, device in list(self._devices.items()):
             if messages is None or name in keys or device.queued in keys or device.link.ifindex in keys:
@@ -310,7 +311,9 @@ class SwitchTask:
 
 
 def _missing(state: LinkState, wanted: OpenDevice) -> SetDevice:
-    """The requested settings that a device does not have yet. Others are omitted, as a device in another namespace cannot be changed."""
+    """The requested settings that a device does not have yet. Settings that already hold are omitted, because a device in another
+    namespace cannot be changed.
+    """
     mac = wanted.mac if wanted.mac != mac_number(state.mac) else 0
     return SetDevice(wanted.interface, mac, wanted.mtu if wanted.mtu != state.mtu else 0)
 

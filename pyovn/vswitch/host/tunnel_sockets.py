@@ -1,4 +1,4 @@
-"""The sockets by which a switch's tunnels send and receive, for IPv4 and IPv6."""
+"""The sockets through which tunnel ports send and receive, for IPv4 and IPv6."""
 
 from __future__ import annotations
 

@@ -29,7 +29,9 @@ log = logging.getLogger("bridge")
 RETRY_S = 1.0
 """The retry interval for opening a tunnel's UDP port that is in use."""
 CHECK_S = 1.0
-"""The interval for checking which ports run a link protocol. It needs no timer, because the protocols' timers wake the event loop."""
+"""The interval for checking which ports run BFD, LACP or a spanning tree. The check needs no timer, because those protocols' timers
+wake the event loop.
+"""
 
 
 class UserspaceProvider:

@@ -1,8 +1,8 @@
-"""ovs-monitor-ipsec: configures strongSwan to encrypt the tunnels of a host's switch.
+"""ovs-monitor-ipsec: configures strongSwan to encrypt the tunnels of a host's ovs-vswitchd.
 
 A tunnel requests IPsec with one of three options: `psk`, `remote_cert` (the peer's own certificate), or `remote_name` (the name in a
-certificate signed by `other_config:ca_cert`), which ovn-controller sets for `ipsec=true`. The switch keeps sending plain Geneve, VXLAN
-or GRE. The kernel's IPsec policies match those packets, the IKE daemon charon negotiates keys at the first one, and ESP carries them.
+certificate signed by `other_config:ca_cert`), which ovn-controller sets for `ipsec=true`. The datapath keeps sending plain Geneve, VXLAN
+or GRE. The kernel's IPsec policies match those packets, the IKE daemon charon negotiates keys at the first packet, and ESP carries them.
 
 - `tunnels.py` parses `Interface` rows into `Tunnel`s, each with its configuration error, if any.
 - `swanctl_conf.py` generates the swanctl configuration, with the keys and certificates that it refers to.

@@ -77,7 +77,9 @@ def _blocked(name: str, tunnel: Tunnel) -> Section:
 
 
 def _marked(mark: str) -> Section:
-    """Policies that drop unencrypted tunnel packets with this mark. Those of encrypted tunnels are narrower, and so take precedence."""
+    """Policies that drop unencrypted tunnel packets with this mark. The policies of encrypted tunnels are narrower, and so take
+    precedence.
+    """
     kinds = {"gre": ("gre", "gre")} | {kind: _selectors(port)["out"] for kind, port in UDP_PORTS.items()}
     selectors: dict[str, Section] = {
         f"{PREFIX}marked-{kind}": {"local_ts": f"0.0.0.0/0[{near}],::/0[{near}]", "remote_ts": f"0.0.0.0/0[{far}],::/0[{far}]"}

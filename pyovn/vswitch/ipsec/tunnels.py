@@ -89,7 +89,7 @@ def _credentials(options: Mapping[str, str], other_config: Mapping[str, str], re
     certificate, theirs = own(SwitchSettings.certificate), read(remote_cert) if remote_cert else None
     remote_name = theirs.name if theirs else remote_name
     for what, name in (("the name in 'certificate'", certificate.name), ("the peer's name", remote_name)):
-        # strongSwan treats some other strings as patterns that match every peer.
+        # Accept only host names, because strongSwan treats some other strings as patterns that match every peer.
         if not _HOST_NAME.fullmatch(name):
             raise ValueError(f"{what}, {name!r}, is not a host name")
     return Credentials(

@@ -1,6 +1,6 @@
 """The Link Aggregation Control Protocol (IEEE 802.1AX-2014, 6.4), without I/O and without knowledge of bridges.
 
-Each end of a link announces its own identity (the *actor*: system, key, port) and the one that it has received (the *partner*). A link
+Each end of a link sends its own identity (the *actor*: system, key, port) and the identity that it has received (the *partner*). A link
 carries traffic once both ends know each other's identity, and have selected it for their aggregator. So a cable to the wrong switch, or one
 that works in only one direction, carries none.
 
@@ -12,5 +12,5 @@ With one aggregator there is nothing to wait for, so the Mux machine has no WAIT
 coupled. Timers are deadlines.
 
 `config/aggregators.py` connects this to the database and the ports. It tells `model/bonds.py` which members may be enabled, and
-`xlate/output.py` distributes connections among those.
+`xlate/output.py` distributes connections among the enabled members.
 """

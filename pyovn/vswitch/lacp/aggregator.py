@@ -73,14 +73,16 @@ class Aggregator:
         return not all(port.defaulted for port in self.ports.values())
 
     def may_enable(self, name: str) -> bool:
-        """Whether a link may carry traffic. A partner that no longer receives from this end is still in sync, but does not collect."""
+        """Whether a link may carry traffic. This requires the partner's COLLECTING bit, because a partner that no longer receives from
+        this end is still in sync.
+        """
         port = self.ports[name]
         if self.is_negotiated:
             return bool(port.actor.state & DISTRIBUTING and port.partner.state & COLLECTING)
         return self.config.fallback and port.receive_state is Receive.DEFAULTED
 
     def _select(self) -> None:
-        """Select the links that can be aggregated with the best one."""
+        """Select the best-ranked link, and all links that can be aggregated with it."""
         with_partner = [port for port in self.ports.values() if not port.defaulted and not _is_looped_back(port)]
         best = min(with_partner, key=_rank, default=None)
         for port in self.ports.values():

@@ -91,7 +91,7 @@ class AggregationPort:
             self._expire(now)
             self.ntt = True
         else:
-            # Forget the partner, because the cable may be plugged into another one next.
+            # Forget the partner, because the cable may be plugged into another system next.
             self._record_default(Receive.PORT_DISABLED)
 
     def receive(self, frame: bytes, now: float) -> None:

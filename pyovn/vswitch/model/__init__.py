@@ -1,5 +1,6 @@
-"""The state of a switch: bridges, ports, flow tables, groups, meters and learned addresses.
+"""The state of ovs-vswitchd: bridges, ports, flow tables, groups, meters and learned addresses.
 
-Begin with `ofproto.py` and `bridge.py`. `classifier.py` finds flows, and `changes.py` records the dependencies of megaflows. Code that
-changes anything that translation reads must call `changes.invalidate` for it. Otherwise outdated megaflows stay in the datapath.
+Begin with `ofproto.py` and `bridge.py`. `classifier.py` finds flows, and `changes.py` records the dependencies of megaflows.
+Whenever code changes state that translation reads, it must call `changes.invalidate` for that state. Otherwise outdated megaflows
+stay in the datapath.
 """

@@ -1,4 +1,4 @@
-"""The BFD session of one interface: its configuration, and whether it allows forwarding."""
+"""The BFD session of one interface: its configuration, and whether the session allows the interface to forward."""
 
 from __future__ import annotations
 
@@ -128,7 +128,9 @@ class Monitor:
 
 
 def is_control(config: Config, read: Callable[[int], int]) -> bool:
-    """Whether a packet is for the session of its input port, rather than data; `read` returns a slot of its flow."""
+    """Whether a packet is a BFD packet for the session of its input port, rather than data. `read` returns a field of the packet by its
+    index.
+    """
     if read(slot.ETH_TYPE) != ETH_IPV4 or read(slot.NW_PROTO) != UDP or read(slot.TP_DST) != bfd.PORT:
         return False
     if read(slot.NW_FRAG) or read(slot.VLAN_TCI) or (config.check_tunnel_key and read(slot.TUN_ID)):

@@ -1,7 +1,8 @@
-"""Sets of a packet's bits: those that a look-up has read, and so those that a megaflow must match.
+"""Sets of a packet's bits. They record the bits that a lookup has read, which a megaflow must match.
 
-A set has three forms. `Masks` is a list with a mask for each slot. `Terms` names only the slots that have bits. The classifier uses one
-integer, in which each slot has a fixed place, because it joins many sets for each packet.
+A *slot* is the index of a field in `PacketFields`. A set has three forms. `Masks` is a list with a mask for each slot. `Terms` lists
+only the slots with a nonzero mask. The classifier uses one integer, in which each slot has a fixed bit position, because it joins
+many sets for each packet.
 """
 
 from __future__ import annotations
@@ -18,16 +19,18 @@ from pyovn.packet.flow import PacketFields
 Masks: TypeAlias = list[int]
 """A mask for each slot of a `PacketFields`."""
 Terms: TypeAlias = tuple[tuple[int, int], ...]
-"""(slot, mask) pairs."""
+"""A set of a packet's bits, as (index in `PacketFields`, mask) pairs."""
 
 PIPELINE_END = slot.TUN_ID
-"""Slots below this are pipeline state, as are the registers. The datapath does not see them. `pkt_mark` and `dp_hash` are exceptions."""
+"""The fields below this index are OpenFlow pipeline state, as are the registers, so the datapath does not see them. `pkt_mark` and
+`dp_hash` are exceptions.
+"""
 
 REGISTERS_END = slot.REG0 + slot.REGISTERS
 
 
 def is_pipeline(at: int) -> bool:
-    """Whether the slot is pipeline state."""
+    """Whether the field with this index is OpenFlow pipeline state, which the datapath does not see."""
     return (at < PIPELINE_END and at not in (slot.PKT_MARK, slot.DP_HASH)) or slot.REG0 <= at < REGISTERS_END
 
 
@@ -44,7 +47,7 @@ def _widths() -> list[int]:
 WIDTHS = _widths()
 """For each slot, all bits that belong to a field."""
 
-# The most often read slots come first, which keeps the integers short. Pipeline state is omitted, because megaflows do not match it.
+# Put the most often read fields first, which keeps the integers short. Pipeline state is omitted, because megaflows do not match it.
 _FIRST = (slot.ETH_TYPE, slot.CT_STATE, slot.NW_PROTO, slot.ETH_SRC, slot.ETH_DST, slot.NW_SRC, slot.NW_DST, slot.TP_SRC, slot.TP_DST)
 _PACKED = [at for at in dict.fromkeys((*_FIRST, *range(slot.CT_STATE, slot.REG0), *range(slot.SLOTS))) if not is_pipeline(at)]
 SHIFTS = dict(zip(_PACKED, accumulate((WIDTHS[at].bit_length() for at in _PACKED), initial=0)))

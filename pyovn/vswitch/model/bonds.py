@@ -1,7 +1,8 @@
 """Bonds: several interfaces that form one port. If a member fails, the others take over its traffic.
 
-The modes are described in ovs-vswitchd.conf.db(5), `Port.bond_mode`. Without LACP the upstream switch does not know about the bond, so
-after a failover the bond sends it packets with the VMs' source addresses, from which it learns the new path.
+The modes are described in ovs-vswitchd.conf.db(5), `Port.bond_mode`. Without LACP, the physical switch at the other end does not
+know about the bond. So after a failover, the bond sends RARP packets with the VMs' source addresses, from which that switch learns
+the new path.
 """
 
 from __future__ import annotations
@@ -64,9 +65,9 @@ class Member:
     link: bool = False
     """The link's state at the last check."""
     override: bool | None = None
-    """The state set by an operator until the link changes."""
+    """The state that an operator has forced with `bond/enable-member` or `bond/disable-member`. It lasts until the link changes."""
     turns_at: float = NEVER
-    """When a changed link state takes effect."""
+    """The time when the updelay or downdelay ends, and the member follows its link state."""
 
 
 @dataclass(slots=True, eq=False)
@@ -106,7 +107,7 @@ class Bond:
 
 @dataclass(slots=True, eq=False)
 class Bonds:
-    """All bonds of a switch, keyed by the name of their `Port` row."""
+    """All bonds of all bridges, keyed by the name of their `Port` row."""
 
     every: dict[str, Bond] = field(default_factory=dict)
     at: float = NEVER
@@ -145,7 +146,9 @@ def _gather(bond: Bond, ports: list[BridgePort]) -> None:
 
 
 def tick(bonds: Bonds, changed: Changed, send: Callable[[BridgePort, bytes, bool], None], now: float) -> None:
-    """Apply link changes. If traffic moves to another member, call `changed`, and use `send` to update the upstream switch."""
+    """Apply link changes. If traffic moves to another member, call `changed`, and `send` RARP packets so that the physical switch
+    learns the new path.
+    """
     if now < bonds.at:
         return
     bonds.at = NEVER
@@ -183,7 +186,9 @@ def _follow(bond: Bond, member: Member, now: float) -> bool:
 
 
 def _skip_updelay(bond: Bond, now: float) -> list[BridgePort]:
-    """If no member is enabled, enable the one whose link has been up for longest. Returns its port."""
+    """If no member is enabled, skip the updelay of the member whose link has been up for longest. Returns a list with its port, or an
+    empty list.
+    """
     waiting = [member for member in bond.members.values() if member.turns_at != NEVER]
     if not waiting or enabled_ports(bond):
         return []
@@ -199,7 +204,9 @@ def enabled_ports(bond: Bond) -> list[BridgePort]:
 
 
 def _best(bond: Bond, turned: list[BridgePort]) -> BridgePort | None:
-    """Choose the active member: a primary that has just come up, else the current one, the primary, the last active one, or the first."""
+    """Choose the active member. The order of preference is: a primary that has just come up, the current active member, the primary,
+    the member in `last_active`, and the first enabled member.
+    """
     usable = enabled_ports(bond)
     primary = [port for port in usable if port.name == bond.config.primary]
     best = [port for port in primary if port in turned] + [port for port in usable if port is bond.active] + primary
@@ -208,7 +215,7 @@ def _best(bond: Bond, turned: list[BridgePort]) -> BridgePort | None:
 
 
 def member_for(bond: Bond, number: int) -> BridgePort | None:
-    """The member for a hash value; when a member fails or returns, only its own traffic moves."""
+    """The member for a hash value. Rendezvous hashing ensures that only a member's own traffic moves when it fails or returns."""
     bucket = number % HASHES
     usable = enabled_ports(bond)
     given = [port for port in usable if port.name == bond.moved.get(bucket)]

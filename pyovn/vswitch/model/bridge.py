@@ -1,4 +1,4 @@
-"""A bridge with its flow tables, groups and mirrors, and the dependency keys for its parts."""
+"""A bridge with its flow tables, groups and mirrors, and the keys under which megaflows depend on its parts (see `changes.py`)."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ class FragmentMode(Enum):
     """The transport ports of fragments match as 0, until connection tracking has reassembled the packet."""
     DROP = 1
     NX_MATCH = 3
-    """The first fragment has its ports."""
+    """The first fragment matches with its L4 ports."""
 
 
 @dataclass(slots=True)
@@ -72,7 +72,7 @@ class Bridge:
     datapath_type: str = "system"
     secure: bool = False
     has_default_flow: bool = False
-    """Whether the switch has added a NORMAL flow, because the bridge has no controller and its fail mode is not `secure`."""
+    """Whether ovs-vswitchd has added a NORMAL flow, because the bridge has no controller and its fail mode is not `secure`."""
     is_alone: bool = False
     """Whether the bridge is in fail-open mode, forwarding like an ordinary switch because no controller is connected."""
     ports: dict[int, BridgePort] = field(default_factory=dict)
@@ -86,7 +86,7 @@ class Bridge:
     """The flows with a timeout."""
     users: dict[Use, dict[Rule, None]] = field(default_factory=dict)
     unused: dict[LearnedFlows, None] = field(default_factory=dict)
-    """The sets of learned flows that have lost a `learn` action in the current request."""
+    """The sets of learned flows for which the current request has removed a `learn` action."""
     journal: deque[FlowChange] = field(default_factory=deque)
     """The flow changes that have not been reported to controllers yet."""
     is_monitored: bool = False
@@ -131,35 +131,35 @@ def has_rules(bridge: Bridge) -> bool:
 
 
 def ports_of(bridge: Bridge) -> tuple[str, str]:
-    """The dependency on all ports of a bridge, and on their states."""
+    """The dependency key for all ports of a bridge and their states."""
     return (bridge.name, "ports")
 
 
 def port_of(bridge: Bridge, number: int) -> tuple[str, str, int]:
-    """The dependency on the port with this OpenFlow number."""
+    """The dependency key for the port with this OpenFlow number."""
     return (bridge.name, "port", number)
 
 
 def macs_of(bridge: Bridge) -> tuple[str, str]:
-    """The dependency on all learned addresses of a bridge."""
+    """The dependency key for all learned addresses of a bridge."""
     return (bridge.name, "macs")
 
 
 def mac_of(bridge: Bridge, vlan: int, address: int) -> tuple[str, str, int, int]:
-    """The dependency on one learned address."""
+    """The dependency key for one learned address."""
     return (bridge.name, "macs", vlan, address)
 
 
 def group_of(bridge: Bridge, group_id: int) -> tuple[str, str, int]:
-    """The dependency on a group."""
+    """The dependency key for a group."""
     return (bridge.name, "group", group_id)
 
 
 def meter_of(bridge: Bridge, meter_id: int) -> tuple[str, str, int]:
-    """The dependency on a meter."""
+    """The dependency key for a meter."""
     return (bridge.name, "meter", meter_id)
 
 
 def cookie_of(bridge: Bridge, cookie: int) -> tuple[str, str, int]:
-    """The dependency on the number of flows with one of `Bridge.counted_cookies`."""
+    """The dependency key for the number of flows with a cookie in `Bridge.counted_cookies`."""
     return (bridge.name, "cookie", cookie)

@@ -1,9 +1,9 @@
 """Records the dependencies of megaflows, and the changes that the revalidator has not processed yet.
 
-There are two kinds of dependency. Ports, groups, meters and learned addresses have keys, and a change of one *invalidates* all megaflows
-that follow its key. Flows are too many for that. Instead, a megaflow follows the table partitions in which it was looked up, its *route*. A
-change of flows records their matches, so that the revalidator can skip the megaflows that cannot match them (`datapath/overlap.py`). Many
-megaflows share a route.
+There are two kinds of dependency. Ports, groups, meters and learned addresses have keys, and a change *invalidates* all megaflows
+that depend on the key (its `followers`). OpenFlow flows are too many for that. Instead, a megaflow depends on its *route*: the table
+partitions (see `classifier.py`) that its translation searched. Many megaflows share a route. A change of flows records their
+matches, so that the revalidator can skip the megaflows whose packets cannot match the changed flows (`datapath/overlap.py`).
 """
 
 from __future__ import annotations
@@ -31,12 +31,14 @@ Place: TypeAlias = tuple[Classifier, int | None]
 """A table and a value of `metadata`. For a flow that does not match one exact value, the latter is None."""
 
 MAX_MATCHES = 256
-"""If more flows than this change in one `Place`, every megaflow that was looked up there counts as affected."""
+"""If more flows than this change for one table and `metadata` value, every megaflow whose translation searched there counts as
+affected.
+"""
 
 
 @dataclass(slots=True, eq=False)
 class Route(Generic[Follower]):
-    """The megaflows that were looked up in the same partitions, in the same order."""
+    """A sequence of table partitions, with the megaflows whose translation searched exactly these partitions in this order."""
 
     partitions: tuple[Partition, ...]
     followers: dict[Follower, None] = field(default_factory=dict)
@@ -54,7 +56,7 @@ class FlowChanges:
     """A cache for `datapath/overlap.py`."""
 
     def add(self, place: Place, match: Match) -> None:
-        """Record a changed flow's match. Beyond `MAX_MATCHES`, record a match that covers the whole place instead."""
+        """Record a changed flow's match. Beyond `MAX_MATCHES`, record a match that covers all packets with this `metadata` instead."""
         table, metadata = place
         matches = self.matches.setdefault(table, {}).setdefault(metadata, [])
         if len(matches) < MAX_MATCHES:
@@ -118,9 +120,10 @@ def flows_changed(changes: Changes[Follower], new: FlowChanges) -> None:
 
 
 def routes_through(changes: Changes[Follower], flows: FlowChanges) -> dict[Route[Follower], None]:
-    """The routes whose lookups could find these flows.
+    """The sequences of table partitions (`Route`) in which a lookup could find these changed flows.
 
-    Routes through the common partition count too, because a value of `metadata` may have had no partition at the time of the lookup.
+    Routes through a table's common partition count too, because a value of `metadata` may have had no partition at the time of the
+    lookup.
     """
     affected: dict[Route[Follower], None] = {}
     for table, matches in flows.matches.items():
@@ -133,7 +136,7 @@ def routes_through(changes: Changes[Follower], flows: FlowChanges) -> dict[Route
 def follow(
     changes: Changes[Follower], follower: Follower, dependencies: Iterable[Dependency], partitions: tuple[Partition, ...]
 ) -> Route[Follower]:
-    """Register a megaflow with its dependencies and partitions, and return its route."""
+    """Register a megaflow with its dependency keys and the table partitions that its translation searched. Returns its `Route`."""
     changes.every[follower] = None
     for dependency in dependencies:
         changes.followers.setdefault(dependency, {})[follower] = None

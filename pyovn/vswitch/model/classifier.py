@@ -31,7 +31,7 @@ Found: TypeAlias = tuple[Rule | None, int]
 Search: TypeAlias = Callable[["Partition", PacketFields], Found]
 
 BUSY_SEARCHES = 20
-"""Code is generated for a partition after this many look-ups."""
+"""A specialized search function is generated for a partition after this many lookups."""
 MAX_SUBTABLES, MAX_FUNCTIONS = 64, 256
 """The maximum number of subtables in a generated function, and of generated functions per table."""
 
@@ -46,10 +46,12 @@ class Partition:
     counts: dict[Subtable, int] = field(default_factory=dict)
     """The number of flows with exactly this `metadata`, by subtable."""
     order: tuple[Subtable, ...] | None = None
-    """These subtables and those of the flows for all values, by descending `max_priority`; None until the next look-up."""
+    """The subtables to search, by descending `max_priority`: those in `counts`, and those with flows for any `metadata`. None until the
+    next lookup.
+    """
     search: Search = field(default_factory=lambda: _search_until_busy)
-    """The function that searches this partition. It is equivalent to `lookup`, and is replaced by generated code once the partition is
-    busy.
+    """The function that searches this partition. It is equivalent to `lookup`, and is replaced by generated code after `BUSY_SEARCHES`
+    lookups.
     """
     searches: int = 0
 
@@ -117,7 +119,9 @@ def remove(classifier: Classifier, rule: Rule) -> None:
 
 
 def clear(classifier: Classifier) -> None:
-    """Release the flows of a deleted bridge. A table and its partitions refer to each other, so Python may never free them."""
+    """Release the flows of a deleted bridge explicitly. A table and its partitions refer to each other, so Python might never free
+    them.
+    """
     for collection in (classifier.subtables, classifier.order, classifier.partitions, classifier.common.counts):
         collection.clear()
     _sort(classifier)
@@ -161,7 +165,7 @@ def every_rule(classifier: Classifier) -> Iterator[Rule]:
 def within(classifier: Classifier, match: Match) -> Iterator[Rule | None]:
     """The flows, visible or not, that are at least as specific as `match` (loose matching).
 
-    Yields None for every other flow that it examines, so that the caller can pause. The classifier may change during a pause.
+    Yields None for each examined flow that does not qualify, so that the caller can pause. The classifier may change during a pause.
     """
     for shape, subtable in list(classifier.subtables.items()):
         masks = dict(zip(*shape))
@@ -178,7 +182,7 @@ def taken(items: list[T]) -> Iterator[T]:
 
 
 def overlap(one: Match, other: Match) -> bool:
-    """Whether some packet matches both."""
+    """Whether some packet satisfies both matches."""
     asked = {at: (value, mask) for at, value, mask in other.terms}
     return not any((value ^ asked[at][0]) & mask & asked[at][1] for at, value, mask in one.terms if at in asked)
 

@@ -47,7 +47,7 @@ class DatapathPorts:
             self.numbers[name] = wanted if wanted and wanted not in taken else next(filterfalse(taken.__contains__, count(1)))
 
     def release(self, port: BridgePort) -> None:
-        """Release a port's number if no other port has it."""
+        """Release a port's datapath number, unless another tunnel port still shares it."""
         if port.kind is Kind.PATCH:
             return
         name = datapath_name(port)

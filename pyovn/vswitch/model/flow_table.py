@@ -35,7 +35,9 @@ class OpenFlowTable(Classifier):
     """The number of visible flows."""
     settings: TableSettings = NO_SETTINGS
     miss: TableMiss | None = None
-    """The configured table-miss behavior. If None, controllers of OpenFlow 1.2 or older get the packet; without any, it is dropped."""
+    """The configured table-miss behavior. If None, the packet goes to controllers with OpenFlow 1.2 or older, and is dropped if there
+    are none.
+    """
     given_name: str = ""
     may_evict: bool = False
     thresholds: tuple[int, int] | None = None

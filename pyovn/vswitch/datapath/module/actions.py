@@ -116,7 +116,7 @@ class Encoder:
             raise Unsupported
 
     def _reshape(self, action: dp.Reshape) -> bytes:
-        """Encode a VLAN pop. Any other push or pop of a VLAN tag or MPLS label raises `Unsupported`, and is left to the daemon."""
+        """Encode a VLAN pop. Any other push or pop of a VLAN tag or MPLS label raises `Unsupported`, so that ovs-vswitchd executes it."""
         for at, value in reshaped(self.flow, action).items():
             self.flow[at] = value
         if action.shape is dp.Shape.POP_VLAN:
@@ -165,7 +165,9 @@ class Encoder:
 
 @lru_cache(maxsize=4096)
 def _set_masked(slots: _Slots, eth_type: int, protocol: int) -> tuple[bytes, bool, _Slots]:
-    """The actions that set fields, whether they set a transport port, and the fields for which the module has no such action."""
+    """Encode field changes. Returns the encoded actions, whether they set an L4 port, and the changes for which the module has no
+    action.
+    """
     left = {at: (keep, value) for at, keep, value in slots}
     kinds, encoded, sets_ports = [Key.SKB_MARK, Key.ETHERNET], b"", False
     if eth_type in _NETWORK:

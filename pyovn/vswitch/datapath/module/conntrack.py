@@ -40,7 +40,7 @@ _TIMEOUT_KEYS = {
     ICMP: ("icmp_first",),
     ICMPV6: ("icmp_first",),
 }
-"""The keys of a policy in the order of the kernel's attributes."""
+"""For each protocol, the keys of `CT_Timeout_Policy.timeouts` in the order of the kernel's attributes."""
 _KINDS = ((4, TCP), (4, UDP), (4, ICMP), (6, TCP), (6, UDP), (6, ICMPV6))
 _LIMIT = struct.Struct("=iII")
 
@@ -130,7 +130,7 @@ class KernelConnections:
         """The names of timeout policies by zone, family and protocol."""
 
     def _entries(self, wanted: CtFlush) -> Iterator[list[dict[int, bytes]]]:
-        """Yield batches of a zone's entries, which include all that match `wanted`.
+        """Yield conntrack entries in batches: all that match `wanted`, and possibly others of the same zone.
 
         The zone is checked here, because kernels before 6.8 ignore it in a dump, and a flush would then affect all zones.
         """

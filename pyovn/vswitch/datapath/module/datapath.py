@@ -73,13 +73,13 @@ class ModuleDatapath:
         self._packets: dict[int, tuple[DpPacket, Sequence[DpAction], float]] = {}
         """The packets whose execute requests have not been sent yet, keyed by their position in `FlowTable.waiting`."""
         self._own, self._bfd, self._samples = (UpcallSocket() for _ in range(3))
-        """Separate upcall sockets for packets that the switch generated, for BFD (so that no flood delays it), and for samples (so that
-        they delay nothing else).
+        """Separate upcall sockets for packets that ovs-vswitchd generated, for BFD (so that no flood delays it), and for samples (so
+        that they delay nothing else).
         """
         self._shared = [UpcallSocket() for _ in range(SHARED_SOCKETS)]
         """Upcall sockets for packets that go to a controller after a recirculation, where flows do not match on the input port."""
         self._held: dict[Hashable, int] = {}
-        """The number of upcalls that `Intake.hold` still counts against the budgets, by port and by (port, destination)."""
+        """The number of processed upcalls that still count as waiting (see `Intake.hold`), keyed by port and by (port, destination)."""
         self.spare_pid = self._own.pid
         self._kernel = Kernel(
             self._port_number, self.meters.id_of, self.connections.timeout_policy, hash_algorithm, self._bfd.pid, self._samples.pid
@@ -95,7 +95,7 @@ class ModuleDatapath:
         """Create a vport for a device, or take over its existing vport. Raises `OSError`."""
         existing = vports.find(self._families, name)
         if existing is not None and number_in(existing[Vport.PORT_NO]) in self._names:
-            # The device is already in use as another port, under the name it had before a rename.
+            # Refuse the device, because it is already in use as another port, under the name it had before a rename.
             raise OSError(errno.EBUSY, os.strerror(errno.EBUSY))
         upcalls = UpcallSocket()
         try:
@@ -150,7 +150,9 @@ class ModuleDatapath:
         return 0 if found is None else found.number
 
     def count_ports(self) -> None:
-        """Update the ports' counters. An internal device counts from the host's side; tunnel ports are counted by their megaflows."""
+        """Update the ports' counters. For an internal device, the kernel counts from the host's side, so RX and TX are swapped. Tunnel
+        ports are counted by their megaflows.
+        """
         with suppress(OSError):
             for found in self._families.dump(self._families.vport):
                 name = self._names.get(number_in(found[Vport.PORT_NO]), "")
@@ -198,7 +200,7 @@ class ModuleDatapath:
         key, frame = attrs[PacketAttr.KEY], attrs[PacketAttr.PACKET]
         flow, in_port, recirc_id, tunnel = parse_key(key, self._ofproto.vlan_limit)
         if flow[slot.ND_TARGET]:
-            # The kernel's key lacks these fields.
+            # Parse the ND fields from the frame, because the kernel's key lacks them.
             flow[slot.ND_RESERVED : slot.REG0] = parse_flow(frame, 0, self._ofproto.vlan_limit)[slot.ND_RESERVED : slot.REG0]
         userdata = number_in(attrs[PacketAttr.USERDATA][:4].ljust(4)) if PacketAttr.USERDATA in attrs else 0
         rest = b"".join(attribute(kind, attrs[kind]) for kind in (PacketAttr.MRU, PacketAttr.HASH) if kind in attrs)
@@ -214,8 +216,8 @@ class ModuleDatapath:
         """The mask and actions of a flow; None if the kernel does not support them."""
         encoder, key = self._encoder(packet), packet.handle.key
         if megaflow.point.recirc_id and any(isinstance(action, Controller) for action in flattened(megaflow.actions)):
-            # Do not use the input port's socket: packets of all ports share this flow, and that port may be deleted. Hashing the pipeline
-            # state spreads guests over the shared sockets.
+            # Do not use the input port's socket: packets of all ports share this flow, and that port may be deleted. Hashing the
+            # pipeline state spreads VMs over the shared sockets.
             encoder.pid = self._shared[hash(megaflow.point.state.head) % SHARED_SOCKETS].pid
         try:
             actions = encoder.encode((*map(Meter, megaflow.policers), *megaflow.actions))
@@ -226,8 +228,8 @@ class ModuleDatapath:
         return None if mask is None else (mask, actions)
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
-        """Install a megaflow. While inherited flows exist and the OpenFlow tables are still empty, install nothing, because a new flow
-        might shadow them.
+        """Install a megaflow. While the previous process's flows exist and the OpenFlow tables are still empty, install nothing,
+        because a new flow might shadow the old flows.
         """
         if (self.table.inherited and not self._ofproto.is_taking_over()) or len(self.table.flows) >= self._ofproto.rounds.flow_limit:
             return

@@ -1,4 +1,4 @@
-"""The module's netlink families, for one datapath."""
+"""The generic netlink families of the openvswitch module, for one datapath."""
 
 from __future__ import annotations
 

@@ -19,13 +19,15 @@ _NEEDED = {
     "clone": attribute(Action.CLONE, u32(Action.TRUNC, 64)),
     "check_pkt_len": attribute(Action.CHECK_PKT_LEN, attribute(uapi.CHECK_PKT_LEN_ATTR_PKT_LEN, struct.pack("=H", 1500)) + _BRANCHES),
 }
-"""The actions without which OVN's packets would not stay in the kernel. Linux has had them since 5.2, if it is built with NAT."""
+"""The actions that the module must support for OVN's packets to stay in the kernel. Linux has had them since 5.2, if it is built with
+NAT.
+"""
 
 
 def check_actions(families: Families) -> None:
     """Raise `OSError` if the module lacks a required action. Meters and timeout policies are only tried when they are used."""
     if missing := [name for name, action in _NEEDED.items() if not _takes(families, action)]:
-        raise OSError(errno.EOPNOTSUPP, f"it lacks the actions {', '.join(missing)}")
+        raise OSError(errno.EOPNOTSUPP, f"the module lacks the actions {', '.join(missing)}")
 
 
 def best_hash_algorithm(families: Families) -> int:

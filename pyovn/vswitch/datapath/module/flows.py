@@ -1,4 +1,6 @@
-"""The kernel's flow table: the flows of megaflows with their counters, and those that a previous process has left."""
+"""The flow table of the openvswitch module: the flows installed for megaflows, with their counters, and the flows that a previous
+process has left.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,7 @@ from pyovn.vswitch.datapath.module.uapi import Action, Cmd, FlowAttr
 log = logging.getLogger("dpif_netlink")
 
 _MAGIC = b"pyo"
-"""The prefix of this switch's UFIDs. The next byte is the generation of the process that installed the flow."""
+"""The prefix of the UFIDs that pyovn assigns. The next byte is the generation of the process that installed the flow."""
 _STATS, _USED = struct.Struct("=QQ"), struct.Struct("=Q")
 _ONLY_STATS = u32(FlowAttr.UFID_FLAGS, uapi.UFID_F_OMIT_ALL)
 IN_A_TURN = 2000
@@ -41,7 +43,7 @@ class KernelFlow:
     mask: KernelMask
     used: float
     is_successor: bool = False
-    """Whether its key is that of an inherited flow, not of a packet."""
+    """Whether the flow's key comes from a flow of the previous process instead of from a packet."""
     packets: int = 0
     bytes: int = 0
 
@@ -74,8 +76,8 @@ class FlowTable:
         self.generation = min(set(range(256)) - generations, default=1)
 
     def put(self, flow: KernelFlow, key: bytes, actions: bytes) -> None:
-        """Add a flow at the next `flush`. The flow may be known already, if several of its packets were queued or it was deleted
-        externally.
+        """Install a flow at the next `flush`. The flow may already be in `flows`, if several of its packets were queued or if another
+        tool deleted it from the kernel.
         """
         megaflow = flow.megaflow
         masked = blake2b(flow.mask.attributes + flow.mask.apply(key), digest_size=12).digest()
@@ -92,8 +94,9 @@ class FlowTable:
         return self._families.message(self._families.flow, command, attribute(FlowAttr.UFID, ufid) + _ONLY_STATS + rest, flags)
 
     def flush(self) -> dict[int, bool]:
-        """Send the waiting requests. Returns the positions of the packets that the kernel refused, each with whether it also refused their
-        flow."""
+        """Send the waiting requests. For each packet that the kernel refused to execute, returns its position in `waiting` and whether
+        the kernel also refused the packet's flow.
+        """
         requests, puts, self.waiting, self._puts = self.waiting, self._puts, [], {}
         replies = self._families.channel.send(requests).items()
         errors = {at: error for at, error in replies if isinstance(error, OSError) and not isinstance(error, FileExistsError)}
@@ -132,7 +135,8 @@ class FlowTable:
             flow = self.flows.get(found.get(FlowAttr.UFID, b""))
             if flow is not None and FlowAttr.STATS in found and FlowAttr.USED in found:
                 (packets, length), used = _STATS.unpack(found[FlowAttr.STATS]), _USED.unpack(found[FlowAttr.USED])[0] / 1000
-                # Lower counts mean that the flow was recreated, or that the dump is older than a later reply.
+                # Ignore a dump that is older than a reply already seen. Otherwise, lower counts mean that the flow was recreated and
+                # counts from zero.
                 if packets > flow.packets or used > flow.used:
                     old = (flow.packets, flow.bytes) if packets >= flow.packets else (0, 0)
                     flow.packets, flow.bytes, flow.used = packets, length, max(used, flow.used)
@@ -146,7 +150,9 @@ class FlowTable:
                 yield named, found[FlowAttr.KEY], ids, _USED.unpack(found[FlowAttr.USED])[0] / 1000
 
     def delete_at_flush(self, named: bytes) -> None:
-        """Delete an inherited flow just before its replacement is installed. `delete_inherited` repeats the deletion."""
+        """Queue the deletion of a previous process's flow, just before its replacement is installed. `delete_inherited` deletes it once
+        more.
+        """
         self.waiting.append(self._families.message(self._families.flow, Cmd.DEL, named))
 
     def delete_inherited(self) -> None:

@@ -19,7 +19,7 @@ from pyovn.vswitch.datapath.module.keys import LAYOUTS, NATIVE, is_matchable, ma
 from pyovn.vswitch.datapath.module.uapi import Key
 
 MAX_SHAPES = 64
-"""The maximum number of cached shapes per key length. Guests choose the headers of their packets, so the cache must be bounded."""
+"""The maximum number of cached key layouts per key length. VMs choose the headers of their packets, so the cache must be bounded."""
 _HEADER = 4
 _TAG_PRESENT = slot.VLAN_PRESENT >> 8
 _FRAGMENTS = (0, slot.FRAG_ANY, slot.FRAG_ANY | slot.FRAG_LATER)
@@ -36,7 +36,7 @@ class ParsedKey(NamedTuple):
 
 
 class KernelMask(NamedTuple):
-    """A mask for the keys of one shape."""
+    """A mask for the flow keys that have one layout of attributes (`KeyShape`)."""
 
     attributes: bytes
     masked_attributes: Struct
@@ -67,7 +67,7 @@ _shapes: dict[tuple[int, int], list[KeyShape]] = {}
 
 
 def shape_of(key: bytes, vlan_limit: int) -> KeyShape:
-    """The shape of a key, from the cache if possible."""
+    """The layout of a flow key's attributes, from the cache if possible."""
     number, known = int.from_bytes(key), _shapes.setdefault((len(key), vlan_limit), [])
     for shape in known:
         if number & shape.structure_bits == shape.structure:
@@ -116,7 +116,7 @@ def _fields(key: bytes, first: int, last: int, tags: tuple[int, ...]) -> Iterato
 
 @lru_cache(maxsize=4096)
 def kernel_mask(shape: KeyShape, bits: tuple[tuple[int, int], ...], *, is_first_pass: bool) -> KernelMask | None:
-    """The kernel mask for a megaflow's (slot, bits) pairs; None if the kernel cannot match them in keys of this shape."""
+    """The kernel mask for a megaflow's (field index, bits) pairs. None if the kernel cannot match these bits in keys with this layout."""
     wanted = dict(bits)
     if not is_matchable(shape.example, wanted):
         return None

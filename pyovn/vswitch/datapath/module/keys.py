@@ -19,14 +19,16 @@ _NETWORK: Final = "big"
 
 
 class Layout(NamedTuple):
-    """An attribute's structure: its size, and its fields as (slot, first byte, end), in network order unless `is_native`."""
+    """The structure of a key attribute: its size, and its fields as (index in `PacketFields`, first byte, end). The fields are in
+    network order unless `is_native`.
+    """
 
     size: int
     fields: tuple[tuple[int, int, int], ...]
     is_native: bool = False
 
     def pack(self, values: Mapping[int, int]) -> bytes:
-        """Encode the structure from values by slot. Missing slots are zero."""
+        """Encode the structure from values keyed by index in `PacketFields`. Missing fields are zero."""
         data, order = bytearray(self.size), NATIVE if self.is_native else _NETWORK
         for at, start, end in self.fields:
             if value := values.get(at):
@@ -87,7 +89,9 @@ def with_recirc_id(key: bytes, number: int) -> bytes:
 
 
 def mask_for(key: bytes, bits: Mapping[int, int], *, is_first_pass: bool) -> bytes:
-    """Encode a mask for the given bits by slot, plus the prerequisites that the kernel requires. Tags, labels and tunnels match exactly."""
+    """Encode a mask for `bits`, which is keyed by index in `PacketFields`, plus the prerequisites that the kernel requires. VLAN tags,
+    MPLS labels and tunnels match exactly.
+    """
     wanted = {**bits, slot.NW_FRAG: -1, slot.CT_STATE: bits.get(slot.CT_STATE, 0) & _CT_STATES}
     if not _TRANSPORT.isdisjoint(bits):
         wanted[slot.NW_PROTO] = -1
@@ -133,7 +137,7 @@ def is_matchable(key: bytes, bits: Mapping[int, int]) -> bool:
 
 
 def metadata_key(flow: PacketFields) -> bytes:
-    """The key for a packet that the switch generated. It holds only metadata, because the kernel parses the headers itself."""
+    """The flow key for a packet that ovs-vswitchd generated. It holds only metadata, because the kernel parses the headers itself."""
     kinds = (Key.SKB_MARK, Key.CT_STATE, Key.CT_ZONE, Key.CT_MARK, Key.CT_LABELS)
     values = ((kind, at, flow[at]) for kind in kinds for at, _, _ in LAYOUTS[kind].fields)
     return b"".join(attribute(kind, LAYOUTS[kind].pack({at: value})) for kind, at, value in values if value or kind == Key.SKB_MARK)

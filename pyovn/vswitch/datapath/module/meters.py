@@ -56,7 +56,9 @@ class Meters:
         return self._meters[meter].number
 
     def count(self, used: Container[MeterState]) -> None:
-        """Add the kernel's counters to the OpenFlow meters. Delete kernel meters not in `used` that were idle since the last call."""
+        """Add the kernel's counters to the OpenFlow meters. Delete each kernel meter that is not in `used` and has been idle since the
+        last call.
+        """
         for meter, ours in list(self._meters.items()):
             with suppress(OSError):
                 found = parsed(self._request(uapi.METER_CMD_GET, ours.number))

@@ -72,7 +72,7 @@ class ModuleProvider:
                 delete_datapath(families)
             raise
         self.datapath = ModuleDatapath(families, context, best_hash_algorithm(families))
-        # Give the datapath's local port an upcall socket: packets that the switch generated arrive there if they miss after a
+        # Give the datapath's local port an upcall socket: packets that ovs-vswitchd generated arrive there if they miss after a
         # recirculation.
         families.request(families.vport, Cmd.SET, u32(Vport.PORT_NO, 0) + u32(Vport.UPCALL_PID, self.datapath.spare_pid))
         # Open vSwitch's ovs-dpctl switches the datapath to per-CPU upcalls whenever it runs. Register a socket for that mode too, so that
@@ -103,7 +103,9 @@ class ModuleProvider:
         return name
 
     def close_device(self, name: str, *, delete: bool) -> None:
-        """Stop using a device. A device that is no longer the port's, for example after a rename, is returned to the host."""
+        """Stop using a device. The vport of a device that is not internal is always removed, so that a renamed device returns to the
+        host.
+        """
         port = self.datapath.ports.get(name)
         self.datapath.release(name, delete=delete or (port is not None and not port.is_internal))
         self._links.pop(name, None)

@@ -1,8 +1,8 @@
 """Reads the module's upcalls from their sockets and classifies them for the scheduler.
 
-Each port has its own socket, so that a flood causes drops only on the port that it comes from. A socket is a FIFO, so the daemon drains
-it faster than it could process the upcalls: it reads only the port and the destination of each, and drops those that exceed the same
-budgets as in the eBPF datapath.
+Each port has its own socket, so that a flood causes drops only on the port that it comes from. A socket is a FIFO, so ovs-vswitchd
+drains it faster than it could process the upcalls. It reads only each upcall's input port and destination, and drops the upcall if
+too many are already waiting for that port or destination. The limits are the same as in the eBPF datapath.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""The ports of the kernel's datapath. Each has a socket of its own for upcalls, so that one cannot crowd out the others."""
+"""The ports of the kernel's datapath. Each has its own socket for upcalls, so that a flood on one port cannot crowd out the others."""
 
 from __future__ import annotations
 
@@ -61,7 +61,9 @@ def attach(families: Families, name: str, pid: int, number: int, *, is_internal:
 
 
 def is_attached(families: Families, name: str) -> bool:
-    """Whether the device with this name belongs to the datapath. The port of a deleted or moved device exists a little longer."""
+    """Whether the device with this name belongs to the datapath. The vport alone does not show this, because it outlives a deleted or
+    moved device for a moment.
+    """
     with suppress(OSError), closing(Netlink()) as netlink:
         return links.get(netlink, links.by_name(name)).attributes.get(links.IFLA_MASTER) == U32.pack(families.ifindex)
     return False

@@ -1,9 +1,9 @@
 """The exact-match cache. One entry replaces all megaflows and conntrack passes for one direction of a connection.
 
-An entry is recorded from the processing of a packet, and applies only to the same headers. It is never invalidated from outside: each
+An entry is recorded from the processing of a packet, and applies only to the same headers. Nothing invalidates an entry; instead each
 packet checks that the megaflows still exist, and that the connections have the same version.
 
-A `Pattern` is an entry without the port bits that its megaflows do not read. It serves the first packets of further connections between the
+A `Pattern` is an entry that ignores the L4 port bits that its megaflows do not read. It serves the first packets of new connections of the
 same two hosts, and creates their entries.
 """
 
@@ -43,7 +43,7 @@ MAX_PATTERNS = 32
 MAX_ENTRIES, LIFE_S = 8192, 10.0
 """A port's entries are dropped when it has `MAX_ENTRIES`, and all entries every `LIFE_S` seconds. Later packets recreate them."""
 MAX_CHAINS = 2 * MAX_ENTRIES
-"""The whole cache is cleared at this size, which bounds the time that clearing takes."""
+"""The whole cache is cleared when it has this many `Chain`s, which bounds the time that clearing takes."""
 
 _SIMPLE = (SetFields, Output, TunnelOutput, Ct, CtClear, CheckPktLen, Reshape, Recirc)
 """Actions that do the same to every packet of a connection."""
@@ -62,7 +62,7 @@ class Trail:
     received: bytes
     offload: Offload | None
     passes: list[tuple[Megaflow, int]] = field(default_factory=list)
-    """The megaflows passed, each with the number of bytes that the frame had grown by at that point."""
+    """The megaflows that the packet passed, each with the number of bytes by which the frame had grown at that point."""
     visits: Visits = field(default_factory=Visits)
     sent: bytes = b""
     """The last frame sent."""
@@ -78,11 +78,13 @@ class Chain:
     longest: int
     """The maximum frame length for which the chain is valid; 0 for any length."""
     allows_patterns: bool
-    """Whether the megaflows set no addresses or ports except by NAT, and hash none."""
+    """Whether the megaflows set no addresses or L4 ports except by NAT, and do not match on `dp_hash`, so that a `Pattern` may use
+    them.
+    """
     has_one_choice: bool
     """Whether each NAT action of the megaflows has only one possible result."""
     port_bits: tuple[int, ...]
-    """For each slot in `_PORTS`, the bits that the megaflows match."""
+    """For each L4 port field in `_PORTS`, the bits that the megaflows match."""
     packets: int = 0
     bytes: int = 0
     used: float = 0.0
@@ -99,13 +101,13 @@ class Entry:
 
 
 class Pattern(NamedTuple):
-    """A template for the entries of all connections between two hosts whose ports equal `ports` under `masks`."""
+    """A template for the cache entries of all connections between two hosts whose L4 ports equal `ports` under `masks`."""
 
     ports: tuple[int, int]
     masks: tuple[int, int]
     tracking: Repetition
     entry: Entry
-    """The entry to copy. Its conntrack visits are empty."""
+    """The cache entry to copy. Its list of connections is empty."""
 
 
 class ExactMatchCache:
@@ -157,7 +159,7 @@ class ExactMatchCache:
     def forward_by_pattern(
         self, tracker: Conntrack, source: BridgePort, entries: dict[bytes, Entry], received: tuple[bytes, bytes, Offload | None], now: float
     ) -> bool:
-        """Like `forward`, but through a pattern."""
+        """Like `forward`, for a frame without an exact-match entry: use a `Pattern` from another connection between the same hosts."""
         key, frame, offload = received
         ports = sport, dport = _read_ports(key[-4:])
         if sport == dport:
@@ -203,7 +205,7 @@ class ExactMatchCache:
         return chain
 
     def forward(self, tracker: Conntrack, entry: Entry, frame: bytes, offload: Offload | None, now: float) -> bool:
-        """Forward a frame that has the entry's key. Returns False if the frame must go through the megaflows instead.
+        """Forward a frame that matches an exact-match entry. Returns False if the frame must go through the megaflows instead.
 
         In that case nothing has changed, except the TCP state described in `advance_all`.
         """
@@ -383,7 +385,7 @@ def _analysed(passes: tuple[tuple[Megaflow, int], ...]) -> Chain:
     for at, mask in (term for megaflow, _ in passes for term in megaflow.mask if term[0] in bits):
         bits[at] |= mask
     if any(each.nat and each.nat.first_port and each.nat.kind == "dst" for each in tracks):
-        # NAT with a port keeps the packet's port only if the two are equal, so the pattern must match it.
+        # Match the whole destination port: DNAT to a port leaves the packet's port unchanged only if the two are equal.
         bits[slot.TP_DST] = 0xFFFF
     return Chain(passes, way, longest, allows_patterns, all(has_one_choice(each.nat) for each in tracks), tuple(bits.values()))
 

@@ -122,8 +122,8 @@ def receive_datagram(dp: DatapathState, datagram: Datagram, now: float) -> None:
             _receive_inner(dp, datagram, arrival, frame, left_open(frame), now=now)
         return
     if arrival is not None and is_one_packet(frame):
-        # `size` describes the VM's own UDP segments. If they also look like tunnel headers, a wrong interpretation could leak data between
-        # networks.
+        # Check the segments strictly: `size` describes the VM's own UDP segments, and if these also look like tunnel headers,
+        # misreading them could leak data between networks.
         offload, second = left_open(frame, size), datagram._replace(payload=payload[size : 2 * size])
         if offload is None or is_cut_fine(frame, offload) or arrival_of(dp.tunnels_from, {}, second) is not None:
             arrival.port.rx_errors += 1
@@ -217,7 +217,7 @@ def execute(dp: DatapathState, packet: Packet, actions: Sequence[DpAction], now:
             return
 
 
-# One function per action, which returns whether the remaining actions follow.
+# One function per action. Each returns whether the remaining actions are executed.
 
 
 def _set_fields(dp: DatapathState, packet: Packet, action: SetFields, now: float, depth: int) -> bool:
@@ -230,7 +230,7 @@ def _output(dp: DatapathState, packet: Packet, action: Output, now: float, depth
     if dp.trail is not None:
         dp.trail.sent = frame
     if action.max_len or packet.reassembled or (offload is not None and packet.flow[slot.ETH_TYPE] in MPLS_TYPES):
-        # The kernel does not segment frames with MPLS labels.
+        # Send whole frames, because truncation and refragmentation need them, and the kernel does not segment frames with MPLS labels.
         for whole in _frames_of(packet):
             part = whole[: action.max_len or None]
             _count_sent(port, part)
@@ -297,7 +297,8 @@ def _ct_clear(dp: DatapathState, packet: Packet, action: CtClear, now: float, de
 
 
 def _check_pkt_len(dp: DatapathState, packet: Packet, action: CheckPktLen, now: float, depth: int) -> bool:
-    # As in Open vSwitch, the length is that of the IP packet with its Ethernet header; or that of its longest segment or fragment.
+    # As in Open vSwitch, compare the length of the IP packet plus its Ethernet header. For a GSO or reassembled packet, use its
+    # longest segment or fragment.
     is_longer = (packet.layers.l3 + packet.reassembled[0] if packet.reassembled else packet.longest) > action.length
     if dp.trail is not None:
         dp.trail.visits.is_unique |= is_longer

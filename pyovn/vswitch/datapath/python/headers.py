@@ -45,12 +45,13 @@ FIXED = frozenset(
      # These fields are 0 in such packets. A lookup can read them before it finds that the protocol does not match.
      slot.MPLS_LSE, slot.MPLS_LSE1, slot.MPLS_LSE2, slot.ARP_SHA, slot.ARP_THA, slot.ND_TARGET, slot.ND_RESERVED, slot.ND_OPTIONS_TYPE)
 )  # fmt: skip
-"""The flow slots that `Headers` determine. A megaflow that depends on another header slot does not apply to all packets with these
-headers."""
+"""The packet fields that `Headers` determines. A megaflow that depends on another header field does not apply to all packets with these
+headers.
+"""
 
 
 def read_headers(frame: bytes) -> Headers | None:
-    """The headers of a frame with at most one tag; None if it gets no entry."""
+    """Parse the headers of a frame with at most one VLAN tag. None if the frame is not eligible for the exact-match cache."""
     vlan, at = None, 14
     if frame[12:14] == b"\x81\x00":
         vlan, at = int.from_bytes(frame[14:16], "big"), 18
@@ -86,7 +87,7 @@ def _ipv6(frame: bytes, at: int, vlan: int | None) -> Headers | None:
 
 
 def _ports(frame: bytes, at: int, size: int, protocol: int) -> bytes | None:
-    """The ports, if the transport header is complete."""
+    """The bytes of the L4 ports, or a ping's type, code and identifier. None if the transport header is incomplete or of another kind."""
     if size < 8:
         return None
     if protocol == UDP:
@@ -100,8 +101,10 @@ def _ports(frame: bytes, at: int, size: int, protocol: int) -> bytes | None:
 
 
 def exact_key(frame: bytes) -> bytes:
-    """A key for look-ups: frames have the same key only if they have the same headers. It ends with addresses and ports, and is empty
-    for unsuitable frames. Some checks are left to `read_headers`."""
+    """The key of a frame in the exact-match cache: two frames have the same key only if they have the same headers.
+
+    The key ends with the addresses and ports, and is empty for frames that cannot be cached. Some checks are left to `read_headers`.
+    """
     size = len(frame)
     if size < 42:
         return b""
@@ -125,7 +128,7 @@ _PLAIN = (b"\x08\x00", b"\x86\xdd", b"\x81\x00")
 
 
 def _unusual_key(frame: bytes) -> bytes:
-    """The slower way to compute `exact_key`, for pings, IPv6 and tagged frames."""
+    """Compute `exact_key` for pings, IPv6 and tagged frames, which is slower."""
     headers = read_headers(frame)
     if headers is None:
         return b""

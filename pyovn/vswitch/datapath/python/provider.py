@@ -30,7 +30,7 @@ _TCP_STATES: dict[int, str] = {
     Stage.TCP_CLOSE: "CLOSING", Stage.TCP_SYN_SENT2: "SYN_SENT",
 }  # fmt: skip
 AT_ONCE = 256
-"""The number of connections that are read or deleted between two pauses."""
+"""The number of connections that are read or deleted before yielding to the event loop."""
 _Item = TypeVar("_Item")
 
 

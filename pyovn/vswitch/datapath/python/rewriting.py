@@ -22,7 +22,7 @@ class Rewriting:
     network: int
     """The new offset of the IP header."""
     offloaded: tuple[int, int]
-    """`Offload.start` and `offset` of a received frame's own transport checksum."""
+    """The values of `Offload.start` and `Offload.offset` that point at the L4 checksum of a received frame."""
     is_ipv4: bool
     tos: int
     ttl: int
@@ -80,7 +80,7 @@ def _halves(both: bytes) -> int:
 
 
 SHORT = 2048
-"""Up to this length, copying a frame once more is faster than joining its headers and its payload."""
+"""Up to this frame length, an extra copy of the frame is faster than joining its headers with a view of its payload."""
 _READ_IPV4, _WRITE_IPV4 = Struct(">2x6sxBH").unpack_from, Struct(">BB6sBBH").pack
 """Read and write an IPv4 header up to its addresses."""
 

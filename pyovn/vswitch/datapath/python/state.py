@@ -32,9 +32,9 @@ class DatapathState:
     ports: dict[str, PortCache] = field(default_factory=dict)
     cache: ExactMatchCache = field(init=False)
     trail: Trail | None = None
-    """The trail of the current packet, if it may get an entry of the cache."""
+    """The record of the current packet's path through the megaflows, if the packet may get an exact-match entry."""
     arrivals: dict[tuple[object, ...], Arrival] = field(default_factory=dict)
-    """Cached tunnel ports for datagrams."""
+    """A cache of the tunnel port and decoded tunnel header for each kind of received datagram."""
 
     def __post_init__(self) -> None:
         self.cache = ExactMatchCache(self.ofproto)

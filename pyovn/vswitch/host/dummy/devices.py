@@ -70,7 +70,7 @@ class DummyDevice:
 
 
 class Dummies:
-    """Carries out a switch's effects on devices and on the tunnels' underlay."""
+    """The dummy devices of one ovs-vswitchd. Carries out its effects (I/O requests) on these devices and on the tunnels' underlay."""
 
     def __init__(self, process: Process, switch: Switch) -> None:
         self.devices: dict[str, DummyDevice] = {}
@@ -106,7 +106,7 @@ class Dummies:
         return True
 
     def receive(self, name: str, frame: bytes) -> None:
-        """Capture a frame that arrives at a device, and pass it to the switch."""
+        """Write a frame that arrives at a dummy device to its capture file, and pass the frame to the `Switch`."""
         device = self.devices.get(name)
         if device is None:
             return
@@ -115,8 +115,8 @@ class Dummies:
         self._switch.receive(name, frame, self._process.loop.now())
 
     def settle(self) -> None:
-        """Carry out the switch's pending device effects, and any that follow from them. After `MAX_STEPS`, a looping packet is left for
-        later.
+        """Carry out the `Switch`'s pending device effects, and the effects that follow from them. After `MAX_STEPS` rounds, a looping
+        packet is left for later.
         """
         for _ in range(MAX_STEPS):
             effects = self._switch.take()
