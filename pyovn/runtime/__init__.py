@@ -4,5 +4,5 @@
     linux/     netlink, network devices, routes, UDP sockets and bpf(2)
     process/   forking, pid files, users and capabilities, systemd, the garbage collector
 
-A process has one thread. Its loop waits for descriptors and the earliest timer, and then gives every task a turn: begin with `io/loop.py`.
+A process has one thread. Its loop waits for descriptors and the earliest timer, and then runs every task. Begin with `io/loop.py`.
 """

@@ -1,8 +1,9 @@
-"""The facts of a certificate that pyovn needs, and the list of revoked host certificates.
+"""Reads the certificate fields that pyovn needs, and the list of revoked host certificates.
 
-The list is the file `CA-CERT.revoked` beside a CA's certificate. It revokes by name, because a CRL needs serial numbers, and a CA need
-not have a record of what it has signed. A line `NAME SECONDS [SERIAL...]` revokes the certificates for NAME whose validity began up to
-that Unix time, except those with these serial numbers. Certificates that are signed later are valid.
+The list is the file `CA-CERT.revoked` beside a CA's certificate. It revokes by name, because a CRL needs serial numbers, and a CA
+may have no record of the certificates that it has signed. A line `NAME SECONDS [SERIAL...]` revokes the certificates for NAME whose
+validity began at or before that Unix time, except those with the listed serial numbers. Certificates that are signed later are
+valid.
 """
 
 from __future__ import annotations
@@ -32,7 +33,8 @@ def certificate_of(fields: Mapping[str, Any]) -> Certificate:
 
 def read_certificate(file: str | Path) -> Certificate:
     """The first certificate of a PEM file; `OSError` if there is none."""
-    # This private function is the standard library's only reader of certificate files, and running `openssl` would block a daemon.
+    # Use a private function of `ssl`: the standard library has no other reader of certificate files, and running `openssl` would block
+    # a daemon.
     module: Any = ssl
     try:
         return certificate_of(module._ssl._test_decode_cert(str(file)))

@@ -1,4 +1,4 @@
-"""The commit that this copy of the package was made from."""
+"""The git commit from which this copy of the package was built."""
 
 from __future__ import annotations
 

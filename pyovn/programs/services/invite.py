@@ -1,4 +1,6 @@
-"""`ovn-ctl invite HOST` enables TLS and RBAC for hosts, and opens an invitation. Two more commands list and cancel invitations."""
+"""`ovn-ctl invite HOST`: enables TLS and RBAC on the southbound database, and creates a one-time token with which HOST gets a
+certificate. Also `list-invitations` and `cancel-invitation`.
+"""
 
 from __future__ import annotations
 
@@ -68,8 +70,9 @@ def invite(settings: Settings, folders: Folders) -> None:
 
 
 def _names(host: str, hostnames: dict[str, str], authorities: Authorities, *, may_replace: bool) -> list[str]:
-    """The names that the token may certify: `host` and, if exactly one chassis has that hostname, its chassis name, which the machine
-    keeps.
+    """The names for which the token's holder may get a certificate. These are `host` and, if exactly one chassis has `host` as its
+    hostname, that chassis's name, because an existing host keeps its chassis name. Raises `ServiceError` if a name is in use, unless
+    `may_replace`.
     """
     named = [] if host in hostnames else [name for name, hostname in hostnames.items() if hostname == host and HOST_NAME.match(name)]
     names, certified = [host, *named[: len(named) == 1]], authorities.certified_names()
@@ -91,7 +94,9 @@ def given_address(settings: Settings) -> str:
 
 
 def address_for_hosts(listeners: list[str]) -> str:
-    """The address at which hosts reach this node: that of their listener, or else the source address of the default route."""
+    """The address at which hosts reach the central node: the address that the first TLS listener is bound to, or else the source
+    address of the default route.
+    """
     for target in listeners[:1]:
         with suppress(ValueError):
             if not (bound := ip_address(target.split(":", 2)[-1].strip("[]"))).is_unspecified:

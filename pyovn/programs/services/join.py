@@ -18,7 +18,7 @@ from pyovn.runtime.io.folders import make_folders
 
 
 class Membership(NamedTuple):
-    """The result of redeeming a token."""
+    """The result of redeeming an invitation token: the southbound remote, and the host's TLS files."""
 
     remote: str
     tls_files: tuple[str, ...]
@@ -36,7 +36,7 @@ def external_id(settings: Settings, key: str) -> str:
 
 
 def tls_files(folder: Path) -> list[Path]:
-    """An invited host's key and certificate, the CA certificate of the central node, and that of the hosts."""
+    """The paths of an invited host's private key, its certificate, the central node's CA certificate and the hosts' CA certificate."""
     return [folder / f"{name}.pem" for name in ("host-privkey", "host-cert", "central-cacert", "host-cacert")]
 
 
@@ -58,7 +58,7 @@ def redeem(token: Token, folder: Path, name: str = "") -> Membership:
 
 
 def apply(token: Token, request: str) -> Welcome:
-    """Send a certificate request to the central node, after verifying it by the token's fingerprint."""
+    """Send a certificate request to the central node, after checking the node's certificate against the token's fingerprint."""
     try:
         return exchange((token.address, token.port), client_context(), Application(token.secret, request), token.fingerprint)
     except ConnectionRefusedError:
@@ -67,15 +67,17 @@ def apply(token: Token, request: str) -> Welcome:
 
 
 def client_context() -> ssl.SSLContext:
-    """A context that does not verify the server: a new host knows no CA yet, and the token's fingerprint takes its place."""
+    """A TLS context that does not verify the server. A new host knows no CA yet, and checks the token's fingerprint instead."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname, context.verify_mode, context.minimum_version = False, ssl.CERT_NONE, ssl.TLSVersion.TLSv1_3
     return context
 
 
 def exchange(end: tuple[str, int], context: ssl.SSLContext, application: Application, fingerprint: str = "") -> Welcome:
-    """Send an application to a server that the context verifies, or that has this fingerprint. `ConnectionRefusedError` if no
-    server listens, and `ServiceError` for other failures."""
+    """Send a certificate request to the invitation server at `end`, and return its reply. The server is verified by `context` or, if
+    that does not verify, by `fingerprint`. Raises `ConnectionRefusedError` if no server listens, and `ServiceError` for other
+    failures.
+    """
     where = f"port {end[1]} of {end[0]}"
     try:
         with socket.create_connection(end, TIMEOUT_S) as connection, context.wrap_socket(connection) as stream:

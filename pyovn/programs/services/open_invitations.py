@@ -1,7 +1,8 @@
-"""The invitations that have not been used yet, and the answers to hosts' requests for certificates.
+"""The invitations that have not been used yet, and the answers to hosts' certificate requests.
 
-An invitation is a file named after the digest of its secret. Using it deletes the file, so it works once. One more file, of the same
-format, lets hosts renew their certificates until it expires: there, the current certificate takes the place of the secret.
+An invitation is a file named after the digest of its secret. Using the invitation deletes the file, so it works only once. The file
+`renewal` has the same format. Until it expires, hosts can renew their certificates, and authenticate with their current certificate
+instead of a secret.
 """
 
 from __future__ import annotations
@@ -57,7 +58,7 @@ class Invitations:
         return secret
 
     def allow_renewals(self, until: float) -> None:
-        """Let every host with a valid certificate get a new one."""
+        """Until the Unix time `until`, let every host with a valid certificate get a new one."""
         pki.write(self._renewal, encode(Invitation("", "", until)).decode(), is_private=True)
 
     def renewals_end(self) -> float | None:
@@ -109,7 +110,7 @@ class Invitations:
             raise ServiceError(UNKNOWN)
         if is_revoked(shown, self.authorities.revocations()):
             raise ServiceError(f"the certificate of {shown.name} has been revoked")
-        # The old certificate stays valid, because the host may not receive this answer.
+        # Do not revoke the old certificate, because the host may not receive this answer.
         return self._welcome(self.authorities.certify(request, shown.name, replaces=False), "")
 
     def _welcome(self, certificate: str, remote: str) -> Welcome:

@@ -12,13 +12,16 @@ from pyovn.programs.services.southbound import Southbound, plain_text_warnings
 
 
 def remove_host(settings: Settings, folders: Folders) -> None:
-    """Revoke first and delete the chassis afterwards, so that the host cannot register again. An interrupted command can be repeated."""
+    """Remove a host. Its certificates are revoked before its chassis is deleted, so that the host cannot register again. An interrupted
+    command can be repeated.
+    """
     host, southbound, authorities = named_host(settings), Southbound(settings), Authorities.of(folders)
     hostnames = southbound.hostnames()
     chassis = [host] if host in hostnames else sorted(name for name, hostname in hostnames.items() if hostname == host)
     if len(chassis) > 1:
         raise ServiceError(f"several chassis have the hostname {host}; name one of them: {', '.join(chassis)}")
-    # A real host can be unknown: a stopped host has no chassis, and earlier releases did not record its certificate. Hence --force.
+    # A real host can be unknown here: a stopped host has no chassis, and earlier releases did not record certificates. --force revokes
+    # such a host anyway.
     is_known = chassis or host in {each.name for each in authorities.issued()} or host in authorities.revocations()
     if not is_known and not settings.is_on("force"):
         raise ServiceError(f"there is no chassis or recorded certificate for {host}; --force revokes the name all the same")

@@ -1,7 +1,7 @@
 """Renewal of certificates: `ovn-ctl renew-central`, `renew-host` and `list-certificates`.
 
-A renewed certificate has the key and the name of the old one. So old and new certificates of a CA verify the same peers, machines can
-renew in any order, and each file can be replaced on its own.
+A renewed certificate has the same key and name as the old one. So a CA's old and new certificates verify the same peers, machines
+can renew in any order, and each file can be replaced on its own.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from pyovn.runtime.io.folders import make_folders
 
 
 def renew_central(settings: Settings, folders: Folders) -> None:
-    """Renew both CAs and the central node's certificate, and let hosts renew theirs for a while."""
+    """Renew the certificates of both CAs and of the central node, and let hosts renew theirs for `--valid-for` seconds."""
     seconds, port, address = (
         number_of(settings, "valid-for", MAX_VALID_S),
         number_of(settings, "invite-port", 65535),
@@ -43,7 +43,8 @@ def renew_central(settings: Settings, folders: Folders) -> None:
         if not (files := southbound.tls_files(authorities)):
             raise ServiceError("the southbound database does not use TLS; `ovn-ctl invite` enables it")
         key, certificate, trusted = files
-        # Hosts look for the server at the address of their database, which is where they were invited.
+        # Listen at the addresses of earlier invitations, because hosts look for the renewal server at the address of their southbound
+        # remote.
         known = sorted({known for known, _ in invitation_server.known_ends(invitations)})
         make_folders(folders.logs)
         for each in [address] if address else known or [address_for_hosts(southbound.tls_listeners(ROLE))]:
@@ -59,7 +60,7 @@ def renew_central(settings: Settings, folders: Folders) -> None:
 
 
 def renew_host(settings: Settings, folders: Folders) -> None:
-    """Renew this host's certificate, and fetch those of the CAs, from the first southbound server that has the CAs."""
+    """Renew this host's certificate and fetch the current CA certificates, from the first southbound server that has the CAs' keys."""
     port = number_of(settings, "invite-port", 65535)
     key, certificate, central_ca, host_ca = join.tls_files(Path(folders.settings).absolute())
     if not certificate.exists() or not (servers := hosts_in(join.external_id(settings, "ovn-remote"), "ssl")):
@@ -101,7 +102,7 @@ def _replace(file: Path, certificate: str, key: str | Path = "") -> None:
 
 
 def list_certificates(settings: Settings, folders: Folders) -> None:
-    """Print the expiry of the CAs, of the central node's certificate, and of each host's latest one."""
+    """Print when the certificates expire: those of the CAs and the central node, and the latest certificate of each host."""
     authorities = Authorities.of(folders)
     authorities.need_keys()
     southbound, revocations = Southbound(settings), authorities.revocations()

@@ -1,6 +1,7 @@
-"""Saves the flows, groups, meters and TLV tables of bridges in a directory, and restores them. It works with Open vSwitch, too.
+"""Saves the flows, groups, meters and TLV tables of bridges in a directory, and restores them. It also works with upstream's
+ovs-vswitchd.
 
-The files are in the syntax of `ovs-ofctl`. A shell script next to them restores them where this package is no longer installed.
+The files use the syntax of `ovs-ofctl`. A shell script next to them can restore them after pyovn has been uninstalled.
 """
 
 from __future__ import annotations
@@ -31,13 +32,13 @@ from pyovn.programs.client.blocking import ConnectError, dial
 from pyovn.programs.services.commands import ServiceError
 
 PATIENCE_S = 60.0
-"""The time-out for each reply of the switch."""
+"""The time-out for each reply from ovs-vswitchd."""
 BATCH = 100
 _ADD_OR_MODIFY = "add_or_mod "
 _FLOWS, _FLOWS_10 = "flows", "flows10"
-"""The suffixes of the files with the flows to restore in the bridge's highest version, and in OpenFlow 1.0."""
+"""The file suffixes for the flows that are restored in the bridge's highest OpenFlow version, and for those restored in OpenFlow 1.0."""
 _ADDED_MEANWHILE = "NXTTMFC_ALREADY_MAPPED", "OFPMMFC_METER_EXISTS"
-"""The errors for entries that a controller has added during the restore."""
+"""The OpenFlow errors that are ignored, because they only mean that a controller has already added the entry during the restore."""
 _FAILURES = Unreachable, Refusal, OpenFlowError, OSError
 _BAD_LINE = ValueError, OpenFlowError, CommandError
 
@@ -88,7 +89,7 @@ def save(rundir: str, directory: Path, describe: Callable[[str], str]) -> None:
 
 
 def _save_bridge(rundir: str, bridge: str, directory: Path, describe: Callable[[str], str]) -> str:
-    """Write a bridge's files; returns its line of the restore script, or "" if no switch listens on its socket."""
+    """Write a bridge's files; returns its line of the restore script, or "" if nothing listens on the bridge's management socket."""
     try:
         if (client := _connect(rundir, bridge)) is None:
             return ""
@@ -107,10 +108,10 @@ def _save_bridge(rundir: str, bridge: str, directory: Path, describe: Callable[[
 
 
 def _originals(rundir: str, bridge: str, lines: list[str], version: int) -> dict[str, str]:
-    """The OpenFlow 1.0 form of each line whose flow was added in that version, if its actions differ.
+    """Map each flow line to its OpenFlow 1.0 form, if the flow was added in OpenFlow 1.0 and has different actions there.
 
-    Later versions cannot express these actions exactly. For example, `mod_vlan_vid` adds a tag only to a frame that has none.
-    The switch gives such flows the flag `reset_counts`.
+    Later versions cannot express some 1.0 actions exactly. For example, `mod_vlan_vid` adds a tag only to a frame that has none.
+    ovs-vswitchd gives flows that were added in OpenFlow 1.0 the flag `reset_counts`.
     """
     candidates = {line for line in lines if "reset_counts" in line} if version > OF10 else set()
     try:
@@ -129,9 +130,9 @@ def _originals(rundir: str, bridge: str, lines: list[str], version: int) -> dict
 
 
 def _pushing_vlans(dump: str) -> Iterator[object]:
-    """The identities of the flows in the output of `bridge/dump-flows` that really have `push_vlan`.
+    """The (table, priority, match) of each flow in the output of `bridge/dump-flows` that really has a `push_vlan` action.
 
-    OpenFlow shows `push_vlan,mod_vlan_vid` of version 1.1 exactly as it shows `mod_vlan_vid` of version 1.0.
+    An OpenFlow dump cannot tell: it shows `push_vlan,mod_vlan_vid` of version 1.1 exactly like `mod_vlan_vid` of version 1.0.
     """
     for line in dump.splitlines():
         head, _, actions = line.partition("actions=")
@@ -146,7 +147,9 @@ def _identity(line: str) -> object:
 
 
 def _converted(original: str, printer: FlowPrinter, version: int) -> Iterator[tuple[str, str]]:
-    """A flow's line in a later version, with its line in OpenFlow 1.0. A dump in 1.0 has no flags, so each possible one is tried."""
+    """Yield pairs of (how OpenFlow `version` would dump this flow, its OpenFlow 1.0 line). A 1.0 dump shows no flags, so there is one
+    pair with `send_flow_rem` and one without.
+    """
     with suppress(*_BAD_LINE):
         mod = _parse_flow(original)
         flow = of.FlowStats(mod.match, mod.actions, mod.table, mod.priority, mod.cookie, 0, 0, mod.idle_timeout, mod.hard_timeout)
@@ -156,7 +159,9 @@ def _converted(original: str, printer: FlowPrinter, version: int) -> Iterator[tu
 
 
 def restore(rundir: str, directory: Path) -> list[str]:
-    """Replace the tables of the bridges that still exist. Returns a line for each entry that was left out."""
+    """Replace the flows, groups, meters and TLV tables of the saved bridges that still exist. Returns a line for each entry that could
+    not be restored.
+    """
     bridges = sorted(path.stem for path in directory.glob("*.flows"))
     return [f"{bridge}: {problem}" for bridge in bridges for problem in _restore_bridge(rundir, bridge, directory)]
 
@@ -182,7 +187,7 @@ def _lines(file: Path) -> list[str]:
 
 
 def _connect(rundir: str, bridge: str, versions: Sequence[int] = VERSIONS) -> OpenFlowClient | None:
-    """A session in the highest of these versions that the bridge has; None if no switch listens on its socket."""
+    """An OpenFlow session in the highest of these versions that the bridge supports; None if nothing listens on its management socket."""
     try:
         stream = dial(f"unix:{os.path.join(rundir, bridge)}.mgmt", default_port=0)
     except ConnectError:
@@ -201,7 +206,7 @@ def _clear(client: OpenFlowClient) -> None:
 
 
 def _send(client: OpenFlowClient, lines: list[str], parse: Callable[[str], Message]) -> Iterator[str]:
-    """Send each line separately, so that a refused one does not affect the others; yields the refused lines with the reasons."""
+    """Send each line as its own message, so that a refused line does not affect the others. Yields the refused lines with the reasons."""
     for start in range(0, len(lines), BATCH):
         sent, messages = {}, []
         for line in lines[start : start + BATCH]:
@@ -239,7 +244,8 @@ def _dump_flows(client: OpenFlowClient) -> Iterator[str]:
     for data in client.replies(of.FlowStatsRequest()):
         if data[1] == ERROR_TYPE:
             raise Refusal(data)
-        # Drop `check_overlap`: on restore, it would make the switch refuse a flow that overlaps one that was originally added later.
+        # Drop `check_overlap`. On restore, it would make ovs-vswitchd refuse this flow if an overlapping flow, originally added later,
+        # is restored first.
         yield from map(str.strip, printer.lines(data).replace(" check_overlap ", " ").splitlines())
 
 

@@ -45,7 +45,7 @@ def pid_of(daemon: Daemon) -> int:
 
 
 def hand_over(user: str, *paths: str) -> None:
-    """Give the existing directories and files to the user of a daemon. Links are not followed, because that user may have made them."""
+    """Make `user` the owner of those `paths` that exist. Symbolic links are not followed, because that user may have created them."""
     if not user:
         return
     try:
@@ -100,7 +100,7 @@ def _umask(text: str) -> int:
 
 
 def _complete(daemon: Daemon, say: Callable[[str], object]) -> None:
-    """The steps that need a running daemon: upgrading a cluster's schema, and initializing the database."""
+    """Run the start-up steps that need a running daemon: upgrading a cluster's schema, and initializing the database."""
     if daemon.file and daemon.file.upgrade_at:
         upgrade_cluster(daemon.file, say)
     if daemon.init:
@@ -160,7 +160,7 @@ def _priority(nice: str) -> Iterator[None]:
 
 
 def answers(daemon: Daemon, *words: str) -> bool:
-    """Send a command to a daemon; returns False only if it times out. Other failures do not indicate a hang, and are ignored."""
+    """Send a unixctl command to a daemon; returns False only if it times out. Other failures do not indicate a hang, and are ignored."""
     try:
         ask(daemon, *words, patience_s=LISTEN_S)
     except ServiceError as error:
@@ -169,7 +169,7 @@ def answers(daemon: Daemon, *words: str) -> bool:
 
 
 def stop(daemon: Daemon, say: Callable[[str], object], *words: str, is_hung: bool = False) -> None:
-    """Stop a daemon by its `exit` command, with `words` as arguments, or by signals if it hangs or does not end."""
+    """Stop a daemon with its `exit` command, with `words` as arguments. If it hangs or does not exit, send SIGTERM and then SIGKILL."""
     pid = pid_of(daemon)
     if not pid:
         return
@@ -253,7 +253,7 @@ def await_connections(daemons: Iterable[Daemon]) -> None:
 def await_chassis(controller: Daemon, timeout_s: float) -> None:
     """Wait until ovn-controller has made this host a usable chassis; `ServiceError` says why it has not."""
     ends = time.monotonic() + timeout_s
-    # Upstream's `ovn-controller` lacks this command.
+    # Do not wait for upstream's `ovn-controller`, which lacks this command.
     if CHASSIS_STATUS not in ask(controller, "list-commands", patience_s=timeout_s).split():
         return
     while (answer := ask(controller, CHASSIS_STATUS, patience_s=timeout_s).strip()) != CHASSIS_READY:

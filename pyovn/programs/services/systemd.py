@@ -15,13 +15,17 @@ from pyovn.programs.services.commands import ServiceError, say, warn
 
 UNIT_FOLDER, PACKAGED_UNITS = "/etc/systemd/system", "/lib/systemd/system"
 ALONE = "--job-mode=ignore-dependencies"
-"""Without this option, systemd would start the units that a unit wants, and so take over daemons that the command does not name. And if the
-command itself runs in another unit, an ordering between the two units would deadlock."""
+"""The systemctl option that starts or stops only the named unit. Without it, systemd would also start the wanted units, and so take
+over daemons that the command does not name. And if the command itself runs in another unit, an ordering between the two units would
+deadlock.
+"""
 NOT_FOR_DAEMONS = frozenset((
     "ovn-manage-ovsdb", "ovsdb-server", "ovs-vswitchd", "monitor", "enable", "encap-ip", "encap-type", "timeout", "system-id",
     "system-type", "system-version", "external-id", "record-hostname", "full-hostname", "delete-bridges", "delete-transient-ports",
 ))  # fmt: skip
-"""Options that select daemons, or that the command itself carries out. They do not reach the daemon, so a unit need not have them."""
+"""Options that select daemons, or that ovn-ctl and ovs-ctl act on themselves. They are not passed to the daemon, so a unit's options
+file need not have them.
+"""
 
 
 def is_running() -> bool:
@@ -52,7 +56,9 @@ def _is_ours(unit: Path) -> bool:
 
 
 def _unit_for(daemon: Daemon, settings: Settings) -> str:
-    """pyovn's unit for a daemon. Empty without one, for an instance in another run directory, and for a unit's own commands."""
+    """The name of pyovn's systemd unit for a daemon. Empty if no such unit is installed, if the daemon uses a non-default run
+    directory, or if a unit itself runs this command.
+    """
     unit = next((name for name, member in MEMBERS.items() if member.daemon == daemon.name), "")
     if not unit or settings["supervised"] or not is_running():
         return ""
@@ -68,7 +74,7 @@ def supervising_unit(daemon: Daemon, settings: Settings) -> str:
 
 
 def _lacking_options(unit: str, settings: Settings) -> list[str]:
-    """The options of the command line that would change the daemon, and that its unit does not have."""
+    """The command line's options that affect the daemon but are missing from its unit's options file."""
     group = MEMBERS[unit].group
     file = Path(options_file(group))
     own = parse(options_in(file.read_text() if file.exists() else "", group), settings.options)
@@ -77,7 +83,9 @@ def _lacking_options(unit: str, settings: Settings) -> list[str]:
 
 
 def store_option(daemon: Daemon, settings: Settings, name: str) -> None:
-    """Save an option of the command line among those of a daemon's unit, if the unit is in use or has that option already."""
+    """Copy option `name` from the command line to the options file of a daemon's unit, if the unit's group is active or the file
+    already has that option.
+    """
     if not settings[name] or not (unit := _unit_for(daemon, settings)):
         return
     group = MEMBERS[unit].group
@@ -99,7 +107,9 @@ def check_restart(daemons: Iterable[Daemon], settings: Settings) -> None:
 
 
 def start_unit(daemon: Daemon, settings: Settings) -> bool:
-    """Start a stopped daemon in its unit, if its group is active and has the command's options. Returns whether the daemon runs there."""
+    """Start a stopped daemon through its systemd unit, if the unit's group is active and its options file has the command line's
+    options. Returns whether the daemon now runs in the unit.
+    """
     unit = "" if service.pid_of(daemon) else _unit_for(daemon, settings)
     if not unit or _show(MEMBERS[unit].group, "ActiveState") != "active":
         return False
@@ -113,7 +123,7 @@ def start_unit(daemon: Daemon, settings: Settings) -> bool:
         _systemctl("start", ALONE, unit)
     except ServiceError:
         raise ServiceError(f"{service.status(daemon)[1]}; see `journalctl -u {unit}`") from None
-    # The unit may have succeeded without starting the daemon, because its options can exclude it.
+    # Check for the process: the unit can succeed without starting the daemon, if its options exclude that daemon.
     return bool(service.pid_of(daemon))
 
 
@@ -140,7 +150,7 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
     _systemctl("enable", group)
     if options and _show(group, "ActiveState") == "active":
         _systemctl("reload", group)
-    # Also for an active group, this starts the units of its daemons that are inactive.
+    # Start the group even if it is already active, because that starts its inactive member units.
     _systemctl("start", group)
     say(f"{group} will start at boot.")
     _warn_of_lost_options(daemons, before, file)

@@ -10,7 +10,7 @@ from pyovn.programs.services.commands import ServiceError
 
 LOOPBACK = "127.0.0.1"
 ANY_OTHER_HOSTS = ("198.51.100.1", "2001:db8::1")
-"""Documentation addresses. They have no specific route, so looking them up finds the default route of each IP version."""
+"""Addresses reserved for documentation. No specific route matches them, so a route look-up finds the default route of each IP version."""
 
 
 def check_options(remotes: str, addresses: str, types: str) -> None:
@@ -67,8 +67,9 @@ def default_address() -> str:
 
 
 def choose_endpoint(remotes: str) -> str:
-    """The address by which this host reaches the southbound database. If that is on this machine, the address of the default route,
-    and only without one the loopback address."""
+    """Choose the tunnel endpoint: the source address with which this host reaches the southbound database. If the database is on this
+    machine, use the source address of the default route or, without one, the loopback address.
+    """
     for host in hosts_in(remotes, "tcp", "ssl"):
         if not is_loopback(address := source_address(host)):
             return address

@@ -1,4 +1,4 @@
-"""`pyovn demo`: plays the package's tutorials on networks in this process, section by section."""
+"""`pyovn demo`: runs the bundled tutorials section by section, on hosts simulated in this process, and checks their output."""
 
 from __future__ import annotations
 

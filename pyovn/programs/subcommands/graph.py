@@ -44,7 +44,7 @@ def main(words: Sequence[str]) -> int:
 def _draw(options: Options) -> None:
     tls = Tls(settings_from(options))
     northbound = options.last("nb", default_nb_db(os.environ))
-    # A northbound file may be unrelated to this machine's southbound database.
+    # With a northbound file, do not default to this machine's southbound database, which may be unrelated to it.
     southbound = options.last("sb", default_sb_db(os.environ) if is_remote(northbound) else "")
     stores = [fetch(nb, northbound, None, tls), *([fetch(sb, southbound, only(*SB_TABLES), tls)] if southbound else [])]
     image = drawn(stores, options, color=sys.stdout.isatty() and not os.environ.get("NO_COLOR"))

@@ -1,4 +1,6 @@
-"""`pyovn lab`: a prompt or pages with commands, on a network in this process or on a real one in namespaces."""
+"""`pyovn lab`: opens an interactive prompt, or runs the commands of tutorial pages. The network is simulated in this process, or built
+from real daemons in Linux namespaces.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +38,7 @@ and printed the page's output. Additional columns in the output are allowed.
 
 
 def main(words: Sequence[str], pages: Sequence[str] = ()) -> int:
-    """Run the command line `pyovn lab WORDS…`; `pages` are played if it names no file. Returns the exit status."""
+    """Run the command line `pyovn lab WORDS…`; returns the exit status. If it names no file, the tutorial `pages` are run."""
     prepare()
     try:
         options = parse_options(words, OPTIONS)

@@ -1,4 +1,6 @@
-"""`map` at the lab's prompt: a server in a thread of its own shows copies of the lab's databases, which are taken after each line."""
+"""The `map` command of the lab's prompt. A web server in its own thread shows copies of the lab's databases, which are refreshed after
+each command line.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,7 @@ from pyovn.schemas import nb, sb
 
 
 class LabMap:
-    """The map of a lab, on a free port of this machine, until it is closed. Raises `Failed` if the databases do not answer."""
+    """A web server for the map of a lab, on a free loopback port. The constructor raises `Failed` if the lab's databases do not answer."""
 
     def __init__(self, cloud: Cloud) -> None:
         self._cloud = cloud

@@ -1,4 +1,4 @@
-"""`pyovn lab PAGE…`: runs the commands of pages and compares what they print."""
+"""`pyovn lab PAGE…`: runs the commands in tutorial pages, and compares their output with the output shown in the page."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ WARNING = (
 
 
 def load(name: str) -> bytes:
-    """A page by its file name, or by its name among the package's tutorials."""
+    """Read a page: a file, a bundled tutorial given by its name in `PAGES`, or standard input for `-`."""
     if name == "-":
         return sys.stdin.buffer.read(MAX_BYTES + 1)
     with open(TUTORIALS / f"{name}.md" if name in PAGES and not Path(name).is_file() else name, "rb") as file:
@@ -40,7 +40,7 @@ def load(name: str) -> bytes:
 
 
 def play_pages(names: Sequence[str], options: Options) -> int:
-    """Read all pages, then play them; returns the exit status."""
+    """Read all pages, then run their commands; returns the exit status."""
     reports: list[Report] = []
     simulated: list[Network] = []
     name = ""
@@ -64,8 +64,8 @@ def play_pages(names: Sequence[str], options: Options) -> int:
 
 
 def play(report: Report, sites: PageSites) -> Iterator[Played]:
-    """Run a page's commands and add them to the report. A command that exceeds the limits ends the page, because it leaves work
-    half done.
+    """Run a page's commands and add their results to the report. If a command exceeds `LIMITS`, the rest of the page is skipped,
+    because the command's work is left half done.
     """
     for steps in report.page.examples:
         if not report.stopped:

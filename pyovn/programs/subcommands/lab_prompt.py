@@ -73,7 +73,7 @@ class _MappedPrompt(Prompt):
     def run(self, line: str) -> Outcome:
         self.open_map = self._open
         outcome = super().run(line)
-        # While the central node is stopped, the map keeps its last rows.
+        # Ignore failures, so that the map keeps its last state while the central node is stopped.
         with suppress(Mistake, Failed):
             if self._map is not None:
                 self._map.follow()

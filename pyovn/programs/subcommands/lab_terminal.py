@@ -16,7 +16,8 @@ from pyovn.lab.page.report import harmless
 
 def prepare() -> None:
     """Hide the logs of simulated daemons, except for reports of bugs, and escape output that the locale cannot encode."""
-    # A network consists of many long-lived objects. With the default threshold, garbage collection would take an eighth of the time.
+    # Raise the garbage collection threshold. A simulated network has many long-lived objects, and with the default threshold
+    # collections would take an eighth of the run time.
     gc.set_threshold(200_000)
     logging.getLogger().addHandler(logging.NullHandler())
     if logging.lastResort:

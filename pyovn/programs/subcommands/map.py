@@ -71,24 +71,24 @@ def usage() -> str:
 
 
 class Questions:
-    """Answers the map's `pyovn why` questions in a worker thread, so that they do not block the loop."""
+    """Answers the map's `pyovn why` questions in a worker thread, so that they do not block the event loop."""
 
     def __init__(self, loop: Loop, view: View, remotes: Sequence[str], tls: dict[str, str]) -> None:
         self._loop = loop
         self._view = view
         self._remotes = remotes
-        """The remotes of the northbound and the southbound database; empty if there are only the view's stores."""
+        """The remotes of the northbound and the southbound database; empty if only the in-memory databases of `view` are available."""
         self._tls = tls
         self._threads = ThreadPoolExecutor(1)
         self._waiting = 0
         self._latest: tuple[list[Change], Preview] | None = None
-        """A cache of the northbound rows of the latest question, and of the network computed from them."""
+        """A cache: the northbound rows at the time of the latest question, and the `Preview` (logical flows) computed from them."""
 
     def ask(self, source: str, destination: str, traffic: str, then: Then) -> bool:
         if self._waiting >= MAX_QUESTIONS:
             return False
         self._waiting += 1
-        # Copy the rows, because the loop keeps changing a replica.
+        # Give the worker thread a copy of the rows, because the event loop keeps changing the replica.
         store = self._view.northbound
         rows = [Change(table, row.uuid, None, row) for table in tables_of(nb).values() for row in store.rows(table).values()]
         self._threads.submit(self._work, [source, destination, traffic], rows, then)
@@ -117,13 +117,13 @@ class Questions:
                 client = clients.enter_context(closing(connect(Target(where, module.SCHEMA, tls=self._tls)))) if is_remote(where) else None
                 fetches.append(fetch_through(client, module.SCHEMA) if client else fetch_in(store, tables_of(module)))
             northbound, southbound = fetches if has_hosts else self._compiled(rows).fetches
-            found = answer(northbound, southbound, *words, on_hosts=has_hosts)
-            is_tried = is_complete(found.remedy) and is_small(ReadNetwork(northbound, southbound))
-        if not is_tried:
-            return found
-        # Testing a fix changes the copy, so it cannot be used again.
+            result = answer(northbound, southbound, *words, on_hosts=has_hosts)
+            should_test_fix = is_complete(result.remedy) and is_small(ReadNetwork(northbound, southbound))
+        if not should_test_fix:
+            return result
+        # Drop the cached copy, because testing a fix changes it.
         copy, self._latest = self._compiled(rows), None
-        return tried(found, copy, words[0], words[1], on_hosts=has_hosts)
+        return tried(result, copy, words[0], words[1], on_hosts=has_hosts)
 
     def _compiled(self, rows: list[Change]) -> Preview:
         if self._latest is None or self._latest[0] != rows:
@@ -156,7 +156,7 @@ def _serve(options: Options) -> int:
     loop = Loop()
     network = Network(loop, ovs_paths(os.environ).rundir, Tls(settings_from(options)))
     northbound = options.last("nb", default_nb_db(os.environ))
-    # A northbound file may be unrelated to this machine's southbound database.
+    # With a northbound file, do not default to this machine's southbound database, which may be unrelated to it.
     southbound = options.last("sb", default_sb_db(os.environ) if is_remote(northbound) else "")
     stores = [_store(network, nb, northbound)]
     stores += [_store(network, sb, southbound, only(*SB_TABLES))] if southbound else []
@@ -173,7 +173,7 @@ def _serve(options: Options) -> int:
     loop.catch_signals()
     sys.stdout.write(f"http://{format_address(address, listener.port)}/\n")
     sys.stdout.flush()
-    # The first picture of a large network takes seconds, so it is made before a browser asks for it.
+    # Draw the first picture before a browser asks for it, because that takes seconds for a large network.
     loop.run(until=view.is_connected)
     if view.is_connected():
         view.look()

@@ -58,8 +58,8 @@ def _collect(options: Options) -> str:
 
 
 def _collect_in_fork(loop: Loop, options: Options) -> Later:
-    """Collect the metrics in a fork. Threads and connections that wait for a hung daemon end with it, so they cannot pile up in
-    the server.
+    """Collect the metrics in a forked process. Threads and connections that wait for a hung daemon end with that process, so they
+    cannot pile up in the metrics server.
     """
     try:
         return Forked(loop, "pyovn-metrics", partial(_collect, options)).later

@@ -35,7 +35,9 @@ def main(words: list[str]) -> int:
 
 
 class _Daemons:
-    """Sends management commands. After a time-out, a daemon's commands fail at once until it has replied or ended."""
+    """Sends unixctl commands to the local daemons. After a time-out, further commands to that daemon fail at once, until it has
+    answered the earlier command or exited.
+    """
 
     def __init__(self) -> None:
         self._pending: dict[str, tuple[BlockingClient, int]] = {}
@@ -51,7 +53,11 @@ class _Daemons:
             return self._reply(daemon, PATIENCE_S)
         except CallError as error:
             is_foreign = "not a valid command" in str(error.error)
-            raise CommandError(f"{daemon} is not pyovn's, or is older" if is_foreign else f"{daemon}: {str(error.error).strip()}") from None
+            raise CommandError(
+                f"{daemon} is upstream's or an older pyovn release, and lacks this command"
+                if is_foreign
+                else f"{daemon}: {str(error.error).strip()}"
+            ) from None
         except (AppctlError, ConnectError, TimeoutError) as error:
             raise CommandError(f"{daemon} does not answer: {error}") from None
 

@@ -1,4 +1,4 @@
-"""Opens connections without blocking, also to hosts by name, whose addresses are tried in turn."""
+"""Opens connections without blocking, and resolves host names in a helper thread."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """The event loop of a process: waits for file descriptors, timers and signals in one thread.
 
-After each wait, every task gets a turn, in which it does all work that needs no waiting. So a change that one task makes reaches the others
-before the process sleeps again.
+After each wait, the loop calls every task's `turn` method, which does all work that needs no waiting. So a change that one task
+makes reaches the other tasks before the process sleeps again.
 """
 
 from __future__ import annotations
@@ -38,10 +38,10 @@ class Loop:
         self.clock: Callable[[], float] = time.monotonic
         """The clock; tests can replace it (see `timewarp`)."""
         self.is_busy = False
-        """Whether a task has work left from its last turn."""
+        """Whether this iteration began without sleeping, because a task had work left or was already due."""
         self.buffer = memoryview(bytearray(READ_SIZE))
-        """The buffer that all streams read into. A new buffer for each read would be mapped and unmapped, which costs five times as much as
-        the read.
+        """The buffer that all streams read into. Allocating a buffer for each read would map and unmap memory, which costs five times
+        as much as the read.
         """
         self._running = True
         self._woke_at = 0.0
@@ -74,7 +74,7 @@ class Loop:
         self.watch_write(fd, None)
 
     def has_other_events(self, fd: int) -> bool:
-        """Whether another descriptor than `fd` is ready."""
+        """Whether any descriptor other than `fd` is ready."""
         return any(ready != fd for ready, _ in self._epoll.poll(0, 2))
 
     def add(self, task: Task) -> None:
@@ -184,7 +184,7 @@ class Loop:
 
 
 class Drive:
-    """A task that ticks a machine when it is due and passes its effects to `carry`."""
+    """A task that ticks a state machine when it is due, and passes the machine's effects to `carry`."""
 
     def __init__(self, machine: Machine, carry: Callable[[Any], None]) -> None:
         self.machine = machine

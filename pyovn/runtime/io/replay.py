@@ -1,8 +1,10 @@
 """Records everything that a process receives, and replays it without a network (`--record`, `--replay`).
 
-The same input at the same times leads to the same behavior, so a recording is one sequence of entries: each is written where input
-enters the program, and read at the same place. Times are entries, too, so probes and time-outs are replayed. Random numbers follow from
-the recorded seed. Files are not recorded: databases must be as they were. An entry is a line of JSON, followed by its data.
+The same input at the same times leads to the same behavior. So a recording is one sequence of entries, each written where input
+enters the program and read back at the same point. Times are recorded too, so probes and time-outs are replayed. Random numbers
+follow from the recorded seed. Files are not recorded, so the database files must be as they were when the recording began.
+
+An entry is a line of JSON, followed by its data.
 """
 
 from __future__ import annotations
@@ -32,7 +34,7 @@ class Replayed(Protocol):
         """Data arrived."""
 
     def progress(self) -> None:
-        """The peer took bytes that were waiting."""
+        """The peer has read some of the buffered output."""
 
     def fail(self, reason: str) -> None:
         """The connection ended."""
@@ -139,7 +141,7 @@ class Player:
         return self._take(kind)
 
     def play_until_turn(self) -> bool:
-        """Replay entries until the tasks run; False at the end of the recording."""
+        """Replay the input of one loop iteration, up to the point where the tasks ran. Returns False at the end of the recording."""
         while self._next is not None:
             kind, data, *words = self._next
             if kind == "turn":
@@ -164,7 +166,7 @@ class Player:
         elif kind == "closed":
             self._streams[number].fail(words[1])
         else:
-            raise TapeError(f"{kind} of {number} was recorded, but the program does something else now")
+            raise TapeError(f"replay diverged: the recording has '{kind}' for stream {number}, which the program does not expect here")
 
     def close(self) -> None:
         self._file.close()

@@ -1,6 +1,7 @@
-"""The file system for databases (`pyovn.ovsdb.storage.log.Storage`).
+"""The real file system for database files (`pyovn.ovsdb.storage.log.Storage`).
 
-Files are locked like Open vSwitch does, by a POSIX lock on `.NAME.~lock~` in the same directory, so both respect each other's locks.
+Files are locked as Open vSwitch locks them, with a POSIX lock on `.NAME.~lock~` in the same directory. So pyovn and Open vSwitch
+respect each other's locks.
 """
 
 from __future__ import annotations
@@ -26,7 +27,9 @@ _VERSION_4 = 0x4000_8000_0000_0000_0000
 """The fixed bits of a random uuid: version and variant."""
 
 _held: set[tuple[int, int]] = set()
-"""The lock files (device, inode) of this process; POSIX locks do not exclude the process itself."""
+"""The (device, inode) of each lock file that this process holds. They are tracked here because a POSIX lock does not exclude the
+process that holds it.
+"""
 
 
 def _identity(status: os.stat_result) -> tuple[int, int]:
@@ -66,7 +69,8 @@ class Disk:
     def lock(self, path: str) -> Callable[[], None]:
         """Lock a file against other writers; returns a function that unlocks it."""
         lock_path = lock_file_of(path)
-        # Closing any descriptor of a file releases all of a process's locks on it, so a locked file is not opened again.
+        # Do not open a lock file that this process already holds: closing any descriptor of a file releases all of the process's POSIX
+        # locks on it.
         if os.path.exists(lock_path) and _identity(os.stat(lock_path)) in _held:
             raise BlockingIOError(errno.EAGAIN, os.strerror(errno.EAGAIN))
         descriptor = os.open(lock_path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, LOCK_MODE)
@@ -132,8 +136,8 @@ def seed_uuids(seed: int) -> None:
 
 
 _random = random.Random(os.urandom(32))
-"""A generator seeded by the system; asking the system for every uuid would take longer than storing the row."""
+"""The generator of uuids, seeded by the system. Calling `os.urandom` for every uuid would take longer than storing the row."""
 _random_bits = _random.getrandbits
 
-# A process restarted by its monitor must not repeat the uuids of the previous one.
+# Reseed after a fork, so that a process restarted by its monitor does not repeat the uuids of the previous one.
 os.register_at_fork(after_in_child=lambda: _random.seed(os.urandom(32)))

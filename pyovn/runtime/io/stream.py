@@ -37,7 +37,9 @@ BACKLOG_LIMIT = 1024 * 1024
 
 WRITE_PARTS = 64
 ACCEPT_BATCH = 8
-"""The number of connections accepted in one turn. It is small, because each may request a copy of a database while older sessions wait."""
+"""The number of connections accepted in one loop iteration. It is small, because each new client may request a copy of a database while
+older sessions wait.
+"""
 LISTEN_BACKLOG = 1024
 ACCEPT_AGAIN_S = 1.0
 """Seconds to wait after the system refused to accept a connection because of too many open files."""
@@ -45,7 +47,9 @@ WORD_OF_NO_TLS = os.strerror(errno.ENOPROTOOPT)
 
 
 class Stream:
-    """A connection, possibly not yet established; `backlog` is the number of buffered bytes."""
+    """A connection, possibly not yet established. Events are reported to `user`, a `StreamUser`. `backlog` is the number of buffered
+    output bytes.
+    """
 
     def __init__(self, loop: Loop, sock: socket.socket | None, name: str, user: StreamUser | None = None) -> None:
         self.name = name
@@ -64,11 +68,13 @@ class Stream:
         self._others: deque[Remote] = deque()
         """The remaining addresses of a host name, to try if this connection attempt fails."""
         self._dialed = ""
-        """The address that is being tried, if the host was given by name. It is recorded as timed out if the stream is closed meanwhile."""
+        """The address being tried, if the host was given by name. If the stream is closed during the attempt, the address is recorded
+        as timed out.
+        """
         self.on_handshake: Callable[[ssl.SSLSocket], str] | None = None
         """Called after the TLS handshake. A non-empty result is the reason for ending the connection."""
         self.on_progress: Callable[[], None] | None = None
-        """Called when the peer has taken bytes that the kernel had no room for."""
+        """Called when the socket becomes writable again, which shows that the peer has read some of the output."""
         self.certified_name = ""
         """The common name on the peer's verified certificate, "" without one."""
         self._refusal: Callable[[], str] | None = None
@@ -126,7 +132,7 @@ class Stream:
         self.flush()
 
     def progress(self) -> None:
-        """The kernel has room again: notify the user."""
+        """Report through `on_progress` that the socket has become writable again."""
         if self.user is not None and self.on_progress is not None:
             if self._recorder is not None:
                 self._recorder.write("progress", self._number, self._recorder.now)
@@ -158,7 +164,7 @@ class Stream:
                 self._loop.watch_read(self._sock.fileno(), self._read if wanted else None)
 
     def close(self) -> None:
-        """Send as much as the kernel accepts immediately, and close without notifying the user."""
+        """Send as much as the kernel accepts immediately, and close without notifying the `StreamUser`."""
         self.user = None
         if self._dialed:
             record_timeout(self._dialed)
@@ -166,7 +172,7 @@ class Stream:
         self._drop()
 
     def begin(self) -> None:
-        """Start on an established connection, after the TLS handshake if there is one, and notify the user."""
+        """Start using a connected socket. The `StreamUser` is notified after the TLS handshake, if there is one."""
         if self._sock is not None and self.secure is not None:
             self._loop.watch_write(self._sock.fileno(), self._put_on_tls)
         else:
@@ -184,7 +190,7 @@ class Stream:
             self._handshake()
 
     def fail(self, reason: str) -> None:
-        """End the connection and notify the user."""
+        """End the connection and notify the `StreamUser`."""
         user, self.user = self.user, None
         self._drop()
         if user is not None:
@@ -193,7 +199,7 @@ class Stream:
             user.closed(self, reason)
 
     def now_open(self, certified_name: str) -> None:
-        """The connection is established: notify the user."""
+        """Mark the connection as established and notify the `StreamUser`."""
         self.open = True
         self.certified_name = certified_name
         if self._recorder is not None:
@@ -202,7 +208,7 @@ class Stream:
             self.user.opened(self)
 
     def deliver(self, data: bytes) -> None:
-        """Data arrived: notify the user."""
+        """Pass received data to the `StreamUser`."""
         if self.user is not None:
             if self._recorder is not None:
                 self._recorder.write("data", self._number, self._recorder.now, data=data)
@@ -220,7 +226,9 @@ class Stream:
         self._loop.watch_write(self._sock.fileno(), self._connected)
 
     def connect_to_any(self, remotes: Sequence[Remote], problem: str) -> None:
-        """Connect to the first reachable address; without any, the user is notified of the problem."""
+        """Connect to the first reachable address in `remotes`. If none is reachable, the stream fails with the last error, or with
+        `problem` if there was no address to try.
+        """
         self._others.extend(remotes)
         while self._others and self.user is not None:
             remote = self._others.popleft()
@@ -322,7 +330,8 @@ class Stream:
 
     def _drop(self) -> None:
         if self.open and isinstance(self._sock, ssl.SSLSocket):
-            # A close_notify alert distinguishes an end from a truncation (RFC 8446 6.1); the peer's own is not awaited.
+            # Send a close_notify alert, so that the peer can tell a clean close from a truncation (RFC 8446 6.1). Do not wait for the
+            # peer's alert.
             with contextlib.suppress(OSError, ValueError):
                 self._sock.unwrap()
         self.open, self.on_progress = False, None
