@@ -44,7 +44,9 @@ authorityKeyIdentifier = keyid
 [names]
 DNS = {dns}
 """
-"""The configuration of `openssl req`. Authorities that Open vSwitch has made sign only requests with their own organization."""
+"""The configuration of `openssl req`. The organization must be "Open vSwitch", because CAs created by upstream's ovs-pki sign only such
+requests.
+"""
 
 SIGNING = f"""\
 [ca]
@@ -230,7 +232,7 @@ def certify(wanted: str, host: str, pki: Path) -> tuple[str, Certificate]:
 
 
 def renewed(certificate: str, key: str, pki: Path, kind: str) -> str:
-    """A certificate with the same name and key as that in a file, whose validity begins now."""
+    """Issue a new certificate with the same name and key as the one in the file `certificate`. Its validity begins now."""
     wanted = openssl("x509", "-x509toreq", "-in", certificate, "-signkey", key)
     return _sign_request(wanted, read_certificate(certificate).name, authority_of(pki, kind))[0]
 
@@ -273,7 +275,9 @@ def verify(name: str, pki: Path, kind: str) -> str:
 
 
 def name_in(certificate: str) -> str:
-    """The host that a certificate is for: of its DNS names, the common name or else the first; empty if it has none."""
+    """The host name of a PEM certificate: the DNS name that equals its common name, or else its first DNS name; empty if it has no DNS
+    names.
+    """
     output = openssl("x509", "-noout", "-subject", "-nameopt", "sep_multiline", "-ext", "subjectAltName", text=certificate)
     names: list[str] = re.findall(r"DNS:([^,\n]+)", output)
     return next((name for name in names if f" CN={name}\n" in output), "".join(names[:1]))

@@ -24,7 +24,7 @@ SCHEMAS = {
     "ic_sb.db": "ovn/ovn-ic-sb.ovsschema", "vs.db": "openvswitch/vswitch.ovsschema", "vtep.db": "openvswitch/vtep.ovsschema",
 }  # fmt: skip
 HOST_PROGRAMS = ("ovs-vsctl", "vtep-ctl")
-"""Programs that need --db, because no environment variable sets their database."""
+"""The programs that need --db, because no environment variable sets their database."""
 
 Run = Callable[[str, list[str]], Result]
 

@@ -76,7 +76,7 @@ def test_recorded_events_are_replayed(tmp_path: Path) -> None:
 def test_diverging_program_gets_an_error(tmp_path: Path) -> None:
     recorded(tmp_path)
     tape = Player(str(tmp_path))
-    with pytest.raises(TapeError, match="listen was recorded, but the program asks for dial"):
+    with pytest.raises(TapeError, match="replay diverged: the recording has 'listen', but the program expects 'dial'"):
         tape.asked("dial", OSError)
     tape.close()
 

@@ -173,7 +173,7 @@ class Player:
 
     def _take(self, kind: str) -> list[Any]:
         if self._next is None or self._next[0] != kind:
-            raise TapeError(f"{self._next and self._next[0]} was recorded, but the program asks for {kind}")
+            raise TapeError(f"replay diverged: the recording has '{self._next and self._next[0]}', but the program expects '{kind}'")
         _, _, *words = self._next
         self._next = self._read()
         return words

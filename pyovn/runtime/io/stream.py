@@ -433,7 +433,8 @@ def open_stream(loop: Loop, remote: Remote, name: str, user: StreamUser, *, tls:
     """Connect to `remote`; `RemoteError` if it fails immediately, otherwise `user` is notified."""
     stream = Stream(loop, None, name, user)
     if tls is not None and remote.scheme == "ssl" and tls.bootstrapping:
-        # The connection that bootstraps the CA certificate is not verified; the next one is.
+        # The connection that bootstraps the CA certificate is not verified, so end it after saving the certificate. The next
+        # connection is verified.
         stream.on_handshake = lambda sock: tls.learn(sock) or "saved the CA certificate; reconnecting"
     STREAMS.count += 1
     if loop.player is not None:

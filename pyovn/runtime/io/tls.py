@@ -24,7 +24,7 @@ VERSIONS = {"TLSv1.2": ssl.TLSVersion.TLSv1_2, "TLSv1.3": ssl.TLSVersion.TLSv1_3
 DER = 2
 """The binary encoding of certificates (ssl's private ENCODING_DER)."""
 RENEWAL_S = 5.0
-"""How long a renewal may take between deleting a key or certificate and writing the new one."""
+"""The time for which a deleted key or certificate stays in use, because a renewal may delete the file before it writes the new one."""
 
 Range = tuple[ssl.TLSVersion, ssl.TLSVersion]
 EVERY_VERSION: Range = (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.MAXIMUM_SUPPORTED)
@@ -52,7 +52,7 @@ class Tls(Identity):
         in use. If it has never been read, all clients are refused.
         """
         file = self.revocation_file
-        # A CA whose directory was moved stays in use, so its revocations must stay too.
+        # If the CA's directory has been moved away, the loaded CA certificate stays in use. Keep the loaded revocations too.
         is_moved = self._revocations and not os.path.exists(self.settings.authority)
         if not is_moved and (stamp := (file, _stamp(file))) != self._revocations_of:
             try:
@@ -103,11 +103,11 @@ class Tls(Identity):
         return self.settings.ssl_server_name or host or None
 
     def learn(self, sock: ssl.SSLSocket) -> str:
-        """Store the CA certificate of the first server; returns the error, or ""."""
+        """Save the CA certificate that the server has sent, for --bootstrap-ca-cert; returns an error message, or ""."""
         shown: Any = sock
         chain = shown._sslobj.get_unverified_chain()  # Public as SSLSocket.get_unverified_chain from Python 3.13 on.
         if not chain:
-            return "the server shows no certificate"
+            return "the server sent no certificate"
         fields = chain[-1].get_info()
         if fields["subject"] != fields["issuer"]:
             return "could not bootstrap CA cert: no self-signed certificate sent by peer"
@@ -145,7 +145,7 @@ def _version(word: str, text: str) -> ssl.TLSVersion:
 
 def _expiry_times(settings: TlsSettings) -> Iterator[tuple[str, int]]:
     for file in {settings.certificate, settings.authority} & {*settings.files}:
-        # A CA certificate that is yet to be bootstrapped does not exist.
+        # Skip a missing file: a CA certificate does not exist until it has been bootstrapped.
         with contextlib.suppress(OSError):
             yield file, read_certificate(file).ends
 
@@ -162,7 +162,7 @@ def _stamp(name: str) -> object:
 def _contexts(settings: TlsSettings, bootstrapping: bool) -> tuple[ssl.SSLContext | None, ssl.SSLContext | None]:
     if not settings.private_key or not settings.certificate or not settings.authority:
         return None, None
-    # Without the CA certificate, clients cannot be verified yet, so none is accepted.
+    # While bootstrapping, create no server context: without the CA certificate, clients cannot be verified.
     return _context(settings, ssl.PROTOCOL_TLS_CLIENT, not bootstrapping), (
         None if bootstrapping else _context(settings, ssl.PROTOCOL_TLS_SERVER, True)
     )

@@ -1,4 +1,4 @@
-"""Receives and sends many messages of a socket by one system call (`recvmmsg`, `sendmmsg`), which Python's sockets do not offer."""
+"""Receives or sends many messages on a socket with one system call (`recvmmsg`, `sendmmsg`), which Python's sockets do not offer."""
 
 from __future__ import annotations
 
@@ -73,7 +73,7 @@ class Batch:
 
 @cache
 def shared() -> Batch:
-    """The buffers of this process, which all sockets use in turn."""
+    """The receive buffers that all sockets of this process share."""
     return Batch()
 
 

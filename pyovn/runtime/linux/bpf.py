@@ -1,4 +1,6 @@
-"""eBPF by bpf(2): programs, maps, test runs, and programs at the ingress of network devices, which stay when the process ends."""
+"""Wrappers of bpf(2): loading and test-running eBPF programs, accessing maps, and attaching programs to network devices. Attached
+programs stay when the process ends.
+"""
 
 from __future__ import annotations
 
@@ -33,8 +35,9 @@ class BpfError(OSError):
 
 
 def _call(command: int, layout: str, *values: int | bytes | Buffer | None) -> tuple[int, bytes]:
-    """Call bpf(2) with `values` packed by `layout`; buffers are passed by address, None as null. Returns the result (a negative errno on
-    failure) and the attributes, which the kernel may have changed."""
+    """Call bpf(2) with `values` packed by the `struct` format `layout`; buffers are passed by address, and None as null. Returns the
+    result (a negative errno on failure) and the `bpf_attr` union, which the kernel may have changed.
+    """
     if _SYSCALL is None:
         return -errno.ENOSYS, b""
     plain = [ctypes.addressof(value) if isinstance(value, ctypes.Array) else 0 if value is None else value for value in values]
@@ -82,7 +85,7 @@ def load_program(code: bytes, name: str, btf: bytes = b"", functions: bytes = b"
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """The result of a test run, with its duration."""
+    """The result of BPF_PROG_TEST_RUN: the program's return value, the frame after the run, and the duration."""
 
     verdict: int
     frame: bytes
@@ -129,8 +132,9 @@ class Map:
         return None if result else value.raw
 
     def _portions(self) -> Iterator[tuple[bytes, bytes]]:
-        """All (keys, values) in batches of concatenated bytes. The kernel iterates by bucket, so every entry that stays is returned exactly
-        once."""
+        """Yield all entries in batches, as (concatenated keys, concatenated values). The kernel iterates by hash bucket, so an entry
+        that exists throughout is returned exactly once.
+        """
         keys, values = _buffer(bytes(self.key_size * _PORTION)), _buffer(bytes(self.value_size * _PORTION))
         here, result = None, 0
         while result == 0:

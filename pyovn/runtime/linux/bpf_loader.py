@@ -17,10 +17,10 @@ _LOCK = threading.Lock()
 
 
 def fence() -> None:
-    """A memory barrier: eBPF programs see earlier writes to shared arrays no later than the following ones.
+    """A memory barrier: eBPF programs see this process's earlier writes to shared arrays no later than its following writes.
 
-    Python has no barrier, but releasing a lock and acquiring it again is one. Arm keeps earlier accesses before the release, later ones
-    after the acquisition, and these two in order.
+    Python has no barrier, but releasing a lock and acquiring it again acts as one. On Arm, earlier accesses stay before the release,
+    later accesses stay after the acquisition, and the release stays before the acquisition.
     """
     for _ in range(2):
         with _LOCK:
@@ -28,7 +28,7 @@ def fence() -> None:
 
 
 class SharedArray(Generic[Value]):
-    """An array in memory that this process shares with the kernel."""
+    """An eBPF array map, memory-mapped into this process."""
 
     def __init__(self, kernel: bpf.Map, value: type[Value]) -> None:
         self.value, self.length = value, kernel.entries
@@ -46,7 +46,7 @@ class SharedArray(Generic[Value]):
 
 
 class SharedHash(Generic[Key, Value]):
-    """A hash table of the kernel."""
+    """An eBPF hash map, with typed keys and values."""
 
     def __init__(self, kernel: bpf.Map, declared: Hash[Key, Value]) -> None:
         self._kernel, self._declared = kernel, declared
@@ -71,11 +71,11 @@ class SharedHash(Generic[Key, Value]):
 
 
 class Maps:
-    """One instance of each declared map, created when it is first needed."""
+    """The kernel's eBPF maps for a set of programs: one for each declared map, created on first use."""
 
     def __init__(self, prefix: str, inherited: Mapping[str, bpf.Map] = {}, lengths: Mapping[Map[Any], int] = {}) -> None:
-        """A map's name in the kernel is `prefix` plus its declared name. Maps in `inherited` are reused by that name, and closed with the
-        others. `lengths` overrides the declared sizes.
+        """A map's name in the kernel is `prefix` plus its declared name. A map in `inherited` with that name is reused instead of
+        created, and `close` closes it too. `lengths` overrides the declared sizes.
         """
         self._prefix, self._lengths, self._open = prefix, lengths, dict(inherited)
 

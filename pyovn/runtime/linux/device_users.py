@@ -1,4 +1,4 @@
-"""Finds the host's VLAN devices on top of other devices, and reports changes of these and of tc filters."""
+"""Finds the VLAN devices that the host has on top of other devices, and reports changes of VLAN devices and tc filters."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Netlink requests in batches, and long dumps that do not block the caller, for the kernel module and for conntrack.
+"""Netlink for the openvswitch kernel module and for conntrack: batches of requests, and long dumps that do not block the caller.
 
-Messages are built and parsed by `netlink.py`. Its `Netlink` waits for each reply, which is enough for devices and routes, and it imports
-quickly enough for the CNI plugin.
+Messages are built and parsed by `netlink.py`. The `Netlink` class there waits for each reply. That is enough for devices and routes,
+and that module imports quickly enough for the CNI plugin.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ NETLINK_GENERIC = 16
 _CAP_ACK = 10
 _CTRL, _CTRL_GETFAMILY, _CTRL_FAMILY_ID, _CTRL_FAMILY_NAME = 16, 3, 1, 2
 BUFFER, BATCH = 1 << 21, 1 << 15
-"""The size of socket buffers, and the bytes of requests whose replies fit into them."""
+"""The size of the socket buffers, and the number of request bytes sent at once, chosen so that the replies fit into the buffer."""
 PATIENCE_S = 0.002
 
 Request: TypeAlias = tuple[int, int, bytes]
@@ -50,7 +50,7 @@ def open_socket(protocol: int = NETLINK_GENERIC) -> socket.socket:
 
 
 class Channel:
-    """A socket for requests. The kernel carries them out while they are sent, so replies never have to be waited for."""
+    """A netlink socket for requests. The kernel processes requests during the send call, so the replies are ready without waiting."""
 
     def __init__(self, protocol: int = NETLINK_GENERIC) -> None:
         self._protocol, self._sock = protocol, open_socket(protocol)

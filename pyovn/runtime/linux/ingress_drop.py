@@ -1,7 +1,7 @@
-"""Keeps packets that arrive at a port's device away from the host's own network stack.
+"""Keeps packets that arrive on an Open vSwitch port's device away from the host's own network stack.
 
-A packet socket only receives copies, so a VM could otherwise reach the host's services past every OpenFlow flow. An nftables chain at
-the device's ingress drops the originals. It stays when the process ends, like the kernel programs.
+A packet socket receives only copies, so without this a VM could reach the host's services and bypass all OpenFlow flows. An nftables
+chain at the device's ingress drops the original packets. Like the attached eBPF programs, the chain stays when the process ends.
 """
 
 from __future__ import annotations
@@ -43,8 +43,9 @@ class Barrier:
         self._is_refused = self._lasts = False
 
     def close_at(self, name: str, tags: Iterable[int]) -> None:
-        """Keep a device's packets from the host's stack, except those with the tags of its VLAN devices. If the kernel does not support
-        this, that is logged once."""
+        """Drop a device's packets before the host's stack, except those with the VLAN `tags` of its VLAN devices. If the kernel does
+        not support this, log one warning.
+        """
         try:
             self._set(name, [*map(_accept_tag, tags)])
         except OSError as error:
@@ -79,8 +80,9 @@ class Barrier:
             self._remove(name)
 
     def open_others(self) -> bool:
-        """Stop dropping the packets of devices that only a previous process had as ports. Returns False if the table is not available, for
-        example because another switch runs in this network namespace."""
+        """Remove the drop chains of devices that were ports only of a previous ovs-vswitchd process. Returns False if the nftables
+        table is not available, for example because another ovs-vswitchd runs in this network namespace.
+        """
         try:
             for name in _stopped(self._session()) - self._closed:
                 self._remove(name)
@@ -104,7 +106,7 @@ class Barrier:
             self._session().exchange(*_batch((_DELETE_CHAIN, 0, _chain(name))))
 
     def _session(self) -> Netlink:
-        """A netlink session that owns the table, so that flushing the host's own rules does not remove it."""
+        """The netlink socket that owns the nftables table. An owned table is not removed when the host flushes its ruleset."""
         if self._netlink is None:
             netlink = Netlink(_NETFILTER)
             try:
@@ -117,7 +119,9 @@ class Barrier:
 
 
 def _own(netlink: Netlink) -> bool:
-    """Create the table or take it over. Returns whether the table both has an owner (Linux 5.12) and outlives that owner (Linux 6.9)."""
+    """Create the nftables table or take it over. Returns whether the table both has an owner (needs Linux 5.12) and outlives that owner
+    (needs Linux 6.9).
+    """
     for flags in (_OWNED | _LASTING, _OWNED, 0):
         try:
             netlink.exchange(*_batch((_NEW_TABLE, CREATE, _OURS + _number(2, flags))))
@@ -130,7 +134,7 @@ def _own(netlink: Netlink) -> bool:
 
 
 def _stopped(netlink: Netlink) -> set[str]:
-    """The names of the devices that have a drop chain in the switch's table."""
+    """The names of the devices that have a drop chain in the nftables table `ovs-vswitchd`."""
     chains = [dict(attributes(reply.body[len(_FAMILY) :])) for reply in netlink.request(_GET_CHAIN, _FAMILY, DUMP)]
     return {os.fsdecode(chain[3].rstrip(b"\0").removeprefix(CHAIN)) for chain in chains if chain[1] == TABLE + b"\0"}
 

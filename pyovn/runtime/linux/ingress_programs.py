@@ -1,5 +1,5 @@
-"""Attaches the switch's eBPF programs to devices: with tcx or, before Linux 6.6, as tc filters. They stay attached when the
-process ends.
+"""Attaches the eBPF programs of ovs-vswitchd to network devices, with tcx or, before Linux 6.6, as tc filters. The programs stay
+attached when the process ends.
 """
 
 from __future__ import annotations
@@ -16,9 +16,9 @@ from pyovn.runtime.linux.namespaces import other_namespaces, within
 from pyovn.runtime.linux.netlink import CREATE, DUMP, EXCLUSIVE, Netlink, attribute, attributes
 
 FAMILY = "ov_"
-"""The names of the switch's programs and maps begin with this."""
+"""The name prefix of ovs-vswitchd's eBPF programs and maps."""
 _OURS = FAMILY, "ovs_ports", "ovs_flows"
-"""The name prefixes of our programs, including those of pyovn 26.3.0."""
+"""The name prefixes that identify ovs-vswitchd's eBPF programs, including those of pyovn 26.3.0."""
 
 _NEW_QDISC, _NEW_FILTER, _DELETE_FILTER, _GET_FILTER = 36, 44, 45, 46
 _MESSAGE, _NUMBER = struct.Struct("=B3xiIII"), struct.Struct("=I")
@@ -29,7 +29,9 @@ _KIND, _OPTIONS, _DESCRIPTOR, _FLAGS, _ID, _DIRECT_ACTION = 1, 2, 6, 8, 11, 1
 
 
 def attach(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
-    """Attach a program ahead of other tools' programs, replacing the switch's earlier ones. Does nothing if it is already attached."""
+    """Attach an eBPF program ahead of other tools' programs, and detach ovs-vswitchd's earlier ones. Does nothing if it is already
+    attached.
+    """
     with _programs(ifindex, hook) as (former, _):
         if [*map(bpf.id_of, former)] == [bpf.id_of(program)]:
             return
@@ -45,7 +47,9 @@ def attach(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
 
 
 def detach(ifindex: int, but: int = -1) -> bool:
-    """Detach the switch's programs from a device's ingress, except the program `but`; returns whether any was detached."""
+    """Detach ovs-vswitchd's eBPF programs from a device's ingress, except the program with descriptor `but`; returns whether any was
+    detached.
+    """
     with _programs(ifindex) as (ours, _):
         doomed = [each for each in ours if but < 0 or bpf.id_of(each) != bpf.id_of(but)]
         has_filter = sum(bpf.detach(each, ifindex) for each in doomed) < len(doomed)
@@ -56,7 +60,9 @@ def detach(ifindex: int, but: int = -1) -> bool:
 
 
 def detach_elsewhere(program: int) -> None:
-    """Detach a program, and earlier ones that share its maps, from devices in other network namespaces. Only tcx survives such a move."""
+    """Detach an eBPF program, and earlier programs that share its maps, from devices that were moved to other network namespaces. Only
+    tcx attachments survive such a move, so tc filters are not checked.
+    """
     maps = set(bpf.map_ids(program))
     for namespace in other_namespaces():
         with suppress(OSError), within(namespace):
@@ -72,25 +78,25 @@ def _detach_sharing(ifindex: int, maps: set[int]) -> None:
 
 
 def maps_at(ifindex: int) -> dict[str, bpf.Map]:
-    """The maps of the switch's program on a device, by name; empty if no such program is attached."""
+    """The maps of ovs-vswitchd's eBPF program on a device, by name; empty if no such program is attached."""
     with _programs(ifindex) as (ours, _):
         return bpf.maps_of(ours[0]) if ours else {}
 
 
 def has_others(ifindex: int) -> bool:
-    """Whether other tools have programs or filters at a device's ingress."""
+    """Whether other tools have eBPF programs or tc filters at a device's ingress."""
     with _programs(ifindex) as (_, others):
         return bool(others)
 
 
 @contextmanager
 def _programs(ifindex: int, hook: int = bpf.INGRESS) -> Iterator[tuple[list[int], int]]:
-    """Descriptors of the switch's programs at a device, and the number of other programs and filters."""
+    """Yield the descriptors of ovs-vswitchd's eBPF programs on a device, and the number of other tools' programs and filters."""
     filters = _filters(ifindex, hook)
     ours, every = [], [*bpf.attached(ifindex, hook), *filters]
     with ExitStack() as opened:
         for number in filter(None, every):
-            # The program may have been unloaded meanwhile.
+            # Skip a program that has been unloaded since it was listed.
             with suppress(FileNotFoundError, bpf.BpfError):
                 opened.callback(os.close, program := bpf.open_program(number))
                 ours += [program] * bpf.name_of(program).startswith(_OURS)
@@ -98,7 +104,7 @@ def _programs(ifindex: int, hook: int = bpf.INGRESS) -> Iterator[tuple[list[int]
 
 
 def _filters(ifindex: int, hook: int) -> list[int]:
-    """For each tc filter of a device: its program id if the filter is the switch's, otherwise 0."""
+    """For each tc filter of a device: the id of its eBPF program if ovs-vswitchd added the filter, otherwise 0."""
     ids = []
     with suppress(OSError), closing(Netlink()) as netlink:
         for reply in netlink.request(_GET_FILTER, _MESSAGE.pack(0, ifindex, 0, _PARENTS[hook], 0), DUMP):

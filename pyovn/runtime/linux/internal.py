@@ -1,7 +1,8 @@
-"""Ports of type `internal` as veth pairs.
+"""Implements Open vSwitch ports of type `internal` as veth pairs.
 
-The far end has the port's name and belongs to the user, who can give it addresses and move it to another network namespace. The near end
-stays here and is handled like any other device. Both stay when the daemon ends, so that the next process takes them over.
+The far end has the port's name and belongs to the user, who can give it addresses and move it to another network namespace. The near
+end stays in the namespace of ovs-vswitchd, which handles it like any other device. Both ends stay when the daemon exits, so that the
+next process takes them over.
 """
 
 from __future__ import annotations
@@ -30,7 +31,7 @@ def near_end(name: str) -> str:
 
 
 class InternalPorts:
-    """The veth pairs in this network namespace."""
+    """The veth pairs of the internal ports in this network namespace."""
 
     def __init__(self) -> None:
         self._netlink = Netlink()

@@ -23,7 +23,9 @@ _POLICY = struct.Struct("@16s16s2s2s4xHBBBiI12Q8xBB0Q")
 
 
 class Traffic(NamedTuple):
-    """The datagrams of a tunnel in one direction; `ends` are source and destination address, `port` is the destination port."""
+    """The UDP datagrams of a tunnel in one direction. `ends` is the source address followed by the destination address, and `port` is
+    the destination port.
+    """
 
     direction: int
     ends: bytes
@@ -46,7 +48,7 @@ class Selector(NamedTuple):
 
 
 class Policies:
-    """Finds the flows that the host may have to encrypt or block, and caches the result until the kernel reports a change."""
+    """Finds the tunnel traffic that an IPsec policy may encrypt or block, and caches the results until the kernel reports a change."""
 
     def __init__(self) -> None:
         self._watch: Watch | None = None
@@ -57,7 +59,7 @@ class Policies:
         except OSError as error:
             if error.errno != errno.EPROTONOSUPPORT:
                 raise
-            # The kernel has no IPsec.
+            # The kernel has no IPsec support, so there are no policies.
             self._selectors = []
 
     def filenos(self) -> list[int]:
@@ -65,7 +67,9 @@ class Policies:
         return [] if self._watch is None else [self._watch.fileno()]
 
     def cover(self, flow: Traffic) -> bool:
-        """Whether a policy may apply to a flow. Priorities, marks, devices and source ports are ignored, which errs on the safe side."""
+        """Whether a policy may apply to this tunnel traffic. Priorities, marks, devices and source ports are ignored, so the result may
+        be True although no policy applies.
+        """
         if flow not in self._known:
             if self._selectors is None:
                 self._selectors = _read_selectors()

@@ -25,7 +25,7 @@ def within(file: str) -> Iterator[None]:
     with open(OWN, "rb") as own, open(file, "rb") as other:
         if setns(other.fileno(), _CLONE_NEWNET):
             number = ctypes.get_errno()
-            raise OSError(number, "it is no network namespace" if number == errno.EINVAL else os.strerror(number))
+            raise OSError(number, "it is not a network namespace" if number == errno.EINVAL else os.strerror(number))
         try:
             yield
         finally:
@@ -33,7 +33,7 @@ def within(file: str) -> Iterator[None]:
 
 
 def other_namespaces() -> list[str]:
-    """One file for each other network namespace that is mounted or has a process."""
+    """One path for each other network namespace that is mounted or has a process."""
     with open("/proc/self/mounts", errors="surrogateescape") as mounts:
         files = [words[1].replace("\\040", " ") for words in map(str.split, mounts) if words[2] == "nsfs"]
     found: dict[int, str] = {}

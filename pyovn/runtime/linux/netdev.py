@@ -115,8 +115,9 @@ def socket_drops(sock: socket.socket) -> int:
 
 
 def packet_age(descriptor: int) -> float:
-    """Seconds since the arrival of the packet that was last read from a socket; 0 if that is unknown, as for a TAP device. The first call
-    makes the kernel note the arrival times."""
+    """The seconds since the packet that was last read from a socket arrived; 0 if unknown, as for a TAP device. The kernel records
+    arrival times only after the first call.
+    """
     try:
         seconds, microseconds = _TIMEVAL.unpack(fcntl.ioctl(descriptor, _SIOCGSTAMP, bytes(_TIMEVAL.size)))
     except OSError:
@@ -155,7 +156,7 @@ def set_queue_length(name: str, frames: int) -> None:
 
 
 def disable_lro(name: str) -> None:
-    """Turn large receive offload off, if the device has it: it joins frames in a way that cannot be undone for forwarding."""
+    """Turn off large receive offload (LRO), if the device has it. LRO merges frames in a way that cannot be undone for forwarding."""
     request = array("I", (_ETHTOOL_GFLAGS, 0))
     pointer = struct.pack("P", request.buffer_info()[0])
     with suppress(OSError):

@@ -145,7 +145,7 @@ class Watch:
         return self.news() != []
 
     def news(self) -> list[Reply] | None:
-        """The changes since the last call; None if the kernel has dropped some."""
+        """The notifications received since the last call; None if the kernel has dropped some."""
         news: list[Reply] = []
         is_complete = True
         while True:

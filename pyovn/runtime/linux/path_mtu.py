@@ -1,7 +1,7 @@
-"""Path MTU discovery (RFC 1191, RFC 8201) for the datagrams that the eBPF datapath sends.
+"""Path MTU discovery (RFC 1191, RFC 8201) for the tunnel datagrams that the eBPF datapath sends.
 
-The kernel learns a path MTU only from ICMP errors about a socket's packets, and these datagrams have no socket. A raw socket for UDP
-stands in: it counts as the sender of every datagram, and a filter keeps it from receiving any.
+The kernel learns a path MTU only from ICMP errors about a socket's packets, and these datagrams have no socket. So this module opens
+a raw UDP socket, which the kernel treats as the sender of every UDP datagram. A filter keeps that socket from receiving data.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ class PathMtuWatch:
     def __init__(self) -> None:
         self._sockets: list[socket.socket] = []
         for family in _RECEIVE_ERRORS:
-            # The kernel may lack IPv6.
+            # Skip an address family that the kernel lacks, such as IPv6.
             with suppress(OSError):
                 self._sockets.append(_error_socket(family))
 
@@ -51,7 +51,7 @@ def _too_long_for(sock: socket.socket) -> Iterator[bytes]:
             _, control, _, address = sock.recvmsg(0, 256, socket.MSG_ERRQUEUE)
             if any(_ERRNO.unpack_from(data) == (errno.EMSGSIZE,) for _, _, data in control):
                 yield socket.inet_pton(sock.family, address[0].partition("%")[0])
-    # Clear an error that did not fit into the error queue. It would keep the descriptor readable.
+    # Clear a pending error that did not fit into the error queue, because it would keep the descriptor readable.
     sock.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR)
 
 

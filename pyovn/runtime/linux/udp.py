@@ -24,7 +24,9 @@ MAX_DATAGRAM = 65535
 BUFFER_SIZE = 4 * 1024 * 1024
 MAX_QUEUES = 100
 SENDERS = 32
-"""The number of source ports, by which routers distribute tunnel traffic over several paths (RFC 8926, 3.3)."""
+"""The number of sending sockets, each with its own UDP source port. Routers hash the source port to spread tunnel traffic over several
+paths (RFC 8926, 3.3).
+"""
 
 _IP, _IPV6, _UDP = socket.IPPROTO_IP, socket.IPPROTO_IPV6, socket.IPPROTO_UDP
 _IP_TOS, _IP_TTL, _IP_PKTINFO, _IP_MTU_DISCOVER, _IP_RECVTTL, _IP_RECVTOS, _IP_MTU = 1, 2, 8, 10, 12, 13, 14
@@ -42,8 +44,9 @@ class UdpError(Exception):
 
 
 class Datagram(NamedTuple):
-    """A received datagram with source, destination, and IP header fields. With `size`, the kernel has joined several of this length (GRO);
-    the last one may be shorter."""
+    """A received datagram with its source, destination and IP header fields. If `size` is not 0, the kernel has merged several
+    datagrams of that length (GRO); the last one may be shorter.
+    """
 
     payload: bytes
     source: str
@@ -64,14 +67,14 @@ class SendOptions(NamedTuple):
     ttl: int = 64
     may_fragment: bool = False
     priority: int = 0
-    """The priority, which selects the device's queue (see `shaping`)."""
+    """The socket priority (SO_PRIORITY), which selects the device's QoS queue."""
 
 
 DEFAULT_OPTIONS = SendOptions()
 
 
 class UdpPort:
-    """A UDP port for IPv4 or IPv6."""
+    """The sockets that receive and send on one UDP tunnel port, for IPv4 or IPv6."""
 
     def __init__(self, sock: socket.socket, version: int) -> None:
         self._sock = sock
@@ -112,8 +115,8 @@ class UdpPort:
         return datagrams
 
     def split(self, count: int, selector: Program) -> list[UdpPort]:
-        """Open `count` more sockets on this port; raises `UdpError`. The BPF program `selector` picks the socket for each payload, where 0
-        is this one. The port was first bound exclusively, so no other program shares it.
+        """Open `count` more sockets on this UDP port (SO_REUSEPORT); raises `UdpError`. The classic BPF program `selector` picks the
+        socket for each datagram, and 0 means this socket. The port was first bound exclusively, so no other process shares it.
         """
         others: list[UdpPort] = []
         try:
@@ -185,7 +188,9 @@ class UdpPort:
 
 
 def path(version: int, to: tuple[str, int], source: str) -> tuple[int, str]:
-    """The path MTU for datagrams, less the headers of the host's IPsec, and their source address; `OSError` without a route."""
+    """The path MTU to `to`, less the overhead of the host's IPsec, and the source address that datagrams would have. Raises `OSError`
+    if there is no route.
+    """
     with socket.socket(_FAMILIES[version], socket.SOCK_DGRAM) as probe:
         probe.bind((source, 0))
         probe.connect(to)
@@ -206,7 +211,7 @@ def open_udp(port: int, *, version: int = 4, is_shared: bool = False) -> UdpPort
     """Open `port` on all addresses of IP `version`; `UdpError` if it is in use."""
     sock = bound_socket(socket.SOCK_DGRAM, 0, port, version, is_shared=is_shared)
     if version == 6:
-        # Tunnel datagrams need no checksum (RFC 6935, RFC 7348), but Linux drops them on IPv6 by default.
+        # Accept a zero UDP checksum. Tunnels may omit it (RFC 6935, RFC 7348), but Linux drops such IPv6 datagrams by default.
         sock.setsockopt(_UDP, _NO_CHECK6_RX, 1)
     opened = UdpPort(sock, version)
     opened.join_datagrams(True)

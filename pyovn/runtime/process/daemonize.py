@@ -1,5 +1,6 @@
-"""Daemonizing: fork, session, pid file, monitor process. The parent exits with status 0 when its child has called `complete`, or with the
-child's status if that ended before."""
+"""Daemonizing: fork, new session, pid file and monitor process. The parent exits with status 0 when its child calls `complete`, or with
+the child's status if the child exits first.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +22,7 @@ RESTARTING_SIGNALS |= {signal.SIGXCPU, signal.SIGXFSZ}
 CRASHED = os.EX_SOFTWARE
 """The exit status of a daemon that an unhandled exception has ended after start-up. The monitor restarts the daemon on this status."""
 MIN_LIFE_S = 10.0
-"""Minimum seconds between restarts of a program that crashes, after the first."""
+"""The minimum number of seconds between restarts of a crashing daemon. The first restart is immediate."""
 
 log = logging.getLogger("daemon_unix(monitor)")
 trace_log = logging.getLogger("backtrace(monitor)")
@@ -45,7 +46,7 @@ class Daemon:
 
 
 def start(daemon: Daemon) -> None:
-    """Fork as requested and lock the pid file. Returns only in the process that will serve, which then calls `complete`."""
+    """Fork as requested and lock the pid file. Returns only in the process that will run the daemon, which must then call `complete`."""
     if daemon.pidfile and not daemon.overwrite_pidfile:
         check_free(daemon.pidfile)
     raise_open_files_limit()
@@ -82,7 +83,7 @@ def finish(daemon: Daemon) -> None:
 
 
 def _fork_and_wait() -> int:
-    """Fork; the child gets a pipe to report on, and the parent exits after the report."""
+    """Fork. The child gets the write end of a pipe, on which it reports that it is ready. The parent waits for that report and exits."""
     reading, writing = os.pipe()
     pid = os.fork()
     if pid == 0:
@@ -98,7 +99,9 @@ def _status_of(pid: int) -> int:
 
 
 def _fork_monitored(daemon: Daemon) -> None:
-    """Stay as a monitor process that restarts the program when it crashes, by a signal or an exception, and logs where it crashed."""
+    """Fork, and return in the child. The parent stays as a monitor process: when the child crashes, by a signal or an exception, it
+    logs the stack trace and forks again.
+    """
     trace = memfd_create("backtrace")
     crashes, started, (name, *arguments) = 0, -MIN_LIFE_S, title()
     while True:

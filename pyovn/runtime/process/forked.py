@@ -52,7 +52,8 @@ class Forked:
         if data := os.read(self._pipe, READ_SIZE):
             self._output += data
             return
-        # The kernel closes a process's descriptors after it has released its memory, so this does not wait long.
+        # The pipe is closed, so `waitpid` does not block for long: the kernel closes a process's descriptors after it has released the
+        # process's memory.
         status = os.waitstatus_to_exitcode(os.waitpid(self._pid, 0)[1])
         self._loop.remove(self)
         self._loop.forget(self._pipe)
@@ -62,7 +63,9 @@ class Forked:
 
 
 def _work(title: str, work: Callable[[], str], output: int) -> NoReturn:
-    """The main function of the fork. It first closes the daemon's sockets and files, so that peers and locks do not depend on it."""
+    """The main function of the forked process. It first closes the inherited sockets and files, so that it does not keep the daemon's
+    connections and locks open.
+    """
     status = 1
     try:
         logging.disable()

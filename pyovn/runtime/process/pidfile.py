@@ -27,7 +27,7 @@ def make_pidfile(name: str) -> int:
 
 
 def read_pidfile(name: str) -> int:
-    """The process that has locked the pid file `name`; `DaemonError` with the reason if there is none."""
+    """The id of the process that has locked the pid file `name`; raises `DaemonError` with the reason if there is none."""
     try:
         with open(name) as file:
             text = file.read()

@@ -31,7 +31,7 @@ def ids_of(user: str) -> tuple[int, int]:
 
 
 def become(user: str, capabilities: Iterable[int] = ()) -> None:
-    """Change to user `USER[:GROUP]`, and keep these of the capabilities that the process has."""
+    """Change to user `USER[:GROUP]`. Of the process's current capabilities, only those in `capabilities` are kept."""
     import ctypes
 
     libc = ctypes.CDLL(None, use_errno=True)
@@ -54,7 +54,7 @@ def become(user: str, capabilities: Iterable[int] = ()) -> None:
             call("capset", header, struct.pack("=6I", kept, kept, 0, 0, 0, 0))
     except OSError as error:
         raise DaemonError(f"user {user}: {error.strerror}, aborting.") from None
-    # Modules are imported lazily, so the new user must be able to read them.
+    # Check that the new user can read Python and pyovn, because modules are still imported later.
     for file in (os.__file__, __file__):
         if not os.access(file, os.R_OK):
             raise DaemonError(f"user {user} cannot read {os.path.dirname(file)}; install pyovn and Python where it can, such as in /opt")
@@ -68,7 +68,9 @@ def end_with_parent() -> None:
 
 
 def raise_open_files_limit() -> None:
-    """Raise the soft limit, usually 1,024, to the hard one: a switch needs a descriptor for each port, a server for each client."""
+    """Raise the soft limit on open files, usually 1,024, to the hard limit. ovs-vswitchd needs a descriptor for each port, and
+    ovsdb-server one for each client.
+    """
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     with contextlib.suppress(OSError, ValueError):
         resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(hard, MAX_OPEN_FILES)), hard))

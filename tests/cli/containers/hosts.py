@@ -54,7 +54,9 @@ def remains(host):
 
 
 def vanish(host, container):
-    """Replace a container's namespace by an empty one. The lab's switch notices a missing device only when it starts."""
+    """Make a container disappear without a DEL, by replacing its namespace with an empty one. ovs-vswitchd is restarted, because in the
+    lab it notices a missing device only at start-up.
+    """
     host.net.stop(host.node, "ovs-vswitchd")
     host.sh(f"ip netns del {container}; ip netns add {container}")
     host.net.start(host.node, "ovs-vswitchd")
@@ -149,10 +151,11 @@ class Killed(BaseException):
 
 
 class Faulty:
-    """A host that injects a fault at database or namespace call number `step`. Only calls for which `counts` holds are numbered.
+    """A `Host` that injects a fault into database or namespace call number `step`. Only calls for which `counts` returns True are
+    numbered.
 
-    The fault is "killed" (the plugin dies), "refused" (the call fails), "lost" (the call succeeds but its reply is lost), or a function,
-    which runs before the call as a concurrent process would.
+    The fault is "killed" (the plugin dies), "refused" (the call fails), "lost" (the call succeeds but its reply is lost), or a
+    function, which runs before the call as a concurrent process would.
     """
 
     def __init__(self, host, step, fault, counts=lambda name, arguments: True):
