@@ -18,7 +18,7 @@ SYS_PIDFD_SEND_SIGNAL = 424
 
 
 def descendants(pid):
-    """The children of a process, and theirs; those that end meanwhile may be missing."""
+    """All descendants of a process. Processes that exit meanwhile may be missing."""
     for child in children(pid):
         yield child
         yield from descendants(child)
@@ -54,7 +54,8 @@ class Processes(ExitStack):
 
     def send(self, number):
         for process in self.held:
-            # Not every build of Python has signal.pidfd_send_signal. The call fails only for a process that has ended.
+            # Use the raw system call, because not every build of Python has signal.pidfd_send_signal. It fails only for a process that
+            # has ended.
             ctypes.CDLL(None).syscall(*map(ctypes.c_long, (SYS_PIDFD_SEND_SIGNAL, process, number, 0, 0)))
 
     def end_by_themselves(self):

@@ -35,7 +35,9 @@ LONG = (
     "tests/vswitch/test_mirrors.py::test_mirroring_equals",
     "tests/vswitch/test_spanning_trees.py",
 )
-"""Prefixes of the ids of long tests. Tests that are marked both `integration` and `slow` are long, too, except these:"""
+"""The prefixes of the ids of long tests. Tests that are marked both `integration` and `slow` are long too, except those in
+`WHOLE_NETWORKS`.
+"""
 WHOLE_NETWORKS = (
     "tests/integration/test_getting_started.py",
     "tests/integration/test_two_hosts.py::test_network_works_with_only",
@@ -48,7 +50,9 @@ FIRST_SEEDS = {
 """For each file of seeded tests, the number of seeds that `make test` runs. The later seeds belong to `make test-long`."""
 
 HEAVY = ("tests/integration/", "tests/histories/", "tests/diagnostics/", "tests/cli/", "tests/api/", "tests/northd/", "tests/lab/")
-"""Directories with files that take long. They come first, so that both workers end together on short files."""
+"""The directories with long-running test files. They run first, so that both pytest-xdist workers finish at about the same time, on
+short files.
+"""
 
 NOT_QUICK = Path(__file__).with_name("not_quick.txt")
 """The test functions of `make test` whose cases take more than `QUICK_S` on average. `make record-quick` writes it."""

@@ -30,10 +30,12 @@ LAYERS = (
     ("cli", "diagnostics.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"), ("programs",),
     ("forwards", "programs.manual", "pytest_plugin"),
 )  # fmt: skip
-"""The lowest layer comes first. A package imports itself and those of earlier rows, but no other of its own row. A subpackage that is
-not listed belongs to its parent. The one exception: `pyovn.forward` and `forwards/modules.py` import moved modules from any row."""
+"""The import layers, lowest first. A package may import itself and the packages of earlier rows, but no other package of its own row. A
+subpackage that is not listed belongs to its parent. The one exception: `pyovn.forward` and `forwards/modules.py` import moved
+modules from any row.
+"""
 PART_OF = {"vswitch.datapath.ebpf": "vswitch.host", "vswitch.datapath.module": "vswitch.host"}
-"""The daemon's sides of the kernel datapaths use the operating system, so they belong to the layer of the real host."""
+"""The userspace parts of the eBPF and kernel module datapaths use the operating system, so they belong to the layer of `vswitch.host`."""
 KERNEL_CODE = "pyovn/vswitch/datapath/ebpf/program/"
 
 LEVEL = {package: level for level, row in enumerate(LAYERS) for package in row}
@@ -42,14 +44,16 @@ ON_THE_SYSTEM = (
     "runtime/", "controller/kernel/", "daemons/real/", "lab/real/", "programs/client/", "programs/services/",
     "vswitch/host/", "vswitch/datapath/ebpf/", "vswitch/datapath/module/",
 )  # fmt: skip
-"""The only directories whose modules may import those of `RUNTIME_ONLY`."""
+"""The only directories whose modules may import the modules in `RUNTIME_ONLY`."""
 SYSTEM = re.compile(
     r"(os|posix|shutil|tempfile|glob|mmap|ctypes|resource|platform|getpass|multiprocessing|urllib\.request|http\.client)(\..*)?"
     r"|pathlib(\.Path)?|(io\.)?open|input|sys\.std(in|out|err)|inspect\.getsource|(.*\.)?(uuid[14]|datetime\.(utc)?now|date(time)?\.today)"
 )
 """Further names that reach files, clocks, random numbers and processes. `logging` is allowed, because the program configures it."""
 AROUND_THE_MACHINES = (*ON_THE_SYSTEM, "programs/", "pytest_plugin.py")
-"""The directories that may use `SYSTEM` and import each other. So may a package's `__main__`, and the following modules."""
+"""The directories that may use the names in `SYSTEM` and import each other. A package's `__main__` and the modules in
+`USES_OF_THE_SYSTEM` may use those names too.
+"""
 USES_OF_THE_SYSTEM = {
     "pyovn/cli/ctl/session.py": "the time of day, for log lines and the times that `--wait` measures",
     "pyovn/cli/ctl/vlog.py": "the host's name and the process id, for log lines",
@@ -77,7 +81,9 @@ def parsed(path: Path) -> ast.Module:
 
 @pytest.fixture(autouse=True, scope="module")
 def trees() -> Iterator[None]:
-    """Turn the garbage collector off and drop the syntax trees afterwards. It would scan their millions of nodes again and again."""
+    """Turn the garbage collector off during these tests, because it would scan the millions of syntax tree nodes again and again. Drop
+    the trees afterwards.
+    """
     gc.disable()
     yield
     parsed.cache_clear()
@@ -159,14 +165,14 @@ def check_imports(path: Path, tree: ast.Module) -> Iterator[str]:
         here = "programs"  # `python -m pyovn.lab` is a command, and nothing imports it.
     for module in imports(tree):
         if module.split(".")[0] in RUNTIME_ONLY and not is_within(name_of(path), ON_THE_SYSTEM):
-            yield f"imports {module}, which machines must not"
+            yield f"imports {module}, which only the directories in ON_THE_SYSTEM may import"
         is_machine = here != "programs" and not is_within(name_of(path), (*AROUND_THE_MACHINES, "forwards/"))
         if is_machine and is_within(f"{module.replace('.', '/')}/", AROUND_THE_MACHINES):
             yield f"imports {module}, which uses the operating system"
         there = package_of(module)
         if there and there in LEVEL and here in LEVEL and there != here:
             if LEVEL[there] >= LEVEL[here]:
-                yield f"imports {module}, which is not below it"
+                yield f"imports {module}, which is not in a lower row of LAYERS"
 
 
 def uses_of_the_system(tree: ast.Module) -> set[str]:
@@ -222,7 +228,7 @@ def test_compiled_modules_are_those_of_the_sources() -> None:
     made = max((path.stat().st_mtime for path in (ROOT / "pyovn").glob("compiled__mypyc.*.so")), default=0.0)
     sources = [path.with_name(f"{path.name.partition('.')[0]}.py") for path in (ROOT / "pyovn").rglob("*/*.so")]
     stale = [name_of(path) for path in sources if not path.exists() or path.stat().st_mtime > made]
-    assert not stale, "`make compiled` compiles them anew, `make pure` removes what was compiled"
+    assert not stale, "the compiled modules are stale; run `make compiled` to rebuild them or `make pure` to remove them"
 
 
 def imported(path: Path, modules: Mapping[str, Path]) -> set[str]:

@@ -127,13 +127,13 @@ def test_a_daemon_gets_its_umask_and_oom_score(place):
 
 
 def member(name):
-    """The options for a member of a cluster on unix sockets."""
+    """The ovn-ctl options that start the database `name` as a one-member RAFT cluster on a Unix socket."""
     if not Path(OVSDB_SERVER).exists():
         pytest.skip(f"needs Open vSwitch's {OVSDB_SERVER}")
     return [f"--cluster-server={OVSDB_SERVER}", f"--db-{name}-cluster-local-proto=unix", f"--db-{name}-cluster-local-addr=raft"]
 
 
-def test_a_cluster_begins_with_the_rows_of_a_standalone_file_and_the_current_schema(place):
+def test_standalone_database_becomes_a_cluster_with_its_rows_and_the_current_schema(place):
     old = schema_of(nb).to_json()
     del old["tables"]["NB_Global"]["columns"]["options"]
     (place.folder / "old.ovsschema").write_text(json.dumps({**old, "version": "7.0.0"}))
@@ -150,7 +150,7 @@ def test_a_cluster_begins_with_the_rows_of_a_standalone_file_and_the_current_sch
     assert (place.folder / "ovnnb_db.db.standalone").read_bytes() == before
 
 
-def test_cluster_state_reset_accepts_a_recreated_cluster(place):
+def test_sb_cluster_state_reset_lets_the_daemons_connect_to_a_recreated_cluster(place):
     place.run("ovn-ctl", "start_northd", *member("sb"))
     place.run("ovs-ctl", "start", "--no-ovs-vswitchd", "--system-id=h1", f"--external-id=ovn-remote=unix:{place.folder}/ovnsb_db.sock")
     place.run("ovn-ctl", "start_controller")
@@ -199,7 +199,7 @@ def test_status_northd_reports_only_ovn_northd(place):
     assert place.run("ovn-ctl", "status_northd").returncode == 1
 
 
-def test_probes_and_exporters_find_a_daemon_by_its_name_and_its_schema_version(place):
+def test_pidof_finds_ovsdb_server_by_name_and_db_version_has_the_schema_version(place):
     place.run("ovs-ctl", "start", "--no-ovs-vswitchd", "--system-id=h1")
     assert place.run("ovs-vsctl", "get", "Open_vSwitch", ".", "db_version").stdout == f'"{vswitch.VERSION}"\n'
     pid = (place.folder / "ovsdb-server.pid").read_text().strip()

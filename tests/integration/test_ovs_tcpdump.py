@@ -17,7 +17,7 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 @contextmanager
 def dumping(veths, *words):
-    """Run ovs-tcpdump during the block. Yields the process and its "listening" line or error message."""
+    """Run ovs-tcpdump during the block. Yields the process and either its "listening" line or its error message."""
     need("tcpdump")
     command = ["ip", "netns", "exec", f"{veths.name}-a", *our("ovs_tcpdump"), "--db-sock", f"unix:{veths.folder}/a/db.sock", "-nl", *words]
     with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True) as program:

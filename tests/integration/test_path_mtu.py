@@ -22,7 +22,7 @@ OVERHEAD = {4: 50, 6: 70}
 
 
 def learned(veths, address):
-    """The path MTU that g1 knows."""
+    """The path MTU to `address` that guest g1 has cached, as a list that is empty if there is none."""
     return [int(mtu) for mtu in re.findall(r"mtu (\d+)", veths.run("ip", "route", "get", address, host="g1"))]
 
 
@@ -47,7 +47,7 @@ def test_tcp_finds_the_mtu_of_a_tunnel(veths, fast, version, kind):
 
 @pytest.mark.parametrize(("version", "kind"), [(4, "geneve"), (6, "vxlan")])
 def test_path_mtu_of_the_underlay_is_learned_in_the_kernel(veths, version, kind):
-    """The connection is in the kernel before its first long datagram."""
+    """The connection already has an eBPF megaflow when its first oversized datagram is sent."""
     need_fast_path(veths)
     second_host(veths)
     veths.namespace("r")
@@ -58,14 +58,14 @@ def test_path_mtu_of_the_underlay_is_learned_in_the_kernel(veths, version, kind)
         ip(veths, "r", f"addr add {form.format(number, 1)}{suffix} dev wire{number}")
         ip(veths, host, f"addr add {form.format(number, 2)}{suffix} dev wire{number}", f"route add default via {form.format(number, 1)}")
         tunnel(veths, host, form.format(3 - number, 2), kind)
-    # The ICMP error also makes `send` fail, hence `suppress`.
+    # Ignore OSError, because the ICMP "too big" error also makes `send` fail.
     with exchange(veths, "g1", "g2", "10.0.0.2") as (near, _), suppress(OSError):
         eventually(lambda: learned(veths, "10.0.0.2") or not near.send(bytes(1400)))
     assert learned(veths, "10.0.0.2") == [1400 - OVERHEAD[version]]
     before = to_daemon(veths, "a")
     send_bulk(veths, "g1", "g2", "10.0.0.2")
     assert to_daemon(veths, "a") - before < FEW
-    # The kernel sends no notification when it forgets a path MTU, so `widened` has to poll.
+    # `Routes.widened` must notice by polling that the kernel has forgotten the path MTU, because the kernel sends no notification.
     with inside(f"{veths.name}-a"), closing(Routes()) as routes:
         remote = ip_address(form.format(2, 2)).packed
         assert routes.find(remote).mtu == 1400 and not routes.widened()
@@ -73,7 +73,7 @@ def test_path_mtu_of_the_underlay_is_learned_in_the_kernel(veths, version, kind)
         assert routes.widened() and routes.find(remote).mtu == 1500
 
 
-def test_a_route_changes_with_its_nexthop_object(veths):
+def test_cached_route_is_updated_when_its_nexthop_object_is_deleted(veths):
     veths.namespace("b")
     cable(veths, "a", "b", "wide")
     cable(veths, "a", "b", "narrow", 1300)
@@ -85,7 +85,7 @@ def test_a_route_changes_with_its_nexthop_object(veths):
         assert routes.changed() and routes.find(remote).mtu == 1300
 
 
-def test_refused_packet_counts_as_dropped_and_not_as_sent(veths):
+def test_oversized_packet_is_counted_as_dropped_and_not_as_sent(veths):
     connect(veths)
     ip(veths, "g1", "neigh add 10.0.0.9 lladdr 02:00:00:00:00:09 dev eth0")
     veths.program("ovs_ofctl", "add-flow", "br0", "priority=1,actions=drop", host="a")

@@ -1,4 +1,4 @@
-"""IP protocols without ports, GRE and VRRP, between VMs on two hosts with stateful ACLs."""
+"""IP protocols without L4 ports (GRE and VRRP) between VMs on two hosts, with stateful ACLs."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Queues and policing with real traffic: it uses the right queue and never exceeds its rate.
+"""Queues and policing with real traffic: the traffic uses the right queue and never exceeds its rate.
 
 Whether a rate is reached depends on the machine's load. So these tests check the kernel's qdisc configuration and upper bounds, and
-`tests/vswitch/test_qos.py` checks the switch's own policing in simulated time.
+`tests/vswitch/test_qos.py` checks ovs-vswitchd's own policing in simulated time.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ __all__ = ["veths"]
 MBIT = 1_000_000
 TIME_S = 1.5
 BULK = 20_000_000
-"""The bytes of `send_bulk`."""
+"""The number of bytes that `send_bulk` sends."""
 
 
 def add_rules(veths, *rules):
@@ -57,7 +57,7 @@ QOS = (
 
 
 def classes(shown):
-    """From the output of `tc -s class show`: by class, its rate and ceiling, and the bytes that it has sent."""
+    """Parse the output of `tc -s class show`. For each class, returns its rate and ceiling, and the bytes that it has sent."""
     found = re.findall(r"class htb (\S+) .* rate (\S+) (?:overhead \d+ )?ceil (\S+) .*\n Sent (\d+) bytes", shown)
     return {name: ((rate, ceiling), int(sent)) for name, rate, ceiling, sent in found}
 
@@ -100,7 +100,7 @@ def test_tunnel_traffic_uses_the_queues_of_the_egress_device(veths):
         tunnel = ["set", "interface", "tunnel", "type=geneve", f"options:remote_ip=192.0.2.{3 - number}"]
         veths.vsctl(host, "--may-exist", "add-br", "br0", "--", "add-port", "br0", "tunnel", "--", *tunnel)
         veths.guest(host, f"g{number}", f"10.0.0.{number}")
-    # The underlay device is shaped by another program, with the class id that the switch uses for queue 5.
+    # Shape the underlay device with tc, as an administrator would. Class 1:6 is the class that ovs-vswitchd selects for queue 5.
     veths.run("tc", "qdisc", "add", "dev", "wire", "root", "handle", "1:", "htb", host="a")
     veths.run("tc", "class", "add", "dev", "wire", "parent", "1:", "classid", "1:6", "htb", "rate", "10mbit", host="a")
     number = interface(veths, "g1", "ofport")
@@ -121,7 +121,9 @@ def test_policing_drops_traffic_beyond_the_rate(veths):
 
 
 def shower(near, far, size):
-    """Send datagrams of 1,000 bytes as fast as possible; the Mbit/s that arrive, if each is `size` bytes long on the wire."""
+    """Send datagrams of 1,000 bytes as fast as possible. Returns the Mbit/s that arrive, counting each datagram as `size` bytes on the
+    wire.
+    """
     eventually(lambda: is_drained(near, far))
     began = time.monotonic()
     with working(lambda going: shoot(near, 1000, going)):
@@ -181,6 +183,6 @@ def outside(made, name):
 
 
 def limited(made):
-    """The bytes that have left by the queue of 10 Mbit/s."""
+    """The number of bytes sent through the uplink's queues that have a ceiling of 10 Mbit/s."""
     queues = classes(made.run('ip netns exec "$ID-hv1" tc -s class show dev uplink'))
     return sum(sent for (_, ceiling), sent in queues.values() if ceiling == "10Mbit")

@@ -22,7 +22,9 @@ pytestmark = [pytest.mark.integration, pytest.mark.slow]
 
 @pytest.fixture
 def connection(veths):
-    """Both ends of a connection that is in the kernel while the switch is stopped. br0 and another bridge will start without flows."""
+    """Both sockets of a UDP connection that kernel megaflows keep forwarding while ovs-vswitchd is stopped. After the next start, br0
+    and a second bridge have no OpenFlow flows.
+    """
     need_fast_path(veths)
     veths.guest("a", "g1", "10.0.0.1")
     veths.guest("a", "g2", "10.0.0.2")
@@ -35,7 +37,7 @@ def connection(veths):
 
 
 def devices(veths, host):
-    """Index, name, flags and addresses of the devices that a user sees."""
+    """The ifindex, up flag and IPv4 addresses of each device in a namespace, by name, except `lo` and the datapath's internal devices."""
     found = json.loads(veths.run("ip", "-json", "address", host=host))
     return {each["ifname"]: (each["ifindex"], "UP" in each["flags"], [at["local"] for at in each["addr_info"] if at["family"] == "inet"])
             for each in found if not each["ifname"].startswith(("ovs", "lo"))}  # fmt: skip
@@ -56,7 +58,7 @@ def test_devices_outlast_restarts_with_and_without_the_fast_path_until_the_final
         assert (devices(veths, "a"), devices(veths, "m1")) == before
         assert "3 received" in veths.ping("m1", "10.0.0.2")
         send_bulk(veths, "m1", "a", "10.0.1.2")
-    # A port that was deleted while the switch was down loses its device at the next start.
+    # A port that was deleted while ovs-vswitchd was down loses its device at the next start.
     stop_switch(veths, "a")
     veths.vsctl("a", "--no-wait", "del-port", "m1")
     veths.start_switch("a")
@@ -66,7 +68,7 @@ def test_devices_outlast_restarts_with_and_without_the_fast_path_until_the_final
 
 
 def test_frames_during_a_start_are_attributed_to_the_right_port(veths):
-    """The ports are added in a different order from that in which a starting switch opens them."""
+    """The ports are added in a different order from the order in which a restarted ovs-vswitchd opens them."""
     need_fast_path(veths)
     names = ["p3", "p1", "p4", "p2"]
     for name in names:
@@ -86,11 +88,11 @@ def test_frames_during_a_start_are_attributed_to_the_right_port(veths):
 
 
 def start_waiting(veths, seconds):
-    """Start the switch with a different limit on how long it keeps inherited megaflows while waiting for OpenFlow flows."""
+    """Start ovs-vswitchd so that it keeps inherited megaflows for at most `seconds` while it waits for OpenFlow flows."""
     start_with(veths, f"import {takeover.__name__} as module; module.MAX_WAIT_S = {seconds}")
 
 
-def test_old_connections_pass_until_flows_arrive_and_then_follow_them(veths, connection):
+def test_inherited_megaflows_forward_until_openflow_flows_arrive_and_are_then_revalidated(veths, connection):
     start_waiting(veths, 3600)
     assert traffic.answered(*connection, PATIENCE_S)
     veths.program("ovs_ofctl", "add-flow", "br0", "actions=drop", host="a")
@@ -129,12 +131,12 @@ def test_a_new_port_does_not_get_the_inherited_megaflows_of_a_deleted_port(veths
     assert (forwarded("p1", "p3"), forwarded("p3", "p1")) == (False, False)
 
 
-def test_old_connections_end_if_no_flows_come(veths, connection):
+def test_inherited_megaflows_are_removed_if_no_openflow_flows_arrive_in_time(veths, connection):
     start_waiting(veths, 0.5)
     eventually(lambda: not passes(*connection))
 
 
-def test_old_connections_end_if_all_bridges_were_deleted(veths, connection):
+def test_inherited_megaflows_are_removed_if_all_bridges_were_deleted(veths, connection):
     if UPLINK_NAME not in veths.run("ip", "-brief", "link", host="a"):
         pytest.skip("without a bridge, the module's datapath cannot be told from that of another switch")
     assert traffic.answered(*connection, PATIENCE_S)
@@ -153,7 +155,7 @@ STATEFUL = (
 
 
 @pytest.mark.parametrize("is_allowed", [True, False])
-def test_inherited_megaflows_are_checked_and_kept(veths, tmp_path, is_allowed):
+def test_inherited_megaflows_are_revalidated_in_place_against_the_new_flows(veths, tmp_path, is_allowed):
     def install(*flows):
         (tmp_path / "flows").write_text("\n".join(flows))
         veths.program("ovs_ofctl", "-OOpenFlow15", "--bundle", "replace-flows", "br0", str(tmp_path / "flows"), host="a")

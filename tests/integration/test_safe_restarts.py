@@ -1,4 +1,4 @@
-"""A restart by ovs-ctl or ovn-ctl either completes or stops nothing. The switches have dummy devices."""
+"""A restart by ovs-ctl or ovn-ctl either runs to completion, or is refused before it stops anything. ovs-vswitchd uses dummy devices."""
 
 import os
 import signal
@@ -104,7 +104,7 @@ def test_restart_is_refused_if_a_daemon_would_refuse_its_options(host):
 
 
 @pytest.mark.parametrize("becomes_cluster", [False, True])
-def test_damaged_file_is_not_left_without_its_server(central, becomes_cluster):
+def test_restart_is_refused_while_the_database_file_is_damaged_and_works_after_compaction(central, becomes_cluster):
     restart = ["restart_nb_ovsdb", *(member("nb") if becomes_cluster else ())]
     file = central.folder / "ovnnb_db.db"
     with file.open("r+b") as stream:
@@ -124,7 +124,7 @@ def test_file_is_not_converted_to_the_schema_of_another_database(central):
     assert central.must("ovsdb-tool", "db-name", "ovnnb_db.db") == "OVN_Northbound\n"
 
 
-def test_hung_switch_is_asked_only_once(host, monkeypatch, capsys):
+def test_restart_queries_a_hung_ovs_vswitchd_only_once_and_saves_no_flows(host, monkeypatch, capsys):
     ask, asked = service.ask, []
     pid = int((host.folder / "ovs-vswitchd.pid").read_text())
 

@@ -22,7 +22,7 @@ UDP = bytes.fromhex("020000000002020000000001 0800 4500001c000000004011 66cf 0a0
 
 @pytest.fixture
 def send(veths, provider):
-    """Sends a datagram from the port p1."""
+    """A function that injects one UDP datagram into the port p1."""
     need_fast_path(veths)
     veths.vsctl("a", "set", "open_vswitch", ".", f"other_config:datapath-provider={provider}")
     silent_port(veths, "p1")
@@ -51,7 +51,7 @@ def test_observe_prints_a_drop_and_leaves_no_sample_behind(veths, send):
     eventually(lambda: "observe" not in appctl(veths, "a", "dpctl/dump-flows"))
 
 
-def test_a_collector_gets_a_share_of_the_packets(veths, send):
+def test_ipfix_collector_receives_a_sampled_share_of_the_packets(veths, send):
     def counted(pattern, command):
         return int(re.search(pattern, veths.program("ovs_ofctl", *command.split(), host="a"))[1])
 

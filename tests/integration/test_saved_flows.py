@@ -1,4 +1,6 @@
-"""`ovs-ctl restart` and `save-flows` keep the tables of bridges, also to and from Open vSwitch. The switches have dummy devices."""
+"""`ovs-ctl restart` and `save-flows` preserve the flows, groups, meters and TLV maps of all bridges, also when switching to and from
+Open vSwitch. ovs-vswitchd uses dummy devices.
+"""
 
 import os
 import shlex
@@ -170,7 +172,7 @@ def test_interrupted_restart_is_completed(host):
     host.vsctl(waiting)
     assert host.start("ovs-vswitchd", *DUMMY).returncode == host.ctl("restart").returncode == 0
     assert host.tables() == before
-    # After a power loss there are no saved flows, but the database still has the restore flags.
+    # Simulate a power loss: there are no saved flows, but the database still has the restore flags.
     host.vsctl(waiting)
     assert host.ctl("stop").returncode == host.ctl("start").returncode == 0
     host.assert_complete()

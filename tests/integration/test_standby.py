@@ -19,7 +19,7 @@ __all__ = ["place"]
 pytestmark = pytest.mark.slow
 
 SWITCHES, PORTS = 20, 10
-"""The number of switches that each round adds, and of ports on each."""
+"""The number of logical switches that each round adds, and the number of ports on each."""
 
 KILLED_AFTER = (1, 7, 14, SWITCHES)
 """For each round, the number of switches added before ovn-northd is killed."""
@@ -89,7 +89,7 @@ def test_standby_takes_over_without_rewriting_rows(place: Any) -> None:
         settle(client)
         after = versions(client)
         rewritten = [uuid for uuid, version in before.items() if after.get(uuid) != version]
-        # Only the shared datapath group grows, and it is not in `TABLES`. The flows that refer to it must not change.
+        # No earlier row may be rewritten. Only the shared Logical_DP_Group grows, and that table is not in `TABLES`.
         assert not rewritten, f"{len(rewritten)} of {len(before)} rows"
         assert tell(place, standby, "status") == "Status: active\n"
         active = standby

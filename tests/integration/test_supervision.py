@@ -33,7 +33,7 @@ class Manager:
         self.place = Place(folder)
         self.socket = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
         self.socket.bind(f"\0pyovn{os.getpid()}")
-        # The socket holds only ten messages, after which a daemon would block.
+        # Read notifications in a thread, because the socket holds only ten messages, after which a daemon would block.
         self.messages = queue.SimpleQueue()
         self.reader = threading.Thread(target=self._read, daemon=True)
         self.reader.start()
@@ -185,7 +185,7 @@ def test_a_whole_network_runs_as_another_user():
     assert found == {**servers, "ovn-controller": ("65534", 0x1000), "ovs-vswitchd": ("65534", 0x203400)}
 
 
-def test_unreadable_programs_give_the_user_a_clear_error(tmp_path):
+def test_user_option_gives_a_clear_error_if_that_user_cannot_read_the_installation(tmp_path):
     need()
     if not closed_folders():
         pytest.skip("everybody can read this Python")

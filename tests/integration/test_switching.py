@@ -76,13 +76,13 @@ SENT = {
 """For each sender, the frames that it broadcasts and those that each other guest must receive."""
 
 
-def test_tagged_networks_stay_apart(veths):
+def test_trunk_access_and_native_ports_receive_only_the_frames_of_their_vlans(veths):
     for number, (name, columns) in enumerate(PORTS.items(), 1):
         veths.guest("a", name, f"10.0.0.{number}", *columns)
     for turn, (sender, (frames, expected)) in enumerate(SENT.items()):
         with Wires(veths, *PORTS) as wires:
-            # Frames keep their order only within a port, so another port sends the end marker after all the sender's frames have arrived.
-            # A frame with a megaflow can overtake upcalls, so the markers come from new MAC addresses, which have none.
+            # Frames keep their order only within a port, so another port sends the end marker after all the sender's frames have
+            # arrived. The markers come from new MAC addresses, so that they match no megaflow and cannot overtake earlier upcalls.
             wires.send(sender, *frames)
             wires.send(sender, SENT_ALL, source=f"all{turn}")
             received = {"every": wires.heard("every", SENT_ALL)} if sender != "every" else {}

@@ -47,7 +47,7 @@ class Veths(Lab):
         self.run("ip", "addr", "add", f"{address}/24", "dev", "eth0", host=name)
         self.run("ip", "link", "set", "eth0", "up", host=name)
         self.patient_arp(name, "eth0")
-        # The kernel brings the carrier up a little later, and drops frames until then.
+        # Wait for the carrier, because the kernel brings it up a little later and drops frames until then.
         eventually(lambda: "state UP" in self.run("ip", "link", "show", name, host=host))
         self.vsctl(host, "add-port", "br0", name, *columns)
 
@@ -83,7 +83,7 @@ def send_bulk(veths, sender, receiver, address):
         program.kill()
 
 
-def test_bulk_tcp_with_offloads_on(veths):
+def test_bulk_tcp_with_offloads_arrives_intact_between_veth_and_internal_ports(veths):
     veths.guest("a", "g1", "10.0.0.1")
     veths.guest("a", "g2", "10.0.0.2")
     veths.machine("a", "m3", "10.0.0.3")
@@ -115,8 +115,7 @@ with socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(3)) as sock:
 """
 
 
-def test_tags_stay_on_system_ports(veths):
-    """A tagged network is carried by a trunk, kept apart from the untagged one, and untagged for an access port."""
+def test_trunk_port_keeps_vlan_tags_and_access_port_receives_only_its_vlan_untagged(veths):
     veths.guest("a", "trunk1", "10.0.0.1")
     veths.guest("a", "trunk2", "10.0.0.2")
     veths.guest("a", "access", "10.0.0.3", "tag=7")
@@ -153,7 +152,7 @@ def test_devices_are_reopened_when_they_return(veths, fast):
     eventually(lambda: interface(veths, "g2", "error") == "[]")
     veths.run("ip", "neigh", "flush", "dev", "eth0", host="g1")
     assert "3 received" in veths.ping("g1", "10.0.0.2")
-    # Delete the namespace of an internal port. The switch must create the device again, and then not spin.
+    # Delete the namespace of an internal port. ovs-vswitchd must create the device again, and must not busy-loop afterwards.
     veths.run("ip", "netns", "del", f"{veths.name}-m3")
     eventually(lambda: "m3" in veths.run("ip", "-o", "link", host="a"))
     pid = (veths.folder / "a/ovs-vswitchd.pid").read_text().strip()
@@ -169,14 +168,14 @@ def processor_s(pid):
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
-def test_later_device_settings_are_applied(veths):
+def test_mtu_request_changes_the_device_and_an_invalid_one_is_reported(veths):
     veths.machine("a", "m1", "10.0.0.1")
     veths.guest("a", "g2", "10.0.0.2")
     veths.vsctl("a", "set", "interface", "g2", "mtu_request=1400")
     eventually(lambda: "mtu 1400" in veths.run("ip", "link", "show", "g2", host="a"))
     # The bridge's internal device takes the lowest MTU of the other ports.
     eventually(lambda: "mtu 1400" in veths.run("ip", "link", "show", "br0", host="a"))
-    # The switch does not bring the bridge's internal device up.
+    # ovs-vswitchd does not bring the bridge's internal device up.
     assert "state DOWN" in veths.run("ip", "link", "show", "br0", host="a")
     # An invalid MTU is reported in the `error` column, and the port keeps working.
     veths.vsctl("a", "set", "interface", "g2", "mtu_request=70000")
@@ -200,7 +199,7 @@ with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as sock:
 """
 
 
-def test_ipv6_tunnels_take_datagrams_without_checksum(veths):
+def test_ipv6_tunnel_accepts_udp_datagrams_with_a_zero_checksum(veths):
     veths.run("ip", "addr", "add", "fd00::1/64", "dev", "lo", "nodad", host="a")
     veths.vsctl("a", "add-port", "br0", "tun", "--", "set", "interface", "tun", "type=geneve", "options:remote_ip=fd00::1", "options:key=5")
     veths.run(sys.executable, "-c", SEND_UNSUMMED, "0000655800000500" + "ffffffffffff02000000000188b5" + "00" * 46, host="a")

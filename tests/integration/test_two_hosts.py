@@ -56,7 +56,9 @@ def logs(directory: Path) -> str:
 
 
 def check(printed: str) -> None:
-    """All pings were answered with the right time to live, all leases bound; no packet was lost while programs were restarted."""
+    """Check the script's output: all pings were answered with the right TTL, all DHCP leases were bound, and no packet was lost while
+    programs were restarted.
+    """
     assert printed.count("\n0 of 3 lost") >= 5
     assert printed.count("64 bytes from 172.18.100.10: icmp_seq=3 ttl=63") == 1
     assert printed.count("64 bytes from 172.18.200.20: icmp_seq=3 ttl=63") == 1
@@ -91,7 +93,7 @@ def test_each_of_our_programs_works_among_upstream_programs(tmp_path: Path, ours
 def test_controllers_replace_each_other_under_traffic(tmp_path: Path) -> None:
     """Upstream's ovn-controller is replaced by pyovn's and back. No packet is lost, and pyovn's changes no OpenFlow flow.
 
-    Upstream's is not checked for changes, because it assigns new conntrack zones at every start.
+    The flows after the change back are not compared, because upstream's ovn-controller assigns new conntrack zones at every start.
     """
     need()
     printed = run_script(tmp_path, mixed(tmp_path, ()), DATAPATH="netdev", AFTER=str(HERE / "swap.sh"), OTHER=str(OURS))

@@ -1,4 +1,6 @@
-"""pyovn's ovs-vsctl edits a database on upstream's server, and upstream's one on pyovn's. Both databases end up the same."""
+"""pyovn's ovs-vsctl edits a database on upstream's ovsdb-server, and upstream's ovs-vsctl edits a database on pyovn's. Both databases
+end up the same.
+"""
 
 from __future__ import annotations
 

@@ -61,7 +61,7 @@ class Worker(Generic[T]):
 
     def __init__(self, work: Callable[[Going], T]) -> None:
         self.pipe, theirs = os.pipe()
-        # The child must not get the signal to stop before it has its handler.
+        # Block SIGTERM across the fork, so that the child cannot get it before it has installed its handler.
         signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGTERM})
         self.pid = os.fork()
         if self.pid == 0:
@@ -117,7 +117,7 @@ def listening(namespace: str, address: str, port: int = 0) -> socket.socket:
 def connections(
     client: str, server: str, address: str, number: int = 1, port: int = 0
 ) -> Iterator[list[tuple[socket.socket, socket.socket]]]:
-    """TCP connections between two namespaces: both ends of each."""
+    """Open `number` TCP connections between two namespaces. Yields the client and server socket of each."""
     with contextlib.ExitStack() as stack:
         listener = stack.enter_context(listening(server, address, port))
         with inside(client):
@@ -156,7 +156,9 @@ def drain(ends: Sequence[socket.socket], going: Going) -> int:
 
 
 def knock(addresses: Sequence[str], rate: int, going: Going) -> int:
-    """Start `rate` TCP connections a second without waiting for them: to one port of every address, then the next. Returns their number."""
+    """Start `rate` TCP connections a second without waiting for them, like a port scan: each port is tried on every address before the
+    next port. Returns the number of connections.
+    """
     began, count = time.monotonic(), 0
     while going():
         while count < (time.monotonic() - began) * rate:
@@ -245,7 +247,7 @@ def pace(end: socket.socket, rate: int, going: Going) -> int:
     began, count = time.monotonic(), 0
     while going():
         while count < (time.monotonic() - began) * rate:
-            with contextlib.suppress(OSError):  # The device may be missing while the switch restarts.
+            with contextlib.suppress(OSError):  # Ignore errors, because the device may be missing while ovs-vswitchd restarts.
                 end.send(bytes(64))
             count += 1
         time.sleep(0.0005)

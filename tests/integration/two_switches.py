@@ -1,4 +1,4 @@
-"""Two hosts without OVN: a machine on each, and a tunnel between their bridges that the eBPF datapath can carry."""
+"""Helpers that build two hosts without OVN: a guest on each, and a tunnel between their bridges that the eBPF datapath can carry."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ def stop_switch(veths: Veths, host: str, *options: str) -> None:
 
 
 def start_with(veths: Veths, code: str) -> None:
-    """Start host a's switch, in a process that runs this code first."""
+    """Start host a's ovs-vswitchd in a process that first runs the Python `code`, for example to patch a constant."""
     site = veths.folder / "site"
     site.mkdir(exist_ok=True)
     (site / "sitecustomize.py").write_text(code)
@@ -60,7 +60,7 @@ def start_with(veths: Veths, code: str) -> None:
 
 
 def to_daemon(veths: Veths, host: str) -> int:
-    """The number of packets that the kernel has passed to a host's daemon, from ports and from tunnels."""
+    """The number of packets that the kernel has passed to a host's ovs-vswitchd, from ports and from tunnels."""
     text = veths.run("cat", "/proc/net/dev", "/proc/net/snmp", "/proc/net/snmp6", host=host)
     # With a kernel tunnel device, the UDP counters include packets that never reach the daemon, so leave them out.
     sockets = "" if "_sys_" in text else "|Udp:|Udp6InDatagrams"
@@ -82,7 +82,9 @@ def into_kernel(veths: Veths, near: socket.socket, far: socket.socket) -> None:
 
 @contextmanager
 def exchange(veths: Veths, client: str, server: str, address: str) -> Iterator[tuple[socket.socket, socket.socket]]:
-    """Both sockets of a UDP connection that stays in the kernel. Neighbors become permanent, because ARP would need the daemon."""
+    """Yield both sockets of a UDP connection that the kernel forwards without upcalls. The guests' neighbor entries are made permanent,
+    because ARP would need the daemon.
+    """
     with traffic.datagrams(f"{veths.name}-{client}", f"{veths.name}-{server}", address) as ends:
         into_kernel(veths, *ends)
         for machine in (client, server):
@@ -121,7 +123,7 @@ def silent_port(veths: Veths, name: str, *options: str) -> None:
 
 
 def second_host(veths: Veths) -> None:
-    """Host b with br0 and machine g2 (10.0.0.2), and machine g1 (10.0.0.1) on host a."""
+    """Add host b with br0 and the guest g2 (10.0.0.2), and add the guest g1 (10.0.0.1) to host a."""
     veths.namespace("b")
     veths.start("b")
     veths.vsctl("b", "add-br", "br0")
@@ -130,13 +132,15 @@ def second_host(veths: Veths) -> None:
 
 
 def tunnel(veths: Veths, host: str, remote: str, kind: str = "vxlan") -> None:
-    """The port `tun`, with VXLAN's UDP port. Where the kernel has only VXLAN devices, the kind decides whether one is used."""
+    """Add the tunnel port `tun`, on VXLAN's UDP port whatever its `kind`. On a kernel that has VXLAN devices but no Geneve devices,
+    `kind` thus selects whether a kernel tunnel device is used.
+    """
     options = f"type={kind}", "options:dst_port=4789", f'options:remote_ip="{remote}"', "options:key=5", "options:csum=false"
     veths.vsctl(host, "add-port", "br0", "tun", "--", "set", "interface", "tun", *options)
 
 
 def connect(veths: Veths, version: int = 4, kind: str = "vxlan") -> None:
-    """Both hosts on one cable, with addresses that end in 1 and 2; every MTU is 1500."""
+    """Connect hosts a and b by a veth pair and a tunnel. Their underlay addresses end in 1 and 2, and every MTU is 1500."""
     second_host(veths)
     cable(veths, "a", "b")
     address, length = UNDERLAYS[version]

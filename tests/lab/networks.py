@@ -44,7 +44,7 @@ def _mac(kind: int, group: int, number: int) -> int:
 
 
 def plan_network(random: Random) -> Plan:
-    """Switches with machines, routers between them, and options of all sorts."""
+    """Generate a random network: logical switches with VMs, routers between them, routes, ACLs and policies."""
     plan = Plan(random, switches=random.randint(1, 4), routers=random.randint(0, 2))
     for switch in range(1, plan.switches + 1):
         plan.commands.append(f"ls-add s{switch}")
@@ -78,7 +78,7 @@ def _machine(plan: Plan, switch: int, number: int) -> None:
     shapes = [mac, f"{mac} {v4_text}", f"{mac} {v4_text} {v6_text}", "unknown", f"{mac} {v4_text}' unknown '{mac} {v6_text}"]
     plan.commands += [f"lsp-add s{switch} {name}", f"lsp-set-addresses {name} '{random.choice(shapes)}'"]
     special = random.random()
-    # A localport gets no port security: ovn-trace would enforce it, but the switches do not, because no chassis binds the port.
+    # Give a localport no port security, because ovn-trace would enforce it but ovs-vswitchd does not, as no chassis binds the port.
     if special < 0.1:
         plan.commands.append(f"lsp-set-type {name} localport")
     elif special < 0.5:

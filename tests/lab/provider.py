@@ -12,7 +12,9 @@ Heard = list[tuple[str, bytes]]
 
 
 def provider_network() -> Network:
-    """`vm1` and `vm2` are on switch `net`, a machine `out` on the physical network, which the router's port `r1-up` leads to."""
+    """Build the network. `vm1` and `vm2` are on the logical switch `net`. The router port `r1-up` leads to the physical network, which
+    has the machine `out`.
+    """
     net = Network()
     for node, number in MACHINES.items():
         net.node(node, f"192.168.0.{number}", central=number == 1)
@@ -51,13 +53,13 @@ def settle(net: Network) -> None:
 
 
 def answers(net: Network, node: str, to: str) -> int:
-    """How many of three pings of a node's machine are answered."""
+    """Ping `to` three times from the VM on `node`, and return the number of replies."""
     out = net.sh(node, f"ip netns exec vm{MACHINES[node]} ping -c 3 -W 1 {to}").out
     return int(re.search(r"(\d+) received", out)[1])
 
 
 def listen(net: Network, node: str, device: str, wanted: Callable[[bytes], bool]) -> list[bytes]:
-    """A list that collects the `wanted` frames that a node's switch sends to a device from now on."""
+    """A list that, from now on, collects the frames that a node's ovs-vswitchd sends to `device` and for which `wanted` is true."""
     frames: list[bytes] = []
     net.nodes[node].taps.append(lambda where, frame: frames.append(frame) if where == device and wanted(frame) else None)
     return frames

@@ -1,4 +1,4 @@
-"""Two guests on two hosts, on different switches with a router between them, with addresses of both families."""
+"""A test network with two dual-stack guests on two hosts. The guests are on different logical switches, with a router between them."""
 
 from __future__ import annotations
 

@@ -14,7 +14,7 @@ def learned(net, table, *columns):
 
 
 def known(net):
-    """The addresses on the physical network that have a MAC binding. Those of VMs, which the router also learns, are left out."""
+    """The addresses on the physical network that have a MAC binding. The router also learns the VMs' addresses, but those are left out."""
     return {row.split("\n")[0] for row in learned(net, "MAC_Binding", "ip") if row.startswith("192.0.2.")}
 
 

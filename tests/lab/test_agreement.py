@@ -1,7 +1,8 @@
-"""ovn-trace's interpreter of logical flows and the OpenFlow flows in the hosts' switches treat every packet alike.
+"""ovn-trace's interpreter of logical flows and the OpenFlow flows in the hosts' ovs-vswitchd treat every packet alike.
 
-The comparison allows for two things that the interpreter cannot know. ovn-controller chooses the source address and TTL of neighbor
-solicitations and TCP resets. And it buffers a packet whose next hop is unknown until the neighbor has answered.
+The comparison allows for two things that the interpreter cannot predict. First, ovn-controller chooses the source address and TTL of
+neighbor solicitations and TCP resets. Second, ovn-controller buffers a packet whose next hop is unknown until the neighbor has
+answered.
 """
 
 from __future__ import annotations
@@ -45,11 +46,11 @@ TO = list(COMPARED).index("eth_dst")
 
 
 def seen(flow: PacketFields) -> tuple[int, ...]:
-    """The compared fields of a packet, with zeros for those that the interpreter cannot predict."""
+    """The compared fields of a packet, with zeros in the fields that ovn-trace cannot predict."""
     solicits = flow[slot.ND_TARGET] and flow[slot.TP_SRC] == NEIGHBOR_SOLICITATION
     hidden = AGENT_S_OWN if solicits or flow[slot.TCP_FLAGS] & RESET else ()
     if (flow[slot.NW_PROTO], flow[slot.TP_SRC]) in UNREACHABLE:
-        # Traces, upstream's too, do not show the ICMP code of a rejection (host or port unreachable).
+        # Ignore the ICMP code (host or port unreachable) of a rejection, because neither our ovn-trace nor upstream's shows it.
         hidden = (*hidden, slot.TP_DST)
     return tuple(0 if at in hidden else flow[at] for at in COMPARED.values())
 
@@ -60,7 +61,7 @@ def unaddressed(packet: tuple[int, ...]) -> tuple[int, ...]:
 
 
 def told(network: Network, machine: Machine, frame: bytes, plugged: set[str]) -> tuple[Fate, Counter[tuple[int, ...]]]:
-    """The outputs that the interpreter predicts on the `plugged` ports, and the packets that it expects to wait for ARP or ND."""
+    """The outputs that ovn-trace predicts on the `plugged` ports, and the packets that it expects to be buffered for ARP or ND."""
     central = network.nodes[NODES[0]].central
     assert central is not None
     client = central.databases.connect("trace")
@@ -72,7 +73,7 @@ def told(network: Network, machine: Machine, frame: bytes, plugged: set[str]) ->
 
 
 def done(network: Network, machine: Machine, frame: bytes) -> Fate:
-    """Inject a frame, and return its actual outputs from the hosts' switches."""
+    """Inject a frame, and return the packets that the hosts' ovs-vswitchd actually output."""
     outputs: Fate = Counter()
 
     def tap(device: str, arrived: bytes) -> None:
@@ -86,7 +87,7 @@ def done(network: Network, machine: Machine, frame: bytes) -> Fate:
 
 
 def released(surplus: Fate, held: Counter[tuple[int, ...]]) -> Fate:
-    """The unpredicted outputs that are packets buffered earlier. They are removed from `held`."""
+    """The outputs in `surplus` that are earlier buffered packets being released. They are removed from `held`."""
     late: Fate = Counter()
     for output in surplus:
         packet = unaddressed(output[1])
@@ -96,7 +97,7 @@ def released(surplus: Fate, held: Counter[tuple[int, ...]]) -> Fate:
 
 
 def check(plan: Plan, packets: int = PACKETS) -> None:
-    """Assert that random packets have the same outputs in the interpreter and in the switches."""
+    """Assert that random packets have the same outputs in ovn-trace and in ovs-vswitchd."""
     network = bring_up(plan)
     localports = {machine.name for machine in plan.machines if f"lsp-set-type {machine.name} localport" in plan.commands}
     held: Counter[tuple[int, ...]] = Counter()

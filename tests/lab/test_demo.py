@@ -25,5 +25,5 @@ def test_a_difference_is_shown_below_its_section(monkeypatch, capsys):
 
 
 @pytest.mark.parametrize(("words", "status"), [(["--help"], 0), (["--fast"], 2)])
-def test_options_set_the_exit_status(words, status):
+def test_demo_exits_with_0_for_help_and_with_2_for_an_unknown_option(words, status):
     assert demo.main(words) == status

@@ -52,7 +52,7 @@ def test_topology_examples_load(capsys):
     assert "time=20." in load(block("yaml\n")).vms["vm1"].ping("10.0.1.50").text
 
 
-def test_example_page_plays_as_written(tmp_path, capsys):
+def test_example_page_of_the_lab_reference_runs_as_written(tmp_path, capsys):
     (tmp_path / "page.md").write_text(block("markdown\n", "````"))
     assert main([str(tmp_path / "page.md")]) == 0
     assert "3 commands on 2 hosts, all as written" in capsys.readouterr().out

@@ -64,7 +64,7 @@ def test_removed_encap_ip_is_no_longer_used() -> None:
     net, ways = network()
     net.must("node2", "ovs-vsctl set open_vswitch . external_ids:ovn-encap-ip=192.168.0.2")
     net.must("node1", "ovn-nbctl --wait=hv sync")
-    net.wait(15)  # until the VMs have stopped soliciting routers
+    net.wait(15)  # Wait until the VMs have stopped sending router solicitations.
     ways.clear()
     assert "2 received" in net.must("node1", "ip netns exec vm12 ping -c 2 10.0.0.22")
     assert {address for way in ways for address in way} == {"192.168.1.1", "192.168.0.2"}

@@ -10,7 +10,7 @@ VNI = 10
 
 
 class Lab:
-    """A switch with a VM on each host; both have the same VNI."""
+    """A logical switch with one VM on each of two hosts. Both switches have the same VNI."""
 
     def __init__(self) -> None:
         self.net = Network()
@@ -56,7 +56,7 @@ def test_packets_cross_the_evpn_fabric() -> None:
     # Broadcasts reach the other VTEP, and the answer's source address is learned from the packet.
     assert lab.ping()
     assert lab.known() == ["load:0x80000001->NXM_NX_REG1[]"]
-    # An address that the routing daemon reports needs no broadcast.
+    # A MAC address that the routing daemon reports is reached without a broadcast.
     lab.tell(1, "02:00:00:00:00:02")
     assert lab.ping()
     for mac in (FLOOD, "02:00:00:00:00:02"):
@@ -76,7 +76,8 @@ def test_configured_addresses_are_advertised() -> None:
     vm, router = "02:00:00:00:00:01", "02:00:00:00:01:00"
     assert lab.tables(1) - bare == {Table(Family.FDB, "advertise-10", (Address(vm),)),
                                     Table(Family.IPV4, "bridge-10", (Address(vm, "10.0.0.1"),))}  # fmt: skip
-    # A router's address is advertised only by its gateway chassis, so not at all until it has one.
+    # A router's address is advertised only by its gateway chassis, so it is not advertised until the router port has a gateway
+    # chassis.
     lab.nb(f"lr-add r -- lrp-add r r-net1 {router} 10.0.0.254/24 fd00::1/64 -- lsp-add-router-port net1 net1-r r-net1")
     lab.nb("--wait=hv sync")
     assert (Table(Family.FDB, "advertise-10", (Address(vm),))) in lab.tables(1)

@@ -66,7 +66,7 @@ def test_guests_keep_their_settings_when_daemons_restart(ends: Ends) -> None:
     net.world.run(2)
     assert client.ping(THERE).received == 1 and node.guests["vm1"] is client
     node.stop("ovn-controller")
-    # Without ovn-controller, the switch keeps forwarding with its existing flows.
+    # Without ovn-controller, ovs-vswitchd keeps forwarding with its existing flows.
     assert client.ping(THERE).received == 1
     net.must("node1", """ovn-nbctl acl-add net1 from-lport 1000 'inport == "p1" && ip4' drop""")
     net.world.run(1)
@@ -117,7 +117,7 @@ def test_restarted_northd_compiles_missed_changes(ends: Ends) -> None:
 
 def test_gateway_fails_over_and_fails_back() -> None:
     net = provider_network()
-    # A gateway whose BFD sessions are all down assumes that it is the faulty one, so failover needs a third host.
+    # Add a third host, because a gateway whose BFD sessions are all down assumes that it is itself at fault and does not take over.
     net.node("node3", "192.168.0.3")
     net.must("node3", "ovs-vsctl set open . external_ids:ovn-encap-type=geneve external_ids:ovn-encap-ip=192.168.0.3")
     net.must("node3", "ovs-vsctl set open . external_ids:ovn-remote=tcp:192.168.0.1:6642 external_ids:system-id=node3")

@@ -37,7 +37,7 @@ def test_pytest_does_not_compile_the_package_again(tmp_path):
 
 
 def test_ovsdb_clients_connect_to_the_lab_sockets(ovn, ovn_sockets, monkeypatch, request):
-    # ovsdbapp keeps the first connection of a process in the class.
+    # Clear the connection that ovsdbapp caches in the class, so that this test gets its own.
     monkeypatch.setattr(OvnNbApiIdlImpl, "_ovsdb_connection", None)
     idl = connection.OvsdbIdl.from_server(ovn_sockets.northbound, "OVN_Northbound")
     api = OvnNbApiIdlImpl(connection.Connection(idl, timeout=PATIENCE_S))

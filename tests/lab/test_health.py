@@ -6,7 +6,7 @@ from pyovn.lab.network import Network
 
 
 def two_hosts() -> Network:
-    """A switch with a machine on each of two hosts, and a router's port on it."""
+    """A logical switch with a router port and one VM on each of two hosts."""
     net = Network()
     net.node("node1", "192.168.0.1", central=True)
     net.node("node2", "192.168.0.2")

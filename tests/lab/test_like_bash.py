@@ -170,7 +170,7 @@ def test_every_builtin_refuses_an_unknown_option():
     assert [name for name in BUILTINS.keys() - without_options if not shell.run(f"{name} --bananas x").err] == []
 
 
-def test_options_last_until_the_shell_exits():
+def test_set_e_persists_across_lines_until_the_shell_exits():
     net = load("hosts = 1")
     assert [net.sh("node1", line).out for line in ("set -e", "false; echo a", "false; echo b")] == ["", "", "b\n"]
 
@@ -211,7 +211,7 @@ def test_curl_sends_the_given_method_and_headers(net):
     assert request[:3] + request[-1:] == ["PUT / HTTP/1.0", "Host: shop", "User-Agent: test", "a=1"]
 
 
-def test_ip_applies_its_filters(net):
+def test_ip_route_flush_and_ip_address_show_apply_their_filters(net):
     routes = "ip route add 10.8.0.0/16 via 10.0.1.3; ip route add 10.9.0.0/16 via 10.0.1.3; ip route flush cache"
     assert net.must("a", f"{routes}; ip route flush 10.8.0.0/16; ip route | grep -o '10.[89].0.0'") == "10.9.0.0\n"
     assert net.must("a", "ip -o address show scope link | grep -o 'inet6*'") == "inet6\n"

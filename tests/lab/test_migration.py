@@ -79,7 +79,7 @@ def test_vm_migration_loses_no_packet(strategy: str, physical: bool) -> None:
     net, old = network(physical=physical)
     net.must("node1", "ovn-nbctl lsp-set-options p1 requested-chassis=node1")
     net.must("node1", "ovn-nbctl --wait=hv sync")
-    net.wait(2)  # Both hosts had claimed the port; wait for the next gratuitous ARP, which corrects the physical network.
+    net.wait(2)  # Both hosts had claimed the port, so wait for the next GARP, which corrects the physical network's MAC table.
     assert ping(net, 20) == "20 packets transmitted, 20 received, 0% packet loss, time 190ms"
     net.must("node1", f"ovn-nbctl --wait=hv lsp-set-options p1 requested-chassis=node1,node2 activation-strategy={strategy}")
     # Until it is activated, the migration target gets no packets.

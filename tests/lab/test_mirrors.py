@@ -29,7 +29,7 @@ def network() -> Network:
 
 
 def watch(net: Network, node: str, device: str) -> Counter[int]:
-    """A counter of the ICMP messages that the switch sends to a device, by ICMP type."""
+    """A counter of the ICMP messages that ovs-vswitchd sends to a device, by ICMP type."""
     counts: Counter[int] = Counter()
 
     def tap(interface: str, frame: bytes) -> None:

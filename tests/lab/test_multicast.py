@@ -10,7 +10,9 @@ GROUP_MAC = 0x01005E010101
 
 
 def three_machines() -> tuple[Network, list[str]]:
-    """A switch with snooping and a querier, one VM on node1 and two on node2. The list logs each IGMP or data packet that a VM gets."""
+    """A logical switch with IGMP snooping and a querier, one VM on node1 and two on node2. Returns it with a list that logs each IGMP
+    or data packet that a VM receives.
+    """
     net = Network()
     net.node("node1", "192.168.0.1", central=True)
     net.node("node2", "192.168.0.2")

@@ -17,7 +17,7 @@ def device(net: Network, name: str) -> Guest:
 
 
 def serve(net: Network, *names: str) -> None:
-    """Each machine answers on port 80 with its name; over UDP, the client's address follows."""
+    """Make each machine answer on TCP and UDP port 80 with its name. The UDP reply also has the client's address."""
     for name in names:
         guest = device(net, name)
         guest.serve_tcp(80, lambda said, name=name: name.encode() if said else None)
@@ -25,14 +25,14 @@ def serve(net: Network, *names: str) -> None:
 
 
 def answers(net: Network, client: str, address: str, port: int = 80) -> tuple[str, str]:
-    """The answers over TCP and UDP."""
+    """Send a TCP and a UDP request from `client`, and return both replies."""
     guest = device(net, client)
     socket, datagram = guest.tcp_connect(address, port, b"?", timeout=3), guest.ask_udp(address, port, b"?", timeout=3)
     return bytes(socket.received).decode(), datagram.payload.decode() if datagram else ""
 
 
 def forward(net: Network, vip: str, backend: str) -> None:
-    """Forward TCP and UDP on the router."""
+    """Add TCP and UDP load balancers to the router, which forward `vip` to `backend`."""
     for protocol in ("tcp", "udp") if ":" in vip else ("",):
         net.must("node1", f"ovn-nbctl lb-add lb{protocol} {vip} {backend} {protocol} -- lr-lb-add r1 lb{protocol}")
     settle(net)
@@ -65,7 +65,9 @@ def test_snat_address_may_be_a_vip_without_a_port(gateway):
 
 
 def bridged_network() -> Network:
-    """The VMs' switch is a VLAN, and packets reach the gateway on a third host through the physical network."""
+    """A provider network with `redirect-type=bridged`: the VMs' logical switch is a VLAN, and packets reach the gateway on a third host
+    through the physical network.
+    """
     net = provider_network()
     add_gateway_host(net)
     for number, node in enumerate(net.nodes, 1):
@@ -97,7 +99,7 @@ def test_port_forwarding_with_bridged_redirection():
     assert answers(net, "out", "192.0.2.22") == answers(net, "out", "192.0.2.30", 2222) == ("vm2", "vm2 192.0.2.1")
 
 
-def test_bridged_redirection_beside_another_router_on_the_provider_network():
+def test_floating_ips_reach_each_other_with_bridged_redirection_and_a_second_router_on_the_provider_network():
     net = bridged_network()
     provider = net.must("node1", "ovn-nbctl --bare --columns=name find Logical_Switch name!=net").strip()
     net.must("node1", "ovn-nbctl lr-add r2 -- lrp-add r2 r2-up 00:00:00:00:00:01 192.0.2.99/24 -- lrp-set-gateway-chassis r2-up node3")

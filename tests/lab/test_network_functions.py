@@ -11,7 +11,9 @@ ENDS = ("nf-in", "nf-out")
 
 
 class Redirected:
-    """A switch with a VM on each of two hosts, and a network function on one host. `entered` logs the ports by which packets enter it."""
+    """A logical switch with a VM on each of two hosts, and a network function on one host. `entered` logs the ports through which
+    packets enter the function.
+    """
 
     def __init__(self, host: str, acl: str) -> None:
         self.net, self.entered = Network(), list[str]()

@@ -1,4 +1,4 @@
-"""The programs of this package on a simulated host."""
+"""pyovn's OVN and Open vSwitch programs, run on a simulated host."""
 
 from __future__ import annotations
 

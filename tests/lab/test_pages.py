@@ -81,7 +81,7 @@ def test_other_text_has_no_commands(text: str) -> None:
     assert commands(text) == []
 
 
-def test_endless_nesting_is_left_to_the_shell() -> None:
+def test_deeply_nested_command_is_parsed_as_one_step_without_a_recursion_error() -> None:
     assert len(steps_of("$ echo " + "$(" * 3000)) == 1
 
 
@@ -153,6 +153,8 @@ def test_lab_pages_match_output_exactly(expected: str, printed: str, same: bool)
         ("TYPE  IP", "TYPE  MATCH  IP", "TYPE  IP", "TYPE  MATCH  IP", "the lab's table has more columns"),
     ],
 )
-def test_other_pages_ignore_varying_output(expected: str, printed: str, missing: str, added: str, why: str) -> None:
+def test_comparison_for_web_pages_ignores_output_that_varies_between_runs(
+    expected: str, printed: str, missing: str, added: str, why: str
+) -> None:
     difference = compare(tuple(expected.splitlines()), printed)
     assert ("\n".join(difference.missing), "\n".join(difference.added), difference.why) == (missing, added, why)

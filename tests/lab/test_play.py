@@ -1,4 +1,4 @@
-"""Playing whole pages: unsupported commands, bad files, limits and the report."""
+"""Running whole tutorial pages: unsupported commands, bad files, limits and the report."""
 
 from __future__ import annotations
 
@@ -76,7 +76,7 @@ def test_page_is_played_and_compared(tmp_path: Path, capsys: pytest.CaptureFixtu
         (37, "node2", "as written", ""),
         (38, "node2", "as written", ""),
     ]
-    assert page["commands"][6]["guess"] == "line 29 made it"
+    assert page["commands"][6]["guess"] == "line 29 already created it"
 
 
 SWITCH = "$ ovn-nbctl --wait=sb ls-add s -- lsp-add s p\n"
@@ -101,7 +101,7 @@ JUDGED = {
 
 
 @pytest.mark.parametrize("name", JUDGED)
-def test_only_verified_output_passes(name, tmp_path, capsys):
+def test_page_passes_only_if_its_output_matches_or_the_difference_is_verified(name, tmp_path, capsys):
     block, status, text = JUDGED[name]
     found, printed = main(["-q", write(tmp_path, f"```\n{block}\n```\n".encode())]), capsys.readouterr().out
     assert (found, text in printed) == (status, True), printed
@@ -121,7 +121,7 @@ def test_skipped_parts_of_a_page_are_reported(rest, status, texts, *, tmp_path, 
     assert found == status and all(text in printed for text in texts), printed
 
 
-def test_the_last_sentence_names_the_host(tmp_path, capsys):
+def test_last_sentence_above_a_block_selects_the_host(tmp_path, capsys):
     page = "```\nhostA# true\nhostB# true\n```\n\nThe server runs on hostB. From hostA:\n\n```\n$ hostname\nhostA\n```\n"
     assert main(["-q", write(tmp_path, page.encode())]) == 0, capsys.readouterr().out
 
@@ -203,7 +203,7 @@ def test_a_command_beyond_the_limits_ends_the_page(line, limits, why, *, tmp_pat
     assert f"stopped: line 1: {why}." in printed and "later" not in printed
 
 
-def test_a_page_reaches_neither_files_nor_the_terminal(tmp_path, capsys):
+def test_page_cannot_touch_real_files_or_send_escape_codes_to_the_terminal(tmp_path, capsys):
     (own := tmp_path / "own").write_text("untouched")
     lines = (
         f"cat {own}", f"sed -i s/u/x/ {own}", f"rm -rf {own}", f"awk 'BEGIN {{ system(\"rm {own}\") }}'", f"tcpdump -w {own}",
@@ -215,7 +215,7 @@ def test_a_page_reaches_neither_files_nor_the_terminal(tmp_path, capsys):
     assert (own.read_text(), sorted(file.name for file in tmp_path.iterdir())) == ("untouched", ["own", "page.md"])
 
 
-def test_a_page_for_the_lab_may_have_other_blocks(tmp_path, capsys):
+def test_lab_page_runs_only_its_console_blocks(tmp_path, capsys):
     page = b"```sh\npip install pyovn\n```\n\n```console\nnode3# hostname -I\n192.168.209.112\n```\n"
     assert main([write(tmp_path, page)]) == 0
     assert "1 command on 4 hosts, all as written" in capsys.readouterr().out

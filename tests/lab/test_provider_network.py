@@ -102,7 +102,7 @@ def test_running_vm_keeps_its_traffic_when_another_port_gets_its_address(name, a
 
 
 def test_vm_behind_a_patch_port_is_bound():
-    """os-vif's `per_port_bridge` gives each VM a bridge of its own, and the iface-id to the patch port in br-int."""
+    """os-vif's `per_port_bridge` gives each VM its own bridge, and sets `iface-id` on the patch port in br-int."""
     net = provider_network()
     net.must("node1", "ovs-vsctl del-port br-int vm1 -- add-br pbr -- add-port pbr vm1 -- set Interface vm1 type=internal")
     net.must("node1", "ip link set vm1 netns vm1 address 02:00:00:00:00:01")

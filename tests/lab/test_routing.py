@@ -37,7 +37,7 @@ class Lab:
         self.net.must("node1", f"ovn-nbctl {words}")
 
     def announced(self) -> dict[str, int]:
-        """The routes of node1's one table, with their metrics."""
+        """The prefixes and metrics that node1's ovn-controller wants in its only kernel routing table."""
         (table,) = self.agent.db.items(TABLES)
         assert table.number == 1337 and not any(route.next_hop for route in table.routes)
         return {route.prefix.removesuffix("/32"): route.metric for route in table.routes}

@@ -11,7 +11,7 @@ from pyovn.packet import arp, ethernet
 
 
 def two_machines() -> Network:
-    """A switch with a machine on each of two hosts."""
+    """A logical switch with one VM on each of two hosts."""
     net = Network()
     net.node("node1", "192.168.0.1", central=True)
     net.node("node2", "192.168.0.2")

@@ -73,7 +73,7 @@ def test_connection_ends_when_an_acl_of_any_tier_blocks_it(tier: int) -> None:
     net.nodes["node1"].guests["vm1"].begin_ping(ping)
     net.world.run(3)
     assert ping.received > 10
-    # Keep one stateful ACL, so that the switch still tracks connections.
+    # Keep one stateful ACL, so that the logical switch still tracks connections.
     other = "acl-add net to-lport 1 'outport == \"p1\" && tcp.dst == 9' allow-related"
     net.must("node1", f"ovn-nbctl --wait=hv acl-del net -- --tier={tier} acl-add net to-lport 1000 {icmp} drop -- {other}")
     before = ping.received

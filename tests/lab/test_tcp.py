@@ -96,7 +96,7 @@ def test_closed_connection_leaves_no_state() -> None:
 
 
 @pytest.mark.parametrize("flags", [ACK, SYN | ACK, RST])
-def test_a_stray_segment_opens_nothing(flags: int) -> None:
+def test_segment_without_a_connection_creates_none_and_is_reset_unless_it_is_a_reset(flags: int) -> None:
     server = Connections({PORT: answering(serve)})
     answer = server.receive(Ends(SERVER, PORT, CLIENT, 5), Tcp(5, PORT, 7, 9, flags, 100), MTU, 0.0)
     assert not server.by_ends

@@ -114,6 +114,6 @@ def test_filters_select_the_same_frames_as_tcpdump(text: str, count: int) -> Non
 
 
 @pytest.mark.parametrize("text", ["host", "foo", "(arp", "arp )", "port x", "tcp[0] ~ 3", "host 10.0.0.1.1", "(" * 100])
-def test_invalid_filter_gets_one_error_line(text: str) -> None:
+def test_invalid_filter_raises_a_one_line_filter_error(text: str) -> None:
     with pytest.raises(FilterError, match=r"^can't parse filter expression: .*$"):
         compile_filter([text])

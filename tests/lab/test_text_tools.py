@@ -81,6 +81,6 @@ def test_pathological_pattern_ends_quickly() -> None:
         ("grep a /etc/passwd", "grep: /etc/passwd: No such file or directory"),
     ],
 )
-def test_invalid_arguments_get_one_message(line: str, message: str) -> None:
+def test_invalid_arguments_print_one_error_and_exit_with_2(line: str, message: str) -> None:
     outcome = host_shell().run(line)
     assert (outcome.status, outcome.err) == (2, f"{message}\n")

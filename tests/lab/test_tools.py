@@ -81,7 +81,7 @@ def test_background_capture_prints_its_packets_at_the_end(net: Network) -> None:
     assert lines[3] == "2 packets captured"
 
 
-def test_a_capture_file_is_read_again(net: Network) -> None:
+def test_tcpdump_reads_the_capture_file_that_it_wrote(net: Network) -> None:
     run(net, 2, "tcpdump -c1 -w x.pcap icmp")
     run(net, 1, "ping -c1 10.0.2.1")
     run(net, 2, "fg")
@@ -144,7 +144,7 @@ def test_ip_output_matches_iproute2(net: Network) -> None:
         ("r get here", 1, 'Error: any valid address is expected rather than "here".'),
     ],
 )  # fmt: skip
-def test_ip_refuses_with_one_line(net: Network, line: str, status: int, expected: str) -> None:
+def test_invalid_ip_command_prints_the_error_and_status_of_iproute2(net: Network, line: str, status: int, expected: str) -> None:
     assert run(net, 1, f"ip {line}") == (status, expected + "\n")
 
 

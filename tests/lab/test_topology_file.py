@@ -1,4 +1,6 @@
-"""Topology files: the network is as described, and a mistake gets its line and a remedy before anything starts."""
+"""Topology files: the built network matches the file, and an invalid file is refused with a line number and a remedy before anything
+starts.
+"""
 
 from __future__ import annotations
 
@@ -80,7 +82,7 @@ MISTAKES = {
 
 
 @pytest.mark.parametrize("text", MISTAKES)
-def test_error_names_its_line(text):
+def test_invalid_topology_file_is_refused_with_the_line_number_and_the_fault(text):
     with pytest.raises(TopologyFileError) as caught:
         read(text)
     assert str(caught.value).startswith(MISTAKES[text])

@@ -1,4 +1,4 @@
-"""Every page of the package plays as written."""
+"""Every bundled tutorial runs with the output that it shows."""
 
 from __future__ import annotations
 
@@ -22,7 +22,9 @@ WRONG = [
 
 
 @pytest.mark.parametrize(("page", "message"), WRONG)
-def test_a_page_that_cannot_be_played_has_one_message(page: str, message: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_missing_page_or_invalid_topology_block_prints_an_error_and_exits_with_1(
+    page: str, message: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     file = tmp_path / "page.md"
     file.write_text(page)
     assert main([str(file) if "\n" in page else page]) == 1

@@ -9,7 +9,7 @@ from pyovn.lab.world import Stalled, World
 
 
 class Ticker:
-    """A machine that outputs the next number every second, up to a limit."""
+    """A state machine that outputs the next number every second, up to a limit."""
 
     def __init__(self, limit: int) -> None:
         self.limit = limit
@@ -32,7 +32,7 @@ class Ticker:
         return list(said)
 
 
-def test_a_machine_is_ticked_when_it_is_due() -> None:
+def test_state_machine_runs_at_each_of_its_deadlines() -> None:
     world, heard = World(), list[object]()
     world.join(Ticker(3), lambda effects: heard.append((world.now, effects)))
     world.run(10)

@@ -82,7 +82,7 @@ class Causes:
         if _EXISTS.search(message):
             causes = (each.line for each in self.done if _makes(each.command, words, first.partition(":")[2]))
             cause = next(causes, None)
-            return f"line {cause} made it" if cause else ""
+            return f"line {cause} already created it" if cause else ""
         named = words & set(_WORD.findall(first.partition(":")[2])) if _UNKNOWN.search(first) else set()
         creations = "\n".join(each.command for each in self.done if _MAKES.search(each.command))
         for word in sorted(named):
