@@ -31,7 +31,9 @@ BATCH = 120
 """The number of command lines that run before the databases are reset."""
 
 LEFT_OUT = frozenset(("problems", "wait-until", "emer-reset", "init", "sync"))
-"""Commands that are not generated: upstream lacks them, they wait, or their result depends on more than the databases."""
+"""The commands that are not generated, because upstream lacks them, because they wait, or because their result depends on more than the
+databases.
+"""
 
 NUMBERS = ("0", "1", "7", "100", "1000", "4095", "4096", "32767", "32768", "65535", "65536", "-1", "x", "1.5", "")
 ADDRESSES = (

@@ -60,6 +60,6 @@ def test_log_levels_can_be_set_at_run_time(place: Place) -> None:
     assert "received request version" in (place.appctl("version") and Path(place.folder / "ovsdb-server.log").read_text())
 
 
-def test_json_is_sorted_and_indented_like_that_of_the_other_programs() -> None:
+def test_json_reply_is_sorted_and_indented_like_the_output_of_the_ctl_programs() -> None:
     assert shown([{"b": 1, "a": 2}], pretty=True) == '[\n  {\n    "a": 2,\n    "b": 1}]\n'
     assert shown({"b": 1, "a": 2}, pretty=False) == '{"a":2,"b":1}\n'

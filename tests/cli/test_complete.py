@@ -90,7 +90,7 @@ def asked(bench: Bench, line: str) -> tuple[int, list[str]]:
         ("vtep-ctl bind-ls ps1 p1 10 ", ["ls1"]),
     ],
 )
-def test_completions_of_a_partial_line(bench: Bench, line: str, words: list[str]) -> None:
+def test_partial_command_line_gets_the_expected_completions(bench: Bench, line: str, words: list[str]) -> None:
     assert asked(bench, line) == (0, words)
 
 

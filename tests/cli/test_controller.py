@@ -36,7 +36,7 @@ def test_ssl_row_overrides_the_command_line(columns: dict[str, Any] | None, expe
     assert identity(db, GIVEN, TlsSettings("old")) == expected
 
 
-def test_the_identity_stays_if_its_row_is_deleted() -> None:
+def test_tls_settings_stay_in_use_after_the_ssl_row_is_deleted() -> None:
     assert identity(Engine(), TlsSettings(), GIVEN) == GIVEN
 
 

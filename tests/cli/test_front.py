@@ -10,7 +10,7 @@ from pyovn.programs.pyovn import COMMANDS, run
 
 
 @pytest.mark.parametrize("name", COMMANDS)
-def test_each_command_has_its_function(name):
+def test_each_subcommand_refers_to_an_existing_function(name):
     module, _, function = COMMANDS[name][0].partition(":")
     assert callable(getattr(import_module(module), function))
 

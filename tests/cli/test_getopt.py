@@ -56,6 +56,6 @@ def test_stop_at_operand_leaves_later_options_unparsed() -> None:
     assert parse_options(["-h", "vlog/set", "-v"], KNOWN, stop_at_operand=True) == Options({"help": ("",)}, ("vlog/set", "-v"))
 
 
-def test_last_nonempty_argument_wins() -> None:
+def test_last_nonempty_argument_of_a_repeated_option_is_used() -> None:
     options = parse_options(["--pidfile=a", "--pidfile=b", "--pidfile"], KNOWN)
     assert (options.last("pidfile", "c"), options.last("remote", "c"), "pidfile" in options) == ("b", "c", True)

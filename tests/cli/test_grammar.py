@@ -66,5 +66,5 @@ def test_invalid_lines_get_errors(line: str, error: str) -> None:
     assert str(raised.value) == error
 
 
-def test_add_port_belongs_to_exactly_one_module() -> None:
+def test_vsctl_add_port_is_declared_in_exactly_one_module() -> None:
     assert [module for module, names in vsctl.PROGRAM.families.items() if "add-port" in names.split()] == ["port"]

@@ -28,6 +28,6 @@ def test_invalid_json_is_refused(text: str) -> None:
         value_of(text)
 
 
-def test_a_value_ends_where_the_next_begins() -> None:
+def test_value_at_parses_one_of_several_concatenated_values_and_returns_its_end() -> None:
     assert value_at('{"a":1}{"b":2}') == ({"a": 1}, 7)
     assert value_at('{"a":1}{"b":2}', 7) == ({"b": 2}, 14)

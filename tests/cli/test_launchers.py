@@ -51,7 +51,7 @@ def test_a_launcher_finds_its_package(tmp_path: Path, editable: bool, linked: bo
     assert (done.returncode, done.stderr) == (0, "") and done.stdout.startswith("ovn-nbctl ")
 
 
-def test_arguments_and_status_pass_through(tmp_path: Path) -> None:
+def test_launcher_passes_arguments_and_exit_status_through(tmp_path: Path) -> None:
     file = launcher(tmp_path, str(ROOT))
     done = subprocess.run([file, "no such", "*"], capture_output=True, text=True, check=False)
     assert (done.returncode, done.stderr) == (1, "ovn-nbctl: unknown command 'no such'; use --help for help\n")

@@ -17,7 +17,7 @@ COOKIE = 0x12345678
 
 
 class Switch:
-    """A fake switch with a single OpenFlow flow, whose cookie is `COOKIE`."""
+    """A fake OpenFlow switch with a single flow, whose cookie is `COOKIE`."""
 
     def flows(self, cookie: int) -> list[FlowStats]:
         rule = FlowStats(table=8, cookie=COOKIE, priority=50, match=Match.of({"reg0": 1}), actions=(Resubmit(0xFFF8, 9),), duration_s=3)
@@ -44,7 +44,7 @@ def test_openflow_flows_of_a_logical_flow_are_listed(uuid: str, stats: bool, tex
     assert Rules(rows, Switch(), stats=stats).of(row) == text  # type: ignore[arg-type]
 
 
-def test_logical_flows_are_listed_without_a_switch() -> None:
+def test_unreachable_openflow_switch_only_causes_a_warning() -> None:
     bench = Bench()
     sb = Rows(bench.client, Schema(bench.client.call("get_schema", ["OVN_Southbound"])), {})
     sb.env, sb.open_switch = {"OVS_RUNDIR": "/nosuch"}, open_switch

@@ -156,7 +156,7 @@ def test_replace_flows_installs_the_flows_of_a_file() -> None:
     assert ofctl.status == 0
 
 
-def test_file_may_have_the_name_of_the_bridge() -> None:
+def test_replace_flows_is_not_confused_by_a_file_named_like_the_bridge() -> None:
     ofctl = OfctlRunner(files={"br0": "not a flow\n", "flows": "ip actions=output:2\n"})
     ofctl("replace-flows", "br0", "flows")
     assert (ofctl.status, ofctl.stderr) == (0, [])
@@ -226,7 +226,7 @@ def test_a_cookie_without_a_mask_deletes_nothing() -> None:
     assert ofctl.flows() == ["cookie=0x7, actions=drop"]
 
 
-def test_version_is_negotiated_unless_one_was_chosen() -> None:
+def test_openflow_version_is_negotiated_unless_an_option_fixes_it() -> None:
     ofctl = OfctlRunner(versions=(4, 6))
     assert ofctl("dump-flows", "br0") == "OFPST_FLOW reply (OF1.3) ():\n"
     ofctl("-OOpenFlow10", "dump-flows", "br0")
@@ -242,7 +242,7 @@ def test_flows_are_shown_with_names_in_order_and_in_color() -> None:
     assert colored == " [36min_port=[m1 [1;31mactions=[m[33moutput:[m2\n"
 
 
-def test_a_bundle_file_has_groups_and_flows() -> None:
+def test_bundle_command_applies_groups_and_flows_and_rejects_other_message_types() -> None:
     ofctl = OfctlRunner(
         files={"all": "group add group_id=9,type=all,bucket=output:1\nflow add ip actions=group:9", "bad": "flow delete\nmeter 1"}
     )
@@ -253,7 +253,7 @@ def test_a_bundle_file_has_groups_and_flows() -> None:
     assert ofctl.flows() == ["ip actions=group:9"]
 
 
-def test_monitor_prints_a_packet_out() -> None:
+def test_monitor_prints_the_packet_in_caused_by_ofctl_packet_out() -> None:
     frame = OfctlRunner()("compose-packet", "--bare", "udp,nw_src=10.0.0.1,udp_dst=53", "abcd")
 
     def serve(watcher: SwitchWatcher) -> int:
@@ -274,7 +274,7 @@ def test_monitor_prints_a_packet_out() -> None:
     assert "nw_src=10.0.0.1" in packet_in[2] and "tp_dst=53 udp_csum:" in packet_in[2]
 
 
-def test_messages_are_found_in_a_capture() -> None:
+def test_ofp_parse_pcap_finds_the_openflow_messages_in_a_capture() -> None:
     ofctl = OfctlRunner()
     ofctl.files["one"] = ofctl("compose-packet", "--pcap", "tcp,nw_dst=10.0.0.2,tcp_src=5,tcp_dst=6653", "0414000800000007 0414")
     assert ofctl("ofp-parse-pcap", "one") == "0.0.0.0.5 > 10.0.0.2.6653:\nOFPT_BARRIER_REQUEST (OF1.3) ():\n"
@@ -297,14 +297,14 @@ def test_mod_flows_can_add_a_flow_with_a_cookie() -> None:
     assert ofctl.flows() == ["in_port=1 actions=output:2"]
 
 
-def test_hex_dump_shows_the_bytes_of_the_session() -> None:
+def test_high_verbosity_prints_the_bytes_of_openflow_messages() -> None:
     ofctl = OfctlRunner()
     sent = ofctl("-mmmmmm", "add-flow", "br0", "actions=2")
     assert ofctl("ofp-print", sent.replace("0x", "0")).startswith("OFPT_FLOW_MOD")
     assert "\n00000000  01 11 " in ofctl("-mmmm", "dump-flows", "br0")
 
 
-def test_the_fields_of_a_group_are_printed_in_one_order() -> None:
+def test_selection_fields_of_a_group_are_printed_in_canonical_order() -> None:
     group = "group_id=1,type=select,selection_method=hash,fields(tcp_src,nw_proto)"
     assert "fields(nw_proto,tcp_src)" in OfctlRunner()("-OOpenFlow15", "parse-group", group)
 
@@ -318,7 +318,7 @@ def test_the_fields_of_a_group_are_printed_in_one_order() -> None:
         ("ip,tun_metadata9=1 actions=1", "4: tun_metadata9 has no option (NXFMFC_INVALID_TLV_FIELD)"),
     ],
 )
-def test_file_with_unsupported_features_changes_nothing(command: str, flow: str, error: str) -> None:
+def test_flow_file_that_uses_a_missing_group_meter_or_tunnel_option_changes_nothing(command: str, flow: str, error: str) -> None:
     ofctl = OfctlRunner(files={"flows": f"tun_metadata1=1 actions=meter:1,group:1\n{flow}\n"})
     ofctl("add-group", "br0", "group_id=1,type=all")
     ofctl("add-meter", "br0", "meter=1,pktps,band=type=drop,rate=5")
@@ -342,7 +342,7 @@ def test_flows_with_header_matches_get_the_ethernet_packet_type() -> None:
     assert ofctl("--no-stats", "dump-flows", "br0", "packet_type=(0,0)") == " arp actions=output:1\n"
 
 
-def test_a_flow_format_alone_chooses_its_version() -> None:
+def test_flow_format_option_alone_selects_the_matching_openflow_version() -> None:
     assert OfctlRunner()("-F", "OXM-OpenFlow13", "dump-flows", "br0").startswith("OFPST_FLOW reply (OF1.3)")
 
 

@@ -117,7 +117,7 @@ def test_relay_without_a_source_reports_unavailable(places: list[Place]) -> None
     assert "not yet available" in relay.run("ovsdb-client", "list-tables", "unix:sock", NB).stderr
 
 
-def test_a_backup_follows_until_it_takes_over(places: list[Place]) -> None:
+def test_backup_server_replicates_until_it_is_promoted_to_active(places: list[Place]) -> None:
     active, backup = places
     source = f"unix:{active.folder}/sock"
     assert backup.start("ovsdb-server", "--remote=punix:sock", f"--sync-from={source}", "nb.db").returncode == 0
@@ -184,7 +184,7 @@ ASKED = [
 ]
 
 
-def test_every_command_is_answered(places: list[Place]) -> None:
+def test_replication_and_diagnostic_unixctl_commands_give_the_expected_replies(places: list[Place]) -> None:
     place = places[0]
     for words, answer in ASKED:
         assert place.appctl(*words.split()) == answer, words

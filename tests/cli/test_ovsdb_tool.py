@@ -177,7 +177,7 @@ def test_show_log_prints_the_records_before_the_damage() -> None:
     assert err.getvalue() == f'ovsdb-tool: syntax error: db: parse error at offset {end} in header line "xxx"\n'
 
 
-def test_a_database_may_be_its_own_target() -> None:
+def test_compact_and_convert_accept_the_source_file_as_destination() -> None:
     invocation, storage, out = new_invocation()
     for words in (["transact", "db", INSERT], ["compact", "db", "db"], ["convert", "db", "schema", "db"], ["query", "db", SELECT]):
         assert run(words, invocation, io.StringIO()) == 0
@@ -241,7 +241,7 @@ record 2:
         (["show-log", "a"], 0, SHOWN),
     ],
 )
-def test_cluster_files_are_recognized(words, status, output):
+def test_check_cluster_show_log_and_conversion_give_the_expected_output_for_clustered_files(words, status, output):
     invocation, storage, out = new_invocation()
     storage.files |= {name: bytearray(data) for name, data in CLUSTER.items()}
     assert (run(words, replace(invocation, more=1), out), out.getvalue(), "new" in storage.files) == (status, output, False)

@@ -27,13 +27,13 @@ def test_problems_name_the_row_and_the_error() -> None:
     ]
 
 
-def test_skipped_rows_are_listed() -> None:
+def test_problems_lists_the_rows_that_northd_could_not_write() -> None:
     bench, line = Bench(), "southbound database: the new DNS is left out: constraint violation"
     bench.run("ovn-nbctl", "set", "NB_Global", ".", f'external_ids:ovn-left-out="{line}"')
     assert bench.run("ovn-nbctl", "problems") == Result(0, f"{line}\n", "")
 
 
-def test_settings_without_effect_are_warned_of_at_once() -> None:
+def test_nbctl_set_warns_of_misspelled_keys_and_invalid_values() -> None:
     bench = Bench()
     bench.run("ovn-nbctl", "ls-add", "sw0")
     done = bench.run("ovn-nbctl", "set", "logical_switch", "sw0", "other_config:mcast_snop=true", "other_config:mcast_querier=yes")

@@ -13,13 +13,13 @@ TAKES = {"bool": False, "str | bool": None, "str | None": True}
 
 
 @pytest.mark.parametrize("program", PROGRAMS, ids=lambda program: program.name)
-def test_families_list_their_modules_commands(program: Program) -> None:
+def test_declared_command_names_match_the_commands_of_each_module(program: Program) -> None:
     for module, names in program.families.items():
         assert sorted(program.family(module).commands) == sorted(names.split()), module
 
 
 @pytest.mark.parametrize("program", PROGRAMS, ids=lambda program: program.name)
-def test_options_are_those_of_the_signatures(program: Program) -> None:
+def test_declared_options_match_the_signatures_of_the_commands(program: Program) -> None:
     every = [command for family in program.all_families() for command in family.commands.values()]
     declared = {name: TAKES[annotation] for command in every for name, annotation in command.options.items()}
     assert {name: takes for name, takes in program.options.items() if name in declared} == declared

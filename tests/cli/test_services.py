@@ -42,7 +42,7 @@ def test_server_command_has_the_given_options(options, words):
     assert words <= set(ovn.server("nb", ovn_settings(*options)).command)
 
 
-def test_a_member_of_a_cluster_creates_it_or_joins():
+def test_first_cluster_member_creates_the_cluster_and_a_later_member_joins_it():
     first = ovn.server("sb", ovn_settings("--db-sb-cluster-local-addr=10.0.0.1", "--db-sb-election-timer=2000"))
     create = ("create-cluster", "/var/x/ovnsb_db.db", "/usr/share/pyovn/ovn-sb.ovsschema", "tcp:10.0.0.1:6644")
     assert first.file.cluster == ("--election-timer=2000", *create)
@@ -71,7 +71,7 @@ def test_each_daemon_has_a_unit_that_restarts_it():
     assert {"openvswitch-switch.service", "ovn-central.service", "ovn-host.service"} <= found.keys()
 
 
-def test_options_of_a_unit_replace_earlier_ones_and_keep_their_spaces():
+def test_new_options_replace_the_old_ones_in_a_units_options_file_and_are_quoted():
     text = with_options("# mine\nOVN_CTL_OPTS=--old\n", "ovn-central", ["--rotate=yes", "--ovn-nb-log=-va -vb"])
     assert text == '# mine\nOVN_CTL_OPTS="--rotate=yes \\"--ovn-nb-log=-va -vb\\""\n'
 
@@ -85,7 +85,7 @@ def test_options_of_a_unit_replace_earlier_ones_and_keep_their_spaces():
         ("", []),
     ],
 )
-def test_options_of_a_unit_are_read(text, options):
+def test_options_are_parsed_from_a_units_options_file(text, options):
     assert options_in(text, "ovn-central") == options
 
 

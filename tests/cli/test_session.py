@@ -25,7 +25,7 @@ WRONG = [
 
 
 @pytest.mark.parametrize("line", WRONG)
-def test_invalid_command_gets_one_line_and_changes_nothing(line: str) -> None:
+def test_invalid_command_prints_one_error_line_and_changes_nothing(line: str) -> None:
     bench = Bench()
     result = bench.run("ovn-nbctl", *line.split())
     errors = [text for text in result.err.splitlines() if "|WARN|" not in text]
@@ -144,7 +144,7 @@ def test_static_route_can_coexist_with_a_learned_one() -> None:
         assert "duplicate prefix" in bench.run("ovn-nbctl", "lr-route-add", "r", "10.5.0.0/16", "10.2.0.8").err
 
 
-def test_first_of_duplicate_keys_wins() -> None:
+def test_lsp_set_options_keeps_the_first_value_of_a_repeated_key() -> None:
     line = "ls-add a -- lsp-add a p -- lsp-set-options p k=1 j=3 k=2 -- lsp-get-options p"
     assert Bench().run("ovn-nbctl", *line.split()).out == "j=3\nk=1\n"
 

@@ -115,11 +115,11 @@ def test_undo_does_not_duplicate_rows_without_a_unique_index(central, made, dele
     assert "Reverted" in central.undo(first, second)
 
 
-def test_an_old_copy_of_the_file_changes_nothing(central, tmp_path):
+def test_undo_refuses_an_outdated_copy_of_the_database_file(central, tmp_path):
     central.commit("ls-add web")
     (tmp_path / "old").write_bytes((central.place.folder / "ovnnb_db.db").read_bytes())
     central.commit("lsp-add web vm1")
-    assert "not those of the file" in central.undo(f"--file={tmp_path}/old", "last", status=1)
+    assert "rows differ from the file's" in central.undo(f"--file={tmp_path}/old", "last", status=1)
     assert "vm1" in central.nbctl("show")
 
 

@@ -61,7 +61,7 @@ OVS_OWN = {
     *("system-id", "system-type", "system-version", "external-id", "full-hostname", "record-hostname"),
     *("ovsdb-server", "ovs-vswitchd", "delete-bridges", "delete-transient-ports", "protocol", "sport", "dport"),
 }
-"""Options that control the script's own actions, and so do not change any daemon's command line."""
+"""The options that control the actions of ovn-ctl or ovs-ctl itself, and so do not change any daemon's command line."""
 
 
 @pytest.mark.parametrize(

@@ -13,14 +13,14 @@ from tests.cli.wrong import COMPARED, LISTS, answers, our_argv, reference_argv
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", COMPARED)
-def test_errors_equal_the_recorded_ones(name: str) -> None:
+def test_error_messages_match_the_recorded_ones_of_upstream(name: str) -> None:
     recorded = read(LISTS / f"{name}.recorded")
     given = answers([line for line, _ in recorded], our_argv)
     assert [pair for pair in zip(recorded, given) if pair[0] != pair[1]] == []
 
 
 @pytest.mark.slow
-def test_differently_worded_errors_have_one_line() -> None:
+def test_errors_worded_differently_from_upstream_begin_with_the_program_name_and_exit_with_1() -> None:
     for line, result in answers(commands(LISTS / "in_other_words.txt"), our_argv):
         assert result.status == 1, line
         assert result.err.startswith(f"{line.split()[0]}: "), line

@@ -1,4 +1,4 @@
-"""Several machines with systemd on one Ethernet, and the traffic that must flow between their workloads."""
+"""Several test machines with systemd on one Ethernet, and a check that their VMs and containers reach each other."""
 
 import re
 import shutil
@@ -40,7 +40,7 @@ class Deployment:
         """The latest invitation token in the output of `follow`."""
         for name in self.machines:
             (folder / name).mkdir()
-        # The namespace of the Ethernet lasts until this pipe is closed.
+        # The network namespace with the Ethernet bridge exists until `close` closes this process's standard input.
         script = "ip link add lan up type bridge; ip address add 198.51.100.1/24 dev lan; echo; exec cat"
         self._lan = subprocess.Popen(["unshare", "--net", "sh", "-ec", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert self._lan.stdout.readline()
@@ -91,8 +91,8 @@ class Deployment:
         self.workloads = {name: workload for name, workload in self.workloads.items() if workload.host != host}
 
     def follow(self, page, *headings, on=""):
-        """Run the code blocks of a guide's sections on the machine `on`, or on the one that each block's `# on HOST` line names. Returns
-        the output.
+        """Run the code blocks under these headings of a guide; returns their output. Each block runs on the machine `on`, or by default
+        on the host that its `# on HOST` line names.
         """
         printed = ""
         for block in blocks(page, *headings):

@@ -17,7 +17,7 @@ NAMESPACES = ("--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup")
 HARMLESS = ("setpriv", "--bounding-set=-sys_module,-sys_time,-sys_rawio")
 """A command prefix that drops the capabilities whose effects no namespace confines: kernel modules, the clock and raw I/O."""
 WITH_THIS_PROCESS = ("--pdeathsig=KILL", "unshare", *NAMESPACES, "--kill-child")
-"""Arguments after `HARMLESS` that create the namespaces, and end them if the test process is killed."""
+"""The arguments, after `HARMLESS`, that create the machine's namespaces and end them if the test process is killed."""
 INIT = """
 echo $0 >/etc/hostname; echo 127.0.0.1 localhost $0 >/etc/hosts; : >/etc/resolv.conf
 mount -t cgroup2 cgroup2 /sys/fs/cgroup
@@ -44,7 +44,7 @@ def own_cgroup():
 
 
 def unfit(folder):
-    """The reason why machines cannot run here with their files in `folder`, or None if they can."""
+    """The reason why test machines cannot run on this host with their files in `folder`, or None if they can."""
     if reason := missing("unshare", "nsenter", "setpriv", "debootstrap", "dh"):
         return reason
     if "VERSION_CODENAME=bookworm" not in Path("/etc/os-release").read_text():
@@ -96,7 +96,7 @@ class Machine:
         return self._init
 
     def cut_power(self):
-        """Kill all of its processes at once. Unlike a real power cut, this loses no written data."""
+        """Kill all of the machine's processes at once. Unlike a real power cut, this loses no written data."""
         if self._unshare:
             self._unshare.kill()
             self._unshare.wait()
@@ -106,7 +106,7 @@ class Machine:
                 os.rmdir(folder)
 
     def close(self):
-        """End all of its processes, and delete its files."""
+        """End all of the machine's processes, and delete its files."""
         self.cut_power()
         shutil.rmtree(self._folder)
 

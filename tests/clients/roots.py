@@ -15,7 +15,7 @@ APT = "apt-get install -q -y --no-install-recommends"
 
 
 class Layer(NamedTuple):
-    """The recipe for the files that a layer adds to those below it."""
+    """The recipe for one overlayfs layer of a root file system."""
 
     name: str
     script: str

@@ -22,7 +22,7 @@ def prefix(tmp_path_factory):
     return made
 
 
-def test_locked_tools_fit_the_newest_python(prefix):
+def test_pinned_development_requirements_resolve_on_the_newest_python(prefix):
     subprocess.run([prefix / "bin/python", "-m", "pip", "install", "-q", "--dry-run", "-r", ROOT / "requirements-dev.txt"], check=True)
 
 

@@ -20,7 +20,9 @@ LAYER = Layer(
     {APT} --download-only -o Dir::State::status=/dev/null -o Dir::Cache=/opt/base/var/cache/apt python3 python3-yaml openssl iproute2
     """,
 )
-"""With the files in /opt/base, apt can install the package's dependencies on a minimal Debian that has no network."""
+"""A layer with make and buildah. It also has apt's files in /opt/base, so that the package's dependencies can be installed on a minimal
+Debian without network access.
+"""
 GUIDE = "docs/guides/image.md"
 STORAGE = """
 printf '[storage]\\ndriver="overlay"\\nrunroot="/run/storage"\\ngraphroot="/var/lib/storage"\\n' >/etc/containers/storage.conf

@@ -29,7 +29,7 @@ ovn-nbctl lsp-set-dhcpv4-options 5d1c3a52-0000-4000-8000-000000000001 $(ovn-nbct
 """
 
 
-def test_a_vm_gets_its_address_and_answers(machine):
+def test_libvirt_vm_gets_its_address_by_dhcp_and_answers_pings(machine):
     machine.join()
     machine.sh(WITHIN_A_CONTAINER + NETWORK)
     machine.follow("libvirt")

@@ -171,7 +171,9 @@ def restore(site):
 
 
 def uninstall(site):
-    """Uninstall from each host while it has a NIC with QoS in a bridge. host2's switch is stopped, and host3 uses the Python datapath."""
+    """Uninstall from each host while it has a NIC with QoS in a bridge. On host2 Open vSwitch is stopped, and host3 uses the Python
+    datapath.
+    """
     for name in ("host1", "host2"):
         site[name].sh("podman rm --force --time=0 --all")
     site["host3"].sh("ovs-vsctl set Open_vSwitch . other_config:datapath-provider=python")
@@ -193,7 +195,7 @@ STEPS = (
 )  # fmt: skip
 
 
-def test_deployment_life_cycle(site):
+def test_traffic_flows_after_each_step_of_a_deployments_life_cycle(site):
     for step in STEPS:
         print(step.__name__, flush=True)
         step(site)

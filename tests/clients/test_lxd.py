@@ -8,7 +8,9 @@ LAYER = Layer("lxd", f"{APT} lxd dnsmasq-base nftables")
 WITHIN_A_CONTAINER = """
 mkdir -p /dev/.lxc/proc /dev/.lxc/sys; mount -t proc proc /dev/.lxc/proc; mount -t sysfs sysfs /dev/.lxc/sys
 """
-"""An unprivileged container may mount proc and sysfs only if they are already mounted somewhere with nothing mounted on top."""
+"""A script that mounts proc and sysfs for LXD. An unprivileged container may mount them only if they are already mounted somewhere with
+nothing mounted on top.
+"""
 IMAGE = f"""
 {BUSYBOX}
 printf '::sysinit:ip link set eth0 up\\n::respawn:udhcpc -f -s /etc/lease\\n::respawn:httpd -f -h /www\\n' >rootfs/etc/inittab

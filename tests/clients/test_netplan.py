@@ -1,4 +1,4 @@
-"""netplan, whose units use the switch at boot, before the network is up."""
+"""netplan, whose systemd units configure Open vSwitch at boot, before the network is up."""
 
 from tests.clients.machine import blocks
 from tests.clients.roots import APT, Layer

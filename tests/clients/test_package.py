@@ -163,8 +163,8 @@ def test_package_replaces_debians_and_keeps_their_ovsdb_server_for_a_cluster(mac
     assert "pyovn" not in machine.sh("ovs-appctl --version")
 
 
-def test_flows_survive_the_migration_an_upgrade_and_the_way_back(machine):
-    # Debian's switch refuses to start without its module, even for the userspace datapath.
+def test_flows_survive_migration_from_debians_package_an_upgrade_and_migration_back(machine):
+    # Replace modprobe, because Debian's Open vSwitch refuses to start without its kernel module, even for the userspace datapath.
     machine.sh(f"{APT} openvswitch-switch; ln -sf /bin/true /sbin/modprobe; systemctl reset-failed; systemctl restart openvswitch-switch")
     machine.sh("""
         ovs-vsctl add-br br-ex -- set Bridge br-ex datapath_type=netdev
@@ -213,7 +213,7 @@ ExecStart=/usr/local/bin/{start}
 [Install]
 WantedBy=multi-user.target
 """
-"""A unit as release 26.3.0 wrote it, which ran all daemons of a group."""
+"""A systemd unit as release 26.3.0 wrote it. Such a unit ran all daemons of a group."""
 
 
 def test_package_restarts_the_daemons_of_a_pip_installation(machine):

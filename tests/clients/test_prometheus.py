@@ -114,7 +114,7 @@ def test_a_scrape_of_real_daemons_fires_an_alert(path, tmp_path):
     assert {each["value"][1] for each in states} == {"1"} and len({each["metric"].get("daemon") for each in states} - {None}) == 6
 
 
-def test_the_unit_serves_after_a_boot(machine):
+def test_metrics_unit_serves_metrics_after_a_reboot(machine):
     machine.join()
     machine.sh(blocks(PAGE, "Serve the metrics")[0])
     machine.reboot()

@@ -14,7 +14,8 @@ from tests.clients.test_guides import INSTALL, checkout, type_in  # noqa: F401
 from tests.docs.pages import ROOT, blocks
 
 LAYER = test_guides.LAYER
-# Debian's switch refuses to start without its module, even for the userspace datapath.
+# This script replaces modprobe, because Debian's Open vSwitch refuses to start without its kernel module, even for the userspace
+# datapath.
 DEBIAN = f"""
 {APT} ovn-central ovn-host
 ln -sf /bin/true /sbin/modprobe; systemctl reset-failed; systemctl restart openvswitch-switch ovn-host
@@ -45,7 +46,7 @@ def node(checkout, tools_package):  # noqa: F811
     return checkout
 
 
-def test_each_installation_adds_one_command_that_works_with_debians_daemons(node):
+def test_each_tools_only_installation_adds_just_the_pyovn_command_and_works_with_debians_daemons(node):
     node.sh(DEBIAN + NETWORK)
     node.until("ovn-nbctl --wait=hv --timeout=5 sync && test $(ovn-sbctl --bare --columns=up find Port_Binding up=true | wc -w) -ge 4")
     programs, processes = set(node.sh(PROGRAMS).split()), node.sh(PROCESSES)

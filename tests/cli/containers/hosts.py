@@ -172,7 +172,9 @@ class Faulty:
 
 
 def is_change(name, arguments):
-    """Whether a call changes state. Injecting a concurrent process before each change covers every point after a read."""
+    """Whether a call changes state. The tests run a concurrent process only before such calls, which covers every interleaving between
+    a read and the next change.
+    """
     if name == "call":
         return any(operation["op"] in ("insert", "update", "mutate") for operation in arguments[1][1:])
     return name in ("add_veth", "set_up", "add_address")

@@ -1,4 +1,6 @@
-"""Concurrent ADDs: a second ADD runs to completion before each transaction in which the first one gets its addresses."""
+"""Concurrent CNI ADD commands. A second ADD runs to completion just before each transaction by which the first ADD requests, awaits or
+claims its addresses.
+"""
 
 from itertools import count
 
@@ -24,7 +26,7 @@ def is_about_addresses(name, arguments):
 
 
 @pytest.mark.parametrize(("first", "second", "at_least"), PAIRS)
-def test_two_containers_never_get_one_address(host, first, second, at_least):
+def test_concurrent_adds_never_give_two_containers_the_same_address(host, first, second, at_least):
     host.sh("ovn-nbctl set Logical_Switch net0 other_config:exclude_ips=10.5.0.100..10.5.0.200")
     host.sh("ovn-nbctl --wait=sb set NB_Global . options:mac_prefix='\"0a:00:00\"'")
     for step in count():

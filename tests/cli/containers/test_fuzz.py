@@ -100,5 +100,5 @@ def test_a_configuration_beyond_the_limits_is_refused(data, words):
         decode(data)
 
 
-def test_a_configuration_at_the_limits_is_read():
+def test_a_configuration_at_the_size_and_depth_limits_is_accepted():
     assert decode((b'{"dns":' * 32 + b"0" + b"}" * 32).ljust(MAX_BYTES))

@@ -1,4 +1,4 @@
-"""`hostGateway`: each host has a port on the switch, and is its containers' default gateway."""
+"""The CNI field `hostGateway`: each host has its own port on the logical switch, and is its containers' default gateway."""
 
 from itertools import count
 

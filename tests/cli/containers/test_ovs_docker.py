@@ -53,7 +53,7 @@ MISTAKES = [
     ("add-port br0 eth2 a --ipaddress=10.0.0", "--ipaddress=10.0.0 is invalid"),
     ("add-port br0 eth2 a --mtu=1", "--mtu=1 is invalid"),
     ("add-port br0 eth2 a --macaddress=1", "--macaddress=1 is invalid"),
-    ("add-port br0 a/b a", "not a name"),
+    ("add-port br0 a/b a", "not a valid interface name"),
     ("add-port br0 eth2", "not a command with its arguments"),
     ("add-port br0 eth2 none", "No such file"),
     ("del-port br0 eth2 a", "has no port"),

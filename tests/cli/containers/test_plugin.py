@@ -63,7 +63,7 @@ def test_del_cleans_up_after_an_interrupted_add(host, fault):
 
 
 @pytest.mark.parametrize("command", ["ADD", "DEL"])
-def test_gc_cleans_up_after_a_killed_command(host, command):
+def test_cni_gc_cleans_up_after_an_add_or_del_killed_at_any_step(host, command):
     kept, valid = cni(host, "ADD", "b"), {"cni.dev/valid-attachments": [{"containerID": "b", "ifname": "eth0"}]}
     before = remains(host)
     for step in count():
@@ -207,7 +207,7 @@ def test_invalid_requests_get_cni_error_codes_and_change_nothing(host):
     ],
     ids=range(6),
 )
-def test_version_commands_need_no_host(command, text, answer):
+def test_version_command_and_invalid_json_are_answered_without_accessing_the_host(command, text, answer):
     out = StringIO()
     plugin.run({"CNI_COMMAND": command}, text.encode(), None, out)
     assert answer.items() <= json.loads(out.getvalue()).items()
@@ -243,7 +243,7 @@ DAMAGES = [
     ("ip -n a -6 route del default", "lacks the route to ::/0"),
     (f"ip -n a link set eth0 address {MAC}", MAC),
     ("ovn-nbctl lsp-del {port}", "no logical port"),
-    ("ovs-vsctl del-port {device}", "no flows"),
+    ("ovs-vsctl del-port {device}", "has not installed the flows"),
     ("ovs-appctl -t ovs-vswitchd exit --cleanup; sleep 1", "ovs-vswitchd does not run"),
     ("ovn-appctl -t ovn-controller exit --restart; sleep 1", "ovn-controller does not run"),
     ("ovn-nbctl lsp-set-enabled {port} disabled", "is disabled"),

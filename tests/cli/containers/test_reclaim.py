@@ -1,4 +1,6 @@
-"""Reclaiming deletes the ports of vanished containers without DEL or GC, and never those of running containers."""
+"""`ovn-cni reclaim`, and the same step in ADD: it deletes the ports of containers that have vanished without DEL or GC, and never those
+of running containers.
+"""
 
 import json
 from itertools import count
@@ -120,7 +122,7 @@ def test_bad_input_to_the_command_gets_one_line_and_changes_nothing(host, tmp_pa
         assert remains(host) == before
 
 
-def test_cloned_host_leaves_the_ports_of_the_original(reclaim):
+def test_host_with_a_duplicate_chassis_name_does_not_delete_the_ports_of_the_original(reclaim):
     original, clone = network(2)
     running = cni(original, "ADD", "a")
     before = remains(original)
