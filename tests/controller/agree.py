@@ -1,4 +1,4 @@
-"""Computes OpenFlow flows from recorded databases, in the text form in which upstream's switch dumps its flows."""
+"""Computes OpenFlow flows from recorded databases, in the text form of upstream's `ovs-ofctl dump-flows`."""
 
 from __future__ import annotations
 
@@ -110,7 +110,7 @@ def _text(desired: Desired, place: RuleKey) -> str:
 LONG_PACKETS = re.compile(r"^cookie=\w+, (?=table=4[23], priority=100,)")
 COPIES = re.compile(r"(?:set_field:[^,]+->tun_dst,output:\d+,){2,}")
 PHYSICAL_NETWORK_ONLY = "table=44, priority=160,reg10=0x8000000/0x8000000,"
-"""The flow for announcements beyond the rate limit, which upstream does not have."""
+"""Identifies the flow that sends GARPs and RARPs over the rate limit to the localnet port only. Upstream has no such flow."""
 TO_GROUP = re.compile(r"table=44, priority=100,.*reg15=0x8\w{3},")
 
 
@@ -118,10 +118,10 @@ def leeway(recording: dict[str, Any], flows: Iterable[str]) -> set[str]:
     """The flows, normalized so that harmless differences from upstream disappear.
 
     - Upstream sends a multicast through any of several tunnels to a chassis.
-    - Its flows for oversized packets of a multi-chassis port have the cookie of any peer port; pyovn uses the port's own.
-    - Its flows for EVPN VTEPs have random cookies, and list their copies in any order.
-    - It may attribute packets from a mirror's target to the mirror port; pyovn attributes them to the target.
-    - After a flow-based tunnel it skips the table for EVPN VTEPs, which has no flows for such a packet.
+    - Upstream's flows for oversized packets of a multi-chassis port have the cookie of any peer port; pyovn uses the port's own.
+    - Upstream's flows for EVPN VTEPs have random cookies, and list their copies in any order.
+    - Upstream may attribute packets from a mirror's target to the mirror port; pyovn attributes them to the target.
+    - After a flow-based tunnel, upstream skips the table for EVPN VTEPs, which has no flows for such a packet.
     """
     rows = {int(uuid[:8], 16) for table in recording["sb"].values() for uuid in table}
     tunnels, normalized, sinks = _tunnels(recording["ovs"]), set(), _sinks(recording)

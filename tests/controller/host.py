@@ -1,4 +1,4 @@
-"""A test host: in-memory southbound and host databases, and a fake switch that stores flows but forwards nothing."""
+"""A test host: in-memory southbound and Open_vSwitch databases, and a fake ovs-vswitchd that stores flows but forwards nothing."""
 
 from __future__ import annotations
 
@@ -44,8 +44,8 @@ def database(module: object, prefix: int) -> Database:
 
 @dataclass
 class FakeSwitch:
-    """The switch's end of the OpenFlow channel. It answers barriers and TLV table requests, stores flows and groups, and counts bundled
-    messages.
+    """A fake ovs-vswitchd at the other end of the OpenFlow channel. It answers barriers and TLV table requests, stores flows and
+    groups, and counts bundled messages.
     """
 
     channel: LocalChannel
@@ -105,7 +105,7 @@ class Host:
         return STARTUP_MS + int(self.now * 1000)
 
     def run(self, seconds: float = 0.0) -> None:
-        """Run ovn-controller and the switch for `seconds` of simulated time."""
+        """Run ovn-controller and the fake ovs-vswitchd for `seconds` of simulated time."""
         end = self.now + seconds
         for _ in range(1000):
             for _ in range(6):
@@ -129,7 +129,7 @@ class Host:
         return pending
 
     def plug(self, name: str, iface_id: str, ofport: int) -> str:
-        """Add an interface to the integration bridge, with the OpenFlow port number that the switch would assign."""
+        """Add an interface to the integration bridge, with the OpenFlow port number that ovs-vswitchd would assign."""
         bridge = next(iter(self.ovs.find(vswitch.Bridge, "name", "br-int")))
         columns = {"name": name, "external_ids": {"iface-id": iface_id}, "ofport": ofport}
         done = self.configure(

@@ -15,7 +15,7 @@ NOT_EXAMINED = (
     "replies to unusual packets; replies from external addresses other than the two that stand for `internet`",
     "whether hosts and tunnels work; VM addresses that are in no database",
 )
-"""The traffic and conditions that no preview examines."""
+"""Descriptions of the traffic and conditions that a preview of a change never examines."""
 
 
 class FlowChange(Value, frozen=True):
@@ -37,10 +37,10 @@ class NewProblem(Value, frozen=True):
 
 
 class Consequences(Value, frozen=True):
-    """The result of a preview."""
+    """The result of previewing a northbound change: its effects on logical flows, configuration problems and reachability."""
 
     verdict: str
-    """`changed`, `unknown` or `unchanged`. It is `unchanged` only if all pairs were compared and there are no dependencies."""
+    """`changed`, `unknown` or `unchanged`. It is `unchanged` only if all pairs of endpoints were compared and `dependencies` is empty."""
     flows: tuple[FlowChange, ...]
     problems: tuple[NewProblem, ...]
     reachability: tuple[TrafficChange, ...]

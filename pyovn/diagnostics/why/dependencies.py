@@ -1,7 +1,7 @@
-"""The requirements of a change that flows do not show: on running VMs, hosts and physical networks.
+"""Lists what a northbound change requires of running VMs, hosts and physical networks. Logical flows do not show these requirements.
 
-Each column is either covered by `difference.py`, has no effect on packets, or is reported here. Reporting is the default, so a column that
-is not listed is never mistaken for harmless.
+Each column is either covered by `difference.py`, has no effect on packets, or is reported here. Reporting is the default, so a
+column that is not listed is never mistaken for harmless.
 """
 
 from __future__ import annotations
@@ -34,7 +34,9 @@ FOLLOWED = {
     ROUTE: "route_table ip_prefix policy nexthop output_port selection_fields",
     ROUTER_PORT: "enabled peer options:route_table",
 }
-"""For each table, the columns and keys whose effects the comparison covers, or that have no effect. `external_ids` never has any."""
+"""For each northbound table, the columns and keys whose effects `difference.py` finds, or that have no effect. `external_ids` never has
+any.
+"""
 
 _LEASE = "its VMs get different DHCP replies, or none, when their leases expire"
 _GATEWAY = "the new gateway host must be up and connected to the physical network"
@@ -65,7 +67,9 @@ OWN_ADDRESSES = ("addresses", "dynamic_addresses", "networks")
 
 
 class Dependency(Value, frozen=True):
-    """A condition that must hold for a change to have only the reported effect."""
+    """A condition outside the databases, such as a VM using its new address, that must hold for a change to have only the reported
+    effect.
+    """
 
     table: str
     row: str
@@ -139,7 +143,9 @@ def _is_harmless(change: Change, key: str, old: Any, new: Any) -> bool:
 
 
 def _adds_standbys(after: Store, key: str, old: Any, new: Any) -> bool:
-    """Whether a list of gateways only gains members that rank below all of the others, and so cannot take over from a working one."""
+    """Whether a list of gateway chassis only gains members of lower priority than all existing ones. Such members cannot take over from
+    a working gateway.
+    """
     if key not in ("gateway_chassis", "ha_chassis") or not old or not set(old) < set(new):
         return False
     rows: Mapping[Any, Any] = after.rows(nb.GatewayChassis) if key == "gateway_chassis" else after.rows(nb.HAChassis)
@@ -147,7 +153,7 @@ def _adds_standbys(after: Store, key: str, old: Any, new: Any) -> bool:
 
 
 def _removes_standbys(after: Store, southbound: Store, change: Change, key: str) -> bool:
-    """Whether a list of gateways only loses members, and each of its ports is bound to a chassis that stays."""
+    """Whether a list of gateway chassis only loses members, and each gateway port that uses the list is bound to a chassis that stays."""
     if key not in ("gateway_chassis", "ha_chassis") or not set(getattr(change.new, key)) < set(getattr(change.old, key, ())):
         return False
     rows: Mapping[Any, Any] = after.rows(nb.GatewayChassis) if key == "gateway_chassis" else after.rows(nb.HAChassis)
@@ -180,7 +186,7 @@ def _ports(after: Store, row: Any) -> Iterable[str]:
 
 
 def _of_way_out(after: Store, change: Change) -> Iterator[Dependency]:
-    """The dependencies of routes, policies and NAT rules on external routers."""
+    """The requirements that a changed route, routing policy or NAT rule places on routers outside OVN."""
     table, row = change.table.__table__, change.new or change.old
     if set(changed_columns(change)) <= {"external_ids"}:
         return

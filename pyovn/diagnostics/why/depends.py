@@ -1,4 +1,6 @@
-"""Lists the conditions on which a *yes* depends: the rows that allow the traffic, and assumptions about things outside the databases."""
+"""Lists the conditions on which a *yes* from `pyovn why` depends: the rows that allow the traffic, and assumptions about things outside
+the databases.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +40,7 @@ DECIDING: dict[Stage | None, tuple[str, ...]] = {
     Stage.LR_IN_POLICY: ("Logical_Router_Policy",),
     Stage.LR_OUT_SNAT: ("NAT",),
 }
-"""Maps the stages in which a northbound row decides to the tables of such rows."""
+"""Maps each logical stage to the northbound tables whose rows can decide a packet's path in that stage."""
 _NEXT_HOP = {False: SYMBOLS["reg0"].subfield(), True: SYMBOLS["xxreg0"].subfield()}
 
 
@@ -70,7 +72,7 @@ def _mac_bindings(question: Question, leg: Leg) -> Iterator[str]:
 
 
 def _of_exit(question: Question, leg: Leg, port: LogicalPort) -> Iterator[str]:
-    """The assumptions about the port by which a packet leaves."""
+    """The assumptions about the machines behind the port by which a packet leaves the logical network."""
     address, end = leg.seen_destination, question.start if leg is question.back else question.goal
     if port.kind == "localport":
         yield f"an interface for {port.name} on {host_name(question, leg.tables[-1].host) or 'the same host'}"
@@ -90,7 +92,7 @@ def deciding_rows(question: Question, leg: Leg) -> Iterator[str]:
 
 
 def _of_row(question: Question, table: TraceStep) -> Iterator[str]:
-    """The northbound row that decided in a table, if any."""
+    """A description of each northbound row, such as an ACL or a route, that decided the packet's path in this trace step."""
     acl = acl_behind(question, table)
     if acl is not None:
         yield f"{acl.title}, {acl.row['action']}: {acl.row['match']}"

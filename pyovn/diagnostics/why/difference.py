@@ -28,12 +28,14 @@ from pyovn.schemas import sb
 from pyovn.schemas.sb_settings import FlowIds
 
 AT_ONCE = 10
-"""The number of target switches or addresses in one walk."""
+"""The number of target switches or addresses that are analyzed together in one batch."""
 BEYOND = frozenset([INTERNET, NEIGHBOR])
 _ADDRESS = re.compile(r"[0-9a-f]*[.:][0-9a-f.:]+")
 
 Task: TypeAlias = tuple[list[EndSet], list[EndSet]]
-"""The senders of one switch and some targets, each as a pair for before and after."""
+"""One batch of the comparison: the senders on one logical switch, and some targets. Each is a list of two sets, for before and after
+the change.
+"""
 Pair: TypeAlias = tuple[Reachability, Reachability]
 
 
@@ -99,14 +101,17 @@ class Comparison:
             elif isinstance(row, sb.PortGroup):
                 self._touched |= {each.uuid for each in self._networks[1].switches() if row.name.startswith(f"{each.key}_")}
             elif isinstance(row, sb.LogicalFlow) and TRANSLATED in row.tags:
-                # The flow matches L4 ports from conntrack, so an unchanged match can select other packets after this change.
+                # Compare the whole network: this flow matches L4 ports from conntrack, so an unchanged match can select other packets
+                # after this change.
                 self._is_anywhere = True
         self._is_anywhere |= change.table in (sb.AddressSet, sb.ChassisTemplateVar, sb.FDB)
         old, new = (set(row.addresses if isinstance(row, sb.AddressSet) else ()) for row in (change.old, change.new))
         self._named |= set(map(plain_address, old ^ new))
 
     def follow(self, max_steps: int | None, *, unusual: bool) -> None:
-        """Compare the pairs until `max_steps` is used up: first their ordinary traffic, and then, with `unusual`, spoofed packets."""
+        """Compare the traffic between pairs of endpoints until `max_steps` is used up: first ordinary traffic, and then, with
+        `unusual`, spoofed packets.
+        """
         tasks, pairs, followed = list(self._tasks()) if self._touched or self._is_anywhere else [], 0, 0
         for senders, targets in tasks:
             count = max(len(some) * len(others) - len(some & others) for some, others in zip(senders, targets))
@@ -131,13 +136,15 @@ class Comparison:
         return forging.MAX_STEPS if max_steps is None else max_steps - sum(network.steps for network in self._networks)
 
     def _arriving(self, side: int, tasks: list[Task], max_steps: int) -> list[Arrival]:
-        """All packets that any task's senders can deliver to any task's targets, spoofed ones included."""
+        """All packets, including spoofed ones, that the senders in `tasks` can deliver to the targets in `tasks`. `side` is 0 for
+        before the change and 1 for after.
+        """
         both = [frozenset().union(*(task[at][side] for task in tasks)) for at in range(2)]
         senders, targets = (frozenset(end for end in ends if end.port) | (BEYOND if INTERNET in ends else frozenset()) for ends in both)
         return list(arrivals(self._networks[side], senders, targets, ExposureTerms(ALL, max_steps=max_steps))) if all(both) else []
 
     def _tasks(self) -> Iterator[Task]:
-        """The pairs that the change may affect, as tasks in the order of their likely importance.
+        """The pairs of endpoints that the change may affect, in batches, in the order of their likely importance.
 
         A switch is *near* if its flows have changed, or if a changed flow or address set names one of its addresses. The order is: near to
         near, far to near, near to far, then all to VIPs and NAT addresses. Far to far comes last, and is skipped if the change is confined
@@ -169,12 +176,15 @@ class Comparison:
         while frontier:
             reached |= frontier
             frontier = {other for network in self._networks for each in frontier for other in links(network).get(each, ())} - reached
-            # Switches on one physical network reach each other without a link.
+            # Add all switches with a physical network once one of them is reached, because they can reach each other without a logical
+            # link.
             frontier |= (physical if physical & reached else set()) - reached
         return reached
 
     def _is_confined(self) -> bool:
-        """Whether only switches without transit traffic have changed."""
+        """Whether the change affects only logical switches that carry no transit traffic: no routers, and no switches with several
+        links or a physical network.
+        """
         changed = [(network, datapath) for network in self._networks for datapath in self._touched]
         return not self._is_anywhere and not any(
             network.datapath(datapath).is_router or len(network.peers(datapath)) > 1
@@ -215,7 +225,7 @@ class Comparison:
 def _ordinary(parts: list[Pair]) -> dict[str, dict[Reachability, list[Box]]]:
     lost = {before: _less(before.answered, after.answered) for before, after in parts}
     gained = {after: _less(after.answered, before.answered) for before, after in parts}
-    # A VM that moves to another switch appears in two parts, so cancel losses against the gains of all parts.
+    # A VM that moves to another logical switch is analyzed in two batches, so cancel losses against the gains of all batches.
     all_lost, all_gained = ([box for boxes in side.values() for box in boxes] for side in (lost, gained))
     return {
         "lost": {part: subtract(boxes, all_gained) if boxes else [] for part, boxes in lost.items()},
@@ -228,7 +238,9 @@ def _ordinary(parts: list[Pair]) -> dict[str, dict[Reachability, list[Box]]]:
 
 
 def _moved(parts: list[Pair]) -> dict[tuple[bool, Landing], dict[Reachability, list[Box]]]:
-    """The traffic that is delivered to a receiver only before (a loss), or only after."""
+    """The traffic to VIPs and NAT addresses that a receiver gets only before the change, or only after it. The key is (whether it is a
+    loss, receiver).
+    """
     sides: list[dict[Landing, dict[Reachability, list[Box]]]] = [{}, {}]
     for side, part in (each for pair in parts for each in zip(sides, pair)):
         for landing, boxes in part.landings():

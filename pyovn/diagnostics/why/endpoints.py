@@ -1,4 +1,4 @@
-"""Resolves the names and addresses in a question to endpoints."""
+"""Resolves the port names, VM names and addresses that are given to `pyovn why` to endpoints."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ class End(NamedTuple):
     """An endpoint: a VM behind a port, or an address that no port has."""
 
     key: str
-    """An unambiguous name for the endpoint in questions."""
+    """An unambiguous name for the endpoint, which `pyovn why` accepts as an argument."""
     name: str
     port: LogicalPort | None
     addresses: tuple[str, ...]
-    """The VM's IP addresses, or the one that the question names."""
+    """The VM's IP addresses, or only the address that the user has given."""
     is_guessed: bool = False
     """Whether the databases have no address for the endpoint, so that a free address is assumed."""
 
@@ -50,7 +50,8 @@ class End(NamedTuple):
 INTERNET = End("internet", "the internet", None, ("1.1.1.1", "2606:4700:4700::1111"))
 """For single packets, the internet is represented by these two addresses."""
 NEIGHBOR = End("physical", "a neighbor outside", None, ())
-"""The endpoint for any host on a physical network or in another availability zone. It has no addresses, and only `never` lines accept it.
+"""The endpoint for any machine on a physical network or in another availability zone. It has no addresses, and only the `never` lines
+of `pyovn check` accept it.
 """
 
 
@@ -133,7 +134,7 @@ def member_of(end: End, address: str, port: LogicalPort | None, *, is_virtual: b
 def owners(network: ReadNetwork, address: str) -> list[LogicalPort]:
     """The VM ports that have an IP address."""
     rows = network.southbound.where("Port_Binding", columns="logical_port mac")
-    # Filter cheaply by the last group first: an IPv6 address has several spellings, but all of them contain that group.
+    # Filter cheaply by the last hexadecimal group first: an IPv6 address has several spellings, but all of them contain that group.
     digits = address.rpartition(":")[2]
     near = [row for row in rows if digits in "".join(row["mac"]).lower()]
     names = {row["logical_port"] for row in near if address in map(str, addresses_in(tuple(as_list(row["mac"]))))}

@@ -98,13 +98,16 @@ def _inward_rules(network: ReadNetwork) -> dict[str, list[Row]]:
 
 
 def floating(network: ReadNetwork, end: End) -> list[str]:
-    """A VM's external NAT addresses. Tenants can share logical addresses, so ignore routers that have this subnet on another switch."""
-    found = []
+    """A VM's external NAT addresses.
+
+    Tenants can use the same private address, so ignore the NAT rules of a router that has the VM's subnet on another logical switch.
+    """
+    addresses = []
     for address in end.addresses if end.port else ():
         for external in (plain_address(row["external_ip"]) for row in _inward_rules(network).get(address, ())):
             routers = external_addresses(network).get(external, ())
-            found += [external] if any(_may_mean(network, router, end, address) for router in routers) else []
-    return sorted(found)
+            addresses += [external] if any(_may_mean(network, router, end, address) for router in routers) else []
+    return sorted(addresses)
 
 
 def _may_mean(network: ReadNetwork, router: str, end: End, address: str) -> bool:

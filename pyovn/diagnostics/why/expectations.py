@@ -101,7 +101,7 @@ def check(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_beha
 
 
 def groups_of(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
-    """The senders and the targets of a line. Raises `Unclear`."""
+    """The senders and the targets of an expectation. Raises `Unclear`."""
     return [find_group(network, text, not expected.must) for text in (expected.source, expected.destination)]
 
 
@@ -127,7 +127,9 @@ def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], o
 
 
 def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> CheckResult:
-    """Check ordinary packets between known addresses first, because they are few and easiest to explain. Then check spoofed ones."""
+    """Check a `never` line. Try ordinary packets between known addresses first, because they are few and easiest to explain, and then
+    spoofed packets.
+    """
     limits = list(_strangers(network, {end for group in groups for end in group.get(OUTSIDE, ())}))
     known = [grouped(end for end in ends_in(group) if end.addresses) for group in groups]
     parts = survey(network, known[0], known[1], SurveyTerms(expected.traffic, False, by_aliases=True)) if all(known) else []
@@ -146,7 +148,7 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
 
 @remembered
 def _outdated(network: ReadNetwork, expected: Expectation) -> str:
-    """A warning if a line depends on hosts that are behind or down. Otherwise empty."""
+    """A warning if ovn-northd is behind, or if the expectation depends on hosts that are behind or down. Otherwise empty."""
     if not is_compiled(network):
         return NOT_COMPILED
     late, groups = behind(network), groups_of(network, expected)
@@ -159,8 +161,9 @@ def _outdated(network: ReadNetwork, expected: Expectation) -> str:
 
 
 def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachability], *, on_hosts: bool) -> CheckResult:
-    """Turn the survey results into a verdict. The line fails only if a violation is certain; otherwise it is unclear if the outcome of any
-    packet is unknown.
+    """Turn the reachability results for an expectation into a `CheckResult`.
+
+    The expectation fails only if a violation is certain. Otherwise it is unclear if the outcome of any packet is unknown.
     """
     doubts = {part: undecided(network, part) for part in parts}
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
@@ -178,7 +181,9 @@ def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachabilit
 
 
 def _strangers(network: ReadNetwork, portless: set[End]) -> Iterator[str]:
-    """Notes on the addresses that were treated as external. Raises `Unclear` for one that cannot be external, which is probably a typo."""
+    """Notes on the addresses in an expectation that were treated as external. Raises `Unclear` for an address that cannot be external,
+    which is probably a typo.
+    """
     for text in sorted(end.key for end in portless if end != NEIGHBOR and is_stranger(network, end)):
         if not may_be_outside(network, text):
             raise Unclear(f"there is no VM in {text}" if "/" in text else f"no port has the address {text}")

@@ -33,11 +33,11 @@ DATAPATHS = "whether it arrives depends on the datapath's connection tracking"
 
 
 class ExposureTerms(NamedTuple):
-    """The assumptions about the senders."""
+    """The options of a search for spoofed packets: the traffic to look for, the assumptions about the senders, and the work limit."""
 
     traffic: tuple[Box, ...]
     well_behaved: bool = False
-    """Whether senders use only their own addresses, and open connections as unprivileged programs do."""
+    """Whether senders use only their own addresses, and open connections as unprivileged processes do."""
     max_steps: int = MAX_STEPS
 
 
@@ -59,7 +59,7 @@ class _Plan(NamedTuple):
 
 
 def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms) -> Iterator[Arrival]:
-    """All packets of the traffic that arrive or may arrive. Raises `Undecidable`."""
+    """All packets of `terms.traffic` from the senders that arrive, or may arrive, at the targets. Raises `Undecidable`."""
     for ipv6 in (False, True):
         attack = _attack(network, senders, targets, terms, ipv6)
         if attack is None:
@@ -81,7 +81,7 @@ def _is_same(sender: End, target: End, watch: Watch) -> bool:
 @remembered
 def _attack(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms, ipv6: bool) -> Attack | None:
     spoofers = _plan(network, senders, targets, terms, ipv6).spoofers
-    # Send to all L4 ports, because a load balancer may translate another port to one that the line names.
+    # Send to all L4 ports, because a load balancer may translate another port to one that the expectation names.
     packets = divide(headers.all_packets(ipv6=ipv6), PROTOCOL, sum(protocols_of(box, ipv6=ipv6) for box in _by_protocol(terms.traffic)))[0]
     packets = headers.well_behaved(packets, ipv6=ipv6) if terms.well_behaved else packets
     return Attack(network, spoofers, watch_of(network, targets, ipv6), packets, max_steps=terms.max_steps) if spoofers else None
@@ -99,7 +99,7 @@ def protocols_of(traffic: Box, *, ipv6: bool) -> int:
 
 
 def _asked(packets: PacketSet, traffic: tuple[Box, ...]) -> list[Box]:
-    """The packets that belong to the traffic, either as sent or as delivered."""
+    """The packets that belong to `traffic`, judged by their L4 port either as sent or as delivered."""
     found, left, port = [], packets.boxes, packets.fields[slot.TP_DST]
     for kind in traffic:
         has_ports = not is_ping(kind) and not kind[PROTOCOL] & OTHERS and kind[PORT] != ANY_PORT
@@ -121,7 +121,9 @@ def _plan(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Exposur
 
 
 def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:
-    """The spoofers for an external sender, one for each entry port. Distant senders reach only addresses that external routers know."""
+    """A `Spoofer` for each port by which an external sender's packets can enter. A sender on the internet can use only destinations
+    that external routers would send to that port.
+    """
     ipv6, span = watch.ipv6, span_of(end, ipv6=watch.ipv6)
     own = next((each for each in map(parse_address, end.addresses) if each and each.ipv6 == ipv6), None)
     for port in ports_of(network, end) if span and not (terms.well_behaved and end == NEIGHBOR) else ():
@@ -134,7 +136,9 @@ def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms
 
 
 def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:
-    """The spoofers for a VM: its own port and, by VLAN tag, the ports of its containers. The walk applies port security."""
+    """A `Spoofer` for the VM's own port and for each port of its containers, which it can use by VLAN tag. Port security is applied
+    later, when the packets are followed.
+    """
     ipv6, anywhere, is_named = watch.ipv6, ANY_ADDRESS[watch.ipv6], "@" in end.key and not network.port(end.key)
     ports = [port for port in ports_of(network, end) if port.kind in MACHINES]
     for port in ports if terms.well_behaved else [*ports, *(child for each in ports for child in children(network).get(each.name, ()))]:
@@ -152,7 +156,7 @@ def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms)
 
 
 def _secured(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | None:
-    """All source addresses that port security allows toward a router. None unless it lists each one exactly."""
+    """All source addresses that port security allows toward a router. None unless `port_security` lists each address individually."""
     listed = allowed_by(port.security)
     is_exact = all(each.ip & ~each.mask or each.mask & 1 for each in listed)
     is_plain = [entry.ips and not entry.is_virtual for entry in entries_in_effect(port.security)]
@@ -163,7 +167,7 @@ def _secured(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | None:
 
 
 def _at_targets(attack: Attack, targets: EndSet, terms: ExposureTerms) -> Iterator[tuple[End, PacketSet, str]]:
-    """The delivered packets, each with the target for which they count and any doubt."""
+    """The delivered packets, each with the target that they are attributed to, and a description of any uncertainty."""
     network, ipv6 = attack.network, attack.watch.ipv6
     by_port: dict[str, list[End]] = {}
     for end in targets:
@@ -183,7 +187,7 @@ def _at_targets(attack: Attack, targets: EndSet, terms: ExposureTerms) -> Iterat
 
 
 def _for_end(attack: Attack, end: End, port: LogicalPort, packets: PacketSet, terms: ExposureTerms) -> list[Box]:
-    """The subset of the packets that leave by one of an endpoint's ports that counts as delivered to that endpoint."""
+    """Of the packets that leave by one of an endpoint's ports, those that are attributed to that endpoint."""
     ipv6 = attack.watch.ipv6
     if not is_whole(attack.network, end):
         wanted = span_of(end, ipv6=ipv6) - (attack.watch.translated if end.port is None else RangeSet())

@@ -1,4 +1,4 @@
-"""Finds the expectations that a change would newly break."""
+"""Finds the `must` and `never` expectations that a northbound change would newly break."""
 
 from __future__ import annotations
 
@@ -37,7 +37,9 @@ class Gate:
         return ReadNetwork(northbound, _hiding(southbound, {port.uuid for port in map(self._after.port, names) if port}))
 
     def newly_failing(self, expectations: Sequence[Expectation]) -> Iterator[CheckResult]:
-        """The lines that hold only before the change, that fail for more traffic after it, or that then rely on a dependency."""
+        """The results of the expectations that hold only before the change, that fail for more traffic after it, or that hold after it
+        only under a new assumption.
+        """
         for expected in expectations:
             result = check(self._after, expected, False, self._well_behaved)
             if result.result == OK and not expected.must:
@@ -49,7 +51,7 @@ class Gate:
                 yield CheckResult(expected.line, expected.text, UNCLEAR, doubt)
 
     def _is_worse(self, expected: Expectation) -> bool:
-        """Whether a line that fails on both sides is violated by additional packets after the change."""
+        """Whether an expectation that fails both before and after the change is violated by additional packets after it."""
         sides = self._after, self._before
         if expected.must:
             new, old = ([box for part in _parts(network, expected) for box in part.missing] for network in sides)
@@ -73,8 +75,9 @@ class Gate:
         yield from (f"it would need {name} to listen on port {port}" for name, _, port in sorted(served) if ports and port not in ports)
         named = {end.port.name for ends in _ends(self._after, expected) for end in ends if end.port}
         for need, network in self._doubtful:
-            # The line relies on the dependency if it fails without these ports, or then needs a new assumed next hop. That happens when a
-            # VM with `unknown` addresses stands in for a missing localnet port, which is not a real alternative path.
+            # The expectation relies on the dependency if it fails without these ports, or then needs a new assumed next hop. A new
+            # next hop is assumed when a VM with `unknown` addresses stands in for a missing localnet port, which is not a real
+            # alternative path.
             if named.intersection(need.ports) or check(network, expected, False).result != OK or _assumed(_parts(network, expected)) - hops:
                 yield _depending(need)
         yield from (f"it would pass only by IPv{6 if ipv6 else 4}" for ipv6 in (False, True) if _is_left_with(after, before, ipv6=ipv6))
@@ -103,7 +106,7 @@ def _is_on_link(network: ReadNetwork, text: str) -> bool:
 
 
 def _ends(network: ReadNetwork, expected: Expectation) -> list[EndSet]:
-    """The senders and the targets of a line. Empty if it names no endpoint."""
+    """The senders and the targets of an expectation. Empty if its names cannot be resolved."""
     try:
         return list(map(ends_in, groups_of(network, expected)))
     except Unclear:

@@ -38,7 +38,7 @@ class TrafficLine(Value, frozen=True):
 
 
 class Part(Protocol):
-    """A partial result, with the endpoint for each element of the sender and target dimensions."""
+    """The reachability result for one batch of senders and targets. `senders` and `targets` map their numbers to the endpoints."""
 
     senders: dict[int, End]
     targets: dict[int, End]
@@ -66,7 +66,7 @@ class TrafficTable(Value, frozen=True):
     nothing: tuple[TrafficLine, ...]
     """The pairs between which none of the traffic arrives."""
     example: Answer | None
-    """The explanation for one pair of `nothing` or `unknown`."""
+    """The explanation for one pair of endpoints from `nothing` or `unknown`."""
     on_no_host: tuple[str, ...]
     unknown: tuple[TrafficLine, ...] = ()
     """Traffic that may pass over a path outside OVN."""
@@ -90,8 +90,8 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
     unbound = {end.port.friendly or end.port.name for end in ends if end.port and network.host_of(end.port) == NO_HOST}
     doubt, reached = next((answer for part in parts for _, answer in doubts[part]), None), bool(passes or sometimes)
     example = doubt or (explained(network, *first, on_hosts=terms.on_hosts) if first else None)
-    # Drop an example that succeeds, because it would not explain this line. That happens for an external sender, for which `explained`
-    # targets the VM's floating IP.
+    # Drop an example packet that arrives, because it would not explain the blocked traffic. That happens for an external sender, for
+    # which `explained` targets the VM's floating IP.
     example = None if example and example.reached else example
     return TrafficTable(
         source, destination, describe(terms.traffic), reached, passes, sometimes,
@@ -132,7 +132,7 @@ def _ends(parts: Sequence[Part]) -> dict[int, End]:
 
 
 def lines(network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[Box]]) -> tuple[TrafficLine, ...]:
-    """Format the chosen packets of each part as few lines. No pair of endpoints appears twice."""
+    """Format the packets that `chosen` selects from each part as few table lines. No pair of endpoints appears twice."""
     by_targets: dict[tuple[int, str], tuple[int, P, Box]] = {}
     for part in parts:
         for box, traffic in _cells(chosen(part)):
@@ -152,7 +152,9 @@ def lines(network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[B
 
 
 def _without(ends: int, others: int) -> int:
-    """The senders or targets of a line. If the opposite side has only one endpoint, that endpoint is removed."""
+    """The bit set `ends` of a line's senders or targets. If the opposite side, `others`, is a single endpoint, that endpoint is removed
+    from `ends`.
+    """
     return ends & ~others if others.bit_count() == 1 else ends
 
 
@@ -174,7 +176,7 @@ def _classes(boxes: list[Box], dimension: int) -> list[tuple[int, list[Box]]]:
     for box in boxes:
         by_elements.setdefault(box[dimension], []).append(box)
     order = sorted(by_elements, key=int.bit_count, reverse=True)
-    # A class is final as soon as no later box has any of its elements.
+    # Precompute the union of all later boxes, so that a class can be finished as soon as none of them has any of its elements.
     later = list(accumulate(reversed(order), or_, initial=0))[:-1]
     final: list[tuple[int, list[Box]]] = []
     open_: list[tuple[int, list[Box]]] = [(-1, [])]

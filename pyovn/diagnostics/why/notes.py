@@ -1,4 +1,4 @@
-"""Notes for an answer: daemons that are behind, problems that hosts report for the two ports, and MTU problems."""
+"""Notes for an answer of `pyovn why`: daemons that are behind, problems that hosts report for the two ports, and MTU problems."""
 
 from __future__ import annotations
 

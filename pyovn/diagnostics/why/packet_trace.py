@@ -1,4 +1,4 @@
-"""Traces one packet and its reply table by table, as a one-element set of `pyovn.diagnostics.reach`."""
+"""Traces one packet and its reply table by table. It uses `pyovn.diagnostics.reach` with a set that contains only this packet."""
 
 from __future__ import annotations
 
@@ -83,7 +83,9 @@ class Leg(Value, frozen=True):
 
 
 def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
-    """For each backend or route, trace the packet, its reply, and the third packet if that can be treated differently."""
+    """For each load balancer backend or ECMP route, trace the request, its reply, and the third packet of the TCP handshake if that can
+    be treated differently from the first.
+    """
     sending = _best(requests(context, [packet]))
     for last in _ends(sending):
         there = _leg(context.network, sending, last, sending.packets)
@@ -139,8 +141,10 @@ def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: Packe
 
 
 def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] = ()) -> tuple[TraceStep, ...]:
-    """The tables that a packet visited, with each flow's stage and hint. For a spoofed set, `packet` selects one packet as in
-    `number_in`."""
+    """The logical tables that a packet visited, with each flow's stage and hint.
+
+    If `last` is a set of spoofed packets, `packet` selects one of them, by its value in each dimension.
+    """
     steps = _steps(last)
     conditions = [["_uuid", "==", ["uuid", uuid]] for uuid in {flow["_uuid"] for _, flow, _ in steps if flow["_uuid"]}]
     fetched = network.southbound.fetch("Logical_Flow", conditions, ("_uuid", "external_ids", "flow_desc"))

@@ -25,18 +25,18 @@ class Preview:
     """Two in-process databases and an ovn-northd that compiles each transaction immediately."""
 
     def __init__(self, northbound: Local, southbound: Local, compiler: Northd | None = None) -> None:
-        """If given, `compiler` is an existing ovn-northd that has already compiled this southbound database. It is moved to the given
-        stores.
+        """If given, `compiler` is an existing ovn-northd that has already compiled this southbound database. It is reconnected to the
+        given stores.
         """
         if compiler is not None:
             compiler.move_to(northbound, southbound)
         self.compiler = compiler or Northd(northbound, southbound)
         self.compiler.tick(0.0)
         self.stores = northbound, southbound
-        """Callers may only read these stores. Only ovn-northd may call their `take_changes()`."""
+        """The northbound and southbound copies. Callers may only read them, and only ovn-northd may call their `take_changes()`."""
         self.fetches = fetch_in(northbound, tables_of(nb)), fetch_in(southbound, tables_of(sb), KEPT_ROWS)
         self.rows: list[Change] = []
-        """The changes made by the transactions themselves."""
+        """The northbound changes that the transactions have made, without those that ovn-northd has made in response."""
         self.northbound: list[Change] = []
         self.southbound: list[Change] = []
         """Unlike `rows`, `northbound` and `southbound` also include the changes made by ovn-northd."""

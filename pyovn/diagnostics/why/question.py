@@ -1,4 +1,4 @@
-"""The state of one question: its two endpoints, and the traced packets."""
+"""The state of one `pyovn why` question: its two endpoints, the traffic, and the traced packets."""
 
 from __future__ import annotations
 
@@ -61,7 +61,7 @@ class Question(Value, frozen=True):
     on_hosts: bool = True
     """Whether the state of hosts, such as bindings and tunnels, is considered in addition to the logical network."""
     interfaces: Sequence[Row] = ()
-    """The `Interface` rows of the local switch, if there is one. A tunnel's `mtu` is that of its egress device."""
+    """The `Interface` rows of the local Open vSwitch, if there is one. A tunnel's `mtu` is that of its egress device."""
     entry: LogicalPort | None = None
     """The port by which the first packet enters. None if an external sender has no way in."""
     there: Leg | None = None
@@ -110,8 +110,11 @@ class Question(Value, frozen=True):
         return datapath.name if datapath.name and len(rows) == 1 else datapath.northbound
 
     def of_router(self, table: TraceStep, kind: str, column: str) -> Row | None:
-        """The northbound row of table `kind` that caused a router's flow. Identical flows of several routers share one Logical_Flow row, so
-        the stage hint can name another router's row.
+        """The northbound row, in the table `kind`, that caused the router flow of a trace step. `column` is the Logical_Router column
+        that refers to such rows.
+
+        Identical flows of several routers share one Logical_Flow row, so the stage hint can name another router's row. This router's
+        equal row is then returned.
         """
         row, router = self.northbound.hinted(kind, table.hint), self.northbound.row("Logical_Router", table.datapath.northbound)
         if row is None and router is not None and table.hint:

@@ -47,11 +47,13 @@ class Answer(Value, frozen=True):
     remedy: tuple[str, ...] = ()
     """If the answer is *no*, the commands that would let the traffic pass."""
     depends: tuple[str, ...] = ()
-    """The conditions on which a *yes* depends, or a remedy that was tried."""
+    """The conditions on which a *yes* depends. If a remedy was tried on a copy of the databases, the conditions on which its success
+    depends.
+    """
     notes: tuple[str, ...] = ()
     """Further findings on the path."""
     passes: str = ""
-    """All traffic that passes between the endpoints, if the question names none."""
+    """All traffic that passes between the endpoints. Set only if the user has not asked about specific traffic."""
     certain: bool = True
     """False if the answer is *unknown*."""
     packet: str = ""

@@ -26,11 +26,13 @@ from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 
 MAX_PARTS = 1000
-"""While watching, up to this many pairs of switches are computed separately, so that a change invalidates few results."""
+"""When the databases are watched for changes, up to this many pairs of logical switches are computed separately, so that a change
+invalidates few results.
+"""
 
 
 class SurveyTerms(NamedTuple):
-    """The options of a survey."""
+    """The options for computing the reachability between two groups of endpoints."""
 
     traffic: tuple[Box, ...]
     on_hosts: bool = True
@@ -91,7 +93,9 @@ class Reachability:
         return _real(subtract(subtract(boxes, subtract(boxes, tried)), (box for each in others for box in each.answered)))
 
     def assumed(self) -> set[tuple[str, str]]:
-        """The next hops, and the targets behind VMs with `unknown` addresses, that are assumed to exist. Each comes with its port."""
+        """The addresses that are assumed to exist, each with the port that leads to it: next hops, and targets behind VMs with
+        `unknown` addresses.
+        """
         found = ((hop, each.ipv6) for passage in self.passages for each in passage.arrivals for hop in each.assumed)
         hops = {(text_of(address, ipv6=ipv6), port) for (address, port), ipv6 in found if isinstance(address, int)}
         return hops | {each for passage in self.passages for each in _behind_vms(passage)}
@@ -108,7 +112,9 @@ class Reachability:
         return found
 
     def landings(self) -> Iterator[tuple[Landing, list[Box]]]:
-        """The receivers of the traffic for addresses without a port. Traffic that leaves OVN untranslated is omitted."""
+        """The ports that receive the traffic for targets without a port of their own, such as VIPs, each with its packets. Traffic that
+        leaves OVN untranslated is omitted.
+        """
         for context, each in ((passage.context, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply):
             outport, address, port = each.fields[OUTPORT], each.destination, each.fields[slot.TP_DST]
             there = context.network.port_at(outport) if isinstance(outport, int) else None
@@ -134,7 +140,7 @@ class Reachability:
         return None
 
     def ends(self, passage: Passage, sender: int, target: int) -> tuple[End, End]:
-        """Two endpoints with only the addresses that they use in a passage."""
+        """The sender and the target, each reduced to the one address that it uses in `passage`."""
         source, destination = passage.context.sender.members[sender].address, passage.context.receiver.members[target].address
         return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(addresses=(str(destination),))
 
@@ -155,7 +161,7 @@ def _real(boxes: list[Box]) -> list[Box]:
 
 
 def survey(network: ReadNetwork, senders: EndGroup, targets: EndGroup, terms: SurveyTerms) -> list[Reachability]:
-    """The traffic from one group to another, in parts by switch."""
+    """The traffic from one group of endpoints to another, with one `Reachability` for each logical switch that has senders."""
     for end in senders.get(OUTSIDE, ()):
         check_sender(network, end)
     is_fine = network.memory.watching and len(senders) * len(targets) <= MAX_PARTS
@@ -199,7 +205,9 @@ def _passages(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Sur
 
 @remembered
 def _parties(network: ReadNetwork, ends: EndSet, dimension: int, ipv6: bool, entry: LogicalPort | None) -> list[Party]:
-    """One party with each endpoint's first address of a family, another with the second addresses, and so on."""
+    """Split the endpoints into sets with one address each: a `Party` with every endpoint's first address of a family, another with the
+    second addresses, and so on.
+    """
     ranks: dict[int, dict[int, PartyMember]] = {}
     for number, end in _numbered(network, ends).items():
         is_virtual = dimension == TARGET and is_inside_address(network, end)

@@ -1,4 +1,4 @@
-"""Finds the parts of a result that the databases cannot decide: packets that leave OVN, and addresses without an owner."""
+"""Finds the packets whose outcome the databases cannot decide, because they leave OVN or are sent to an address without an owner."""
 
 from __future__ import annotations
 
@@ -34,7 +34,9 @@ def undecided(network: ReadNetwork, part: Reachability) -> list[tuple[list[Box],
 
 
 def _may_return(context: WalkContext, packets: PacketSet) -> Iterator[list[Box]]:
-    """For each port, the packets that might be forwarded to their receiver from there: by a VM, or by a physical network."""
+    """For each output port, the packets that might still be forwarded to their receiver: by the VM behind that port, or by a physical
+    network.
+    """
     network, receiver = context.network, context.receiver
     for number, boxes in cases(packets.fields[OUTPORT], packets.boxes):
         port = network.port_at(number)
@@ -59,7 +61,11 @@ def is_stranger(network: ReadNetwork, end: End) -> bool:
 
 
 def may_be_outside(network: ReadNetwork, address: str) -> bool:
-    """Whether an external host may have an address: it is public, or its switch (any switch, if it has none) leads outside."""
+    """Whether a machine outside OVN may have this address.
+
+    An address in a router's subnet may be outside if that logical switch leads outside. Any other address may be outside if it is
+    public, or if any logical switch leads outside.
+    """
     parsed, switches = parse_address(address), [each.uuid for each in network.switches()]
     assert parsed is not None, address
     own_switches = [each for each in switches if any(_covers(own, parsed) for _, own in network.routers(each))]

@@ -1,6 +1,8 @@
-"""Compares unusual packets before and after a change: those that `never` covers and ordinary VMs do not send.
+"""Compares unusual packets before and after a change. These are packets that ordinary VMs do not send, but that the `never` lines of
+`pyovn check` cover.
 
-Every packet that arrives only after the change is reported. Of those that arrive only before, spoofed ones are ignored.
+Every packet that arrives only after the change is reported. A packet that arrives only before the change is reported unless its
+source is spoofed.
 """
 
 from __future__ import annotations
@@ -25,7 +27,9 @@ from pyovn.diagnostics.why.watched import span_of
 
 
 def only_in(some: Iterable[Arrival], others: Iterable[Arrival], reported: list[Box], *, is_loss: bool) -> Iterator[Arrival]:
-    """The packets that arrive in `some`, but not or less certainly in `others`. The ordinary traffic in `reported` is omitted."""
+    """The packets that arrive in `some`, but in `others` either do not arrive or arrive only possibly. The ordinary traffic in
+    `reported` is omitted.
+    """
     theirs: dict[tuple[str, bool], list[Arrival]] = {}
     for each in others:
         theirs.setdefault((each.target.key, each.packets.ipv6), []).append(each)
@@ -40,13 +44,18 @@ def only_in(some: Iterable[Arrival], others: Iterable[Arrival], reported: list[B
 
 
 def _is_also_internet(arrival: Arrival) -> bool:
-    """Whether an arrival at external neighbors includes public destinations that the arrival at `internet` also reports."""
+    """Whether an arrival at the endpoint `physical` includes packets to public addresses, which are already reported for the endpoint
+    `internet`.
+    """
     port = arrival.attack.network.port_at(number_at(arrival.packets.fields[OUTPORT], 0))
     return arrival.target == NEIGHBOR and port is not None and port.kind in PHYSICAL and is_chosen(arrival.packets.destination)
 
 
 def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
-    """The packets of `other`, expressed with the sender elements of `own`. These differ if port security lists sources on only one side."""
+    """The packets of `other`, with their senders renumbered as in `own`.
+
+    The numbers differ if port security lists the sender's addresses only before or only after the change.
+    """
     yield from other.packets.boxes
     new = [each for each in members(spread(own.packets.boxes, SENDER)) if each not in other.senders]
     for element, twin in ((each, twin) for each in new for twin in members(spread(other.packets.boxes, SENDER))):
@@ -67,7 +76,7 @@ def _entry_key(end: End, spoofer: Spoofer) -> tuple[str, str]:
 
 
 def _widened(arrival: Arrival, reported: list[Box]) -> Iterator[Box]:
-    """All packets with the endpoints, protocols and ports of some ordinary traffic."""
+    """All packets, with any other header fields, that have the endpoints, protocols and L4 ports of the ordinary traffic in `reported`."""
     number, everything = arrival.attack.network.end_number, _everything(ipv6=arrival.packets.ipv6)
     for box in (box for box in reported if box[TARGET] >> number(arrival.target.key) & 1):
         senders = sum(1 << element for element, end in arrival.senders.items() if box[SENDER] >> number(end.key) & 1)
@@ -76,7 +85,7 @@ def _widened(arrival: Arrival, reported: list[Box]) -> Iterator[Box]:
 
 
 def _everything(*, ipv6: bool) -> Box:
-    """All values of the dimensions after the ports."""
+    """The full set of values for each dimension after the L4 ports, such as MAC addresses and TTL."""
     return tuple(each if isinstance(each, RangeSet) else -1 for each in headers.all_packets(ipv6=ipv6)[0][PORT + 1 :])
 
 

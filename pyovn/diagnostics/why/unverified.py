@@ -24,7 +24,7 @@ _ACTIONS = {"fwd_group(": "a forwarding group", "ct_lb_mark_local(": "a distribu
 
 
 def unverified_features(question: Question) -> Iterator[str]:
-    """A sentence for each such feature on the path of the packet or its reply."""
+    """A sentence for each feature on the path of the packet or its reply whose model is not verified."""
     network, tables = question.network, [table for leg in question.legs for table in leg.tables]
     numbers = dict.fromkeys(table.packet[at] for table in tables for at in (INPORT, OUTPORT))
     for port in filter(None, map(network.port_at, numbers)):

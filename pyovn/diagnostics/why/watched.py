@@ -1,8 +1,9 @@
-"""Decides where spoofed packets count as delivered, and which destination addresses can lead there.
+"""Decides at which ports spoofed packets are treated as delivered to a target, and which destination addresses can lead there.
 
-On a target's own switch, any destination can. Elsewhere a packet must pass a router, which sends it to the target only if its next hop has
-the target's MAC address. So it needs one of the target's addresses, or one that NAT or a load balancer translates to these. That argument
-fails for a target to which routes, policies or mirrors divert packets. For such a target, all destinations are followed everywhere.
+On a target's own logical switch, any destination can. Elsewhere a packet must pass a router, which sends it to the target only if
+its next hop has the target's MAC address. So the packet needs one of the target's addresses, or an address that NAT or a load
+balancer translates to one of them. That argument fails for a target to which routes, policies or mirrors divert packets. For such a
+target, all destinations are followed everywhere.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ def _parsed(texts: Iterable[str], *, ipv6: bool) -> RangeSet:
 
 
 def is_whole(network: ReadNetwork, end: End) -> bool:
-    """Whether an endpoint is a VM with all of its addresses."""
+    """Whether the endpoint stands for a whole VM, rather than for only some of its addresses."""
     return end.port is not None and end == end_of(network, end.port)
 
 
@@ -156,7 +157,7 @@ def _relays(network: ReadNetwork) -> frozenset[str]:
 
 @remembered
 def _translations(network: ReadNetwork, ipv6: bool) -> list[tuple[int, int]]:
-    """Each destination that NAT or a load balancer translates, with the result."""
+    """The (original, translated) pairs of destination addresses of all DNAT rules and load balancer backends."""
     texts = [(row["external_ip"], row["logical_ip"]) for row in network.northbound.among("NAT", "type", ("dnat", "dnat_and_snat"))]
     texts += [(vip, without_port(each)) for vip, lists in balanced(network).items() for each in ",".join(lists).split(",")]
     pairs = ((parse_address(outer), parse_address(inner)) for outer, inner in texts)

@@ -34,7 +34,7 @@ _PORTED = sum(1 << number for number in NAMES)
 
 
 class Witness(NamedTuple):
-    """One packet of an arrival."""
+    """One example packet from an `Arrival`."""
 
     arrival: Arrival
     point: tuple[int, ...]
@@ -139,7 +139,7 @@ class Witness(NamedTuple):
 
 
 def witness_of(arrival: Arrival, box: Box) -> Witness:
-    """The most ordinary packet of a box."""
+    """The packet in `box` that is closest to what an ordinary VM would send."""
     element, ipv6 = min(members(box[SENDER]), key=lambda each: arrival.senders[each].key), arrival.packets.ipv6
     spoofer, target = arrival.attack.spoofers[element], arrival.target
     addresses = [each for each in map(parse_address, (*target.addresses, *INTERNET.addresses)) if each and each.ipv6 == ipv6]

@@ -89,5 +89,5 @@ def nearest(text: str, names: Iterable[str], likeness: float) -> list[str]:
 
 
 def in_order(names: Iterable[str]) -> list[str]:
-    """Names sorted with vm2 before vm10."""
+    """Names in natural order, with vm2 before vm10."""
     return sorted(names, key=lambda name: (_DIGITS.sub(lambda found: found[0].zfill(12), name), name))

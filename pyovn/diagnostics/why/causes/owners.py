@@ -58,7 +58,9 @@ def _of_kubernetes(name: str, ids: Mapping[str, str]) -> str:
 
 
 def security_groups(question: Question, leg: Leg, port: LogicalPort, direction: str) -> tuple[str, ...]:
-    """For a drop by `DEFAULT_DROP`: the port's security groups, and the rule that one of them lacks."""
+    """For a drop by Neutron's default drop ACLs: a line that names the port's security groups and, for a request, the `openstack`
+    command that adds the missing rule.
+    """
     groups = _columns(question, "Logical_Switch_Port", "", port.name)[1].get("neutron:security_group_ids", "").split()
     fact = (
         f"Neutron, which reverts changes that are made in OVN; no rule allows it in the security groups of {port.name}: {some_of(groups)}"

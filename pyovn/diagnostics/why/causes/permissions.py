@@ -49,7 +49,11 @@ class HeldAcl(Value, frozen=True):
 
 
 def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
-    """The ACL whose flow a packet has matched. Equal flows of several switches share one row, whose hint names any of their ACLs."""
+    """The ACL whose logical flow a packet has matched, or None.
+
+    Identical flows of several logical switches share one Logical_Flow row, so its stage hint may name another switch's ACL. The ACL
+    that is attached to this switch is preferred.
+    """
     nb, switch = question.northbound, table.datapath
     if not table.hint or table.stage not in (*ACL_EVAL, Stage.LS_IN_PRE_ACL, Stage.LS_OUT_PRE_ACL):
         return None
@@ -138,7 +142,7 @@ def _unreadable(question: Question, table: TraceStep) -> Columns | None:
 
 
 def _port_at(question: Question, leg: Leg, table: TraceStep) -> LogicalPort:
-    """The port to which a table's ACLs apply."""
+    """The port to which the ACLs of this trace step apply: `inport` in the ingress pipeline, `outport` in the egress pipeline."""
     return question.network.port_at(table.packet[INPORT if table.is_ingress else OUTPORT]) or leg.port
 
 
@@ -148,8 +152,9 @@ def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
     is_ambiguous = all(question.northbound.where(table, "name", holder, columns="") for table in ("Logical_Switch", "Port_Group"))
     options = [f"--type={held.kind.replace(' ', '-')}"] if is_ambiguous else []
     options += [f"--tier={acl['tier']}"] if acl["tier"] else []
-    # A reply needs no ACL if a stateful ACL allows the request at the same port. That does not work on router ports, which have no
-    # conntrack state. Nor on a switch without stateful ACLs, where the first one would let replies bypass all others.
+    # If a reply was dropped, allow the request with a stateful ACL at the same port instead. That does not work on router ports, which
+    # have no conntrack state. Nor is it safe on a logical switch without stateful ACLs, where the first stateful ACL would let replies
+    # bypass all other ACLs.
     port, is_reply = _port_at(question, leg, last), leg is question.back and leg.resolved
     is_tracked = port.kind in MACHINES and any(each.packet[slot.CT_STATE] for each in leg.tables if each.datapath is last.datapath)
     is_turned = is_reply and is_tracked
@@ -172,7 +177,9 @@ def make_room(table: str, row: Columns) -> tuple[str, ...]:
 
 
 def match_for(packet: PacketFields, sides: tuple[str, ...], *, is_reply: bool, is_turned: bool = False) -> str:
-    """A match on a packet's service and some of its addresses. With `is_turned`, it matches the request that the packet replies to."""
+    """A match on a packet's protocol, its server's L4 port, and the addresses in `sides` (`src`, `dst`). With `is_turned`, the match is
+    for the request that the packet replies to.
+    """
     if packet[slot.ETH_TYPE] == ETH_ARP:
         return "arp"
     ipv6, protocol = packet[slot.ETH_TYPE] == ETH_IPV6, packet[slot.NW_PROTO]

@@ -1,4 +1,4 @@
-"""Causes in routing: a missing route, a policy, or an unreachable next hop."""
+"""Explains packet loss due to routing: a missing route, a routing policy, or an unreachable next hop."""
 
 from __future__ import annotations
 
